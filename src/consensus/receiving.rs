@@ -106,7 +106,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             {
                 self.send(NodeId { incarnation: highest, ..from }, Body::Survey, transport);
             }
-            self.check_founding(to)?;
+            self.check_founding(to, contents)?;
             if matches!(contents, Contents::Body(Body::Survey)) {
                 self.check_incarnation(to)?;
             }
@@ -142,8 +142,19 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// Detects a second founding of the cluster, by a message `to` another incarnation of this
     /// host. Two clusters with the same number and key would accept each other's entries. While a
-    /// founder is alone, no node of its own cluster can know another incarnation of its host.
-    fn check_founding(&self, to: Option<NodeId>) -> Result<(), NodeFailure> {
+    /// founder is alone, no member of its own cluster can know another incarnation of its host.
+    fn check_founding(
+        &self,
+        to: Option<NodeId>,
+        contents: &Contents<'_>,
+    ) -> Result<(), NodeFailure> {
+        // Before it started, this host surveyed the others in an earlier incarnation. A hello and
+        // the status of an empty node may be late answers, and show no cluster.
+        match contents {
+            Contents::Body(Body::Fetch(Fetch { wanted: 0, .. })) => return Ok(()),
+            Contents::Body(Body::Stand(stand)) if stand.last.1 == 0 => return Ok(()),
+            _ => {}
+        }
         let own = self.settings.id;
         let NodeId { host, .. } = own;
         let Some(life) = to.filter(|to| to.host == host && *to != own) else { return Ok(()) };

@@ -2,7 +2,8 @@
 
 use rialto::types::SessionId;
 use rialto_site::{
-    FAILOVER_MS, Logs, Node, Outcome as _, QUICK_MS, Setup, eventually, rialto, run, wait_for,
+    FAILOVER_MS, Logs, Node, Outcome as _, QUICK_MS, Setup, counter, eventually, rialto, run,
+    wait_for,
 };
 
 use crate::cluster::Cluster;
@@ -63,6 +64,24 @@ fn hosts_that_all_have_the_market_file_become_one_cluster() {
 #[test]
 fn any_host_founds_the_cluster_if_it_alone_has_the_market_file() {
     assert_eq!(start_with_market_files(&[2]), [2]);
+}
+
+#[test]
+fn a_founder_is_not_stopped_by_a_late_answer_of_an_empty_host() {
+    let cluster = Cluster::unstarted("");
+    let launch = |host| {
+        let setup = Setup { host, ..Setup::default() };
+        Node::launch_at(cluster.site(&setup, FAILOVER_MS / 2, [&[1, 2, 3], &[]]))
+    };
+    let joiner = launch(2);
+    eventually("it runs", || counter(&joiner.site.logs, "replica.host") == Some(2));
+    // The founder asks for seconds, so the clock gives it a later incarnation when it starts.
+    joiner.suspend();
+    let founder = launch(1);
+    eventually("it has a log", || counter(&founder.site.logs, "replica.committed_index") > Some(0));
+    joiner.signal("CONT");
+    founder.awaits_ready();
+    eventually("both nodes vote", || joiner.stat("replica.voters") == 2);
 }
 
 /// Starts three voters, the highest first. Returns the hosts that made secrets for a market.
