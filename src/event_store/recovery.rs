@@ -359,7 +359,7 @@ fn segments_after(log: &Log, end: Position) -> Result<Vec<u64>, StoreError> {
 pub(super) fn begins_with_frame(lines: &[Line], at: Position, chain: &FrameChain) -> bool {
     let header = FrameHeader::ref_from_bytes(Line::bytes(&lines[..1])).expect("a line is a header");
     let goes_on = header.start == at
-        && header.index >= chain.index.max(1)
+        && header.index >= chain.index
         && header.first_sequence >= chain.next_sequence
         && header.term >= chain.term
         && header.time >= chain.time;
