@@ -48,6 +48,26 @@ test('stale data and a lost connection are shown, then the page reconnects and r
     assert.equal(exchange.requestsFor('book'), asked + 1);
   }));
 
+test('a book, a chart and a search without an answer are not called empty', () =>
+  visit(
+    address,
+    async (page) => {
+      await sees(page, '#spread', 'spread');
+      exchange.isSilent = true;
+      await page.locator('[data-symbol="BRK A"]').click();
+      await sees(page, '#spread', /^–$/);
+      await sees(page, '#candle', /^–$/);
+      await page.route('**/v1/products?*', (route) => route.abort());
+      await page.locator('#find').fill('lead');
+      await sees(page, '#symbols-empty', 'Not known');
+      await page.unrouteAll();
+      await page.locator('#find').fill('gold');
+      await sees(page, '#symbols-empty', 'No matching symbol');
+      exchange.isSilent = false;
+    },
+    { mayWrite: /ERR_FAILED/ },
+  ));
+
 test('the data is stale while the server runs but the exchange does not', () =>
   visit(address, async (page) => {
     await sees(page, '#link', 'Live');

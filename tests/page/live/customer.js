@@ -123,6 +123,10 @@ await press('Change the order');
 await sees(page, '#orders', /200,000\s*GTC\s*100/);
 await open('chart');
 await page.getByText('1d', { exact: true }).click();
+// A phone hides the readout.
+await page
+  .locator('#candle', { hasText: /^\d+ [A-Z][a-z]+ .* V 30$/ })
+  .waitFor({ state: 'attached' });
 await inspect('chart');
 
 await open('system');
