@@ -238,8 +238,103 @@ test('a button keeps its order while the list changes, and a bust is shown', () 
       fills: [],
       amended: [{ ...left, price: '0.125', fee: '0', busted: true }],
     });
-    await sees(page, '#news', 'Busted by the exchange: Bought 200 ACME at 0.125');
+    await sees(page, '#news', 'ACME Acme Corp: Busted by the exchange: Bought 200 at 0.125');
     exchange.isSilent = true;
     exchange.disconnect();
     await sees(page, '#lists', 'Open orders –');
+  }));
+
+test('a market order asks again if its price has become worse during the question', () =>
+  visit(address, async (page) => {
+    await sees(page, '#send', 'Buy 100 at 25.05');
+    for (const price of [...exchange.book.SELL.keys()]) exchange.offer('SELL', price, 0);
+    exchange.offer('SELL', '27.00', 100);
+    exchange.offer('SELL', '45.00', 100);
+    await sees(page, '#ladder', '45.00');
+    await page.locator('#ticket [name=type]').selectOption('MARKET');
+    await page.locator('#send').click();
+    await sees(page, '#confirm', /ACME Acme Corp: Buy 100 at market.*27\.00 is 8\.0 % above/s);
+    exchange.offer('SELL', '27.00', 0);
+    await sees(page, '#ticket', 'about 4,500.00');
+    await page.getByText('Send it').press('Enter');
+    await sees(page, '#confirm', '45.00 is 80.0 % above');
+    exchange.isSilent = true;
+    await sees(page, '#link', 'Stale');
+    await page.getByText('Send it').press('Enter');
+    await sees(page, '#problem', 'Nothing was sent');
+    assert.equal(exchange.received.length, 0);
+  }));
+
+test('the odd lot that a split has left can be sold, and no other', () =>
+  visit(address, async (page) => {
+    await sees(page, '#send', 'Buy 100');
+    const positions = [{ symbol: 'ACME', quantity: '133', free: '133' }];
+    const account = exchange.account && { ...exchange.account, positions };
+    exchange.send({ channel: 'account', type: 'change', account });
+    await page.keyboard.type('b133\n');
+    await sees(page, '#problem', 'multiple of 10');
+    await page.locator('#ticket [name=side][value=SELL]').check({ force: true });
+    await sees(page, '#ticket', /Free shares\s*133/);
+    await page.locator('#send').click();
+    await sees(page, '#orders', /Sell.*133/s);
+  }));
+
+test('the typed price stays when the instrument gets a new symbol', () =>
+  visit(address, async (page) => {
+    await sees(page, '#send', 'Buy 100');
+    await page.locator('#ticket [name=price]').fill('24.10');
+    exchange.send({
+      type: 'error',
+      code: 'SYMBOL_CHANGED',
+      message: 'renamed',
+      symbol: 'ACME',
+      newSymbol: 'ZINC',
+    });
+    await sees(page, '#head', 'ZINC');
+    assert.equal(await page.locator('#ticket [name=price]').inputValue(), '24.10');
+  }));
+
+test('an order that ended in an outage is looked up, and its outcome is told', () =>
+  visit(address, async (page) => {
+    await sees(page, '#send', 'Buy 100 at 25.05');
+    await page.locator('#send').click();
+    await sees(page, '#lists', 'Open orders 1');
+    const [order] = exchange.orders.values();
+    const json = { ...order, status: 'CANCELED', cancelReason: 'CORPORATE_ACTION' };
+    await page.route(`**/v1/order/${order.orderId}`, (route) => route.fulfill({ json }));
+    exchange.orders.clear();
+    exchange.disconnect();
+    await sees(page, '#news', 'Canceled: corporate action');
+    await sees(page, '#lists', 'Ended 1');
+  }));
+
+test('of very many open orders, those of the selected symbol are listed', () =>
+  visit(address, async (page) => {
+    await sees(page, '#send', 'Buy 100 at 25.05');
+    await page.locator('#send').click();
+    await sees(page, '#lists', 'Open orders 1');
+    const [oldest] = exchange.orders.values();
+    const orders = Array.from({ length: 600 }, (_, at) => ({
+      ...oldest,
+      orderId: `z${at}`,
+      symbol: 'ZINC',
+    }));
+    exchange.send({ channel: 'orders', type: 'change', orders });
+    await sees(page, '#lists', 'Open orders 601');
+    await sees(page, '#orders tr:first-child', 'ACME');
+  }));
+
+test('signing out in one tab signs out the others', () =>
+  visit(address, async (page) => {
+    const other = await page.context().newPage();
+    await other.route('**/v1/session', (route) => {
+      exchange.account = null;
+      return route.fulfill({ status: 204 });
+    });
+    await other.route('**/v1/{account/holdings,orders}*', (route) => route.abort());
+    await sees(page, '#account', 'Account 1001');
+    await other.goto(`${address}#me`);
+    await other.getByRole('button', { name: 'Sign out' }).click();
+    await page.bringToFront();
+    await sees(page, '#send', 'Sign in to trade');
   }));

@@ -107,7 +107,7 @@ await open('trade');
 await sees(page, '#ticket', /Free cash\s*500,000,000 KRW/);
 assert.ok(!JSON.stringify(await page.context().storageState()).includes(secret));
 await order({ type: 'MARKET', quantity: '30' });
-await sees(page, '#news', 'Bought 30 005930 at 201,000');
+await sees(page, '#news', '005930 Test Electronics: Bought 30 at 201,000');
 await order({ type: 'STOP', stopPrice: '205,000', quantity: '5' });
 await sees(page, '#orders', 'stop 205,000');
 await order({ type: 'LIMIT', timeInForce: 'GTC', price: '199,500', quantity: '100' });

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import {
   validateOrder,
   decimalsAt,
+  holdWarnings,
   parseDecimal,
   stepPrice,
   stepQuantity,
@@ -112,4 +113,24 @@ test('a share has the decimals of its tick at each price', () => {
   assert.deepEqual([decimalsAt(us, 25), decimalsAt(us, 0.5)], [2, 4]);
   assert.equal(validateOrder(us, '100', '0.1234'), null);
   assert.equal(validateOrder(us, '100', '25.0001')?.text, 'The tick size is 0.01.');
+});
+
+test('a buy without a limit warns of the cash that it holds', () => {
+  const stop = { quantity: '100', stopPrice: '90' };
+  assert.deepEqual(holdWarnings(GLAS, stop, 20_000), [
+    'Without a limit it holds up to 180.00 a share: 90 % of your free cash.',
+  ]);
+  assert.deepEqual(holdWarnings({ ...GLAS, limits: [60, 99] }, stop, 20_000), []);
+  assert.deepEqual(holdWarnings(GLAS, { ...stop, price: '91' }, 20_000), []);
+  assert.deepEqual(holdWarnings(GLAS, { quantity: '100' }, 20_000), []);
+  assert.match(
+    holdWarnings(GLAS, { quantity: '100' }, 16_000)[0],
+    /170\.00 a share: more than all/,
+  );
+});
+
+test('a hint names only numbers that the instrument can have', () => {
+  const won = { ...GLAS, tick: 1, decimals: 0 };
+  assert.match(validateOrder(won, '10', '199.400')?.text ?? '', /Write 199400\.$/);
+  assert.match(validateOrder(GLAS, '10', '1,250')?.text ?? '', /Write 1250 or 1\.25\.$/);
 });

@@ -28,3 +28,8 @@ test('amounts have the decimals of their currency, and prices all their digits',
     ['1,250 KRW', '1,250.00 USD', '−1,250.1234'],
   );
 });
+
+test('a decimal of the server loses only trailing zeros after the second decimal', () => {
+  const texts = ['25.0000', '0.1250', '25.10', '2000', '1.0001'];
+  assert.deepEqual(texts.map(exact), ['25.00', '0.125', '25.10', '2,000', '1.0001']);
+});

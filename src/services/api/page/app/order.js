@@ -93,7 +93,9 @@ function ambiguity(typed, decimals) {
   // What is too fine for the instrument is refused as that.
   const isPlain = separator === ',' ? decimals === 0 : decimals >= 3 || !tail?.endsWith('0');
   if (!text || isPlain) return null;
-  return `${text} can be read in two ways. Write ${head}${tail} or ${Number(`${head}.${tail}`)}.`;
+  const small = Number(`${head}.${tail}`);
+  const other = Number(small.toFixed(decimals)) === small ? ` or ${small}` : '';
+  return `${text} can be read in two ways. Write ${head}${tail}${other}.`;
 }
 
 /**
@@ -103,11 +105,12 @@ function ambiguity(typed, decimals) {
  * @param {string} quantity as typed
  * @param {string} [price] as typed; none for a market order
  * @param {string} [stopPrice]
+ * @param {number[]} [odd] quantities whose part of a lot the order may have, as after a split
  * @returns {ValidationError | null}
  */
-export function validateOrder(instrument, quantity, price, stopPrice) {
+export function validateOrder(instrument, quantity, price, stopPrice, odd = []) {
   const problems = /** @type {const} */ ([
-    ['quantity', ambiguity(quantity, 0) ?? quantityProblem(instrument, numberIn(quantity))],
+    ['quantity', ambiguity(quantity, 0) ?? quantityProblem(instrument, numberIn(quantity), odd)],
     ['price', price !== undefined && priceProblem(instrument, price)],
     ['stopPrice', stopPrice !== undefined && priceProblem(instrument, stopPrice)],
   ]);
@@ -118,10 +121,12 @@ export function validateOrder(instrument, quantity, price, stopPrice) {
 /**
  * @param {Instrument} instrument
  * @param {number} shares
+ * @param {number[]} odd
  */
-function quantityProblem({ lot }, shares) {
+function quantityProblem({ lot }, shares, odd) {
   if (!Number.isInteger(shares) || shares <= 0) return 'Quantity must be a positive integer.';
-  return shares % lot === 0 ? null : `Quantity must be a multiple of ${lot}.`;
+  const isAllowed = [0, ...odd].some((part) => part % lot === shares % lot);
+  return isAllowed ? null : `Quantity must be a multiple of ${lot}.`;
 }
 
 /**
@@ -134,7 +139,8 @@ function priceProblem(instrument, typed) {
   const decimals = limit ? decimalsAt(instrument, limit) : instrument.decimals;
   const doubt = ambiguity(typed, decimals);
   if (!typed.trim()) return 'An order needs a price.';
-  if (doubt || !(limit > 0)) return doubt ?? `Write a price like ${(85.5).toFixed(decimals)}.`;
+  const example = (decimals > 0 ? 85.5 : 85_500).toFixed(decimals);
+  if (doubt || !(limit > 0)) return doubt ?? `Write a price like ${example}.`;
   const tick = tickAt(instrument, limit);
   if (!isOnTick({ ...instrument, tick, decimals }, limit)) {
     return `The tick size is ${tick.toFixed(decimals)}.`;
@@ -203,10 +209,26 @@ export function warningsOf({ indicative, last, previous, decimals }, side, price
     const distance = `${shown(Math.abs(price / market - 1) * 100, 1)} % ${direction}`;
     return `${shown(price, decimals)} is ${distance} the market's ${shown(market, decimals)}.`;
   });
-  if (share > MOST) {
-    warnings.push(
-      `It needs ${share > 1 ? 'more than all' : `${Math.round(share * 100)} %`} of your free cash.`,
-    );
-  }
+  if (share > MOST) warnings.push(`It needs ${partOfCash(share)}.`);
   return warnings;
 }
+
+/**
+ * The warning for a buy without a limit. It holds cash at up to twice the price, or at the upper
+ * daily limit; a price band or the account's collar, which the page does not know, lower that.
+ *
+ * @param {Instrument} instrument
+ * @param {Terms} terms
+ * @param {number} free the cash that the order can use
+ */
+export function holdWarnings({ last, previous, limits, decimals }, terms, free) {
+  const most = Math.min(2 * Number(terms.stopPrice ?? last ?? previous), limits?.[1] ?? Infinity);
+  const share = (most * Number(terms.quantity)) / free;
+  // A market order holds it only for a moment, but is refused without it.
+  if (terms.price || !(share > (terms.stopPrice ? MOST : 1))) return [];
+  return [`Without a limit it holds up to ${shown(most, decimals)} a share: ${partOfCash(share)}.`];
+}
+
+/** @param {number} share */
+const partOfCash = (share) =>
+  `${share > 1 ? 'more than all' : `${Math.round(share * 100)} %`} of your free cash`;

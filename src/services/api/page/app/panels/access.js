@@ -17,6 +17,12 @@ export function mountAccess(model, actions) {
     if (!model.signedOut?.includes('suspended')) return;
     if (await actions.call('GET', '/v1/account').catch(() => null)) location.reload();
   }, REINSTATED_POLL_MS);
+  // All tabs share one cookie, but the stream of a tab stays that of its first session.
+  const tabs = new BroadcastChannel('account');
+  tabs.onmessage = ({ data }) => {
+    if (model.account && !model.isDemo && data !== model.account.number) location.reload();
+  };
+  let isTold = model.isDemo;
   const form = byId('sign-in', HTMLFormElement);
   const failure = new URLSearchParams(location.search).get('link') ?? '';
   write(byId('link-problem'), Object.hasOwn(LINKS, failure) ? LINKS[failure] : '');
@@ -44,12 +50,15 @@ export function mountAccess(model, actions) {
   });
   onSubmit(byId('sign-out', HTMLFormElement), async () => {
     await actions.call('DELETE', '/v1/session');
+    tabs.postMessage(null);
     location.reload();
   });
 
   return {
     shows: ['account'],
     draw() {
+      if (model.account && !isTold) tabs.postMessage(model.account.number);
+      isTold ||= model.account !== null;
       byId('me').dataset.access = model.account ? 'in' : model.signedOut === null ? '' : 'out';
       write(byId('cash-title'), `Account ${model.account?.number ?? ''}`);
     },

@@ -1,7 +1,7 @@
 // The dialog that changes an open order.
 
 import { announce, byId, onSubmit, useField, write } from '../dom.js';
-import { describe, termsOf, validateOrder, warningsOf } from '../order.js';
+import { describe, holdWarnings, termsOf, validateOrder, warningsOf } from '../order.js';
 import { confirmed } from '../presses.js';
 
 /** @import { Order } from '../../messages' */
@@ -21,7 +21,8 @@ export function mountChange(model, actions) {
   onSubmit(form, async (typed) => {
     const [old, instrument] = [order, model.instruments.get(order.symbol)];
     if (!instrument) throw new Error('The rules of this symbol are not known yet.');
-    const violation = validateOrder(instrument, typed.quantity, typed.price, typed.stopPrice);
+    const odd = [old.quantity, old.executedQuantity].map(Number);
+    const violation = validateOrder(instrument, typed.quantity, typed.price, typed.stopPrice, odd);
     if (violation) throw new Error(violation.text);
     const terms = termsOf(typed);
     const changed = /** @type {const} */ (['quantity', 'price', 'stopPrice']).filter(
@@ -31,15 +32,21 @@ export function mountChange(model, actions) {
     const [before, after] = [old, terms].map(
       (it) => Number(it.quantity) * Number(it.price ?? it.stopPrice),
     );
-    const share = old.side === 'BUY' ? (after - before) / model.freeCash(instrument.currency) : 0;
-    if (
-      !(await confirmed(
-        describe({ side: old.side, ...terms }),
-        warningsOf(instrument, order.side, prices, share),
-      ))
-    ) {
-      return;
+    const [free, needsMore] = [
+      model.freeCash(instrument.currency),
+      old.side === 'BUY' && after > before,
+    ];
+    const warnings = warningsOf(
+      instrument,
+      old.side,
+      prices,
+      needsMore ? (after - before) / free : 0,
+    );
+    if (needsMore) {
+      const quantity = String((after - before) / Number(terms.stopPrice));
+      warnings.push(...holdWarnings(instrument, { ...terms, quantity }, free));
     }
+    if (!(await confirmed(describe({ side: old.side, ...terms }), warnings))) return;
     // A replace with the same terms would only lose the place in the queue.
     if (changed.length > 0) {
       await actions.replace(old.orderId, terms);
@@ -51,7 +58,10 @@ export function mountChange(model, actions) {
   return (chosen) => {
     order = chosen;
     if (!model.instruments.has(order.symbol)) actions.select(order.symbol);
-    write(byId('change-title'), `Change: ${order.symbol}, ${describe(order).toLowerCase()}`);
+    write(
+      byId('change-title'),
+      `Change: ${model.titleOf(order.symbol)}, ${describe(order).toLowerCase()}`,
+    );
     write(byId('change-problem'), '');
     const stopPrice = order.triggered ? null : order.stopPrice;
     for (const [name, value] of Object.entries({

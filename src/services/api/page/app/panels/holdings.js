@@ -37,7 +37,7 @@ export function mountHoldings(model, actions) {
       write(
         byId('holdings-note'),
         holdings.length > 0
-          ? 'Cost includes fees. That of deposited shares is not known.'
+          ? 'Cost includes fees. It is not known for deposited shares, or while the history lags.'
           : 'No shares.',
       );
     } catch (error) {

@@ -2,13 +2,18 @@
 
 import { byId, write } from '../dom.js';
 import { exact } from '../format.js';
+import { FILLS_MAX, isOpen } from '../model.js';
 import { describe } from '../order.js';
 import { outcomeOf } from './order-row.js';
 
 const SHOWN_MS = 8_000;
+/** Orders that ended unseen, and are looked up. More would use up the rate limit of the key. */
+const LOOKUPS_MAX = 10;
+/** Time for the history to learn of their end. */
+const LOOKUP_DELAY_MS = 2_000;
 
 /** @type {import('./panel').Mount} */
-export function mountNews(model) {
+export function mountNews(model, actions) {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let timer;
   return {
@@ -17,23 +22,32 @@ export function mountNews(model) {
       const items = model.news.splice(0);
       const item = items.findLast((one) => 'isAmended' in one) ?? items.at(-1);
       if (!item) return;
-      write(
-        byId('news'),
-        textOf(item) + (items.length > 1 ? `, and ${items.length - 1} more` : ''),
-      );
+      const others = items.length < FILLS_MAX ? items.length - 1 : 'many';
+      const text = `${model.titleOf(item.symbol)}: ${textOf(item)}`;
+      write(byId('news'), others ? `${text}, and ${others} more` : text);
       clearTimeout(timer);
       timer = setTimeout(() => write(byId('news'), ''), SHOWN_MS);
+      const unseen = items.filter((one) => !('fee' in one) && isOpen(one)).slice(-LOOKUPS_MAX);
+      if (unseen.length > 0) setTimeout(lookUp, LOOKUP_DELAY_MS, unseen);
     },
   };
+
+  /** @param {{ orderId: string }[]} orders */
+  async function lookUp(orders) {
+    const answers = await Promise.allSettled(
+      orders.map(({ orderId }) => actions.call('GET', `/v1/order/${encodeURIComponent(orderId)}`)),
+    );
+    for (const answer of answers) if (answer.status === 'fulfilled') model.learnEnd(answer.value);
+  }
 }
 
 /** @param {import('../../messages').Fill | import('../../messages').Order} item */
 function textOf(item) {
   if (!('fee' in item)) {
-    const outcome = item.cancelReason ? outcomeOf(item) : 'No longer open: see the history';
-    return `${item.symbol}: ${describe(item)}. ${outcome}`;
+    const outcome = isOpen(item) ? 'No longer open: see the history' : outcomeOf(item);
+    return `${describe(item)}. ${outcome}`;
   }
   const cause = item.busted ? 'Busted by the exchange: ' : 'isAmended' in item ? 'Corrected: ' : '';
   const action = item.side === 'BUY' ? 'Bought' : 'Sold';
-  return `${cause}${action} ${exact(item.quantity)} ${item.symbol} at ${exact(item.price)}`;
+  return `${cause}${action} ${exact(item.quantity)} at ${exact(item.price)}`;
 }

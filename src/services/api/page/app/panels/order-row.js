@@ -1,4 +1,4 @@
-// An order or a fill as a row of a table. Prices keep the decimals that the server gives them.
+// An order or a fill as a row of a table.
 
 import { write } from '../dom.js';
 import { clock, day, exact, words } from '../format.js';
