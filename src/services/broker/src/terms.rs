@@ -209,11 +209,14 @@ impl Terms {
     ) -> Result<(Replace, Options), Invalid> {
         let (options, total) = (self.options(rules, now)?, Quantity(self.quantity + self.busted));
         let is_in_lots = |shares: u32| shares.is_multiple_of(lot.max(1));
+        // The exchange decides whether the account still has the odd lot that a split has left.
+        let keeps_odd_lot =
+            rules.has_corporate_actions() && is_in_lots(self.open().abs_diff(original.open()));
         let has_price =
             if self.price == Price::MARKET { self.waits() } else { ticks.allows(self.price) };
         let is_concealed = self.display == b'N' || self.max_floor > 0;
         let faults = [
-            (!is_in_lots(self.open()) || self.open() == 0, Invalid::Quantity),
+            (!(is_in_lots(self.open()) || keeps_odd_lot) || self.open() == 0, Invalid::Quantity),
             (total > Quantity::MAX, Invalid::TooManyShares),
             (!has_price, Invalid::Tick),
         ];

@@ -5,7 +5,7 @@ use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::Mutex;
 use std::thread;
 
-use rialto_site::{eventually, signal, wait_for};
+use rialto_site::{SMALL_MARKET, eventually, signal, wait_for};
 use serde_json::{Value, json};
 
 use crate::caller::Answer;
@@ -38,6 +38,26 @@ fn of_replaces_and_cancels_that_come_at_once_one_wins_and_the_others_hear_so() {
         let canceled = site.trader.send("DELETE", "/v1/orders", "").json;
         assert_eq!(canceled["canceled"], if lives { json!([successor]) } else { json!([]) });
     }
+}
+
+#[test]
+fn an_order_with_the_odd_lot_of_a_split_gets_a_new_price() {
+    let site =
+        Site::of_market(&SMALL_MARKET.replacen("lot_size = 1\n", "lot_size = 100\n", 1), &[]);
+    let date = site.anybody().get("/v1/status").json["date"].take();
+    let split = ["split", "ACME", "1:3", "--late", "--date", date.as_str().unwrap()];
+    site.next_day(|exchange| exchange.operate(&split).unwrap());
+    let sale = site.enter(&order("SELL", "133", "75.00"));
+    let other_part = site.trader.put(&sale, &json!({ "quantity": "134" }));
+    assert_eq!(other_part.problem().1, "INVALID_QUANTITY");
+    let changed = site.trader.put(&sale, &json!({ "price": "75.10" })).json;
+    assert_eq!(fields(&changed, "status quantity price"), json!(["NEW", "133", "75.10"]));
+
+    // The odd remainder of its counterpart is no such lot, and stays as it is.
+    let buy = site.enter(&order("BUY", "200", "75.10"));
+    assert_eq!(site.trader.put(&buy, &json!({ "price": "75.00" })).problem().1, "INVALID_QUANTITY");
+    let kept = site.trader.get(&buy).json;
+    assert_eq!(fields(&kept, "status price"), json!(["PARTIALLY_FILLED", "75.10"]));
 }
 
 #[test]
