@@ -180,3 +180,20 @@ test('fills of an outage are news, and those of the first snapshot are not', () 
   model.apply({ channel: 'fills', type: 'snapshot', fills: [first, missed] });
   assert.deepEqual(model.news, [missed]);
 });
+
+test('a busted fill stays in the list until its date is over', () => {
+  const model = newModel();
+  const side = /** @type {const} */ ('BUY');
+  const fill = { orderId: '7', time: 1, symbol: 'GLAS', side, price: '1', quantity: '1', fee: '0' };
+  model.apply({
+    channel: 'fills',
+    type: 'snapshot',
+    fills: [],
+    amended: [{ ...fill, busted: true }],
+  });
+  model.apply({ channel: 'fills', type: 'snapshot', fills: [] });
+  assert.equal(model.fills.length, 1);
+  model.time = 86_400_000;
+  model.apply({ channel: 'fills', type: 'snapshot', fills: [] });
+  assert.deepEqual(model.fills, []);
+});

@@ -19,16 +19,19 @@ export function mountNews(model, actions) {
   return {
     shows: ['news'],
     draw() {
-      const items = model.news.splice(0);
+      const all = model.news.splice(0);
+      const unseen = all.filter((one) => !('fee' in one) && isOpen(one));
+      if (unseen.length > 0) setTimeout(lookUp, LOOKUP_DELAY_MS, unseen.slice(-LOOKUPS_MAX));
+      // A fill says why its order is gone.
+      const filled = new Set(all.filter((one) => 'fee' in one).map(({ orderId }) => orderId));
+      const items = all.filter((one) => !(unseen.includes(one) && filled.has(one.orderId)));
       const item = items.findLast((one) => 'isAmended' in one) ?? items.at(-1);
       if (!item) return;
-      const others = items.length < FILLS_MAX ? items.length - 1 : 'many';
+      const others = all.length < FILLS_MAX ? items.length - 1 : 'many';
       const text = `${model.titleOf(item.symbol)}: ${textOf(item)}`;
       write(byId('news'), others ? `${text}, and ${others} more` : text);
       clearTimeout(timer);
       timer = setTimeout(() => write(byId('news'), ''), SHOWN_MS);
-      const unseen = items.filter((one) => !('fee' in one) && isOpen(one)).slice(-LOOKUPS_MAX);
-      if (unseen.length > 0) setTimeout(lookUp, LOOKUP_DELAY_MS, unseen);
     },
   };
 
