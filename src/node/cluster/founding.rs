@@ -85,7 +85,7 @@ pub fn founds(config: &Config, new_incarnation: bool) -> Result<bool, NodeError>
     let key_file = &config.control().cluster_key_file;
     // No other node could read a message under a key that is still to be made.
     let only_listens = || voters.first() == Some(&host) && !key_file.exists();
-    // Nodes ignore earlier incarnations, so this must not be above the one of the node's start.
+    // Nodes ignore earlier incarnations, so the node must start in this one or a later one.
     let file = open_control(config)?;
     let (control, now) = (file.state(), real_time());
     let evidence =
