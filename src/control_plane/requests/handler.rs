@@ -16,6 +16,7 @@ use rialto_runtime::log::warn;
 use rialto_runtime::sync::lock;
 use socket2::SockRef;
 
+use super::file;
 use super::hosts::{HostList, spawn};
 use super::message::{COOKIE_FILE, Call, PURPOSE, Request, Signed, Task, mac, socket_path};
 use super::queue::{Queue, REPLY_TIMEOUT, Reply};
@@ -31,6 +32,8 @@ const CONNECTIONS_MAX: usize = 64;
 const IO_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause while no further connection can be served.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(20);
+/// Interval between two looks for the request file of an earlier client.
+const FILE_INTERVAL: Duration = Duration::from_millis(20);
 /// Interval between two checks that the socket and the cookie still exist.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a node that stops waits for its last answers to be sent.
@@ -69,8 +72,9 @@ impl Handler {
                 hosts: HostList::start(config, queue)?,
                 config_file: Mutex::default(),
             });
-            let accepting = Arc::clone(&server);
-            spawn(move || accepting.accept()).map(|()| Self(server))
+            let (accepting, polling) = (Arc::clone(&server), Arc::clone(&server));
+            spawn(move || accepting.accept())?;
+            spawn(move || polling.poll_file()).map(|()| Self(server))
         };
         let failed = |error: &io::Error| {
             warn!(%error, "this node takes no requests of `rialto cluster`, and admits no hosts");
@@ -101,7 +105,7 @@ impl Drop for Handler {
 impl Server {
     fn accept(self: &Arc<Self>) {
         while let Some(listener) = self.listener() {
-            if Arc::strong_count(self) < CONNECTIONS_MAX + 2
+            if self.has_room()
                 && let Ok((stream, _)) = listener.accept()
             {
                 let server = Arc::clone(self);
@@ -111,6 +115,26 @@ impl Server {
                 thread::sleep(ACCEPT_PAUSE);
             }
         }
+    }
+
+    /// The file needs no signature: no companion can write to the control directory.
+    fn poll_file(self: &Arc<Self>) {
+        while !self.queue.is_closed() {
+            if self.has_room()
+                && let Some((task, path)) = file::take(&self.config.control().directory)
+            {
+                let server = Arc::clone(self);
+                // The client reports a missing answer.
+                let _ =
+                    spawn(move || drop(file::answer(&path, server.carry_out(Signed::Task(task)))));
+            }
+            thread::sleep(FILE_INTERVAL);
+        }
+    }
+
+    /// Whether another request can be served. The handler and its two loops have a reference each.
+    fn has_room(self: &Arc<Self>) -> bool {
+        Arc::strong_count(self) < CONNECTIONS_MAX + 3
     }
 
     /// `None` once the node stops. A cleaner of old files may have removed the socket.

@@ -1,7 +1,7 @@
 //! Tests the channel over a real socket. The test plays the replica.
 
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 use std::{fs, io, iter, thread};
 
 use rialto_config::Config;
@@ -122,6 +122,56 @@ fn a_node_of_an_earlier_release_gets_simultaneous_requests_in_turn_as_files() {
             fs::rename(unfinished, control.join(format!("answer.{token}"))).unwrap();
         }
     });
+}
+
+/// Writes a request as the clients up to 836a6f34 do.
+fn write_request(control: &Path, token: &str, request: &str) {
+    let unfinished = control.join("request.new");
+    fs::write(&unfinished, format!(r#"{{"token":"{token}","request":{request}}}"#)).unwrap();
+    fs::rename(unfinished, control.join("request")).unwrap();
+}
+
+#[test]
+fn a_client_of_an_earlier_release_is_answered_through_files() {
+    let scratch = tempfile::tempdir().unwrap();
+    let (control, queue) = (scratch.path(), Queue::default());
+    let _handler = Handler::start(&config(control), &queue).unwrap();
+    let done = (Ok("done".to_owned()), r#"{"Ok":"done"}"#);
+    let refused = (Err(Refusal::other("no")), r#"{"Err":"no"}"#);
+    let recover = Task::Node(Request::RecoverQuorum { lost: [2].into() });
+    for (token, text, task, (reply, answer)) in [
+        ("71", r#""Promote""#, Task::Node(Request::Promote), done.clone()),
+        ("72", r#"{"RecoverQuorum":{"lost":[2]}}"#, recover, refused),
+        ("73", r#"{"TransferTo":{"host":2}}"#, Task::TransferTo(2), done),
+    ] {
+        write_request(control, token, text);
+        let (taken, responder) = wait_for(|| queue.take());
+        assert_eq!(taken, task);
+        assert!(!control.join("request").exists());
+        responder.send(reply);
+        let path = control.join(format!("answer.{token}"));
+        assert_eq!(wait_for(|| fs::read_to_string(&path).ok()), answer);
+    }
+}
+
+#[test]
+fn a_request_file_is_not_carried_out_if_it_is_stale_malformed_or_also_sent_to_the_socket() {
+    let scratch = tempfile::tempdir().unwrap();
+    let (control, path) = (scratch.path(), scratch.path().join("request"));
+    for (token, request, hours) in
+        [("7", r#""Promote""#, 1), ("7", r#""Unknown""#, 0), ("a/b", r#""Promote""#, 0)]
+    {
+        write_request(control, token, request);
+        let written = SystemTime::now() - Duration::from_hours(hours);
+        fs::File::open(&path).unwrap().set_modified(written).unwrap();
+        assert_eq!((file::take(control), path.exists()), (None, false), "{token} {request}");
+    }
+    let turn = fs::File::create(control.join("request.lock")).unwrap();
+    turn.lock().unwrap();
+    write_request(control, "7", r#""Promote""#);
+    assert_eq!(file::take(control), None);
+    turn.unlock().unwrap();
+    assert!(file::take(control).is_some());
 }
 
 #[test]
