@@ -1,15 +1,31 @@
 //! The stories of `tests/golden`. Each begins in the market of `market.txt` and gives commands,
 //! each followed by its expected events as indented lines.
 //!
+//! A story runs under the newest version of the rules, and under each earlier one that has its
+//! commands. `version-N` has it again only if its events differ from those of version N + 1; its
+//! commands identify it there. A story that is only in `version-N` runs from N downwards.
+//!
 //! After an intended change, `RIALTO_GOLDEN=write cargo test golden` writes the new events into the
-//! files; review the difference before you commit it.
+//! files; review the difference before you commit it. It refuses to change a released version:
+//! `released/hashes.txt` has a line for each story, with its file, the hash of its commands, and
+//! the hash of its event log under each released version.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::{env, fs};
 
+use rialto_protocol::types::Rules;
+use rialto_protocol::types::command::{AnyCommand, Identity};
+use twox_hash::XxHash3_64;
+use zerocopy::IntoBytes as _;
+
 use super::script;
+use super::version::VERSION_RELEASED;
 use super::world::World;
+use crate::{FrameList, VERSION_MAX};
+
+const HASHES: &str = "released/hashes.txt";
 
 #[test]
 fn limit_orders_match_by_price_then_time() {
@@ -227,81 +243,191 @@ fn after_an_outage_no_order_trades_before_its_owner_can_cancel() {
 }
 
 #[test]
-fn version_1_still_gives_the_same_events() {
-    assert_eq!(tell_all_of(1), 28);
+fn every_file_of_stories_has_a_test() {
+    let folders = (1..=VERSION_MAX).flat_map(|version| fs::read_dir(folder(version)));
+    let files: Vec<_> = folders.flatten().map(|entry| entry.unwrap().path()).collect();
+    let names = files.iter().filter(|path| path.is_file());
+    let names = names.map(|path| path.file_stem().unwrap().to_str().unwrap());
+    let hashes = fs::read_to_string(folder(VERSION_MAX).join(HASHES)).unwrap();
+    for name in names.chain(hashes.lines().map(file_of)).filter(|name| *name != "market") {
+        assert!(include_str!("golden.rs").contains(&format!("tell({name:?})")), "{name}");
+    }
 }
 
 #[test]
-fn version_2_still_gives_the_same_events() {
-    assert_eq!(tell_all_of(2), 31);
+fn released_hashes_can_be_added_but_neither_changed_nor_removed() {
+    let lost = |line: &str| {
+        let played = [line, "cancel 22 - b2"].map(|line| (line.to_owned(), String::new()));
+        first_lost(&["cancel 11 a1 a2"], &played.into()).is_some()
+    };
+    assert!(!lost("cancel 11 a1 a2") && !lost("cancel 11 a1 a2 a3"));
+    assert!(lost("cancel 11 a1 ff") && lost("cancel 11 - a2") && lost("cancel 33 a1 a2"));
 }
 
-/// Only the stories that version 4 tells differently.
-#[test]
-fn version_3_still_gives_the_same_events() {
-    assert_eq!(tell_all_of(3), 5);
+/// A story, as the last version that played it has left it.
+#[derive(Default)]
+struct Story {
+    text: String,
+    command_log: FrameList,
+    /// The hash of the event log, by version.
+    hashes: BTreeMap<u32, String>,
 }
 
-/// Plays the stories of an earlier version of the rules, and returns the number of their files.
-/// Its logs must be replayed forever, so its stories never change.
-fn tell_all_of(version: u32) -> usize {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR"))
-        .join(format!("../../tests/golden/version-{version}"));
-    let mut stories = 0;
-    for entry in fs::read_dir(folder).unwrap() {
-        let path = entry.unwrap().path();
-        let written = fs::read_to_string(&path).unwrap();
-        let told = play(&written, || World::open_of(version));
-        compare(&path.display().to_string(), &told, &written);
-        stories += 1;
-    }
-    stories
-}
-
-/// Plays every story of a file and compares the result with the file.
-fn tell(name: &str) {
-    let path =
-        PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("../../tests/golden/{name}.txt"));
-    let written = fs::read_to_string(&path).unwrap();
-    let told = play(&written, World::open);
-    if env::var_os("RIALTO_GOLDEN").is_some_and(|value| value == "write") {
-        fs::write(&path, told).unwrap();
-        return;
-    }
-    compare(name, &told, &written);
-}
-
-/// Plays the stories, each in a new `open` market. Returns their text with the events that their
-/// commands gave.
-fn play(written: &str, open: impl Fn() -> World) -> String {
-    let mut told = String::new();
-    let mut world = open();
-    for line in written.lines() {
-        if line.starts_with("    ") {
-            continue; // An expected event.
-        }
-        writeln!(told, "{line}").unwrap();
-        if line.starts_with("# ") {
-            world = open();
-        }
-        for command in script::lines(line) {
-            for event in script::run(&mut world, command) {
-                writeln!(told, "    {event}").unwrap();
+impl Story {
+    /// Plays the commands of `text` in a new market.
+    fn play(&mut self, text: &str, version: u32) {
+        let mut world = World::open_of(version);
+        self.text.clear();
+        for line in text.lines().filter(|line| !is_event(line)) {
+            writeln!(self.text, "{line}").unwrap();
+            for event in script::lines(line).flat_map(|command| script::run(&mut world, command)) {
+                writeln!(self.text, "    {event}").unwrap();
             }
         }
+        // Each day's start names the version, which alone is no reason to store a story again.
+        self.text = self.text.replace(&format!(" version {version} active"), " version N active");
+        let frames = world.events.0.iter();
+        let bytes = frames.flat_map(|(header, lines)| [header.as_bytes(), lines.as_bytes()]);
+        self.hashes.insert(version, hash(&bytes.collect::<Vec<_>>().concat()));
+        self.command_log = world.command_log;
     }
-    told
+
+    /// Whether a gateway lets all its commands into a log with these rules.
+    fn is_possible(&self, rules: Rules) -> bool {
+        self.command_log.records().all(|(_, record)| {
+            rules.have_any_command(&AnyCommand::parse(record).unwrap())
+                && Identity::view(record).is_none_or(|identity| {
+                    rules.orders_have_ids()
+                        && (rules.has_conditions() || !identity.has_conditions())
+                })
+        })
+    }
+
+    /// Its line in [`HASHES`].
+    fn released(&self, name: &str) -> String {
+        let key = hash(commands(&self.text).collect::<Vec<_>>().join("\n").as_bytes());
+        let hashes =
+            (1..=VERSION_RELEASED).map(|it| self.hashes.get(&it).map_or("-", String::as_str));
+        format!("{name} {key} {}", hashes.collect::<Vec<_>>().join(" "))
+    }
 }
 
-fn compare(name: &str, told: &str, written: &str) {
-    let (mut title, mut command) = ("", "");
+/// Plays the stories of a file under every version, and compares the result with the files.
+fn tell(name: &str) {
+    let (mut stories, mut files) = (Vec::new(), Vec::new());
+    for version in (1..=VERSION_MAX).rev() {
+        let path = folder(version).join(format!("{name}.txt"));
+        let is_there = version == VERSION_MAX || path.exists();
+        let written = if is_there { fs::read_to_string(&path).unwrap() } else { String::new() };
+        files.push((path, play_all(&mut stories, &written, version), written));
+    }
+    if env::var_os("RIALTO_GOLDEN").is_some_and(|value| value == "write") {
+        keep_released(name, &stories, true);
+        for (path, told, _) in files.iter().filter(|(_, told, written)| told != written) {
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            if told.is_empty() { fs::remove_file(path) } else { fs::write(path, told) }.unwrap();
+        }
+    } else {
+        for (path, told, written) in &files {
+            compare(path, told, written);
+        }
+        keep_released(name, &stories, false);
+    }
+}
+
+/// Plays the `stories` of later versions, and adds those that only this version's file has.
+/// Returns what that file must contain.
+fn play_all(stories: &mut Vec<Story>, written: &str, version: u32) -> String {
+    let (mut stored, mut told) = (split(written), Vec::new());
+    for story in &mut *stories {
+        let (later, is_possible) = (story.text.clone(), story.is_possible(Rules::of(version)));
+        match stored.iter().position(|text| commands(text).eq(commands(&later))) {
+            Some(place) => story.play(&stored.remove(place), version),
+            None if is_possible => story.play(&later, version),
+            None => continue,
+        }
+        if !is_possible || script::lines(&story.text).ne(script::lines(&later)) {
+            told.push(story.text.clone());
+        }
+    }
+    for text in stored {
+        let mut story = Story::default();
+        story.play(&text, version);
+        told.push(story.text.clone());
+        stories.push(story);
+    }
+    told.join("\n")
+}
+
+/// Fails if a story of a released version is gone or has other events. Adds new ones if it `writes`.
+fn keep_released(name: &str, stories: &[Story], writes: bool) {
+    let path = folder(VERSION_MAX).join(HASHES);
+    let turn = fs::File::open(&path).unwrap();
+    turn.lock().unwrap();
+    let text = fs::read_to_string(&path).unwrap();
+    let (own, mut all): (Vec<_>, Vec<_>) = text.lines().partition(|line| file_of(line) == name);
+    let released = stories.iter().filter(|it| it.hashes.keys().any(|it| *it <= VERSION_RELEASED));
+    let played = released.map(|story| (story.released(name), story.text.clone())).collect();
+    if let Some(lost) = first_lost(&own, &played) {
+        panic!("{HASHES}: {lost}");
+    }
+    if writes {
+        all.extend(played.keys().map(String::as_str));
+        all.sort_unstable();
+        fs::write(path, all.join("\n") + "\n").unwrap();
+    } else {
+        assert!(played.keys().eq(own), "{HASHES} lacks a story: run with RIALTO_GOLDEN=write");
+    }
+}
+
+/// Explains the first of the `released` lines that no story has given. `played` has their texts.
+fn first_lost(released: &[&str], played: &BTreeMap<String, String>) -> Option<String> {
+    let was = released.iter().find(|was| !played.keys().any(|is| is.starts_with(**was)))?;
+    Some(match played.iter().find(|(is, _)| is.split(' ').nth(1) == was.split(' ').nth(1)) {
+        Some((is, text)) => format!(
+            "a released version gives other events; put the change behind a new version\n\
+             was {was}\n is {is}\n{text}"
+        ),
+        None => format!("no story has the commands of `{was}`; restore it, and add a new story"),
+    })
+}
+
+fn folder(version: u32) -> PathBuf {
+    let newest = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/golden");
+    if version == VERSION_MAX { newest } else { newest.join(format!("version-{version}")) }
+}
+
+/// The stories of a file, each from its title on.
+fn split(file: &str) -> Vec<String> {
+    let file = format!("\n{file}");
+    file.split("\n# ").skip(1).map(|story| format!("# {}", story.trim_end())).collect()
+}
+
+fn is_event(line: &str) -> bool {
+    line.starts_with("    ")
+}
+
+fn commands(story: &str) -> impl Iterator<Item = &str> {
+    story.lines().filter(|line| !is_event(line)).flat_map(script::lines)
+}
+
+fn file_of(hashes: &str) -> &str {
+    hashes.split(' ').next().unwrap()
+}
+
+fn hash(bytes: &[u8]) -> String {
+    format!("{:08x}", XxHash3_64::oneshot(bytes) >> 32)
+}
+
+fn compare(path: &Path, told: &str, written: &str) {
+    let (name, mut title, mut command) = (path.display(), "", "");
     for (number, (was, is)) in (1..).zip(written.lines().zip(told.lines())) {
         if is.starts_with("# ") {
             title = is;
-        } else if !is.starts_with("    ") {
+        } else if !is_event(is) {
             command = is;
         }
         assert_eq!(is, was, "\n{name}:{number}: {title}\nafter: {command}\n");
     }
-    assert_eq!(told, written);
+    assert_eq!(told, written, "{name}");
 }

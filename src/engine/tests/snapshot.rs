@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::{env, fs};
 
 use proptest::prelude::*;
-use rialto_protocol::types::{Nanos, SnapshotError};
+use rialto_protocol::types::{Nanos, Rules, SnapshotError};
 
 use super::super::{
     Capacity, Engine, FrameList, IndexSeed, SNAPSHOT_FORMAT, VERSION_MAX, full_state_hash,
@@ -13,6 +13,7 @@ use super::super::{
 use super::fuzz::{corpus, is_applied, mutant, owners};
 use super::oracle::{line, steps};
 use super::script;
+use super::version::VERSION_RELEASED;
 use super::world::{SEGMENT_BYTES, World};
 
 /// An engine restored from the snapshot of another. It has another seed for its indexes, because
@@ -202,7 +203,8 @@ fn bytes_of_each_snapshot_format_do_not_change() {
     let later = later.map(|(name, bytes)| (format!("{name}-{}", bytes[0]), bytes));
     for (name, bytes) in first.chain(later) {
         let path = folder.join(name);
-        if env::var_os("RIALTO_GOLDEN").is_some_and(|value| value == "write") {
+        let is_released = u16::from(bytes[0]) <= Rules::of(VERSION_RELEASED).snapshot_format();
+        if !is_released && env::var_os("RIALTO_GOLDEN").is_some_and(|value| value == "write") {
             fs::create_dir_all(&folder).unwrap();
             fs::write(path, bytes).unwrap();
             continue;

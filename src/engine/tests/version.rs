@@ -9,6 +9,9 @@ use super::super::{ApplyError, CommandError, Engine, SNAPSHOT_FORMAT, VERSION_MA
 use super::script;
 use super::world::{self, World};
 
+/// The newest version that a release has. No test rewrites the events or snapshots up to it.
+pub(super) const VERSION_RELEASED: u32 = 4;
+
 pub(super) fn to(version: u32) -> ActivateVersion {
     let header = CommandHeader::internal::<ActivateVersion>(Nanos::ZERO);
     ActivateVersion { header, version, ..ActivateVersion::new_zeroed() }
@@ -101,7 +104,7 @@ fn version_3_takes_over_the_suspensions_and_references_of_version_2() {
 /// format.
 #[test]
 fn snapshot_has_the_active_version_and_its_format() {
-    for (version, format) in [(1, 7), (2, 8), (3, 9), (VERSION_MAX, SNAPSHOT_FORMAT)] {
+    for (version, format) in [(1, 7), (2, 8), (3, 9), (4, 10), (VERSION_MAX, SNAPSHOT_FORMAT)] {
         let engine = World::open_of(version).engine;
         let bytes = engine.snapshot();
         assert_eq!(u16::from(bytes[0]), format);
