@@ -16,6 +16,8 @@ pub enum Flaw {
     LeadAfterRemoval,
     /// A leader stamps frames by its own clock, whatever the others show.
     TrustOwnClock,
+    /// A voter whose hello was lost passes for one of an earlier release, which reports no clock.
+    SkipLostHello,
 }
 
 thread_local! {

@@ -61,26 +61,39 @@ proptest! {
         (maker, taker) in (-50_i64..50, 0_i64..50),
         steps in prop::collection::vec(step(), 1..200),
     ) {
-        let mut world = World::open();
-        script::run(&mut world, "account 9 BETA");
-        let (maker, taker) = (decimal(maker, 2), decimal(taker, 2));
-        let fee = format!("fee venue account=9 maker={maker} taker={taker}");
-        let said = script::run(&mut world, &fee);
-        prop_assert!(said[0].starts_with("fee Venue"), "{said:?}");
-        if first_trade {
-            script::run(&mut world, "B1 buy 900 10 ACME @10.00");
-            script::run(&mut world, "A1 sell 900 10 ACME @10.00");
-        }
-        for (number, step) in (901..).zip(steps) {
-            let waiting = waiting(&world);
-            let line = line(&step, number);
-            let said = script::run(&mut world, &line);
-            check(&waiting, &said, &line);
-            invariants::hold(&world);
-        }
-        feed::leads_to_the_same_books(&world);
-        prop_assert_eq!(&replay::replay(&world.command_log).0, &world.events);
+        play(first_trade, (maker, taker), steps);
     }
+}
+
+#[test]
+fn a_closing_auction_takes_over_the_crossed_book_of_a_volatility_auction() {
+    let enter =
+        |buys| Step::Enter { port: "A1", buys, shares: 1, price: Some(990), kind: "N", option: "" };
+    let [pause, close] = ["phase ACME volatility for=2s", "phase ACME closing"].map(Step::Other);
+    play(false, (0, 0), vec![pause, enter(false), enter(true), close]);
+}
+
+/// Checks the outcome of each step. The fees are in hundredths of a basis point.
+fn play(first_trade: bool, (maker, taker): (i64, i64), steps: Vec<Step>) {
+    let mut world = World::open();
+    script::run(&mut world, "account 9 BETA");
+    let (maker, taker) = (decimal(maker, 2), decimal(taker, 2));
+    let fee = format!("fee venue account=9 maker={maker} taker={taker}");
+    let said = script::run(&mut world, &fee);
+    assert!(said[0].starts_with("fee Venue"), "{said:?}");
+    if first_trade {
+        script::run(&mut world, "B1 buy 900 10 ACME @10.00");
+        script::run(&mut world, "A1 sell 900 10 ACME @10.00");
+    }
+    for (number, step) in (901..).zip(steps) {
+        let waiting = waiting(&world);
+        let line = line(&step, number);
+        let said = script::run(&mut world, &line);
+        check(&waiting, &said, &line);
+        invariants::hold(&world);
+    }
+    feed::leads_to_the_same_books(&world);
+    assert_eq!(&replay::replay(&world.command_log).0, &world.events);
 }
 
 proptest! {

@@ -34,6 +34,36 @@ struct Subscriber {
     collected: BTreeSet<u16>,
 }
 
+/// A case that the random test once found.
+#[test]
+fn feed_gives_the_same_books_when_auctions_interrupt_each_other() {
+    let mut world = World::ruled(1);
+    for line in [
+        "phase * closing for=3s",
+        "A1 buy 2 10 ACME @market ioc",
+        "A1 cancel 2 to 40",
+        "A1 short 4 20 CHIP @10000.00 account=5",
+        "wait 1s",
+        "phase * continuous for=3s",
+        "wait 3s",
+        "up B1",
+        "phase * reopening for=2s",
+        "B1 buy 10 10 CHIP @10000.00 floor=30",
+        "phase * closing for=2s",
+        "A1 cancel 10 to 10",
+        "A2 buy 13 20 ACME @10000.05 cross=C",
+        "A1 short 14 0 CHIP @10000.017 cross=C account=5",
+        "A1 cancel 11 to 20",
+        "A1 sell 16 200 BOLT @100.05 min=126 cross=C",
+        "wait 2s",
+        "phase * continuous for=2s",
+        "wait 3s",
+    ] {
+        script::run(&mut world, line);
+    }
+    leads_to_the_same_books(&world);
+}
+
 proptest! {
     #![proptest_config(super::cases(150))]
 

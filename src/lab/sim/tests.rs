@@ -77,7 +77,11 @@ fn a_wrong_clock_in_the_log_is_detected() {
 
 #[test]
 fn a_voter_whose_hello_was_lost_does_not_pass_for_one_without_a_clock() {
-    assert_eq!(run(&Plan::new(367, 60)).violations, [""; 0]);
+    let plan = Plan::new(367, 60);
+    assert_eq!(run(&plan).violations, [""; 0]);
+    let flawed = run(&Plan { sabotage: Some(Sabotage::Flaw(Flaw::SkipLostHello)), ..plan });
+    let is_met = flawed.violations.iter().any(|it| it.contains("of the future"));
+    assert!(is_met, "this seed no longer meets the fault: search for one that fails with the flaw");
 }
 
 #[test]
