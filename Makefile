@@ -57,7 +57,7 @@ soak: setup-test ## build, then a whole venue under all faults, checked against 
 
 # Not rialto-fix, which takes another minute to build: its benchmark is skipped, unless it was built before.
 bench: setup-bench ## build, then the benchmarks for a short time, in some ten minutes
-	@$(BUILD) --bin rialto --bin rialto-bench --bin rialto-api --bin rialto-reporter
+	@$(BUILD) --bin rialto --bin rialto-bench --bin rialto-api --bin rialto-reporter --bin rialto-venue
 	@$(RIALTO) bench all --quick
 
 check: ## in minutes: format, lints, unit tests of what changed, golden stories, structure

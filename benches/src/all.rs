@@ -12,7 +12,7 @@ use crate::harness::Common;
 use crate::harness::figures::Figures;
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
-use crate::harness::programs::{beside, this};
+use crate::harness::programs::{has_venue, this};
 use crate::harness::scratch;
 use crate::others::{CLUSTER, Other, REPORT};
 
@@ -97,7 +97,7 @@ pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
 fn lacks(bench: &str) -> Option<String> {
     match bench {
         "api" => crate::api::lacks(),
-        "fix" => beside(crate::fix::GATEWAY).err().map(|error| error.to_string()),
+        "fix" => has_venue(crate::fix::GATEWAY).err().map(|error| error.to_string()),
         _ => other(bench)?.lacks(),
     }
 }

@@ -3,9 +3,8 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
+use rialto_site::process::{is_running, stat};
 use rialto_site::{Broker, Node, Setup, Site, eventually, signal};
-
-use crate::snapshots::is_running;
 
 #[test]
 fn a_node_starts_its_companions_again_and_trades_without_them() {
@@ -34,9 +33,7 @@ fn a_node_starts_its_companions_again_and_trades_without_them() {
     eventually("the reporter starts", || starts().len() == 1);
     let (pid, words) = starts().remove(0);
     assert_eq!(words, format!("run --logs {logs} --reconcile /srv/report.db"));
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
-    let nice = stat.rsplit_once(") ").unwrap().1.split(' ').nth(16).unwrap().to_owned();
-    assert_eq!(nice, "19");
+    assert_eq!(stat(&pid, &[19]), 19, "its nice value");
     signal(pid.parse().unwrap(), "KILL");
     eventually("the reporter starts again", || starts().len() == 2);
     eventually("the log names the missing program", || {

@@ -11,6 +11,7 @@ use std::thread;
 
 use rialto::engine::FrameList;
 use rialto::event_store::{Frame, Reader, SnapshotMark, Snapshots};
+use rialto_site::process::is_running;
 use rialto_site::{
     Broker, Node, SOON, Setup, Site, Small, eventually, prints, rialto, signal, wait_for,
 };
@@ -103,12 +104,6 @@ fn shadow_pid(site: &Site) -> String {
     let log = site.log_text();
     let (_, rest) = log.rsplit_once("started the shadow engine pid=").expect("a shadow engine");
     rest.lines().next().unwrap().trim().to_owned()
-}
-
-pub(crate) fn is_running(pid: &str) -> bool {
-    // A zombie process no longer runs, although it still has an entry in `/proc`.
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    stat.rsplit_once(") ").is_some_and(|(_, fields)| !fields.starts_with('Z'))
 }
 
 /// The snapshots of a node, the newest first.

@@ -18,7 +18,7 @@ use rialto::wire::itch::{self, Listing};
 use rialto::wire::ufo::Downstream;
 use rialto_site::{
     NodeConfig, Running, SMALL_MARKET, Scratch, eventually, installed, prints, rialto, secret,
-    start_node_in, succeeds,
+    succeeds,
 };
 
 use crate::replay::{bytes_of, port_stream, read_log};
@@ -200,7 +200,9 @@ fn trade_and_capture(files: &Capture) {
     let mut capture = Running::spawn(&mut capture, &files.file("dumpcap.log")).unwrap();
     // dumpcap opens the interface before it creates the file.
     eventually("the capture", || files.capture().exists());
-    let mut node = start_node_in(&files.0);
+    let mut node = rialto();
+    node.args("run --config node.toml --market market.toml --secrets secrets".split(' '));
+    let mut node = Running::start(node.current_dir(&files.0), &files.file("log")).unwrap();
 
     let orders: Vec<_> = (0..ORDERS).map(|_| "buy 1 ACME 25.00").collect();
     files.trades("ALFA01", 1, &orders);

@@ -4,12 +4,13 @@
 //! Brokers skip orders when a busy host delays them. So a test that needs many orders waits until
 //! the demo has reported them, and then stops it.
 
-use std::io::{BufRead as _, BufReader, Lines};
 use std::path::Path;
-use std::process::{Child, ChildStdout, Command, Output, Stdio};
+use std::process::{Command, Output};
 
 use rialto_site::Scratch;
 use serde_json::Value;
+
+use crate::replay::Started;
 
 const BACKEND: &str = if cfg!(feature = "dpdk") { "dpdk" } else { "kernel" };
 
@@ -78,7 +79,7 @@ fn lost_datagram_is_reported_as_a_gap_and_unequal_books() {
 fn a_killed_web_server_is_started_again_with_a_new_link() {
     let mut demo = Demo::start(&[]);
     let first = demo.await_line("in your browser");
-    crate::sandbox::kill_api_server(demo.process.id());
+    crate::sandbox::kill_api_server(demo.started.process.id());
     assert_ne!(demo.await_line("in your browser"), first);
     assert_eq!(demo.stop()["books_equal"], true);
 }
@@ -102,23 +103,18 @@ fn failed_process_is_reported_with_its_error() {
 
 /// A demo that runs until it is stopped. Its duration only bounds a failure.
 struct Demo {
-    process: Child,
-    said: Lines<BufReader<ChildStdout>>,
+    started: Started,
     directory: Scratch,
 }
 
 impl Demo {
     fn start(arguments: &[&str]) -> Self {
         let directory = Scratch::on_disk();
-        let mut command = command(&directory, "90");
-        let mut process = command.args(arguments).stdout(Stdio::piped()).spawn().unwrap();
-        let said = BufReader::new(process.stdout.take().unwrap()).lines();
-        Self { process, said, directory }
+        Self { started: Started::spawn(command(&directory, "90").args(arguments)), directory }
     }
 
     fn await_line(&mut self, words: &str) -> String {
-        let line = self.said.by_ref().map(Result::unwrap).find(|line| line.contains(words));
-        line.unwrap_or_else(|| panic!("the demo ended before a line with {words:?}"))
+        std::iter::repeat_with(|| self.started.next_line()).find(|it| it.contains(words)).unwrap()
     }
 
     /// Reads the lines of each second until they add up to this many orders.
@@ -132,18 +128,8 @@ impl Demo {
 
     /// Stops the demo by SIGTERM and returns its result.
     fn stop(mut self) -> Value {
-        rialto::sys::process::terminate(&mut self.process).unwrap();
-        let last = self.said.by_ref().last().unwrap().unwrap();
-        assert!(self.process.wait().unwrap().success(), "{last}");
-        serde_json::from_str(&last).unwrap()
-    }
-}
-
-impl Drop for Demo {
-    fn drop(&mut self) {
-        // After a failure: a demo that is asked to stop removes its logs.
-        let _ended = rialto::sys::process::terminate(&mut self.process);
-        let _ended = self.process.wait();
+        rialto::sys::process::terminate(&mut self.started.process).unwrap();
+        serde_json::from_str(&self.started.finish()).unwrap()
     }
 }
 

@@ -83,10 +83,16 @@ pub(crate) struct Started {
 
 impl Started {
     pub(crate) fn new(command: &mut Command) -> Self {
+        let mut started = Self::spawn(command);
+        let lines = started.lines.by_ref().map(Result::unwrap);
+        started.said = lines.take_while(|line| !line.starts_with("ready")).collect();
+        started
+    }
+
+    pub(crate) fn spawn(command: &mut Command) -> Self {
         let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
-        let said = lines.by_ref().map(Result::unwrap).take_while(|line| !line.starts_with("ready"));
-        Self { said: said.collect(), process, lines }
+        let lines = BufReader::new(process.stdout.take().unwrap()).lines();
+        Self { said: Vec::new(), process, lines }
     }
 
     /// The secret in the first line with these words.

@@ -2,7 +2,6 @@
 
 use std::io;
 
-use rialto::client::ClientError;
 use tokio_tungstenite::tungstenite;
 
 #[derive(Debug, thiserror::Error)]
@@ -11,10 +10,6 @@ pub(super) enum Error {
     NoWrk(io::Error),
     #[error("wrk failed: {0}")]
     Wrk(String),
-    #[error("unexpected response: {0}")]
-    Response(String),
-    #[error(transparent)]
-    Client(#[from] ClientError),
     #[error("WebSocket error: {0}")]
     WebSocket(#[from] Box<tungstenite::Error>),
     #[error(transparent)]

@@ -1,4 +1,4 @@
-//! `rialto bench api`: measures `rialto-api` against a node of its own, over loopback.
+//! `rialto bench api`: measures `rialto-api` in a venue of its own, over loopback.
 //!
 //! The third-party load generator wrk requests order books and, as a floor, the cheapest endpoint.
 //! Orders are signed in advance and sent on a fixed schedule (open loop), which avoids coordinated
@@ -6,7 +6,6 @@
 
 mod broker;
 mod error;
-pub(crate) mod http;
 mod orders;
 mod report;
 mod site;
@@ -27,7 +26,7 @@ use crate::harness::Common;
 use crate::harness::figures::{Better, Figure, Figures};
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
-use crate::harness::programs::beside;
+use crate::harness::programs::has_venue;
 
 /// The program under test.
 const SERVER: &str = "rialto-api";
@@ -35,9 +34,9 @@ const SERVER: &str = "rialto-api";
 /// Arguments of `rialto bench api`. The alias `rialto api bench` declares the same ones.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "rialto and rialto-api of the same build must be in this program's directory, \
-    and wrk on the PATH (Debian: apt-get install wrk). All connections stay on the loopback \
-    interface."
+    after_help = "rialto, rialto-venue and rialto-api of the same build must be in this program's \
+    directory, and wrk on the PATH (Debian: apt-get install wrk). All connections stay on the \
+    loopback interface."
 )]
 pub(crate) struct Args {
     /// Duration of each phase, in seconds: 1 to 50.
@@ -60,7 +59,7 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
     let options = &args.options;
-    beside(SERVER)?;
+    has_venue(SERVER)?;
     let needs_host = options.json || options.compare.is_some() || options.outcome.is_some();
     let host = (needs_host && !args.bare).then(|| Host::look(&[0])).transpose()?;
     let report = measure(args).map_err(|error| BenchError::Program {
@@ -83,7 +82,7 @@ pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
 
 /// Why the benchmark cannot run on this machine; `None` if it can.
 pub(crate) fn lacks() -> Option<String> {
-    let no_server = beside(SERVER).err().map(|error| error.to_string());
+    let no_server = has_venue(SERVER).err().map(|error| error.to_string());
     no_server
         .or_else(|| wrk::is_missing().then(|| "wrk is missing: apt-get install wrk".to_owned()))
 }

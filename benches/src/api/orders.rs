@@ -1,15 +1,14 @@
 //! Orders over REST, signed in advance and sent on a fixed schedule.
 
 use std::io::Write as _;
-use std::net::TcpStream;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rialto::agent::real_time;
+use rialto_site::http::{Answer, now};
+use rialto_site::{connect, process};
 
 use super::error::Error;
-use super::http;
 use super::report::{Latency, Orders};
 use super::site::{BOOK, Site};
 
@@ -20,14 +19,13 @@ const CONNECTIONS: usize = 32;
 const START: Duration = Duration::from_millis(100);
 
 pub(super) fn enter(site: &Site, rate: u32, seconds: u32) -> Result<Orders, Error> {
-    let time = (real_time().0 / 1_000_000).to_string();
+    let time = now();
     let count = rate as usize * seconds as usize;
-    let requests: Vec<_> = (0..count).map(|number| signed(site, &time, number)).collect();
-    let (next, before) = (AtomicUsize::new(0), site.cpu_time()?);
+    let requests: Vec<_> = (0..count).map(|number| signed(site, time, number)).collect();
+    let (next, before) = (AtomicUsize::new(0), process::cpu_ns(site.api));
     let start = Instant::now() + START;
     let send = || {
-        let mut stream = TcpStream::connect(site.address)?;
-        stream.set_nodelay(true)?;
+        let mut stream = connect(site.caller.address)?;
         let (mut times, mut refused) = (Vec::new(), 0);
         loop {
             let number = next.fetch_add(1, Ordering::Relaxed);
@@ -35,7 +33,7 @@ pub(super) fn enter(site: &Site, rate: u32, seconds: u32) -> Result<Orders, Erro
             let due = start + Duration::from_secs(1) / rate * u32::try_from(number).unwrap_or(0);
             thread::sleep(due.saturating_duration_since(Instant::now()));
             stream.write_all(request)?;
-            if http::read_response(&mut stream)?.0 == 201 {
+            if Answer::read(&stream)?.status == 201 {
                 times.push(u64::try_from(due.elapsed().as_nanos()).unwrap_or(u64::MAX));
             } else {
                 refused += 1;
@@ -59,11 +57,11 @@ pub(super) fn enter(site: &Site, rate: u32, seconds: u32) -> Result<Orders, Erro
 }
 
 /// A signed request for a passive order.
-fn signed(site: &Site, time: &str, number: usize) -> Vec<u8> {
+fn signed(site: &Site, time: u64, number: usize) -> Vec<u8> {
     let cents = number % 100;
     let body = format!(
         "{{\"symbol\":\"{BOOK}\",\"side\":\"BUY\",\"quantity\":\"1\",\"price\":\"23.{cents:02}\",\
          \"clientOrderId\":\"bench-{number}\"}}"
     );
-    http::signed_request(site.address, &site.key, time, ("POST", "/v1/order", &body))
+    site.caller.prepare(time, "POST", "/v1/order", &body)
 }

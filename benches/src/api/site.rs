@@ -1,14 +1,15 @@
-//! A node and an API server, as child processes that end with the benchmark.
+//! A venue with its API server, which ends with the benchmark.
 
-use std::net::SocketAddr;
-use std::path::Path;
-use std::sync::atomic::AtomicU32;
-use std::time::Duration;
-use std::{fs, thread};
+use std::io;
+use std::sync::atomic::{AtomicU32, Ordering};
 
-use rialto_site::{Exchange, Plan, Running, beside};
+use rialto::client::SessionClient;
+use rialto::config::venue::{Endpoint, Program};
+use rialto_lab::scratch::Scratch;
+use rialto_site::process::cpu_ns;
+use rialto_site::{Caller, Venue};
 
-use super::error::Error;
+use crate::harness::programs::small_venue;
 
 /// The symbol of the book that is requested and subscribed to.
 pub(super) const BOOK: &str = "ACME";
@@ -17,49 +18,40 @@ pub(super) const OTHER: &str = "GLOBX";
 
 #[derive(Debug)]
 pub(super) struct Site {
-    pub(super) api: Running,
-    pub(super) exchange: Exchange,
-    /// The API server's address.
-    pub(super) address: SocketAddr,
-    /// Id and secret of an API key with the trade scope.
-    pub(super) key: [String; 2],
-    /// The last `UserRefNum` that the broker used.
-    pub(super) last_number: AtomicU32,
+    /// The process of the API server.
+    pub(super) api: u32,
+    /// It may trade.
+    pub(super) caller: Caller,
+    /// The broker's next `UserRefNum`.
+    number: AtomicU32,
+    venue: Venue,
+    _folder: Scratch,
 }
 
 impl Site {
-    pub(super) fn start() -> Result<Self, Error> {
-        let exchange = Exchange::start(&Plan::of_bench())?;
-        let (keys, secrets) = (exchange.path("keys.toml"), exchange.path("secrets"));
-        let mut command = beside("rialto-api")?;
-        command.args(["key", "--account", "1001", "--scope", "trade", "--keys", &keys]);
-        let key = String::from_utf8_lossy(&command.output()?.stdout).into_owned();
-        let words: Vec<_> = key.split_whitespace().collect();
-        let &["id", id, "secret", secret] = &words[..] else { return Err(Error::Response(key)) };
-        let mut command = beside("rialto-api")?;
-        command.args(["serve", "--listen", "127.0.0.1:0", "--user", "ALFA01", "--rate", "0"]);
-        command.args(["--connections-max", "20000", "--connections-each", "20000"]);
-        command.args(["--connect", &exchange.order_entry.to_string()]);
-        command.args(["--secrets", &secrets, "--keys", &keys]);
-        command.arg("--config").arg(exchange.config(1));
-        let api = Running::start(&mut command, Path::new(&exchange.path("api.log")))?;
-        let (address, key) = (api.address()?, [id.to_owned(), secret.to_owned()]);
-        // The server rejects orders until it has logged in to the exchange.
-        thread::sleep(Duration::from_secs(1));
-        Ok(Self { api, exchange, address, key, last_number: AtomicU32::new(0) })
+    pub(super) fn start() -> io::Result<Self> {
+        let (folder, plan) = small_venue(Program::Api, "")?;
+        let limits = "api = { rate = 0, connections_max = 20000, connections_each = 20000 }";
+        let mut venue = Venue::try_prepare(&plan.settings(limits))?;
+        venue.open(1, &[])?;
+        let caller = venue.caller(&["--account=1001", "--scope=trade"])?;
+        caller.await_trading()?;
+        let api = venue.companion(1, Program::Api);
+        Ok(Self { api, caller, number: 1.into(), venue, _folder: folder })
     }
 
-    /// CPU time of the server, in hundredths of a second.
-    pub(super) fn cpu_time(&self) -> Result<u64, Error> {
-        let stat = fs::read_to_string(format!("/proc/{}/stat", self.api.id()))?;
-        // The name in parentheses may have spaces; user and system time are the 12th and 13th words
-        // after it.
-        let words = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
-        Ok(words.skip(11).take(2).filter_map(|word| word.parse::<u64>().ok()).sum())
+    pub(super) fn log_in(&self) -> io::Result<SessionClient> {
+        self.venue.log_in(self.venue.public(Endpoint::OrderEntry), "BETA01", 0)
     }
 
-    /// The server's CPU use since `before`, in percent of a core.
-    pub(super) fn cpu_percent_since(&self, before: u64, seconds: u32) -> Result<u64, Error> {
-        Ok((self.cpu_time()? - before) / u64::from(seconds.max(1)))
+    pub(super) fn next_number(&self) -> u32 {
+        self.number.fetch_add(1, Ordering::Relaxed)
+    }
+
+    /// The server's CPU use since it had taken `before_ns`, in percent of a core.
+    pub(super) fn cpu_percent_since(&self, before_ns: u64, seconds: u32) -> io::Result<u64> {
+        let used = cpu_ns(self.api).checked_sub(before_ns);
+        let used = used.ok_or_else(|| io::Error::other("the API server has ended"))?;
+        Ok(used / 10_000_000 / u64::from(seconds.max(1)))
     }
 }

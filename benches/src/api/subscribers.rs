@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::{SinkExt as _, StreamExt as _};
 use rialto::agent::real_time;
+use rialto_site::process;
 use serde_json::json;
 use tokio::net::TcpStream;
 use tokio::runtime::Builder;
@@ -31,18 +32,18 @@ const END: u8 = 2;
 pub(super) fn measure(site: &Site, clients: usize, time: Duration) -> Result<FanOut, Error> {
     let runtime = Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
-        let before = site.api.memory()?;
+        let before = process::memory(site.api)?;
         let mut sockets = Vec::with_capacity(clients);
         while sockets.len() < clients {
             let mut opening = JoinSet::new();
             for _ in sockets.len()..clients.min(sockets.len() + CONNECT_BATCH) {
-                opening.spawn(open(site.address));
+                opening.spawn(open(site.caller.address));
             }
             while let Some(opened) = opening.join_next().await {
                 sockets.push(opened.expect("it does not panic")?);
             }
         }
-        let memory_each = site.api.memory()?.saturating_sub(before) / clients.max(1) as u64;
+        let memory_each = process::memory(site.api)?.saturating_sub(before) / clients.max(1) as u64;
         let phase = Arc::new(AtomicU8::new(IGNORE));
         let mut listening = JoinSet::new();
         for socket in sockets {
@@ -50,7 +51,7 @@ pub(super) fn measure(site: &Site, clients: usize, time: Duration) -> Result<Fan
         }
         // Drain the backlog that built up while the subscribers connected.
         tokio::time::sleep(Duration::from_secs(2)).await;
-        let cpu = site.cpu_time()?;
+        let cpu = process::cpu_ns(site.api);
         phase.store(MEASURE, Ordering::Relaxed);
         tokio::time::sleep(time).await;
         phase.store(END, Ordering::Relaxed);

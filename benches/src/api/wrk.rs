@@ -3,6 +3,8 @@
 use std::io;
 use std::process::Command;
 
+use rialto_site::process;
+
 use super::error::Error;
 use super::report::Reads;
 use super::site::Site;
@@ -16,10 +18,12 @@ pub(super) fn is_missing() -> bool {
 }
 
 pub(super) fn read(site: &Site, path: &str, seconds: u32) -> Result<Reads, Error> {
-    let before = site.cpu_time()?;
+    let before = process::cpu_ns(site.api);
     let mut wrk = Command::new("wrk");
     wrk.args(["--threads", "1", "--connections", CONNECTIONS]);
-    wrk.arg("--duration").arg(format!("{seconds}s")).arg(format!("http://{}{path}", site.address));
+    wrk.arg("--duration")
+        .arg(format!("{seconds}s"))
+        .arg(format!("http://{}{path}", site.caller.address));
     let output = wrk.output().map_err(Error::NoWrk)?;
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     let per_second = per_second(&printed).filter(|_| output.status.success());

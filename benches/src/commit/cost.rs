@@ -2,6 +2,7 @@
 //! cores these figures are disturbed least.
 
 use std::fs;
+use std::io::ErrorKind::NotFound;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -14,13 +15,10 @@ use crate::harness::programs::said;
 /// The CPU time of all threads of a process so far, in nanoseconds. The kernel's work for what a
 /// process sends over a veth pair is part of it.
 pub(super) fn cpu_ns(process: u32) -> Result<u64, BenchError> {
-    let tasks = format!("/proc/{process}/task");
-    let tasks = fs::read_dir(&tasks).map_err(BenchError::file(&tasks))?;
-    // A thread may have ended since it was listed.
-    let of = |task: fs::DirEntry| -> Option<u64> {
-        fs::read_to_string(task.path().join("schedstat")).ok()?.split(' ').next()?.parse().ok()
-    };
-    Ok(tasks.flatten().filter_map(of).sum())
+    let threads = rialto_site::process::of_threads(process, "schedstat");
+    let times = threads.lines().filter_map(|line| line.split(' ').next()?.parse().ok());
+    let missing = || BenchError::file(format!("/proc/{process}/schedstat"))(NotFound.into());
+    times.reduce(u64::saturating_add).ok_or_else(missing)
 }
 
 /// The kernel's tracepoint at the start of every system call.

@@ -10,13 +10,15 @@ use std::time::{Duration, Instant};
 
 use rialto::agent::real_time;
 use rialto::client::{Credentials, SoupClient};
+use rialto::config::venue::Endpoint;
 use rialto::types::SessionId;
 use rialto::wire::soup::LoginRequest;
+use rialto_site::http::{Answer, Caller};
+use rialto_site::{Venue, credentials};
 
 use super::flow::Flow;
-use super::site::{FIX_FIRM, OUCH_FIRMS, PATIENCE, Site, port, retry};
+use super::site::{FIX_FIRM, OUCH_FIRMS, PATIENCE, REST_FIRM, account, port, retry};
 use super::{Args, Failure};
-use crate::api::http::{read_response, signed_request};
 use crate::fix::client::Client;
 use crate::harness::distribution::Distribution;
 use crate::harness::nanos_since;
@@ -40,26 +42,24 @@ pub(super) struct Progress {
 
 pub(super) struct Rest {
     stream: TcpStream,
-    key: [String; 2],
+    caller: Caller,
 }
 
 /// Logs all brokers in, as soon as the gateways serve.
-pub(super) fn connect(site: &Site) -> Result<(Vec<Flow>, Client, Rest), Failure> {
-    let key = site.api_key()?;
+pub(super) fn connect(venue: &Venue) -> Result<(Vec<Flow>, Client, Rest), Failure> {
+    let account = account(REST_FIRM, 0).to_string();
+    let caller = retry(|| Ok(venue.caller(&["--scope=trade", "--account", &account])?))?;
     let rest = retry(|| {
-        let mut rest = Rest { stream: TcpStream::connect(site.api)?, key: key.clone() };
-        rest.stream.set_nodelay(true)?;
-        rest.stream.set_read_timeout(Some(PATIENCE))?;
+        let mut rest =
+            Rest { stream: rialto_site::connect(caller.address)?, caller: caller.clone() };
         rest.trade(0).map(|_| rest)
     })?;
-    let password = site.secret(FIX_FIRM)?;
-    let fix = retry(|| Ok(Client::connect(site.fix, port(FIX_FIRM), &password, PATIENCE)?))?;
+    let fix = retry(|| Ok(Client::log_on(venue, &port(FIX_FIRM))?))?;
     let log_in = |firm| {
-        let credentials = Credentials::new(&port(firm), &site.secret(firm)?);
-        let Credentials { name, secret } = credentials.ok_or("an invalid secret")?;
+        let Credentials { name, secret } = credentials(&venue.secrets(), &port(firm))?;
         let session = SessionId::BLANK;
         let login = LoginRequest { name, secret, session, sequence: 0, heartbeat_timeout_ms: None };
-        let mut connection = SoupClient::connect(site.ouch, PATIENCE)?;
+        let mut connection = SoupClient::connect(venue.public(Endpoint::OrderEntry), PATIENCE)?;
         connection.login(&login, PATIENCE)?;
         Ok(Flow::new(connection, firm))
     };
@@ -106,15 +106,7 @@ pub(super) fn ouch(
 }
 
 pub(super) fn fix(mut client: Client, progress: &Progress) -> Result<Distribution, Failure> {
-    with_share(FIX_SHARE, progress, |_| {
-        let start = Instant::now();
-        client.enter(1, "0")?;
-        client.await_reports(1)?;
-        let time = nanos_since(start);
-        client.cancel()?;
-        client.await_reports(1)?;
-        Ok(time)
-    })
+    with_share(FIX_SHARE, progress, |_| Ok(client.bid()?))
 }
 
 pub(super) fn rest(mut client: Rest, progress: &Progress) -> Result<Distribution, Failure> {
@@ -148,23 +140,23 @@ impl Rest {
         let order = serde_json::json!({
             "symbol": "ACME", "side": "BUY", "quantity": "1", "price": "24.00", "clientOrderId": id,
         });
-        self.call(("POST", "/v1/order", &order.to_string()))?;
+        self.call("POST", "/v1/order", &order.to_string())?;
         let time = nanos_since(start);
-        self.call(("DELETE", &format!("/v1/order/client:{id}"), ""))?;
+        self.call("DELETE", &format!("/v1/order/client:{id}"), "")?;
         Ok(time)
     }
 
     /// Both requests are idempotent, so one that a busy server has not answered is repeated.
-    fn call(&mut self, request: (&str, &str, &str)) -> Result<(), Failure> {
+    fn call(&mut self, method: &str, path: &str, body: &str) -> Result<(), Failure> {
         let start = Instant::now();
         loop {
-            let (time, server) =
-                ((real_time().0 / 1_000_000).to_string(), self.stream.peer_addr()?);
-            self.stream.write_all(&signed_request(server, &self.key, &time, request))?;
-            match read_response(&mut self.stream)? {
-                (200 | 201, _) => return Ok(()),
-                (503 | 504, _) if start.elapsed() < PATIENCE => thread::sleep(super::LOOK),
-                (status, body) => return Err(format!("{status} {body}").into()),
+            let time = real_time().0 / 1_000_000;
+            self.stream.write_all(&self.caller.prepare(time, method, path, body))?;
+            let answer = Answer::read(&self.stream)?;
+            match answer.status {
+                200 | 201 => return Ok(()),
+                503 | 504 if start.elapsed() < PATIENCE => thread::sleep(super::LOOK),
+                status => return Err(format!("{status} {}", answer.text()).into()),
             }
         }
     }

@@ -81,20 +81,21 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
         return Err(BenchError::NoRoom { path: args.disk.clone(), need, free });
     }
     let (host, folder) = (Host::look(&[])?, scratch(&args.disk, "day")?);
-    let day =
-        Site::start(args, folder.path()).and_then(|site| live(args, site)).map_err(|why| {
-            let said = format!("{why}\n{}", site::last_warnings(folder.path()));
-            BenchError::Program { program: "the day".to_owned(), said: said.trim_end().to_owned() }
-        })?;
+    let failed = |why: Failure, log: &str| {
+        let said = format!("{why}\n{}", site::last_warnings(log));
+        BenchError::Program { program: "the day".to_owned(), said: said.trim_end().to_owned() }
+    };
+    let mut site = Site::start(args, folder.path()).map_err(|why| failed(why, ""))?;
+    let day = live(args, &mut site).map_err(|why| failed(why, &site.venue.log_text(1)))?;
     if let Some(path) = &args.plot {
         fs::write(path, day.plot(&host)).map_err(BenchError::file(path))?;
     }
     Ok(day.outcome(args, &host))
 }
 
-fn live(args: &Args, mut site: Site) -> Result<Day, Failure> {
-    let (ouch, fix, rest) = brokers::connect(&site)?;
-    let mut processes = Processes::of(&site)?;
+fn live(args: &Args, site: &mut Site) -> Result<Day, Failure> {
+    let (ouch, fix, rest) = brokers::connect(&site.venue)?;
+    let mut processes = Processes::of(site)?;
     let (progress, start) = (Progress::default(), Instant::now());
     let brokers = thread::scope(|scope| {
         let threads = [
@@ -124,8 +125,8 @@ fn live(args: &Args, mut site: Site) -> Result<Day, Failure> {
     }
     site.stop_and_compare_books()?;
     if !args.drop_segments {
-        processes.restart_node(&mut site)?;
-        processes.close(&site)?;
+        processes.restart_node(site)?;
+        processes.close(site)?;
     }
     let [orders, cancels] = [progress.orders, progress.cancels].map(|count| count.load(Relaxed));
     let (stored, programs) = (site.stored(), processes.measured());

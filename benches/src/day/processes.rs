@@ -4,15 +4,15 @@
 //! A restart and the close last until the program is idle again.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{fs, thread};
 
 use rialto::counters::CounterReader;
-use rialto_site::signal;
+use rialto_site::process::{companions, cpu_ns, field, of_threads, read};
+use rialto_site::{output, signal};
 
 use super::Failure;
-use super::site::{Site, entries, retry};
+use super::site::{Site, retry, start_node};
 use crate::harness::nanos;
 
 /// The time between two looks.
@@ -20,8 +20,6 @@ pub(super) const LOOK: Duration = Duration::from_millis(100);
 /// A process is idle once it has taken less than `BUSY_NS` of each `LOOK` for so long.
 const QUIET: Duration = Duration::from_millis(1_500);
 const BUSY_NS: u64 = 30_000_000;
-/// The unit of times in `/proc`.
-const TICK_NS: u64 = 10_000_000;
 /// The size of segments that `init` sets.
 const SEGMENT_BYTES: u64 = 64 << 20;
 
@@ -54,42 +52,8 @@ pub(super) struct Processes {
     began: [Vec<Instant>; 2],
 }
 
-fn read(process: u32, file: &str) -> String {
-    fs::read_to_string(format!("/proc/{process}/{file}")).unwrap_or_default()
-}
-
-fn field(process: u32, file: &str, name: &str) -> Option<u64> {
-    let text = read(process, file);
-    text.lines().find_map(|line| line.strip_prefix(name)?.split_whitespace().next()?.parse().ok())
-}
-
-/// User and system time, the 12th and 13th words after the name, which may have spaces.
-fn cpu_ns(process: u32) -> u64 {
-    let stat = read(process, "stat");
-    let words = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
-    TICK_NS * words.skip(11).take(2).filter_map(|word| word.parse::<u64>().ok()).sum::<u64>()
-}
-
 fn written_bytes(process: u32) -> u64 {
     field(process, "io", "write_bytes:").unwrap_or(0)
-}
-
-/// A file of each thread.
-fn of_threads(process: u32, file: &str) -> String {
-    let threads = entries(Path::new(&format!("/proc/{process}/task")));
-    threads.filter_map(|thread| fs::read_to_string(thread.path().join(file)).ok()).collect()
-}
-
-/// The node's companions and its shadow engine, by name.
-fn children(node: u32) -> BTreeMap<String, u32> {
-    let named = |id: &str| {
-        let id = id.parse().ok()?;
-        let line = read(id, "cmdline");
-        let companion = line.rsplit_once("/companions/").and_then(|it| it.1.split('/').next());
-        let name = companion.filter(|_| !line.contains("\0confined\0"));
-        Some((name.or(line.contains("\0replay\0").then_some("shadow"))?.to_owned(), id))
-    };
-    of_threads(node, "children").split_whitespace().filter_map(named).collect()
 }
 
 /// The newest segment of a log that a process has mapped.
@@ -124,14 +88,15 @@ fn settle(
 
 impl Processes {
     pub(super) fn of(site: &Site) -> Result<Self, Failure> {
-        let own = [("node", site.node.id()), ("subscriber", site.subscriber.id())];
-        let all = children(site.node.id()).into_iter().chain(own.map(|it| (it.0.to_owned(), it.1)));
+        let own = [("node", site.venue.id(1)), ("subscriber", site.subscriber.id())];
+        let all =
+            companions(site.venue.id(1)).into_iter().chain(own.map(|it| (it.0.to_owned(), it.1)));
         let begin = |(name, id)| {
             let (cpu_ns, written_bytes) = (cpu_ns(id), written_bytes(id));
             let measured = Measured { cpu_ns, written_bytes, ..Measured::default() };
             (name, Process { id, measured, ..Process::default() })
         };
-        let counters = CounterReader::open(&site.config.logs().directory)?;
+        let counters = CounterReader::open(&site.venue.logs(1))?;
         Ok(Self { all: all.map(begin).collect(), counters, began: Default::default() })
     }
 
@@ -200,11 +165,11 @@ impl Processes {
 
     pub(super) fn restart_node(&mut self, site: &mut Site) -> Result<(), Failure> {
         let start = Instant::now();
-        site.start_node()?;
+        start_node(&mut site.venue)?;
         let node = self.all.get_mut("node").ok_or("no node")?;
-        (node.id, node.measured.restart_ns) = (site.node.id(), Some(nanos(start.elapsed())));
+        (node.id, node.measured.restart_ns) = (site.venue.id(1), Some(nanos(start.elapsed())));
         for (name, process) in self.companions() {
-            process.id = successor(site.node.id(), name, process.id)?;
+            process.id = successor(site.venue.id(1), name, process.id)?;
         }
         Ok(())
     }
@@ -214,7 +179,7 @@ impl Processes {
         let ids: Vec<_> = self.companions().map(|(_, process)| process.id).collect();
         settle(&ids, || Ok(()))?;
         let before: Vec<_> = ids.iter().copied().map(cpu_ns).collect();
-        site.end_day()?;
+        output(&mut site.venue.command(1, &["market", "day-end"]))?;
         let busy = settle(&ids, || Ok(()))?;
         retry(|| Ok(site.is_archived().then_some(()).ok_or("the day was not archived")?))?;
         for ((_, Process { id, measured, .. }), before) in self.companions().zip(before) {
@@ -230,6 +195,6 @@ impl Processes {
 }
 
 fn successor(node: u32, name: &str, old: u32) -> Result<u32, Failure> {
-    let new = || children(node).remove(name).filter(|id| *id != old);
+    let new = || companions(node).remove(name).filter(|id| *id != old);
     retry(|| Ok(new().ok_or_else(|| format!("{name} does not start again"))?))
 }

@@ -2,18 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::net::{Ipv4Addr, SocketAddr};
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use rialto::config::venue::Endpoint;
-use rialto::config::{CONFIG_VARIABLE, Config};
-use rialto_site::{Running, signal};
+use rialto::config::venue::Program;
+use rialto_site::{Running, Venue, VenuePlan, output, signal};
 
 use super::{Args, Failure, KEPT_GIB, LOOK};
-use crate::harness::programs::{exe, said, tied};
+use crate::harness::programs::exe;
 use crate::wire::step::Feed;
 
 pub(super) const SYMBOLS: usize = 100;
@@ -21,23 +18,12 @@ pub(super) const SYMBOLS: usize = 100;
 pub(super) const ACCOUNTS: u32 = 10;
 pub(super) const OUCH_FIRMS: u32 = 8;
 pub(super) const FIX_FIRM: u32 = OUCH_FIRMS;
-const REST_FIRM: u32 = FIX_FIRM + 1;
+pub(super) const REST_FIRM: u32 = FIX_FIRM + 1;
 pub(super) const PATIENCE: Duration = Duration::from_mins(1);
 
 pub(super) struct Site {
-    pub(super) node: Running,
     pub(super) subscriber: Running,
-    pub(super) config: Config,
-    pub(super) ouch: SocketAddr,
-    pub(super) fix: SocketAddr,
-    pub(super) api: SocketAddr,
-    shell: Shell,
-}
-
-/// Runs `rialto` in the bench's directory.
-struct Shell {
-    program: PathBuf,
-    folder: PathBuf,
+    pub(super) venue: Venue,
 }
 
 pub(super) fn symbol(rank: usize) -> String {
@@ -101,30 +87,13 @@ pub(super) fn retry<T>(mut attempt: impl FnMut() -> Result<T, Failure>) -> Resul
     }
 }
 
-pub(super) fn last_warnings(folder: &Path) -> String {
-    let log = fs::read_to_string(folder.join("log")).unwrap_or_default();
+pub(super) fn last_warnings(log: &str) -> String {
     let warnings: Vec<_> = log.lines().filter(|line| !line.contains("INFO")).collect();
     warnings[warnings.len().saturating_sub(10)..].join("\n")
 }
 
-impl Shell {
-    fn command(&self, words: &str) -> Command {
-        let mut command = tied(&self.program);
-        command.args(words.split(' ')).current_dir(&self.folder);
-        command.env(CONFIG_VARIABLE, self.folder.join("venue/node.toml"));
-        command
-    }
-
-    fn run(&self, words: &str) -> Result<String, Failure> {
-        Ok(said(&mut self.command(words)).map_err(|error| error.to_string())?)
-    }
-
-    fn start_node(&self) -> Result<Running, Failure> {
-        Ok(Running::start(
-            &mut self.command("run --books-out node.books"),
-            &self.folder.join("log"),
-        )?)
-    }
+pub(super) fn start_node(venue: &mut Venue) -> Result<(), Failure> {
+    Ok(venue.open(1, &["--books-out", &venue.path("node.books")])?)
 }
 
 impl Site {
@@ -133,54 +102,22 @@ impl Site {
             Some(directory) => std::path::absolute(directory.join("rialto"))?,
             None => exe().map_err(|error| error.to_string())?.with_file_name("rialto"),
         };
-        let shell = Shell { program, folder: std::path::absolute(folder)? };
-        // Addresses of its own, so that a venue or another bench may run on this host.
-        let [low, high, ..] = std::process::id().to_le_bytes();
-        let (ip, group) =
-            (Ipv4Addr::new(127, high, low, 200), format!("239.254.{high}.{low}:18100"));
-        let mut settings = format!(
-            "order_entry.messages_per_second_max = 1000000\napi.rate = 0\n\
-             feed = {{ group = '{group}', source = '127.0.0.1' }}\n\
-             recovery.requests = '{ip}:18101'\n"
-        );
+        let mut plan = VenuePlan::of_bench(program, std::path::absolute(folder)?)
+            .market(market(args.open_orders)?)
+            .init_arguments(&["--api-firm", &code(REST_FIRM)])
+            .settings("order_entry.messages_per_second_max = 1000000\napi.rate = 0");
         if args.drop_segments {
-            writeln!(settings, "venue.without = ['reporter', 'days', 'desk']")?;
-            writeln!(
-                settings,
-                "retention = {{ keep = 'needed', gib = {KEPT_GIB}, load_test = true }}"
-            )?;
+            let kept =
+                format!("retention = {{ keep = 'needed', gib = {KEPT_GIB}, load_test = true }}");
+            plan = plan.only(&[Program::Api, Program::Fix, Program::Metrics]).settings(&kept);
         }
-        fs::write(folder.join("settings.toml"), settings)?;
-        fs::write(folder.join("market.toml"), market(args.open_orders)?)?;
-        shell.run(&format!(
-            "init --market market.toml --settings settings.toml --directory venue --address {ip} \
-             --port-base 18000 --api-firm {}",
-            code(REST_FIRM)
-        ))?;
-        let node = shell.start_node()?;
-        let mut feed = shell.command(&format!(
-            "feed --group {group} --recover {ip}:18101 --from-start --quiet --json --books-out \
-             feed.books"
-        ));
-        let subscriber = Running::spawn(&mut feed, &folder.join("log"))?;
-        let config = Config::load(&shell.folder.join("venue/node.toml"))?;
-        let venue = config.venue().ok_or("init has made no venue")?;
-        let [ouch, fix, api] =
-            [Endpoint::OrderEntry, Endpoint::Fix, Endpoint::Api].map(|at| venue.public(at).into());
-        Ok(Self { node, subscriber, config, ouch, fix, api, shell })
-    }
-
-    pub(super) fn secret(&self, firm: u32) -> Result<String, Failure> {
-        Ok(rialto_site::secret(&self.shell.folder.join("venue/secrets.txt"), &port(firm))?)
-    }
-
-    pub(super) fn api_key(&self) -> Result<[String; 2], Failure> {
-        let words = format!("api key --scope trade --account {}", account(REST_FIRM, 0));
-        let key = retry(|| self.shell.run(&words))?;
-        match key.split_whitespace().collect::<Vec<_>>()[..] {
-            ["id", id, "secret", secret] => Ok([id, secret].map(str::to_owned)),
-            _ => Err("`rialto api key` has printed no key".into()),
-        }
+        let mut venue = Venue::try_prepare(&plan)?;
+        let (group, requests) = (venue.feed().to_string(), format!("{}:18101", venue.ip(1)));
+        venue.configure(1, &format!("feed.source = '127.0.0.1'\nrecovery.requests = '{requests}'"));
+        start_node(&mut venue)?;
+        let mut feed = venue.command(1, &["feed", "--group", &group, "--recover", &requests]);
+        feed.args(["--from-start", "--quiet", "--json", "--books-out", &venue.path("feed.books")]);
+        Ok(Self { subscriber: Running::spawn(&mut feed, &venue.folder.join("1.log"))?, venue })
     }
 
     /// Returns the number of the feed's messages, if none is missing.
@@ -195,21 +132,14 @@ impl Site {
     }
 
     pub(super) fn stop_and_compare_books(&mut self) -> Result<(), Failure> {
-        stop(&mut self.node);
-        self.shell.run("books-diff node.books feed.books").map(drop)
-    }
-
-    pub(super) fn start_node(&mut self) -> Result<(), Failure> {
-        self.node = self.shell.start_node()?;
-        Ok(())
-    }
-
-    pub(super) fn end_day(&self) -> Result<(), Failure> {
-        self.shell.run("market day-end").map(drop)
+        stop(self.venue.node(1));
+        self.venue.kill(1);
+        let books = ["node.books", "feed.books"].map(|name| self.venue.path(name));
+        Ok(output(self.venue.command(1, &["books-diff"]).args(books)).map(drop)?)
     }
 
     pub(super) fn is_archived(&self) -> bool {
-        let mut days = entries(&self.shell.folder.join("venue/archive"));
+        let mut days = entries(&self.venue.directory(1).join("archive"));
         days.any(|day| day.path().join("manifest.json").exists())
     }
 
@@ -217,17 +147,11 @@ impl Site {
     pub(super) fn stored(&self) -> BTreeMap<&'static str, u64> {
         let parts =
             ["logs/commands", "logs/events", "logs/snapshots", "reporter", "archive", "fix", "api"];
-        parts.map(|part| (part, bytes_below(&self.shell.folder.join("venue").join(part)))).into()
+        parts.map(|part| (part, bytes_below(&self.venue.directory(1).join(part)))).into()
     }
 }
 
-impl Drop for Site {
-    /// In order, so that no companion writes while the directory is removed.
-    fn drop(&mut self) {
-        stop(&mut self.node);
-    }
-}
-
+/// Without a time limit, which the end of a long day may exceed.
 fn stop(program: &mut Running) {
     if program.status().is_none() {
         signal(program.id(), "TERM");
@@ -237,7 +161,7 @@ fn stop(program: &mut Running) {
     }
 }
 
-pub(super) fn entries(directory: &Path) -> impl Iterator<Item = fs::DirEntry> + use<> {
+fn entries(directory: &Path) -> impl Iterator<Item = fs::DirEntry> + use<> {
     fs::read_dir(directory).into_iter().flatten().flatten()
 }
 

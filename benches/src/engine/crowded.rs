@@ -2,8 +2,6 @@
 //!
 //! Measures the growth of the memory that the system has given to this process.
 
-use std::fs;
-
 use rialto::engine::{Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto::order_manager::Capacity;
 use rialto::types::command::NewOrder;
@@ -18,7 +16,6 @@ const CROWD: Crowd = Crowd { firms: 100, ports: 200, accounts: 1_000 };
 const INSTRUMENTS: u16 = 100;
 /// Number of prices on each side of each book.
 const PRICES: u64 = 1_000;
-const PAGE_BYTES: u64 = 4_096;
 
 /// Fills an engine that is made for `orders` orders, and returns the memory it then takes, in
 /// bytes.
@@ -73,11 +70,7 @@ fn order(number: u64, epochs: &[Epoch]) -> NewOrder {
 
 /// The memory that the system has given to this process, in bytes.
 fn resident_bytes() -> Result<u64, BenchError> {
-    const STATM: &str = "/proc/self/statm";
-    let file = |source| BenchError::File { path: STATM.into(), source };
-    let statm = fs::read_to_string(STATM).map_err(file)?;
-    let pages = statm.split(' ').nth(1).and_then(|pages| pages.parse::<u64>().ok());
-    Ok(pages.unwrap_or(0) * PAGE_BYTES)
+    rialto_site::process::memory("self").map_err(BenchError::file("/proc/self/status"))
 }
 
 #[cfg(test)]

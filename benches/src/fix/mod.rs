@@ -1,37 +1,36 @@
 //! `rialto bench fix`: order latency through the FIX gateway compared with OUCH, and the gateway's
-//! throughput. It starts its own node on the loopback interface.
+//! throughput. It starts its own venue on the loopback interface.
 
 pub(crate) mod client;
 mod relay;
-mod site;
 
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-use rialto::client::{Incoming, SessionClient};
-use rialto::types::{Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
-use rialto::wire::ouch::{Cancel, Enter, Options};
+use rialto::config::venue::{Endpoint, Program};
 use rialto_runtime::quantile::quantiles;
+use rialto_site::{Venue, process};
 use serde::Serialize;
 use serde_json::json;
 
 use self::client::Client;
-use self::site::Site;
 use crate::error::BenchError;
 use crate::harness::figures::{Better, Figure, Figures, float};
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
-use crate::harness::programs::beside;
-use crate::harness::{Common, PATIENCE, nanos_since};
+use crate::harness::programs::{has_venue, small_venue};
+use crate::harness::{Common, nanos_since, ouch};
 
 /// The program under test.
 pub(crate) const GATEWAY: &str = "rialto-fix";
 
 /// Arguments of `rialto bench fix`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "The programs rialto and rialto-fix of the same build must be in this \
-    program's directory. All connections stay on the loopback interface.")]
+#[command(
+    after_help = "The programs rialto, rialto-venue and rialto-fix of the same build must be \
+    in this program's directory. All connections stay on the loopback interface."
+)]
 pub(crate) struct Args {
     /// Duration of each measurement, in seconds: 1 to 60.
     #[arg(long, value_name = "S", default_value_t = 10)]
@@ -105,7 +104,7 @@ pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
 }
 
 fn report(args: &Args) -> Result<Report, BenchError> {
-    beside(GATEWAY)?;
+    has_venue(GATEWAY)?;
     let failed = |error: io::Error| BenchError::Program {
         program: "the bench".to_owned(),
         said: error.to_string(),
@@ -158,13 +157,27 @@ fn table(report: &Report) -> String {
     out
 }
 
-/// Starts a node and a gateway, and measures them.
+/// The port of a session. Session 0 measures latency, and the others throughput.
+fn port(session: u16) -> String {
+    format!("FIX{session:03}")
+}
+
+/// Starts a venue, and measures it.
 fn measure(args: &Args, spins: bool) -> io::Result<Measured> {
-    let site = Site::start(args.sessions, spins)?;
+    let entry = |name: &str, firm, account| {
+        format!(
+            "\n[[port]]\nname = '{name}'\nfirm = '{firm}'\nkind = 'order_entry'\n\
+             default_account = {account}\ndisconnect = 'keep'\n"
+        )
+    };
+    let ports: String = (0..=args.sessions).map(|at| entry(&port(at), "ALFA", 1001)).collect();
+    let (_folder, plan) = small_venue(Program::Fix, &(ports + &entry("RELAY1", "BETA", 2001)))?;
+    let mut venue = Venue::try_prepare(&plan.settings(&format!("fix.spin = {spins}")))?;
+    venue.open(1, &[])?;
     let time = Duration::from_secs(args.options.at_most(args.seconds, 2));
-    let [fix, ouch, relay] = latency(&site, time)?;
-    let before = site.gateway.memory()?;
-    let (orders_per_second, after) = throughput(&site, args, time)?;
+    let [fix, ouch, relay] = latency(&venue, time)?;
+    let before = process::memory(venue.companion(1, Program::Fix))?;
+    let (orders_per_second, after) = throughput(&venue, args, time)?;
     let hundredths = fix.p50_ns * 100 / ouch.p50_ns.max(1);
     Ok(Measured {
         fix,
@@ -183,65 +196,32 @@ fn times(nanos: &[u64]) -> Times {
 
 /// Interleaves orders over FIX, over OUCH and over relayed OUCH, so that all three see the same
 /// load on the host.
-fn latency(site: &Site, time: Duration) -> io::Result<[Times; 3]> {
-    let mut fix = Client::log_on(site, 0)?;
-    let mut ouch = site.exchange.log_in("BETA01")?;
-    let mut relayed = site.relayed()?;
+fn latency(venue: &Venue, time: Duration) -> io::Result<[Times; 3]> {
+    let mut fix = Client::log_on(venue, &port(0))?;
+    let address = venue.public(Endpoint::OrderEntry);
+    let mut direct = venue.log_in(address, "BETA01", 0)?;
+    let mut relayed = venue.log_in(relay::start(address)?, "RELAY1", 0)?;
     let (mut by_fix, mut by_ouch, mut by_relay) = (Vec::new(), Vec::new(), Vec::new());
     let end = Instant::now() + time;
     for number in 1.. {
         if Instant::now() > end {
             break;
         }
-        let start = Instant::now();
-        fix.enter(1, "0")?;
-        fix.await_reports(1)?;
-        by_fix.push(nanos_since(start));
-        fix.cancel()?;
-        fix.await_reports(1)?;
-        by_ouch.push(enter(&mut ouch, number)?);
-        by_relay.push(enter(&mut relayed, number)?);
+        by_fix.push(fix.bid()?);
+        by_ouch.push(ouch::bid(&mut direct, number, "ACME", "24.00")?);
+        by_relay.push(ouch::bid(&mut relayed, number, "ACME", "24.00")?);
     }
     Ok([by_fix, by_ouch, by_relay].map(|nanos| times(&nanos)))
 }
 
-/// Enters an order over OUCH, and cancels it. Returns the time to its acceptance.
-fn enter(session: &mut SessionClient, number: u32) -> io::Result<u64> {
-    let symbol = Symbol::new("ACME").expect("a symbol of the market");
-    let number = UserRefNum(number);
-    let (quantity, price) = (Quantity(1), Price(240_000));
-    let order = Enter::new(number, Side::Buy, quantity, symbol, price, TimeInForce::Day);
-    let start = Instant::now();
-    session.enter(&order, &Options::default()).map_err(io::Error::other)?;
-    session.flush().map_err(io::Error::other)?;
-    await_message(session, b'A')?;
-    let took = nanos_since(start);
-    session
-        .cancel(&Cancel::new(number, Quantity::ZERO), &Options::default())
-        .map_err(io::Error::other)?;
-    session.flush().map_err(io::Error::other)?;
-    await_message(session, b'C')?;
-    Ok(took)
-}
-
-fn await_message(session: &mut SessionClient, kind: u8) -> io::Result<()> {
-    loop {
-        match session.receive(PATIENCE).map_err(io::Error::other)? {
-            Some(Incoming::Message { message, .. }) if message[0] == kind => return Ok(()),
-            Some(Incoming::Message { message, .. }) if message[0] != b'J' => {}
-            other => return Err(io::Error::other(format!("unexpected answer {other:?}"))),
-        }
-    }
-}
-
 /// Orders per second over all sessions, and the gateway's memory once they are logged on. One
 /// thread serves the sessions round-robin: it reads a window's reports, then sends the next window.
-fn throughput(site: &Site, args: &Args, time: Duration) -> io::Result<(u64, u64)> {
+fn throughput(venue: &Venue, args: &Args, time: Duration) -> io::Result<(u64, u64)> {
     // The book is empty, so each IOC order gets exactly one report.
     const IOC: &str = "3";
-    let clients = (1..=args.sessions).map(|index| Client::log_on(site, index));
+    let clients = (1..=args.sessions).map(|index| Client::log_on(venue, &port(index)));
     let mut clients = clients.collect::<io::Result<Vec<_>>>()?;
-    let memory = site.gateway.memory()?;
+    let memory = process::memory(venue.companion(1, Program::Fix))?;
     let (start, mut orders) = (Instant::now(), 0);
     clients.iter_mut().try_for_each(|client| client.enter(args.window, IOC))?;
     let mut is_running = true;

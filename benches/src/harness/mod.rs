@@ -6,6 +6,7 @@ pub(crate) mod distribution;
 pub(crate) mod figures;
 pub(crate) mod floors;
 pub(crate) mod host;
+pub(crate) mod ouch;
 pub(crate) mod outcome;
 pub(crate) mod plot;
 pub(crate) mod programs;

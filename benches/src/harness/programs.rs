@@ -1,14 +1,18 @@
 //! The programs that a bench starts: this one again, and those beside it, which are of the same
 //! build.
 
-use std::env;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
+use std::{env, io};
 
 use rialto::cli::CliError;
 use rialto::cli::logging::pass_on;
+use rialto::config::venue::Program;
 use rialto_lab::network::{self, Children, ProcessId, Said};
+use rialto_lab::scratch::{Scratch, temp_dir_on_disk};
+pub(crate) use rialto_site::tied;
+use rialto_site::{SMALL_MARKET, VenuePlan};
 use serde::de::DeserializeOwned;
 
 use crate::error::BenchError;
@@ -27,18 +31,25 @@ pub(crate) fn beside(package: &'static str) -> Result<Command, BenchError> {
     if path.exists() { Ok(logging_alike(Command::new(path))) } else { Err(missing(path, package)) }
 }
 
+/// Checks that the programs of a venue with this companion are built.
+pub(crate) fn has_venue(companion: &'static str) -> Result<(), BenchError> {
+    beside(companion).and(beside("rialto-venue")).map(drop)
+}
+
 /// This program in the brokers' namespace of a lab, which reaches the node only over the network.
 pub(crate) fn this_beyond_the_wire() -> Result<Command, BenchError> {
     let command = network::neighbour_beyond_the_wire(THIS)?;
     command.map_or_else(|| Err(missing(exe()?, THIS)), |command| Ok(logging_alike(command)))
 }
 
-/// A program that gets SIGTERM when this process ends, however it ends. Outside a lab nothing else
-/// would stop a node that spins.
-pub(crate) fn tied(program: &Path) -> Command {
-    let mut command = Command::new("setpriv");
-    command.args(["--pdeathsig", "TERM"]).arg(program);
-    command
+/// The plan of a venue with one companion, and its directory, which must outlive the venue. The
+/// market is `hwconfig/market-small.toml` with more cash, followed by `ports`.
+pub(crate) fn small_venue(program: Program, ports: &str) -> io::Result<(Scratch, VenuePlan)> {
+    let folder = super::scratch(temp_dir_on_disk(), program.name());
+    let folder = folder.map_err(|error| io::Error::other(error.to_string()))?;
+    let rialto = env::current_exe()?.with_file_name("rialto");
+    let plan = VenuePlan::of_bench(rialto, folder.path().into()).only(&[program]);
+    Ok((folder, plan.market(SMALL_MARKET.replace("\"1000000.00\"", "\"900000000.00\"") + ports)))
 }
 
 /// A program whose log has the form of this one's.

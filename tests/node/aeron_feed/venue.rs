@@ -1,9 +1,9 @@
-//! The feed over Aeron in a venue, whose hosts all have the same file.
+//! A venue that replicates and publishes over Aeron. All its hosts have the same `[recovery]`.
 
 use std::fs;
 
 use rialto_config::venue::Program;
-use rialto_site::{Port, Running, Scratch, Venue, VenuePlan, eventually, rialto};
+use rialto_site::{Port, Running, Scratch, Transport, Venue, VenuePlan, eventually, rialto};
 
 #[test]
 fn every_host_publishes_at_its_own_address_and_no_companion_gets_the_socket() {
@@ -11,7 +11,7 @@ fn every_host_publishes_at_its_own_address_and_no_companion_gets_the_socket() {
     let port = claim.address.port();
     let keys = format!("control_port = {port}\nshared_memory = '{}'", memory.display());
     let plan = VenuePlan::new(3).only(&[]).settings(&format!("[recovery.aeron]\n{keys}"));
-    let venue = Venue::start(&plan);
+    let mut venue = Venue::start(&plan.transport(Transport::Aeron));
     let mut command = rialto();
     command.args(["feed", "--shared-memory"]).arg(&*memory);
     for host in 1..=3 {
@@ -42,4 +42,10 @@ fn every_host_publishes_at_its_own_address_and_no_companion_gets_the_socket() {
         let file = fs::read_link(file.path()).unwrap_or_default().display().to_string();
         assert!(!inodes.contains(&file), "the link has {file}");
     }
+
+    venue.broker("BETA01").offers(100, "ACME", "25.00");
+    venue.kill(venue.leader());
+    let mut buyer = venue.broker("ALFA01");
+    buyer.bids(100, "ACME", "25.00");
+    buyer.must_hear(&["executed #1 100 25.00 R"]);
 }

@@ -12,7 +12,6 @@ mod node;
 mod requests;
 mod stages;
 
-use std::fs;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -22,6 +21,7 @@ use rialto::wire::ouch::Outbound;
 use rialto::wire::soup::{self, Packet};
 use rialto_lab::workloads::Workload;
 use rialto_runtime::quantile::{median, quantiles};
+use rialto_site::process;
 use serde_json::{Value, json};
 
 use self::cable::Cable;
@@ -112,11 +112,11 @@ fn run(
     }
     // Its pages are there, so that page faults are those of the node.
     let mut times = prefaulted_room(0, measured.len());
-    let begun = Kernel::so_far()?;
+    let begun = Kernel::so_far();
     for request in measured {
         times.push(nanos(ask(node, cable, request, &mut answer)?));
     }
-    let ended = Kernel::so_far()?;
+    let ended = Kernel::so_far();
     let kernel = Kernel {
         page_faults: ended.page_faults - begun.page_faults,
         preemptions: ended.preemptions - begun.preemptions,
@@ -163,21 +163,11 @@ fn check(answer: &[u8]) -> Result<(), BenchError> {
 
 impl Kernel {
     /// The counts of the calling thread.
-    fn so_far() -> Result<Self, BenchError> {
-        const STAT: &str = "/proc/thread-self/stat";
-        const STATUS: &str = "/proc/thread-self/status";
-        let stat = fs::read_to_string(STAT).map_err(BenchError::file(STAT))?;
-        let status = fs::read_to_string(STATUS).map_err(BenchError::file(STATUS))?;
-        // The name of the thread may have blanks. Faults without and with a disk are the eighth and
-        // the tenth field after it.
-        let fields = stat.rsplit_once(") ").map_or("", |(_, fields)| fields);
-        let field = |place| fields.split(' ').nth(place)?.parse::<u64>().ok();
-        let switches =
-            status.lines().find_map(|line| line.strip_prefix("nonvoluntary_ctxt_switches:"));
-        Ok(Self {
-            page_faults: field(7).unwrap_or(0) + field(9).unwrap_or(0),
-            preemptions: switches.and_then(|count| count.trim().parse().ok()).unwrap_or(0),
-        })
+    fn so_far() -> Self {
+        let switches = process::field("thread-self", "status", "nonvoluntary_ctxt_switches:");
+        // Minor and major faults.
+        let page_faults = process::stat("thread-self", &[10, 12]);
+        Self { page_faults, preemptions: switches.unwrap_or(0) }
     }
 }
 

@@ -1,5 +1,6 @@
 //! Commands that end by themselves.
 
+use std::io;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
@@ -9,6 +10,14 @@ use crate::wait::poll;
 /// The program `rialto` of this build. Cargo builds it for the tests of its own package only.
 pub fn rialto() -> Command {
     Command::new(profile_directory().join("rialto"))
+}
+
+/// A program that gets SIGTERM when the calling thread ends, however it ends. Outside a lab nothing
+/// else would stop a node that spins.
+pub fn tied(program: &Path) -> Command {
+    let mut command = Command::new("setpriv");
+    command.args(["--pdeathsig", "TERM"]).arg(program);
+    command
 }
 
 /// A third-party program. Panics with the Debian package to install if it is not in `PATH`.
@@ -42,14 +51,23 @@ pub fn succeeds(command: &mut Command) -> String {
     run(command).must_succeed()
 }
 
-/// Runs a command that must succeed, and returns its output without its error output.
+/// Runs a command. Returns its output if it succeeds, and else all that it has printed.
+pub fn output(command: &mut Command) -> io::Result<String> {
+    let program = command.get_program().display().to_string();
+    let failed = |why: String| io::Error::other(format!("{program}: {why}"));
+    let Output { status, stdout, stderr } = command.output().map_err(|e| failed(e.to_string()))?;
+    let [stdout, stderr] = [&stdout, &stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    if status.success() {
+        Ok(stdout.into())
+    } else {
+        Err(failed(format!("{status}: {stdout}{stderr}")))
+    }
+}
+
+/// As [`output`], for a command that must succeed.
 #[track_caller]
 pub fn prints(command: &mut Command) -> String {
-    let output = command.output();
-    let Output { status, stdout, stderr } = output.unwrap_or_else(|e| panic!("{command:?}: {e}"));
-    let [stdout, stderr] = [&stdout, &stderr].map(|bytes| String::from_utf8_lossy(bytes));
-    assert!(status.success(), "{command:?}, {status}: {stdout}{stderr}");
-    stdout.into_owned()
+    output(command).unwrap_or_else(|error| panic!("{command:?}: {error}"))
 }
 
 /// Runs a command that must fail by itself with status 1, and returns its error output.

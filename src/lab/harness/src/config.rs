@@ -4,7 +4,8 @@ use std::net::{SocketAddr, SocketAddrV4};
 use std::path::Path;
 use std::{fs, io};
 
-use toml::{Table, Value};
+use rialto_config::venue::merge;
+use toml::Table;
 
 /// The configuration of a node.
 #[derive(Clone, Debug)]
@@ -38,13 +39,9 @@ impl NodeConfig {
     /// Adds or replaces the keys in `changes`. Panics if that is not TOML.
     #[must_use]
     #[track_caller]
-    pub fn with(self, changes: &str) -> Self {
-        self.try_with(changes).unwrap()
-    }
-
-    pub(crate) fn try_with(mut self, changes: &str) -> io::Result<Self> {
-        merge(&mut self.0, changes.parse().map_err(io::Error::other)?);
-        Ok(self)
+    pub fn with(mut self, changes: &str) -> Self {
+        merge(&mut self.0, changes.parse().unwrap());
+        self
     }
 
     /// Sets the size of the segments of both logs.
@@ -71,14 +68,5 @@ impl NodeConfig {
     /// The `directory` of a section.
     pub(crate) fn directory(&self, section: &str) -> &Path {
         Path::new(self.0[section]["directory"].as_str().unwrap())
-    }
-}
-
-fn merge(table: &mut Table, changes: Table) {
-    for (key, value) in changes {
-        match (table.get_mut(&key), value) {
-            (Some(Value::Table(inner)), Value::Table(changes)) => merge(inner, changes),
-            (_, value) => drop(table.insert(key, value)),
-        }
     }
 }

@@ -43,14 +43,6 @@ impl Port {
     }
 }
 
-/// An address of this host that stays reserved until this process ends.
-///
-/// # Errors
-/// No port is free.
-pub fn free() -> io::Result<SocketAddr> {
-    Ok(Box::leak(Box::new(Port::try_claim()?)).address)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

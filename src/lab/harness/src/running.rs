@@ -10,7 +10,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::{SOON, eventually, signal, wait_for};
+use crate::{SOON, signal, wait_for};
 
 /// A process, which is killed when this is dropped. A failing test then prints its log.
 #[derive(Debug)]
@@ -88,7 +88,6 @@ impl Running {
     }
 
     /// Reads the output up to a line that contains `words`, and returns that line.
-    #[doc(hidden)]
     #[track_caller]
     pub fn await_line(&self, words: &str) -> String {
         let deadline = Instant::now() + SOON;
@@ -102,38 +101,27 @@ impl Running {
     }
 
     /// The error output so far, including that of earlier processes with the same log.
-    #[doc(hidden)]
     pub fn log_text(&self) -> String {
         fs::read_to_string(&self.log).unwrap_or_default()
     }
 
-    /// Sends SIGSTOP, and waits until every thread has stopped: `kill` returns before that.
-    #[doc(hidden)]
+    /// Sends SIGSTOP, and waits until every thread has stopped.
     pub fn suspend(&self) {
-        signal(self.id(), "STOP");
-        eventually("every thread stops", || {
-            let threads = fs::read_dir(format!("/proc/{}/task", self.id())).unwrap();
-            threads
-                .flat_map(|thread| fs::read_to_string(thread?.path().join("status")))
-                .all(|status| status.contains("State:\tT"))
-        });
+        crate::process::suspend(self.id());
     }
 
     /// The exit status, if the process has ended.
-    #[doc(hidden)]
     pub fn status(&mut self) -> Option<ExitStatus> {
         self.process.try_wait().unwrap()
     }
 
     /// Waits until the process ends by itself.
-    #[doc(hidden)]
     #[track_caller]
     pub fn wait(&mut self) -> ExitStatus {
         wait_for("the process ends", || self.status())
     }
 
     /// Sends SIGTERM, and waits until the process has ended with success.
-    #[doc(hidden)]
     #[track_caller]
     pub fn stop(&mut self) {
         signal(self.id(), "TERM");
@@ -169,16 +157,5 @@ impl Running {
         // Both fail only if it has ended.
         let _ended = self.process.kill();
         let _ended = self.process.wait();
-    }
-
-    /// Its memory, in bytes.
-    ///
-    /// # Errors
-    /// It has ended.
-    pub fn memory(&self) -> io::Result<u64> {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.id()))?;
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-        let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());
-        kib.map(|kib| kib * 1_024).ok_or_else(|| io::Error::other("the program has ended"))
     }
 }

@@ -4,10 +4,10 @@
 //! are those beside `rialto` in Cargo's directory.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpStream};
 use std::path::PathBuf;
 use std::process::Command;
+use std::{fs, io};
 
 use rialto_client::SessionClient;
 use rialto_config::venue::{Endpoint, Program};
@@ -15,77 +15,18 @@ use rialto_config::{CONFIG_VARIABLE, Config};
 use rialto_protocol::types::SessionId;
 use rialto_runtime::counters::CounterReader;
 
+use crate::http::printed_key;
+use crate::process::{children, companions, is_running};
 use crate::{
-    Broker, NodeConfig, Port, Running, SMALL_MARKET, SOON, Scratch, credentials, eventually,
-    rialto, run, secret, signal, succeeds, wait_for,
+    Backend, Broker, Caller, NodeConfig, Outcome as _, Port, Running, SOON, Scratch, Transport,
+    VenuePlan, credentials, eventually, output, poll, rialto, run, secret, signal, succeeds, tied,
+    wait_for,
 };
 
 /// Below the ports that other tests claim.
 const PORT_BASE: u16 = 19_000;
 /// The last byte of the service address.
 const SERVICE: u32 = 100;
-/// Long enough for a busy machine, and short enough for a failover in a test.
-const ELECTION_MS: u32 = 1_000;
-
-/// The settings of a venue to start.
-#[derive(Clone, Debug)]
-pub struct VenuePlan {
-    hosts: u32,
-    programs: Vec<Program>,
-    market: String,
-    settings: Vec<String>,
-    init_arguments: Vec<String>,
-    program: Option<PathBuf>,
-}
-
-impl VenuePlan {
-    /// A lone host, or a cluster, with all companions and `hwconfig/market-small.toml`.
-    pub fn new(hosts: u32) -> Self {
-        Self {
-            hosts,
-            programs: Program::ALL.to_vec(),
-            market: SMALL_MARKET.to_owned(),
-            settings: Vec::new(),
-            init_arguments: Vec::new(),
-            program: None,
-        }
-    }
-
-    /// Runs only these companions, and the link.
-    #[must_use]
-    pub fn only(mut self, programs: &[Program]) -> Self {
-        self.programs = [programs, &[Program::Link]].concat();
-        self
-    }
-
-    /// Uses this text as the market file.
-    #[must_use]
-    pub fn market(mut self, text: impl Into<String>) -> Self {
-        self.market = text.into();
-        self
-    }
-
-    /// Adds keys to `node.toml`.
-    #[must_use]
-    pub fn settings(mut self, toml: &str) -> Self {
-        self.settings.push(toml.to_owned());
-        self
-    }
-
-    /// Adds arguments to `rialto init`.
-    #[must_use]
-    pub fn init_arguments(mut self, arguments: &[&str]) -> Self {
-        self.init_arguments.extend(arguments.iter().map(|&argument| argument.to_owned()));
-        self
-    }
-
-    /// Runs the nodes with this `rialto`, and so with the companions beside it.
-    #[must_use]
-    pub fn program(mut self, rialto: PathBuf) -> Self {
-        self.program = Some(rialto);
-        self
-    }
-}
 
 /// The hosts of a venue, numbered from 1.
 #[derive(Debug)]
@@ -99,6 +40,20 @@ pub struct Venue {
     pub folder: Scratch,
     /// Its number makes the addresses unique.
     claim: Port,
+    /// Contains the files of Aeron's media drivers.
+    drivers: Option<Scratch>,
+}
+
+impl Drop for Venue {
+    /// No companion may write while the folder is removed.
+    fn drop(&mut self) {
+        let running =
+            self.nodes.values_mut().filter_map(|it| it.status().is_none().then(|| it.id()));
+        let all: Vec<_> = running.flat_map(|node| [vec![node], children(node)].concat()).collect();
+        let ids = all.iter().map(u32::to_string);
+        let _ended = Command::new("sh").args(["-c", "kill -KILL \"$@\"", "-"]).args(ids).output();
+        let _stuck = poll("the companions end", || (!all.iter().any(is_running)).then_some(()));
+    }
 }
 
 impl Venue {
@@ -128,39 +83,62 @@ impl Venue {
 
     /// Runs `rialto init` for host 1, and starts nothing.
     pub fn prepare(plan: &VenuePlan) -> Self {
-        let (folder, claim) = (Scratch::on_disk(), Port::claim());
-        let nodes = BTreeMap::new();
-        let mut venue = Self { nodes, plan: plan.clone(), first: None, folder, claim };
+        Self::try_prepare(plan).unwrap()
+    }
+
+    /// As [`Venue::prepare`], with an error in place of the panic.
+    pub fn try_prepare(plan: &VenuePlan) -> io::Result<Self> {
+        let folder =
+            plan.bench.as_deref().map_or_else(|| Ok(Scratch::on_disk()), Scratch::within)?;
+        let (nodes, claim) = (BTreeMap::new(), Port::try_claim()?);
+        let drivers = (plan.transport == Transport::Aeron).then(Scratch::in_memory);
+        let mut venue = Self { nodes, plan: plan.clone(), first: None, folder, claim, drivers };
+        fs::write(venue.folder.join("market.toml"), &plan.market)?;
+        if plan.is_bare {
+            let [entry, admin] = [Endpoint::OrderEntry, Endpoint::Admin].map(|at| venue.public(at));
+            let config = NodeConfig::new(&venue.logs(1), &venue.directory(1).join("control"));
+            let config = config.on_loopback(entry, admin, venue.feed());
+            fs::create_dir(venue.directory(1))?;
+            plan.configure(config, venue.feed()).write(&venue.config_file(1))?;
+        } else {
+            venue.init()?;
+        }
+        Ok(venue)
+    }
+
+    fn init(&mut self) -> io::Result<()> {
+        let plan = &self.plan;
         let without = Program::ALL.into_iter().filter(|each| !plan.programs.contains(each));
         let without: Vec<_> = without.map(Program::name).collect();
-        let mut settings = NodeConfig(toml::Table::new()).segments(4).with(&format!(
-            "node.host_checks = 'off'
-             venue.without = {without:?}
-             capacity.orders = 65536
-             feed.group = '239.255.72.2:{}'",
-            venue.claim.address.port()
-        ));
-        let mut init = rialto();
-        init.args(["init", "--market", "market.toml", "--settings", "settings.toml"]);
-        init.args(["--port-base", &PORT_BASE.to_string(), "--directory", "1", "--address"]);
+        let settings = NodeConfig(toml::Table::new()).with(&format!("venue.without = {without:?}"));
+        plan.configure(settings, self.feed()).write(&self.folder.join("settings.toml"))?;
+        let mut init = self.command(1, &["init", "--market", "market.toml", "--directory", "1"]);
+        init.args([
+            "--settings",
+            "settings.toml",
+            "--port-base",
+            &PORT_BASE.to_string(),
+            "--address",
+        ]);
         if plan.hosts == 1 {
-            init.arg(venue.ip(1).to_string());
+            init.arg(self.ip(1).to_string());
         } else {
-            let hosts: Vec<_> = (1..=plan.hosts).map(|host| venue.ip(host).to_string()).collect();
-            init.args([&venue.ip(SERVICE).to_string(), "--hosts", &hosts.join(",")]);
-            settings = settings.with(&format!("cluster.election_ms = {ELECTION_MS}"));
+            let hosts: Vec<_> = (1..=plan.hosts).map(|host| self.ip(host).to_string()).collect();
+            init.args([&self.ip(SERVICE).to_string(), "--hosts", &hosts.join(",")]);
         }
-        let settings = plan.settings.iter().fold(settings, |all, more| all.with(more));
-        settings.write(&venue.folder.join("settings.toml")).unwrap();
-        fs::write(venue.folder.join("market.toml"), &plan.market).unwrap();
-        succeeds(init.args(&plan.init_arguments).current_dir(&venue.folder));
+        output(init.args(&plan.init_arguments).current_dir(&self.folder))?;
         // They outlive host 1.
-        fs::copy(venue.directory(1).join("secrets.txt"), venue.secrets()).unwrap();
-        for file in fs::read_dir(venue.directory(1).join("staff")).unwrap().flatten() {
-            fs::copy(file.path(), venue.folder.join(file.file_name())).unwrap();
+        fs::copy(self.directory(1).join("secrets.txt"), self.secrets())?;
+        for file in fs::read_dir(self.directory(1).join("staff"))?.flatten() {
+            fs::copy(file.path(), self.folder.join(file.file_name()))?;
         }
-        venue.first = Some(venue.config(1));
-        venue
+        self.first = Some(Config::load(&self.config_file(1)).map_err(io::Error::other)?);
+        Ok(())
+    }
+
+    /// The multicast group of the feed.
+    pub fn feed(&self) -> SocketAddrV4 {
+        SocketAddrV4::new(Ipv4Addr::new(239, 255, 72, 2), self.claim.address.port())
     }
 
     /// The address of a host, also of one that is still to be added.
@@ -172,6 +150,16 @@ impl Venue {
     /// The directory of a host's files.
     pub fn directory(&self, host: u32) -> PathBuf {
         self.folder.join(host.to_string())
+    }
+
+    /// A file in the directory of host 1, as a command's argument.
+    pub fn path(&self, name: &str) -> String {
+        self.folder.file(&format!("1/{name}"))
+    }
+
+    /// The directory of a host's command log and event log.
+    pub fn logs(&self, host: u32) -> PathBuf {
+        self.directory(host).join("logs")
     }
 
     /// The `node.toml` of a host.
@@ -192,11 +180,43 @@ impl Venue {
 
     /// Starts the node of a host, and does not wait for it.
     pub fn start_host(&mut self, host: u32) {
+        self.spawn(host, &[]).unwrap();
+    }
+
+    /// Starts the node of a host with more arguments, and waits until it is ready.
+    pub fn open(&mut self, host: u32, arguments: &[&str]) -> io::Result<()> {
+        self.spawn(host, arguments)?.await_ready()
+    }
+
+    fn spawn(&mut self, host: u32, arguments: &[&str]) -> io::Result<&mut Running> {
         assert!(!self.nodes.contains_key(&host), "host {host} is running");
-        let mut command = self.plan.program.as_ref().map_or_else(rialto, Command::new);
-        command.arg("run").env(CONFIG_VARIABLE, self.config_file(host));
-        crate::checkpoint_often(&mut command);
-        self.nodes.insert(host, Running::spawn(&mut command, &self.log(host)).unwrap());
+        let mut command = self.command(host, &[]);
+        if self.plan.bench.is_none() {
+            command = self.plan.program.as_ref().map_or(command, Command::new);
+            crate::checkpoint_often(&mut command).env(CONFIG_VARIABLE, self.config_file(host));
+        }
+        command.arg("run").args(arguments);
+        if self.plan.is_bare && !self.secrets().exists() {
+            command
+                .args(["--market", &self.folder.file("market.toml"), "--secrets"])
+                .arg(self.secrets());
+        }
+        if let Some(own) = self.drivers.as_ref().map(|all| all.file(&host.to_string())) {
+            self.configure(host, &format!("cluster.aeron.directory = '{own}'"));
+        }
+        let node = Running::spawn(&mut command, &self.log(host))?;
+        Ok(self.nodes.entry(host).or_insert(node))
+    }
+
+    /// Starts a separate service, with the log `NAME.log`, and waits until it is ready.
+    #[track_caller]
+    pub fn start_beside(&self, name: &str, command: &mut Command) -> Running {
+        Running::start(command, &self.folder.join(format!("{name}.log"))).unwrap()
+    }
+
+    /// The process id of a host's node.
+    pub fn id(&self, host: u32) -> u32 {
+        self.nodes[&host].id()
     }
 
     /// The process of a host's node.
@@ -212,21 +232,30 @@ impl Venue {
 
     /// Kills the node of a host, and waits until its companions have gone with it.
     pub fn kill(&mut self, host: u32) {
-        let companions = self.children(host);
+        let companions = children(self.id(host));
         drop(self.nodes.remove(&host).expect("the host is running"));
-        for pid in companions {
-            eventually("the companions end", || {
-                let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten();
-                let stats =
-                    threads.flat_map(|thread| fs::read_to_string(thread?.path().join("stat")));
-                stats.into_iter().all(|stat| stat.contains(") Z "))
-            });
-        }
+        eventually("the companions end", || !companions.iter().any(is_running));
     }
 
     /// Stops the node of a host in order.
     pub fn stop(&mut self, host: u32) {
         self.nodes.remove(&host).expect("the host is running").stop();
+    }
+
+    /// Ends host 1 by `end`, copies its logs and control files, and starts it again.
+    pub fn copy_files(&mut self, end: fn(&mut Self, u32)) {
+        self.offline(end, "mkdir copy && cp -a logs control copy");
+    }
+
+    /// As [`Venue::copy_files`], but puts the copy back. Unlike `rialto restore`, it tells nobody.
+    pub fn restore_files(&mut self, end: fn(&mut Self, u32)) {
+        self.offline(end, "rm -r logs control && cp -a copy/* .");
+    }
+
+    fn offline(&mut self, end: fn(&mut Self, u32), script: &str) {
+        end(self, 1);
+        succeeds(Command::new("sh").args(["-c", script]).current_dir(self.directory(1)));
+        self.open(1, &[]).unwrap();
     }
 
     /// Destroys a host with its disk.
@@ -249,7 +278,7 @@ impl Venue {
 
     fn join_with(&self, host: u32, other: u32, token: &std::path::Path) {
         let address = self.address(other, Endpoint::Cluster);
-        eventually("the link listens", || std::net::TcpStream::connect(address).is_ok());
+        eventually("the link listens", || TcpStream::connect(address).is_ok());
         let mut join = rialto();
         join.args(["join", &address.to_string(), "--token"]).arg(token);
         succeeds(join.arg("--directory").arg(self.directory(host)));
@@ -257,7 +286,7 @@ impl Venue {
 
     /// Sends a signal, such as `HUP`, to the node of a host.
     pub fn signal(&self, host: u32, name: &str) {
-        signal(self.nodes[&host].id(), name);
+        signal(self.id(host), name);
     }
 
     /// Waits until a running host leads and serves.
@@ -286,12 +315,17 @@ impl Venue {
 
     /// The address of OUCH, FIX or API that follows the leader.
     pub fn public(&self, at: Endpoint) -> SocketAddr {
-        self.first.as_ref().and_then(Config::venue).unwrap().public(at).into()
+        match self.first.as_ref().and_then(Config::venue) {
+            Some(venue) if self.plan.backend == Backend::Dpdk => venue.own(at).into(),
+            Some(venue) => venue.public(at).into(),
+            None => (self.ip(1), at.port(Some(PORT_BASE))).into(),
+        }
     }
 
     /// `rialto` with these arguments, as an operator of a host runs it.
     pub fn command(&self, host: u32, arguments: &[&str]) -> Command {
-        let mut command = rialto();
+        let measured = self.plan.bench.as_ref().and(self.plan.program.as_deref());
+        let mut command = measured.map_or_else(rialto, tied);
         command.args(arguments).env(CONFIG_VARIABLE, self.config_file(host));
         command
     }
@@ -300,6 +334,38 @@ impl Venue {
     #[track_caller]
     pub fn run(&self, host: u32, arguments: &[&str]) -> (bool, String) {
         run(&mut self.command(host, arguments))
+    }
+
+    /// Runs `rialto market` with these words on the leader's host. It must succeed.
+    #[track_caller]
+    pub fn operate(&self, words: &[&str]) {
+        let mut command = self.command(self.leader(), &[&["market"], words].concat());
+        if self.plan.is_bare {
+            command.arg("--config").arg(self.config_file(1));
+            command.args(["--port", "OPER01", "--secrets"]).arg(self.secrets());
+        }
+        run(&mut command).must_succeed();
+    }
+
+    /// Ends the trading day, and starts the next one.
+    #[track_caller]
+    pub fn next_day(&self) {
+        self.operate(&["day-end"]);
+        self.operate(&["day-start"]);
+    }
+
+    /// Applies a market file with this text.
+    #[track_caller]
+    pub fn apply(&self, market: &str) {
+        let file = self.folder.file("market.toml");
+        fs::write(&file, market).unwrap();
+        self.operate(&["apply", "--market", &file]);
+    }
+
+    /// A caller of the API with a new key, which these options of `rialto api key` describe.
+    pub fn caller(&self, options: &[&str]) -> io::Result<Caller> {
+        let printed = output(self.command(1, &["api", "key"]).args(options))?;
+        Ok(Caller::new(self.public(Endpoint::Api), Some(printed_key(&printed))))
     }
 
     /// The file with the secrets of the market's ports.
@@ -321,17 +387,21 @@ impl Venue {
     /// next one on.
     #[track_caller]
     pub fn broker(&self, port: &str) -> Broker {
-        let (address, file) = (self.public(Endpoint::OrderEntry), self.secrets());
-        let client = wait_for("the broker logs in", || {
-            let credentials = credentials(&file, port).unwrap();
-            SessionClient::login(address, credentials, SessionId::BLANK, 0, SOON).ok()
-        });
+        let address = self.public(Endpoint::OrderEntry);
+        let client = wait_for("the broker logs in", || self.log_in(address, port, 0).ok());
         Broker { client, next_ref: 1 }
+    }
+
+    /// Tries once to log in over OUCH, for the messages from `sequence` on, 0 = from the next one.
+    pub fn log_in(&self, at: SocketAddr, port: &str, sequence: u64) -> io::Result<SessionClient> {
+        let credentials = credentials(&self.secrets(), port)?;
+        SessionClient::login(at, credentials, SessionId::BLANK, sequence, SOON)
+            .map_err(io::Error::other)
     }
 
     /// A counter of a host's node, if that runs.
     pub fn counter(&self, host: u32, name: &str) -> Option<u64> {
-        let reader = CounterReader::open(&self.directory(host).join("logs")).ok()?;
+        let reader = CounterReader::open(&self.logs(host)).ok()?;
         let (_, value) = reader.counters().find(|(known, _)| known == name)?;
         reader.is_running().then_some(value)
     }
@@ -345,26 +415,18 @@ impl Venue {
         fs::read_to_string(self.log(host)).unwrap_or_default()
     }
 
-    fn children(&self, host: u32) -> Vec<u32> {
-        let parent = self.nodes[&host].id().to_string();
-        let processes = fs::read_dir("/proc").unwrap().flatten();
-        let child = |entry: fs::DirEntry| {
-            let stat = fs::read_to_string(entry.path().join("stat")).ok()?;
-            let is_child = stat.rsplit_once(") ")?.1.split(' ').nth(1)? == parent;
-            entry.file_name().to_str()?.parse().ok().filter(|_| is_child)
-        };
-        processes.filter_map(child).collect()
-    }
-
     /// Waits until a companion of a host runs, and returns the id of its process.
     #[track_caller]
     pub fn companion(&self, host: u32, program: Program) -> u32 {
-        let copy = format!("/companions/{}/node.toml\0", program.name());
-        wait_for("the companion runs", || {
-            self.children(host).into_iter().find(|pid| {
-                let line = fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-                line.contains(&copy) && !line.contains("\0confined\0")
-            })
-        })
+        wait_for("the companion runs", || companions(self.id(host)).remove(program.name()))
+    }
+
+    /// Kills a companion, and waits until its node has started another. The node's pause before
+    /// that doubles each time.
+    #[track_caller]
+    pub fn restart(&self, host: u32, program: Program) {
+        let killed = self.companion(host, program);
+        signal(killed, "KILL");
+        eventually("the companion runs again", || self.companion(host, program) != killed);
     }
 }

@@ -20,7 +20,8 @@ pub fn wait_for<T>(what: &str, check: impl FnMut() -> Option<T>) -> T {
     poll(what, check).unwrap()
 }
 
-pub(crate) fn poll<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> io::Result<T> {
+/// As [`wait_for`], with an error in place of the panic.
+pub fn poll<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> io::Result<T> {
     let (deadline, mut pause) = (Instant::now() + SOON, Duration::from_millis(1));
     loop {
         if let Some(value) = check() {

@@ -3,36 +3,24 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use rialto_site::{eventually, installed, wait_for};
+use rialto_site::http::{Caller, now};
+use rialto_site::{VenuePlan, eventually, installed, wait_for};
 use serde_json::{Value, json};
 
-use crate::caller::{Caller, now};
 use crate::site::Site;
 use crate::trading::order;
 
-/// The signed headers of a request, of which a test changes one.
-pub(crate) fn signed(
-    caller: &Caller,
-    time: u64,
-    method: &str,
-    path: &str,
-    body: &str,
-) -> Vec<(&'static str, String)> {
-    let (id, _) = caller.key.clone().unwrap();
-    let signature = caller.sign(&time.to_string(), method, path, body);
-    vec![("X-API-KEY", id), ("X-TIMESTAMP", time.to_string()), ("X-SIGNATURE", signature)]
-}
-
 #[test]
 fn a_signature_is_of_this_request_at_this_time_and_counts_once() {
-    let site = Site::new(&[]);
+    // A venue's server would refuse all timestamps from before its start, whatever their window.
+    let site = Site::separate(&VenuePlan::bare_node());
     let trader = &site.trader;
     let path = "/v1/order";
     let body = order("BUY", "1", "24.00").to_string();
     let send = |headers: &[(&'static str, String)], path: &str, body: &str| {
         trader.send_as("POST", path, headers, body)
     };
-    let good = signed(trader, now(), "POST", path, &body);
+    let good = trader.signed(now(), "POST", path, &body);
     assert_eq!(send(&good, path, &body).status, 201);
     assert_eq!(send(&good, path, &body).problem(), (401, "REPLAYED_REQUEST"));
     assert_eq!(send(&good, "/v1/order?x=1", &body).problem(), (401, "BAD_SIGNATURE"));
@@ -43,10 +31,10 @@ fn a_signature_is_of_this_request_at_this_time_and_counts_once() {
         (now() + 60_000, "TIMESTAMP_OUT_OF_WINDOW"),
         (0, "TIMESTAMP_OUT_OF_WINDOW"),
     ] {
-        let headers = signed(trader, time, "POST", path, &body);
+        let headers = trader.signed(time, "POST", path, &body);
         assert_eq!(send(&headers, path, &body).problem(), (401, code));
     }
-    let mut late = signed(trader, now() - 6_000, "POST", path, &body);
+    let mut late = trader.signed(now() - 6_000, "POST", path, &body);
     late.push(("X-RECV-WINDOW", "30000".to_owned()));
     assert_eq!(send(&late, path, &body).status, 201);
     for (place, value, code) in [
@@ -57,7 +45,7 @@ fn a_signature_is_of_this_request_at_this_time_and_counts_once() {
         (3, "0", "INVALID_WINDOW"),
         (3, "60001", "INVALID_WINDOW"),
     ] {
-        let mut headers = signed(trader, now(), "POST", path, &body);
+        let mut headers = trader.signed(now(), "POST", path, &body);
         headers.push(("X-RECV-WINDOW", "5000".to_owned()));
         headers[place].1 = value.to_owned();
         assert_eq!(send(&headers, path, &body).problem(), (401, code), "{value}");
@@ -71,7 +59,7 @@ fn a_signature_is_of_this_request_at_this_time_and_counts_once() {
 
 #[test]
 fn a_body_is_json_of_the_right_form() {
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::new();
     let changed = |key: &str, value: Value| {
         let mut order = order("BUY", "1", "24.00");
         order[key] = value;
@@ -123,7 +111,7 @@ fn a_body_is_json_of_the_right_form() {
 
 #[test]
 fn parameters_and_addresses_that_are_wrong_are_named() {
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::new();
     for (path, status, code) in [
         ("/v1/marketdata/orderBook/L2", 400, "INVALID_PARAMETER"),
         ("/v1/marketdata/orderBook/L2?symbol=NONE", 404, "UNKNOWN_SYMBOL"),
@@ -162,7 +150,7 @@ fn parameters_and_addresses_that_are_wrong_are_named() {
 #[test]
 fn whoever_asks_too_much_waits() {
     // Even a slow host exceeds this rate.
-    let site = Site::new(&["--rate", "2"]);
+    let site = Site::with("api.rate = 2");
     let refused =
         (0..1_000).map(|_| site.anybody().get("/v1/time")).find(|a| a.status != 200).unwrap();
     assert_eq!(refused.problem(), (429, "TOO_MANY_REQUESTS"));
@@ -175,7 +163,7 @@ fn whoever_asks_too_much_waits() {
 
 #[test]
 fn a_thousand_connections_of_one_address_keep_nobody_else_out() {
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::new();
     let mut crowd: Vec<_> = (0..1_000).map(|_| TcpStream::connect(site.address).unwrap()).collect();
     // The first hundred have a place. Of the others some may ask, to be told that they have none.
     let request = format!("GET /v1/time HTTP/1.1\r\nHost: {}\r\n\r\n", site.address);
@@ -203,7 +191,7 @@ mod long {
 
     #[test]
     fn a_body_that_does_not_come_is_not_waited_for() {
-        let site = Site::new(&[]);
+        let site = Site::new();
         let head = format!(
             "POST /v1/order HTTP/1.1\r\nHost: {}\r\nContent-Type: application/json\r\n\
              Content-Length: 100\r\nConnection: close\r\n\r\n{{\"symbol\":",

@@ -25,7 +25,7 @@ pub(crate) fn example(language: &str, word: &str) -> String {
 
 #[test]
 fn the_examples_with_curl_python_and_ccxt_trade() {
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::new();
     let (key, secret) = site.trader.key.clone().unwrap();
     let run = |mut command: Command, text: &str| {
         command.args(["-c", text]).env("KEY", &key).env("SECRET", &secret);
@@ -55,6 +55,6 @@ fn the_committed_document_is_that_of_the_program() {
     // Programs that are made of the document have a function for each id.
     let ids: Vec<_> = OPENAPI.lines().filter(|line| line.contains("\"operationId\"")).collect();
     assert_eq!(ids.iter().collect::<HashSet<_>>().len(), ids.len(), "{ids:?}");
-    let site = Site::new(&[]);
+    let site = Site::new();
     assert_eq!(site.anybody().get("/openapi.json").body, OPENAPI.trim_end().as_bytes());
 }

@@ -1,5 +1,7 @@
 //! Orders and executions of earlier days.
 
+use std::cell::RefCell;
+
 use rialto_reporter::{Location, Reporter};
 use rialto_site::{Scratch, eventually, wait_for};
 use serde_json::{Value, json};
@@ -12,7 +14,7 @@ use crate::trading::{fields, order};
 fn yesterday_is_as_it_was() {
     let scratch = Scratch::on_disk();
     let location = Location::File(scratch.join("history.db"));
-    let site = Site::new(&["--rate", "0", "--history", &location.to_string()]);
+    let site = Site::with(&format!("api.arguments = ['--history', '{location}']"));
     let _beta = site.beta_offers();
     let mut whole = order("BUY", "60", "25.00");
     whole["timeInForce"] = json!("FOK");
@@ -29,13 +31,11 @@ fn yesterday_is_as_it_was() {
     let [orders, executions] = [of("/v1/orders", "orders"), of("/v1/execution", "executions")];
     assert_eq!(orders.as_array().unwrap().len(), 4);
 
-    for command in ["day-end", "day-start"] {
-        site.exchange.operate(&[command]).unwrap();
-    }
+    site.venue.next_day();
     eventually("the day begins", || of("/v1/orders", "orders") == json!([]));
     let missing = site.reader.get("/v1/execution?startTime=0");
     assert_eq!(missing.problem(), (503, "UNAVAILABLE"));
-    let mut reporter = Reporter::open(&site.logs(), &location).unwrap();
+    let mut reporter = Reporter::open(&site.venue.logs(1), &location).unwrap();
     let behind = site.reader.get("/v1/account/statement?date=2026-11-23");
     assert!(behind.status == 503 && behind.json.to_string().contains("caught up"), "{behind:?}");
     while !reporter.step().unwrap().is_current() {}
@@ -82,10 +82,12 @@ fn yesterday_is_as_it_was() {
 /// A site with a history database, and a function that brings the database up to date.
 pub(crate) fn with_history(scratch: &Scratch) -> (Site, impl Fn() + use<>) {
     let location = Location::File(scratch.join("history.db"));
-    let site = Site::new(&["--rate", "0", "--history", &location.to_string()]);
-    let logs = site.logs();
+    let site = Site::with(&format!("api.arguments = ['--history', '{location}']"));
+    let (logs, open) = (site.venue.logs(1), RefCell::new(None));
     let report = move || {
-        let mut reporter = Reporter::open(&logs, &location).unwrap();
+        // It stays open, as in a venue: the confined server cannot create SQLite's shared memory.
+        let mut open = open.borrow_mut();
+        let reporter = open.get_or_insert_with(|| Reporter::open(&logs, &location).unwrap());
         while !reporter.step().unwrap().is_current() {}
     };
     (site, report)
@@ -97,7 +99,7 @@ fn busts_corrections_and_terms_are_the_same_in_the_database() {
     let (site, report) = with_history(&scratch);
     let operate = |words: &[&str], trade: &Value| {
         let trade = ["--yes", "--match", trade["executionId"].as_str().unwrap()];
-        site.exchange.operate(&[words, &trade].concat()).unwrap();
+        site.venue.operate(&[words, &trade].concat());
     };
     let mut iceberg = order("BUY", "100", "25.00");
     (iceberg["displayQuantity"], iceberg["postOnly"]) = (json!("30"), json!(true));
@@ -144,7 +146,7 @@ fn a_statement_has_all_movements_of_a_busy_day() {
 
 #[test]
 fn who_has_no_database_says_that_earlier_days_are_missing() {
-    let site = Site::new(&[]);
+    let site = Site::new();
     for path in [
         "/v1/execution?startTime=0",
         "/v1/orders?endTime=1",
@@ -156,7 +158,7 @@ fn who_has_no_database_says_that_earlier_days_are_missing() {
         let answer = site.reader.get(&format!("/v1/account/statement?date={date}"));
         assert_eq!(answer.problem(), (400, "INVALID_DATE"), "{date}");
     }
-    let now = crate::caller::now();
+    let now = rialto_site::http::now();
     assert_eq!(site.reader.get(&format!("/v1/orders?startTime={now}")).status, 200);
 }
 
@@ -182,7 +184,7 @@ fn a_database_of_another_history_is_not_served() {
     for path in ["/v1/execution?startTime=0", "/v1/orders?startTime=0"] {
         assert_eq!(site.reader.get(path).problem(), (503, "UNAVAILABLE"), "{path}");
     }
-    assert_eq!(site.api.log_text().matches("as after a restore").count(), 1);
+    assert_eq!(site.log().matches("as after a restore").count(), 1);
 }
 
 #[test]
@@ -190,14 +192,14 @@ fn between_two_days_the_market_is_closed_and_a_deposit_follows_the_opening_balan
     let scratch = Scratch::on_disk();
     let (site, report) = with_history(&scratch);
     let status = || site.anybody().get("/v1/status").json;
-    site.next_day(|exchange| {
+    site.next_day(|venue| {
         eventually("the day ends", || status()["ended"] == true);
         assert_eq!(site.anybody().get("/v1/products").json["products"][0]["phase"], "CLOSED");
         assert_eq!(site.anybody().get("/v1/marketdata/ticker?symbol=ACME").json["phase"], "CLOSED");
         let refused = site.trader.post("/v1/order", &order("BUY", "1", "24.00"));
         assert_eq!(refused.problem(), (503, "UNAVAILABLE"));
         assert!(refused.json["message"].as_str().unwrap().contains("day has ended"));
-        exchange.operate(&["deposit", "1001", "7.00", "USD", "--reference", "9"]).unwrap();
+        venue.operate(&["deposit", "1001", "7.00", "USD", "--reference", "9"]);
     });
     report();
     let path = format!("/v1/account/statement?date={}", status()["date"].as_str().unwrap());

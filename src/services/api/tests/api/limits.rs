@@ -2,13 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use rialto_site::{eventually, wait_for};
+use rialto_site::websocket::{ask, hear, open, try_open};
+use rialto_site::{Caller, eventually, wait_for};
 use serde_json::json;
 
-use crate::caller::Caller;
-use crate::rights::edit_keys;
 use crate::site::Site;
-use crate::stream::{ask, hear, open, try_open};
 
 /// The caller as a proxy passes it on, with this `X-Forwarded-For`.
 fn forwarded(caller: &Caller, addresses: &str) -> Caller {
@@ -18,7 +16,7 @@ fn forwarded(caller: &Caller, addresses: &str) -> Caller {
 #[test]
 fn websockets_count_as_connections_whatever_address_they_claim() {
     for limit in ["--connections-each", "--connections-max"] {
-        let site = Site::new(&["--rate", "0", limit, "3"]);
+        let site = Site::with(&format!("api.arguments = ['{limit}', '3']"));
         let client = |number: u8| forwarded(&site.reader, &format!("192.0.2.{number}"));
         // The server may not have noticed yet that an earlier connection is closed.
         let admitted = |number| wait_for("there is room", || try_open(&client(number)).ok());
@@ -31,7 +29,7 @@ fn websockets_count_as_connections_whatever_address_they_claim() {
 
 #[test]
 fn a_fast_sender_is_read_at_its_rate_and_loses_nothing() {
-    let site = Site::new(&["--rate", "20"]);
+    let site = Site::with("api.rate = 20");
     let mut socket = open(&site.anybody());
     let start = Instant::now();
     for _ in 0..61 {
@@ -48,7 +46,7 @@ fn a_fast_sender_is_read_at_its_rate_and_loses_nothing() {
 #[test]
 fn behind_a_trusted_proxy_limits_and_networks_are_those_of_the_client() {
     let site =
-        Site::new(&["--trusted-proxy", "127.0.0.1", "--connections-each", "2", "--rate", "5"]);
+        Site::with("api = { trusted_proxies = ['127.0.0.1'], connections_each = 2, rate = 5 }");
     let from = |addresses| forwarded(&site.anybody(), addresses);
     let _full = [(); 2].map(|()| open(&from("198.51.100.1")));
     assert_eq!(from("198.51.100.1").get("/v1/time").problem(), (429, "TOO_MANY_CONNECTIONS"));
@@ -59,8 +57,8 @@ fn behind_a_trusted_proxy_limits_and_networks_are_those_of_the_client() {
     assert_eq!(from("198.51.100.4").get("/v1/time").headers["ratelimit-remaining"], "9");
     assert_eq!(from("unknown").get("/v1/time").problem(), (400, "INVALID_PROXY_HEADER"));
 
-    edit_keys(&site, "127.0.0.0/8", "192.0.2.0/24");
-    let read_from = |addresses| forwarded(&site.reader, addresses).get("/v1/account");
+    let office = site.venue.caller(&["--account=1001", "--network=192.0.2.0/24"]).unwrap();
+    let read_from = |addresses| forwarded(&office, addresses).get("/v1/account");
     eventually("the client's network counts", || read_from("192.0.2.1").status == 200);
     assert_eq!(read_from("192.0.2.1, 203.0.113.1").problem(), (403, "ADDRESS_NOT_ALLOWED"));
 }

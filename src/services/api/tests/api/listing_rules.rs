@@ -13,7 +13,7 @@ fn order(side: &str, price: &str) -> Value {
 #[test]
 fn products_have_the_rules_that_orders_are_held_to_and_limits_follow_the_close() {
     let in_zone = |zone| KOREA.replace("Asia/Seoul", zone);
-    let site = Site::of_market(&in_zone("Etc/GMT+12"), &[]);
+    let site = Site::of_market(&in_zone("Etc/GMT+12"));
     // The first syllable of the name.
     let product = || site.anybody().get("/v1/products?query=%EA%B0%80").json["products"][0].clone();
     let prices = || ["lowLimit", "referencePrice", "highLimit"].map(|key| product()[key].clone());
@@ -27,17 +27,13 @@ fn products_have_the_rules_that_orders_are_held_to_and_limits_follow_the_close()
     }
     site.enter(&order("BUY", "200500"));
     // Limits belong to a date, and it is always a later one beyond the date line.
-    site.next_day(|exchange| {
-        let file = exchange.path("later.toml");
-        std::fs::write(&file, in_zone("Etc/GMT-14")).unwrap();
-        exchange.operate(&["apply", "--market", &file]).unwrap();
-    });
+    site.next_day(|venue| venue.apply(&in_zone("Etc/GMT-14")));
     rialto_site::eventually("the limits move", || prices() == ["140500", "200500", "260500"]);
 }
 
 #[test]
 fn a_product_shows_its_halts_and_actions_and_short_sales_have_their_limit() {
-    let site = Site::of_market(include_str!("../../../../../hwconfig/market-us.toml"), &[]);
+    let site = Site::of_market(include_str!("../../../../../hwconfig/market-us.toml"));
     let sale = |shares| {
         json!({
             "symbol": "ACME", "side": "SELL", "quantity": shares, "price": "25", "short": true
@@ -47,7 +43,7 @@ fn a_product_shows_its_halts_and_actions_and_short_sales_have_their_limit() {
     site.enter(&sale("15000"));
     assert_eq!(site.trader.get("/v1/account").json["firmLei"], "000000EXAMPLE0ALFA72");
     for line in ["dividend ACME 0.25 --date 2099-01-02", "halt --symbol ACME --reason T1", "halt"] {
-        site.exchange.operate(&line.split(' ').collect::<Vec<_>>()).unwrap();
+        site.venue.operate(&line.split(' ').collect::<Vec<_>>());
     }
     let product =
         || site.anybody().get("/v1/products?query=XX00ACME0103").json["products"][0].clone();

@@ -1,13 +1,11 @@
 //! A restart late in the day.
 
-use std::fs;
-
 use crate::site::Site;
 use crate::trading::order;
 
 #[test]
 fn a_server_that_continues_from_a_checkpoint_gives_the_same_answers() {
-    let mut site = Site::new(&["--rate", "0"]);
+    let mut site = Site::new();
     let resting = site.enter(&order("BUY", "7", "24.00"));
     for cents in 0..160 {
         site.trades_at(&format!("25.{:02}", cents % 50));
@@ -29,7 +27,7 @@ fn a_server_that_continues_from_a_checkpoint_gives_the_same_answers() {
     };
     let before = answers(&site);
     site.restart_api();
-    let log = fs::read_to_string(site.exchange.path("api.log")).unwrap();
+    let log = site.log();
     assert!(log.contains("continuing from a checkpoint"), "{log}");
     assert_eq!(answers(&site), before);
 }

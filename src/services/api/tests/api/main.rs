@@ -1,14 +1,13 @@
-//! Stories of the public interface: a real node, `rialto-api` beside it, and callers who know of
-//! both only what a caller may know.
+//! Stories of the public interface: a venue, and callers who know only what a caller may know.
 #![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 mod bad_input;
-mod caller;
 mod contract;
 mod documents;
 mod history;
 mod limits;
 mod listing_rules;
+mod lived_in;
 mod long_day;
 mod market;
 mod onboarding;

@@ -22,7 +22,7 @@ pub(crate) fn paged(site: &Site, query: &str, limit: usize) -> Vec<Value> {
 
 #[test]
 fn every_trade_of_a_sweep_can_be_read_and_those_that_are_gone_are_told() {
-    let mut site = Site::new(&["--rate", "0"]);
+    let mut site = Site::new();
     let mut iceberg = order("SELL", "2500", "25.00");
     iceberg["displayQuantity"] = json!("1");
     site.enter(&iceberg);
@@ -57,7 +57,7 @@ fn every_trade_of_a_sweep_can_be_read_and_those_that_are_gone_are_told() {
 
 #[test]
 fn changes_are_measured_from_the_last_close_also_after_a_restart_and_a_split() {
-    let mut site = Site::new(&["--rate", "0"]);
+    let mut site = Site::new();
     let must_be = |site: &mut Site, previous: &str| {
         for _ in 0..2 {
             let all = site.anybody().get("/v1/marketdata/tickers").json["tickers"].take();
@@ -76,7 +76,7 @@ fn changes_are_measured_from_the_last_close_also_after_a_restart_and_a_split() {
     site.trades_at("28.00");
     let date = site.anybody().get("/v1/status").json["date"].take();
     let split = ["split", "ACME", "2:1", "--late", "--date", date.as_str().unwrap()];
-    site.next_day(|exchange| exchange.operate(&split).unwrap());
+    site.next_day(|venue| venue.operate(&split));
     must_be(&mut site, "14.00");
     let day = |site: &Site| {
         let all = site.anybody().get("/v1/marketdata/tickers").json["tickers"].take();

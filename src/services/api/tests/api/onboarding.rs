@@ -1,93 +1,24 @@
 //! The path of a person: applies, is admitted, gets a key and money, trades, finds all of it in the
-//! reporter's database, and is suspended. The staff uses `rialto desk`, a process of its own.
+//! reporter's database, and is suspended.
 
-use std::env;
 use std::fs;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-use clap::Parser as _;
+use rialto_config::venue::{Endpoint, Program};
 use rialto_reporter::{Filter, Location, OpenKey, Reporter, Reports};
-use rialto_site::{Running, Scratch, wait_for};
+use rialto_site::http::{Answer, Caller};
+use rialto_site::{Scratch, VenuePlan, prints, wait_for};
 use serde_json::{Value, json};
 
-use crate::caller::{Answer, Caller};
 use crate::documents::example;
-use crate::site::Site;
+use crate::site::{Site, plan};
 use crate::trading::order;
 
-/// Set for a process that is to be `rialto desk`, with its arguments, one a line.
-const DESK: &str = "RIALTO_API_TEST_DESK";
-
-/// A server that takes applications, and the key that opens them.
-fn site(scratch: &Scratch) -> (Site, String) {
-    let key = OpenKey::generate();
-    let path = scratch.file("people.key");
-    fs::write(&path, key.reveal()).unwrap();
-    let (database, public) = (scratch.file("applications.db"), key.seal_key().to_string());
-    (Site::new(&["--applications", &database, "--applications-key", &public]), path)
-}
-
-fn desk(arguments: &[&str]) -> Command {
-    let mut command = Command::new(env::current_exe().unwrap());
-    command.args(["--exact", "onboarding::a_desk", "--nocapture"]).stdin(Stdio::null());
-    let arguments = [&["desk"], arguments].concat().join("\n");
-    command.env(DESK, arguments);
-    command
-}
-
-/// No test: it is the desk's process where the environment says so.
-#[test]
-fn a_desk() {
-    if let Ok(arguments) = env::var(DESK) {
-        let arguments = rialto_desk::Arguments::parse_from(arguments.lines());
-        rialto_desk::run(&arguments).unwrap();
-    }
-}
-
-/// The process of the desk, which ends with the test.
-struct Desk(Running);
-
-impl Desk {
-    fn start(site: &Site, scratch: &Scratch, key: &str) -> Self {
-        let file = |name: &str| site.exchange.path(name);
-        let mut command = desk(&[
-            "serve",
-            "--listen=127.0.0.1:0",
-            "--port=OPER01",
-            "--config",
-            &file("node.toml"),
-            "--secrets",
-            &file("secrets"),
-            "--api-keys",
-            &file("keys.toml"),
-            "--staff",
-            &scratch.file("staff.toml"),
-            "--journal",
-            &scratch.file("desk.db"),
-            "--applications",
-            &scratch.file("applications.db"),
-            "--applications-key",
-            key,
-        ]);
-        Self(site.exchange.start_beside("desk", &mut command))
-    }
-
-    /// Somebody on the staff.
-    fn person(&self, secret: &str) -> Caller {
-        let headers = vec![("Authorization", format!("Bearer {secret}"))];
-        Caller { address: self.0.address().unwrap(), key: None, headers }
-    }
-}
-
-/// Adds a person to the staff, and returns the person's secret.
-fn hire(scratch: &Scratch, name: &str, scopes: &[&str]) -> String {
-    let staff = scratch.file("staff.toml");
-    let mut arguments = vec!["person", name, "--staff", &staff];
-    arguments.extend(scopes.iter().flat_map(|scope| ["--scope", scope]));
-    let output = desk(&arguments).output().unwrap();
-    let text = String::from_utf8(output.stdout).unwrap();
-    let secret = text.split_whitespace().skip_while(|word| *word != "secret").nth(1);
-    secret.unwrap_or_else(|| panic!("{text}")).to_owned()
+/// A new person on the staff, who calls the desk.
+fn hire(site: &Site, person: &[&str]) -> Caller {
+    let secret = prints(site.venue.command(1, &["desk", "person"]).args(person));
+    let headers = vec![("Authorization", secret.trim().replace("secret", "Bearer"))];
+    Caller { address: site.venue.address(1, Endpoint::Desk), key: None, headers }
 }
 
 fn application(name: &str) -> Value {
@@ -111,15 +42,16 @@ fn await_status(caller: &Caller, path: &str, status: u16) -> Answer {
 #[test]
 fn a_person_applies_is_admitted_trades_and_is_suspended() {
     let scratch = Scratch::on_disk();
-    let (site, key) = site(&scratch);
-    let ann = hire(&scratch, "Ann", &["compliance", "treasury"]);
-    let bob = hire(&scratch, "Bob", &["treasury"]);
-    let desk = Desk::start(&site, &scratch, &key);
-    let (ann, bob) = (desk.person(&ann), desk.person(&bob));
+    let site = Site::start(&plan(1).only(&[Program::Api, Program::Desk]));
+    let ann = hire(&site, &["Ann", "--scope=compliance", "--scope=treasury"]);
+    let bob = hire(&site, &["Bob", "--scope=treasury"]);
 
     // Applies.
     let name = "=Ada <b>\u{202e}";
-    let applied = site.anybody().post("/v1/application", &application(name));
+    let apply = || site.anybody().post("/v1/application", &application(name));
+    let applied =
+        wait_for("the desk has made its key", || Some(apply()).filter(|it| it.status != 503));
+    wait_for("the desk listens", || ann.try_get("/"));
     assert_eq!(applied.status, 201, "{applied:?}");
     let [id, secret] = ["applicationId", "secret"].map(|key| applied.json[key].as_str().unwrap());
     assert_eq!(applied.headers["location"], format!("/v1/application/{id}"));
@@ -198,7 +130,7 @@ fn a_person_applies_is_admitted_trades_and_is_suspended() {
 /// The statement of account 1017 for today.
 fn statement(site: &Site, scratch: &Scratch) -> Vec<Value> {
     let database = Location::File(scratch.join("report.db"));
-    let mut reporter = Reporter::open(&site.logs(), &database).unwrap();
+    let mut reporter = Reporter::open(&site.venue.logs(1), &database).unwrap();
     while !reporter.step().unwrap().is_current() {}
     let mut rows = Vec::new();
     let filter = Filter { account: Some(1017), ..Filter::default() };
@@ -213,7 +145,7 @@ fn statement(site: &Site, scratch: &Scratch) -> Vec<Value> {
 #[test]
 fn an_application_is_checked_and_an_address_makes_ten_at_once() {
     let scratch = Scratch::on_disk();
-    let (site, _) = site(&scratch);
+    let site = Site::with(&format!("api.applications_key = '{}'", OpenKey::generate().seal_key()));
     let somebody = site.anybody();
     let post = |application: &Value| somebody.post("/v1/application", application);
     for (field, value, code) in [
@@ -269,9 +201,10 @@ fn an_application_is_checked_and_an_address_makes_ten_at_once() {
 
     // What is stored cannot be read without the secret key.
     for file in ["applications.db", "applications.db-wal"] {
-        let stored = fs::read(scratch.file(file)).unwrap();
+        let stored = fs::read(site.venue.directory(1).join("applications").join(file)).unwrap();
         assert!(!stored.windows(9).any(|bytes| bytes == b"St James'"));
     }
-    let closed = Site::new(&[]).anybody().post("/v1/application", &application("Ada"));
+    let without = Site::separate(&VenuePlan::bare_node());
+    let closed = without.anybody().post("/v1/application", &application("Ada"));
     assert_eq!(closed.problem(), (404, "NO_APPLICATIONS_HERE"));
 }

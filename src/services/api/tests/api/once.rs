@@ -2,12 +2,13 @@
 
 use std::{iter, thread};
 
-use rialto_site::{eventually, wait_for};
+use rialto_config::venue::Endpoint;
+use rialto_site::{eventually, wait_for, websocket};
 use serde_json::{Value, json};
 
-use crate::site::Site;
-use crate::stream;
+use crate::site::{Site, plan};
 use crate::trading::order;
+use crate::venue::await_trading;
 
 fn named(id: &str, price: &str) -> Value {
     let mut order = order("BUY", "10", price);
@@ -17,7 +18,7 @@ fn named(id: &str, price: &str) -> Value {
 
 #[test]
 fn an_order_that_is_sent_again_is_the_first_one_also_when_the_server_was_killed() {
-    let mut site = Site::new(&[]);
+    let mut site = Site::new();
     let first = site.trader.post("/v1/order", &named("first", "24.00"));
     assert_eq!((first.status, &first.json["clientOrderId"]), (201, &json!("first")), "{first:?}");
     let again = site.trader.post("/v1/order", &named("first", "24.00"));
@@ -40,7 +41,7 @@ fn an_order_that_is_sent_again_is_the_first_one_also_when_the_server_was_killed(
 
 #[test]
 fn of_many_that_come_at_once_one_is_entered() {
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::new();
     let answers: Vec<_> = thread::scope(|scope| {
         let send = |place: usize| {
             let caller = site.trader.clone();
@@ -57,11 +58,11 @@ fn of_many_that_come_at_once_one_is_entered() {
 
 #[test]
 fn orders_that_are_sent_again_after_a_failover_are_entered_once() {
-    let mut site = Site::of_cluster();
-    let leader = leader(&site);
-    if leader == 2 {
-        site.follow_node(3);
-    }
+    let mut site = Site::start(&plan(3).settings("cluster.election_ms = 2000"));
+    let (leader, follower) = (leader(&site), site.venue.followers()[0]);
+    await_trading(&site.venue, follower);
+    site.trader.address = site.venue.address(follower, Endpoint::Api);
+    site.reader.address = site.trader.address;
     let trader = site.trader.clone();
     // Sends an order until the exchange has taken it, however often that is.
     let enter = |place: usize| {
@@ -73,6 +74,8 @@ fn orders_that_are_sent_again_after_a_failover_are_entered_once() {
                 match answer.status {
                     200 | 201 => Some(answer.json["orderId"].clone()),
                     503 | 504 => None,
+                    // Signed before the takeover, and not executed.
+                    401 if answer.problem().1 == "TIMESTAMP_OUT_OF_WINDOW" => None,
                     _ => panic!("{answer:?}"),
                 }
             })
@@ -80,7 +83,7 @@ fn orders_that_are_sent_again_after_a_failover_are_entered_once() {
     };
     let first: Vec<_> = (0..20).map(|place| enter(place)()).collect();
     let under_way: Vec<_> = (20..40).map(|place| thread::spawn(enter(place))).collect();
-    site.exchange.node(leader).kill();
+    site.venue.kill(leader);
     let mut ids: Vec<_> = under_way.into_iter().map(|order| order.join().unwrap()).collect();
     let again: Vec<_> = (0..20).map(|place| enter(place)()).collect();
     assert_eq!(again, first);
@@ -95,36 +98,34 @@ fn orders_that_are_sent_again_after_a_failover_are_entered_once() {
 
 #[test]
 fn beside_a_lost_leader_cancels_reach_the_new_one() {
-    let mut site = Site::of_cluster();
-    let leader = leader(&site);
-    site.follow_node(leader);
+    let mut site = Site::separate(&plan(3).only(&[]).settings("cluster.election_ms = 2000"));
     let first = site.enter(&order("BUY", "1", "24.00"));
     // More than a cancel-all has under way at once.
     for place in 0..260 {
         site.enter(&named(&format!("order-{place}"), "23.99"));
     }
-    site.exchange.node(leader).kill();
-    eventually("it logs in", || site.api.log_text().contains("carries only cancels"));
+    site.venue.kill(1);
+    eventually("it logs in", || site.log().contains("carries only cancels"));
     assert_eq!(site.trader.post("/v1/order", &order("BUY", "1", "24.00")).status, 503);
     for path in [&first, "/v1/orders"] {
         assert_eq!(site.trader.send("DELETE", path, "").problem(), (504, "ORDER_STATUS_UNKNOWN"));
     }
-    site.follow_node(leader % 3 + 1);
+    site.serve(2, site.venue.public(Endpoint::OrderEntry));
     let orders = site.reader.get("/v1/orders?limit=1000").json["orders"].take();
     let orders = orders.as_array().unwrap();
     assert_eq!(orders.iter().filter(|order| order["cancelReason"] == "USER").count(), 261);
 }
 
 /// The number of the node that leads.
-fn leader(site: &Site) -> u16 {
-    let mut socket = stream::open(&site.anybody());
-    stream::ask(&mut socket, &json!({ "op": "subscribe", "channel": "stats" }));
-    let leader = iter::repeat_with(|| stream::hear(&mut socket)).find_map(|stats| {
+fn leader(site: &Site) -> u32 {
+    let mut socket = websocket::open(&site.anybody());
+    websocket::ask(&mut socket, &json!({ "op": "subscribe", "channel": "stats" }));
+    let leader = iter::repeat_with(|| websocket::hear(&mut socket)).find_map(|stats| {
         let nodes = stats["cluster"]["nodes"].as_array()?;
         let leader = nodes.iter().find(|node| node["role"] == "leader")?;
         leader["host"].as_u64()
     });
-    u16::try_from(leader.unwrap()).unwrap()
+    u32::try_from(leader.unwrap()).unwrap()
 }
 
 /// The same order in other words, so that each request has a signature of its own.

@@ -5,16 +5,17 @@ use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::Mutex;
 use std::thread;
 
-use rialto_site::{SMALL_MARKET, eventually, signal, wait_for};
+use rialto_config::venue::Endpoint;
+use rialto_site::http::Answer;
+use rialto_site::{SMALL_MARKET, VenuePlan, eventually, signal, wait_for};
 use serde_json::{Value, json};
 
-use crate::caller::Answer;
 use crate::site::Site;
 use crate::trading::{fields, order};
 
 #[test]
 fn of_replaces_and_cancels_that_come_at_once_one_wins_and_the_others_hear_so() {
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::new();
     for round in 0..30 {
         let path = site.enter(&order("BUY", "10", "24.00"));
         let send = |place: usize| {
@@ -42,11 +43,10 @@ fn of_replaces_and_cancels_that_come_at_once_one_wins_and_the_others_hear_so() {
 
 #[test]
 fn an_order_with_the_odd_lot_of_a_split_gets_a_new_price() {
-    let site =
-        Site::of_market(&SMALL_MARKET.replacen("lot_size = 1\n", "lot_size = 100\n", 1), &[]);
+    let site = Site::of_market(&SMALL_MARKET.replacen("lot_size = 1\n", "lot_size = 100\n", 1));
     let date = site.anybody().get("/v1/status").json["date"].take();
     let split = ["split", "ACME", "1:3", "--late", "--date", date.as_str().unwrap()];
-    site.next_day(|exchange| exchange.operate(&split).unwrap());
+    site.next_day(|venue| venue.operate(&split));
     let sale = site.enter(&order("SELL", "133", "75.00"));
     let other_part = site.trader.put(&sale, &json!({ "quantity": "134" }));
     assert_eq!(other_part.problem().1, "INVALID_QUANTITY");
@@ -62,7 +62,7 @@ fn an_order_with_the_odd_lot_of_a_split_gets_a_new_price() {
 
 #[test]
 fn a_replace_that_is_sent_again_is_the_first_one() {
-    let mut site = Site::new(&[]);
+    let mut site = Site::new();
     let path = site.enter(&order("BUY", "10", "24.00"));
     let mut terms = json!({ "price": "24.05", "quantity": "10", "clientOrderId": "second" });
     let first = site.trader.put(&path, &terms).json;
@@ -80,11 +80,11 @@ fn a_replace_that_is_sent_again_is_the_first_one() {
 
 #[test]
 fn a_cancel_that_the_engine_ignores_is_answered() {
-    let site = Site::new(&[]);
+    let site = Site::new();
     let mut on_close = order("BUY", "10", "24.00");
     on_close["auction"] = json!("CLOSING");
     let path = site.enter(&on_close);
-    site.exchange.operate(&["phase", "closing-auction"]).unwrap();
+    site.venue.operate(&["phase", "closing-auction"]);
     // The engine notes the first cancel of a final order, and answers no other.
     for _ in 0..2 {
         assert_eq!(site.trader.send("DELETE", &path, "").problem(), (409, "ORDER_FINAL"));
@@ -96,7 +96,7 @@ fn a_cancel_that_the_engine_ignores_is_answered() {
 
 #[test]
 fn a_replace_that_the_engine_refuses_has_its_reason_and_leaves_the_order() {
-    let site = Site::new(&[]);
+    let site = Site::new();
     let path = site.enter(&order("BUY", "10", "24.00"));
     let before = site.reader.get(&path).json;
     let too_dear = site.trader.put(&path, &json!({ "price": "24.00", "quantity": "90000" }));
@@ -106,9 +106,9 @@ fn a_replace_that_the_engine_refuses_has_its_reason_and_leaves_the_order() {
 
 #[test]
 fn beside_a_node_that_stands_still_only_cancels_are_sent() {
-    let mut site = Site::new(&["--rate", "0"]);
+    let mut site = Site::new();
     let path = site.enter(&order("BUY", "10", "24.00"));
-    site.exchange.node(1).suspend();
+    site.venue.node(1).suspend();
     let status = || site.anybody().get("/v1/status").json;
     eventually("the stall is noticed", || status()["live"] == false);
     assert_eq!(status()["trading"], false);
@@ -127,7 +127,7 @@ fn beside_a_node_that_stands_still_only_cancels_are_sent() {
         assert_eq!(refused.problem(), (503, "NOT_LIVE"));
     }
     assert_eq!(site.trader.send("DELETE", &path, "").problem(), (504, "ORDER_STATUS_UNKNOWN"));
-    signal(site.exchange.node(1).id(), "CONT");
+    site.venue.signal(1, "CONT");
     let orders = wait_for("the cancel has arrived", || {
         let orders = site.reader.get("/v1/orders").json["orders"].as_array()?.clone();
         (orders[0]["status"] == "CANCELED").then_some(orders)
@@ -137,14 +137,15 @@ fn beside_a_node_that_stands_still_only_cancels_are_sent() {
 
 #[test]
 fn a_server_whose_logs_are_replaced_starts_again_with_them() {
-    let mut site = Site::new(&["--rate", "0"]);
+    let mut site = Site::separate(&VenuePlan::bare_node());
     site.trades_at("25.50");
     site.next_day(|_| ());
     site.enter(&order("BUY", "10", "24.00"));
+    let api = site.separate.as_ref().unwrap();
     // Until the new market has its secrets.
-    site.api.suspend();
-    site.exchange.node(1).stop();
-    for gone in [site.logs(), site.exchange.path("control-1").into()] {
+    api.suspend();
+    site.venue.stop(1);
+    for gone in [site.venue.logs(1), site.venue.path("control").into()] {
         for entry in std::fs::read_dir(gone).unwrap().map(Result::unwrap) {
             // The server's own files stay.
             if entry.file_name() != "api" {
@@ -153,10 +154,11 @@ fn a_server_whose_logs_are_replaced_starts_again_with_them() {
             }
         }
     }
-    std::fs::remove_file(site.exchange.path("secrets")).unwrap();
-    site.exchange.open().unwrap();
-    signal(site.api.id(), "CONT");
-    site.await_new_run();
+    std::fs::remove_file(site.venue.secrets()).unwrap();
+    site.venue.open(1, &[]).unwrap();
+    signal(api.id(), "CONT");
+    api.await_line("ready");
+    site.await_trading();
     let ticker = site.anybody().get("/v1/marketdata/ticker?symbol=ACME").json;
     assert_eq!(fields(&ticker, "bid previous"), json!([null, "25.00"]));
     let candles = site.anybody().get("/v1/marketdata/candles?symbol=ACME&resolution=1d").json;
@@ -189,9 +191,8 @@ fn proxy(node: SocketAddr, gate: &'static Mutex<()>) -> SocketAddr {
 #[test]
 fn an_order_that_is_held_up_on_its_way_is_denied_by_no_answer() {
     static GATE: Mutex<()> = Mutex::new(());
-    let mut site = Site::new(&[]);
-    site.exchange.order_entry = proxy(site.exchange.order_entry, &GATE);
-    site.restart_api();
+    let mut site = Site::separate(&VenuePlan::bare_node());
+    site.serve(1, proxy(site.venue.public(Endpoint::OrderEntry), &GATE));
     let held = GATE.lock();
     let mut doubted = order("BUY", "1", "24.00");
     doubted["clientOrderId"] = json!("doubt");

@@ -7,7 +7,7 @@ use std::process::Stdio;
 use rialto::client::{FeedItem, FeedOrder, FeedSocket};
 use rialto::wire::itch::AddOrder;
 use rialto_config::venue::{Endpoint, Program};
-use rialto_site::{NodeConfig, SOON, Venue, VenuePlan, eventually, installed, prints, succeeds};
+use rialto_site::{SOON, Venue, VenuePlan, eventually, installed, prints, succeeds};
 use zerocopy::FromBytes as _;
 
 use crate::site::Site;
@@ -28,14 +28,12 @@ fn the_page_passes_its_own_checks() {
 
 #[test]
 fn an_order_of_the_page_trades_and_is_in_the_feed() {
-    let site = Site::new(&["--rate", "0"]);
-    let NodeConfig(config) = NodeConfig::read(&site.exchange.config(1));
-    let group = config["feed"]["group"].as_str().unwrap().parse().unwrap();
-    let mut feed = FeedSocket::join(group, Ipv4Addr::LOCALHOST).unwrap();
+    let site = Site::new();
+    let mut feed = FeedSocket::join(site.venue.feed(), Ipv4Addr::LOCALHOST).unwrap();
     let _beta = site.beta_offers();
     let book = || site.anybody().get("/v1/marketdata/orderBook/L2?symbol=ACME").json;
 
-    npm_run("live", &[("RIALTO_PAGE", &site.link)]);
+    npm_run("live", &[("RIALTO_PAGE", &site.link())]);
 
     let last = book()["lastUpdateId"].as_u64().unwrap();
     let mut feed_order = FeedOrder::new(false);

@@ -1,13 +1,13 @@
 //! An instrument gets a new symbol between two days, and another takes its old one.
 
-use std::{fs, iter};
+use std::iter;
 
+use rialto_site::websocket::{ask, hear, subscribed};
 use rialto_site::{SMALL_MARKET, Scratch, prints, python};
 use serde_json::json;
 
 use crate::documents::CLIENTS;
 use crate::history::with_history;
-use crate::stream::{ask, hear, subscribed};
 use crate::trading::fields;
 
 const BY_CCXT: &str = r#"
@@ -31,17 +31,14 @@ fn subscribers_are_told_and_old_fills_stay_with_their_instrument() {
     let id = id_of("ACME");
     let channels = ["book", "trades", "candles", "ticker"];
     let sockets = channels.map(|channel| subscribed(&site.anybody(), channel));
-    site.next_day(|exchange| {
+    site.next_day(|venue| {
         let renamed = SMALL_MARKET.replace("ACME", "NEWCO");
         let reused = "\n[[instrument]]\nsymbol = \"ACME\"\ncurrency = \"USD\"\n\
             tick_size = \"0.01\"\nreference_price = \"5.00\"\n";
-        let file = exchange.path("market.toml");
         let symbol = "\nsymbol = \"NEWCO\"";
         let marked = renamed.replacen(symbol, &format!("\nrenamed_from = \"ACME\"{symbol}"), 1);
-        for market in [marked, renamed + reused] {
-            fs::write(&file, market).unwrap();
-            exchange.operate(&["apply", "--market", &file]).unwrap();
-        }
+        venue.apply(&marked);
+        venue.apply(&(renamed + reused));
     });
     for (channel, mut socket) in channels.into_iter().zip(sockets) {
         let messages = iter::repeat_with(|| hear(&mut socket));

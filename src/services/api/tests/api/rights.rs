@@ -4,13 +4,13 @@
 use std::fs;
 use std::process::Command;
 
-use rialto_site::{eventually, installed, run, signal, succeeds};
+use rialto_config::venue::Program;
+use rialto_site::http::{Caller, now};
+use rialto_site::websocket::{ask, ending, hear, open, subscribed};
+use rialto_site::{VenuePlan, eventually, installed, run, signal, succeeds};
 use serde_json::json;
 
-use crate::bad_input::signed;
-use crate::caller::{Caller, now};
 use crate::site::Site;
-use crate::stream::{ask, ending, hear, open, subscribed};
 use crate::trading::order;
 
 /// A browser that the caller's key has signed in.
@@ -24,8 +24,8 @@ pub(crate) fn browser(caller: &Caller) -> Caller {
 }
 
 /// Replaces a text in the keys file.
-pub(crate) fn edit_keys(site: &Site, from: &str, to: &str) {
-    let (path, new) = (site.exchange.path("keys.toml"), site.exchange.path("keys.new"));
+fn edit_keys(site: &Site, from: &str, to: &str) {
+    let (path, new) = (site.venue.path("keys.toml"), site.venue.path("keys.new"));
     fs::copy(&path, &new).unwrap();
     fs::write(&new, fs::read_to_string(&path).unwrap().replace(from, to)).unwrap();
     fs::rename(new, path).unwrap();
@@ -33,7 +33,7 @@ pub(crate) fn edit_keys(site: &Site, from: &str, to: &str) {
 
 #[test]
 fn a_browser_and_its_stream_follow_the_scopes_networks_and_secret_of_their_key() {
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::separate(&VenuePlan::bare_node());
     let browser = browser(&site.trader);
     let mut socket = subscribed(&browser, "fills");
     let buy = || browser.post("/v1/order", &order("BUY", "1", "24.00"));
@@ -63,12 +63,12 @@ fn a_browser_and_its_stream_follow_the_scopes_networks_and_secret_of_their_key()
 
 #[test]
 fn a_broken_file_keeps_its_keys_and_a_deleted_one_ends_them() {
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::separate(&VenuePlan::bare_node());
     let (_, secret) = site.reader.key.clone().unwrap();
     let mut socket = subscribed(&site.reader, "orders");
     edit_keys(&site, &format!("{secret}\""), &secret);
-    eventually("it complains", || site.api.log_text().contains("previous API keys stay in force"));
-    assert!(!site.api.log_text().contains(&secret));
+    eventually("it complains", || site.log().contains("previous API keys stay in force"));
+    assert!(!site.log().contains(&secret));
     site.trader.post("/v1/order", &order("BUY", "1", "24.00"));
     assert_eq!(hear(&mut socket)["orders"][0]["status"], "NEW");
 
@@ -77,21 +77,25 @@ fn a_broken_file_keeps_its_keys_and_a_deleted_one_ends_them() {
     assert_eq!(browser.send("DELETE", "/v1/session", "").status, 204);
     assert_eq!(ending(&mut of_browser), "1008 SESSION_ENDED");
 
-    fs::remove_file(site.exchange.path("keys.toml")).unwrap();
+    fs::remove_file(site.venue.path("keys.toml")).unwrap();
     assert_eq!(ending(&mut socket), "1008 KEY_ENDED");
     assert_eq!(site.trader.get("/v1/account").problem(), (401, "UNKNOWN_KEY"));
     let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-api"));
-    command.args(["key", "--account", "0", "--keys", &site.exchange.path("keys.toml")]);
+    command.args(["key", "--account", "0", "--keys", &site.venue.path("keys.toml")]);
     let (is_made, said) = run(&mut command);
     assert!(!is_made && said.contains("an account number is from 1"), "{said}");
 }
 
 #[test]
 fn after_a_restart_an_earlier_signature_enters_no_order_but_cancels_one() {
-    let mut site = Site::new(&["--rate", "0"]);
+    signs_before_a_restart(Site::new());
+    signs_before_a_restart(Site::separate(&VenuePlan::bare_node()));
+}
+
+fn signs_before_a_restart(mut site: Site) {
     let body = order("BUY", "1", "24.00").to_string();
     let with_long_window = |time, method, path: &str, body: &str| {
-        let mut headers = signed(&site.trader, time, method, path, body);
+        let mut headers = site.trader.signed(time, method, path, body);
         headers.push(("X-RECV-WINDOW", "60000".to_owned()));
         headers
     };
@@ -109,14 +113,13 @@ fn after_a_restart_an_earlier_signature_enters_no_order_but_cancels_one() {
 
 #[test]
 fn sighup_reloads_the_certificate_and_ends_no_server() {
-    let site = Site::new(&["--rate", "0"]);
-    signal(site.api.id(), "HUP");
-    eventually("it says so", || site.api.log_text().contains("no TLS certificate to reload"));
+    let site = Site::new();
+    signal(site.venue.companion(1, Program::Api), "HUP");
+    eventually("it says so", || site.log().contains("no TLS certificate to reload"));
     assert_eq!(site.anybody().get("/v1/time").status, 200);
 
     let [chain, key, kept, state, config] =
-        ["chain.pem", "key.pem", "kept.pem", "tls", "node.toml"]
-            .map(|name| site.exchange.path(name));
+        ["chain.pem", "key.pem", "kept.pem", "tls", "node.toml"].map(|name| site.venue.path(name));
     let renew = || {
         let mut openssl = installed("openssl", "openssl");
         openssl.args(["req", "-x509", "-nodes", "-newkey", "ec", "-subj", "/CN=test"]);
@@ -128,7 +131,7 @@ fn sighup_reloads_the_certificate_and_ends_no_server() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-api"));
     command.args(["serve", "--listen", "127.0.0.1:0", "--config", &config, "--state", &state]);
     command.args(["--tls-certificate", &chain, "--tls-key", &key]);
-    let api = site.exchange.start_beside("secure", &mut command);
+    let api = site.venue.start_beside("secure", &mut command);
     let is_presented = || {
         let url = format!("{}v1/time", api.ready());
         run(installed("curl", "curl").args(["--silent", "--fail", "--cacert", &kept, &url])).0
@@ -146,13 +149,15 @@ fn sighup_reloads_the_certificate_and_ends_no_server() {
 
 #[test]
 fn a_link_survives_a_head_request_but_not_its_key() {
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::new();
     let [probed, revoked] = [&site.reader, &site.trader].map(|caller| {
         caller.send("POST", "/v1/session", "").json["path"].as_str().unwrap().to_owned()
     });
     assert!(!site.anybody().send("HEAD", &probed, "").headers.contains_key("set-cookie"));
     assert!(site.anybody().get(&probed).headers.contains_key("set-cookie"));
-    edit_keys(&site, &site.trader.key.as_ref().unwrap().1, &"0".repeat(64));
+    succeeds(
+        &mut site.venue.command(1, &["api", "key", "revoke", &site.trader.key.as_ref().unwrap().0]),
+    );
     eventually("the key ends", || site.trader.get("/v1/account").status == 401);
     assert_eq!(site.anybody().get(&revoked).problem(), (401, "UNKNOWN_KEY"));
 }

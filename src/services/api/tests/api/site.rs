@@ -1,61 +1,79 @@
-//! An exchange with its public interface: a node and `rialto-api` as processes of their own, which
-//! are gone when it is dropped.
+//! A venue with its API server, and two callers of account 1001.
 
-use std::fs;
 use std::net::SocketAddr;
-use std::path::PathBuf;
-use std::process::Command;
 
+use rialto_config::venue::{Endpoint, Program};
 use rialto_site::{
-    Broker, Exchange, Plan, Running, SMALL_MARKET, checkpoint_often, eventually, prints,
+    Broker, Caller, Running, Venue, VenuePlan, checkpoint_often, eventually, prints,
 };
 use serde_json::{Value, json};
 
-use crate::caller::Caller;
 use crate::trading::order;
 
 pub(crate) struct Site {
-    pub(crate) api: Running,
+    /// The server, if it is no companion.
+    pub(crate) separate: Option<Running>,
     /// Where the API serves.
     pub(crate) address: SocketAddr,
-    /// The link that signs a browser in.
-    pub(crate) link: String,
-    /// Keys of account 1001: the first may trade, the second may look.
+    /// The first may trade, the second may look.
     pub(crate) trader: Caller,
     pub(crate) reader: Caller,
-    pub(crate) exchange: Exchange,
+    pub(crate) venue: Venue,
+}
+
+/// Hosts that run only the API server, without a rate limit.
+pub(crate) fn plan(hosts: u32) -> VenuePlan {
+    VenuePlan::new(hosts).only(&[Program::Api]).settings("api.rate = 0")
 }
 
 impl Site {
-    /// With these arguments for the API besides the usual ones.
-    pub(crate) fn new(arguments: &[&str]) -> Self {
-        Self::of_market(SMALL_MARKET, arguments)
+    pub(crate) fn new() -> Self {
+        Self::start(&plan(1))
     }
 
-    /// With this market file.
-    pub(crate) fn of_market(market: &str, arguments: &[&str]) -> Self {
-        Self::of_nodes(1, market, arguments)
+    pub(crate) fn with(settings: &str) -> Self {
+        Self::start(&plan(1).settings(settings))
     }
 
-    /// With a cluster of three nodes, whose leader has the address for orders. The API reads the
-    /// log of the second node.
-    pub(crate) fn of_cluster() -> Self {
-        Self::of_nodes(3, SMALL_MARKET, &["--rate", "0"])
+    pub(crate) fn of_market(market: &str) -> Self {
+        Self::start(&plan(1).market(market))
     }
 
-    fn of_nodes(nodes: u16, market: &str, arguments: &[&str]) -> Self {
-        let mut plan = Plan::of_test(env!("CARGO_TARGET_TMPDIR"));
-        (plan.nodes, plan.market) = (nodes, market.to_owned());
-        let exchange = Exchange::start(&plan).unwrap();
-        let followed = exchange.config(if nodes == 1 { 1 } else { 2 });
-        fs::copy(followed, exchange.path("node.toml")).unwrap();
-        let [trader, reader] = ["trade", "read"].map(|scope| make_key(&exchange, "1001", scope));
-        let api = start_api(&exchange, arguments);
-        let (address, link) = (api.address().unwrap(), api.ready().to_owned());
-        let [trader, reader] = [trader, reader].map(|key| Caller::new(address, Some(key)));
-        let site = Self { api, address, link, trader, reader, exchange };
+    pub(crate) fn start(plan: &VenuePlan) -> Self {
+        let site = Self::with_keys(Venue::start(plan), &[]);
         site.await_trading();
+        eventually("the keys are known", || site.reader.get("/v1/account").status == 200);
         site
+    }
+
+    /// With a separate server, which has a keys file.
+    pub(crate) fn separate(plan: &VenuePlan) -> Self {
+        let venue = Venue::start(plan);
+        let keys = venue.path("keys.toml");
+        let mut site = Self::with_keys(venue, &["--keys", &keys]);
+        site.serve(1, site.venue.public(Endpoint::OrderEntry));
+        site
+    }
+
+    fn with_keys(venue: Venue, options: &[&str]) -> Self {
+        let address = SocketAddr::from((venue.ip(1), venue.public(Endpoint::Api).port()));
+        let [trader, reader] = ["trade", "read"].map(|scope| {
+            let key = ["--account=1001", "--network=127.0.0.0/8", "--scope", scope];
+            Caller { address, ..venue.caller(&[&key, options].concat()).unwrap() }
+        });
+        Self { separate: None, address, trader, reader, venue }
+    }
+
+    /// Replaces the separate server by one that reads the log of this host.
+    pub(crate) fn serve(&mut self, host: u32, order_entry: SocketAddr) {
+        self.separate = None;
+        let venue = &self.venue;
+        let mut command = venue.command(host, &["api", "serve", "--user=ALFA01", "--rate=0"]);
+        command.args([format!("--listen={}", self.address), format!("--connect={order_entry}")]);
+        command.args(["--sign-in=1001", "--keys", &venue.path("keys.toml")]);
+        command.arg("--config").arg(venue.config_file(host)).arg("--secrets").arg(venue.secrets());
+        self.separate = Some(venue.start_beside("api", checkpoint_often(&mut command)));
+        self.await_trading();
     }
 
     /// A caller without a key.
@@ -65,36 +83,39 @@ impl Site {
 
     /// A caller with a new key that may trade for this account.
     pub(crate) fn customer(&self, account: &str) -> Caller {
-        let caller = Caller::new(self.address, Some(make_key(&self.exchange, account, "trade")));
+        let caller = self.venue.caller(&["--scope=trade", "--account", account]).unwrap();
         // An account of another firm is not found.
         eventually("the key is known", || [200, 404].contains(&caller.get("/v1/account").status));
         caller
     }
 
-    /// Kills the API and starts it again, at another address.
+    /// A link that signs a browser in.
+    pub(crate) fn link(&self) -> String {
+        let new = || prints(&mut self.venue.command(1, &["api", "link", "--account=1001"]));
+        self.separate.as_ref().map_or_else(new, |api| api.ready().to_owned()).trim().to_owned()
+    }
+
+    /// Kills the server, and waits until the next one trades.
     pub(crate) fn restart_api(&mut self) {
-        self.api.kill();
-        self.api = start_api(&self.exchange, &["--rate", "0"]);
-        self.address = self.api.address().unwrap();
-        self.trader.address = self.address;
-        self.reader.address = self.address;
+        if self.separate.is_some() {
+            self.serve(1, self.venue.public(Endpoint::OrderEntry));
+        } else if self.venue.counter(1, "companion.api.restarts") < Some(3) {
+            self.venue.restart(1, Program::Api);
+        } else {
+            // This node would wait longer and longer.
+            self.venue.kill(1);
+            self.venue.start_host(1);
+        }
         self.await_trading();
     }
 
-    /// Has the API read the log of another node.
-    pub(crate) fn follow_node(&mut self, host: u16) {
-        fs::copy(self.exchange.config(host), self.exchange.path("node.toml")).unwrap();
-        self.restart_api();
+    /// The log that has the server's lines.
+    pub(crate) fn log(&self) -> String {
+        self.separate.as_ref().map_or_else(|| self.venue.log_text(1), Running::log_text)
     }
 
-    /// Logs of the first node.
-    pub(crate) fn logs(&self) -> PathBuf {
-        self.exchange.logs(1)
-    }
-
-    /// Waits until the API has a session with the exchange.
     pub(crate) fn await_trading(&self) {
-        eventually("the API trades", || self.anybody().get("/v1/status").json["trading"] == true);
+        self.trader.await_trading().unwrap();
     }
 
     /// Enters an order that must be accepted, and returns its path.
@@ -113,28 +134,20 @@ impl Site {
     }
 
     /// Ends the day, and waits until the API trades in the next one.
-    pub(crate) fn next_day(&self, between: impl FnOnce(&Exchange)) {
+    pub(crate) fn next_day(&self, between: impl FnOnce(&Venue)) {
         let status = || self.anybody().get("/v1/status").json;
         let session = status()["session"].clone();
-        self.exchange.operate(&["day-end"]).unwrap();
+        self.venue.operate(&["day-end"]);
         eventually("the session ends", || status()["trading"] == false);
-        between(&self.exchange);
-        self.exchange.operate(&["day-start"]).unwrap();
+        between(&self.venue);
+        self.venue.operate(&["day-start"]);
         eventually("the day begins", || status()["session"] != session);
-        self.await_trading();
-    }
-
-    /// Waits until the API, which has executed itself again, trades at its new address.
-    pub(crate) fn await_new_run(&mut self) {
-        let ready = self.api.await_line("ready");
-        self.address = ready.split('/').nth(2).unwrap().parse().unwrap();
-        (self.trader.address, self.reader.address) = (self.address, self.address);
         self.await_trading();
     }
 
     /// Has BETA offer 60 ACME at 25.00 over OUCH, and waits until the API shows the offer.
     pub(crate) fn beta_offers(&self) -> Broker {
-        let mut beta = self.exchange.broker("BETA01");
+        let mut beta = self.venue.broker("BETA01");
         beta.sells(60, "ACME", "25.00");
         self.await_book("asks", &json!([["25.00", "60"]]));
         beta
@@ -145,36 +158,4 @@ impl Site {
         let path = "/v1/marketdata/orderBook/L2?symbol=ACME";
         eventually("the book changes", || self.anybody().get(path).json[side] == *levels);
     }
-}
-
-fn start_api(exchange: &Exchange, arguments: &[&str]) -> Running {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-api"));
-    command.args(["serve", "--listen", "127.0.0.1:0", "--user", "ALFA01", "--sign-in", "1001"]);
-    command.args(["--connect", &exchange.order_entry.to_string()]);
-    for (name, file) in
-        [("--config", "node.toml"), ("--secrets", "secrets"), ("--keys", "keys.toml")]
-    {
-        command.args([name, &exchange.path(file)]);
-    }
-    exchange.start_beside("api", checkpoint_often(command.args(arguments)))
-}
-
-/// A new key's id and secret.
-fn make_key(exchange: &Exchange, account: &str, scope: &str) -> (String, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-api"));
-    command.args(["key", "--account", account, "--network", "127.0.0.0/8", "--scope", scope]);
-    printed_key(&prints(command.args(["--keys", &exchange.path("keys.toml")])))
-}
-
-/// The id and the secret that `rialto api key` has printed.
-pub(crate) fn printed_key(text: &str) -> (String, String) {
-    let words: Vec<_> = text.split_whitespace().collect();
-    let &["id", id, "secret", secret] = &words[..] else { panic!("{text}") };
-    (id.to_owned(), secret.to_owned())
-}
-
-/// No test: it is the process of a node where the environment says so.
-#[test]
-fn a_node() {
-    rialto_site::be_a_node();
 }

@@ -1,82 +1,16 @@
 //! What a WebSocket tells.
 
-use std::net::TcpStream;
-
-use rialto_site::SOON;
+use rialto_config::venue::Program;
+use rialto_site::process::memory;
+use rialto_site::websocket::{Socket, ask, ending, hear, open};
 use serde_json::{Value, json};
-use tungstenite::client::IntoClientRequest as _;
-use tungstenite::http::HeaderName;
-use tungstenite::{Error, HandshakeError, Message, WebSocket};
 
-use crate::caller::{Caller, now};
 use crate::site::Site;
 use crate::trading::order;
 
-/// Opens the WebSocket, signed if the caller has a key.
-pub(crate) fn open(caller: &Caller) -> WebSocket<TcpStream> {
-    try_open(caller).unwrap()
-}
-
-/// As [`open`]; the error is the status of a refusal.
-pub(crate) fn try_open(caller: &Caller) -> Result<WebSocket<TcpStream>, u16> {
-    let mut request = format!("ws://{}/v1/stream", caller.address).into_client_request().unwrap();
-    for (name, value) in &caller.headers {
-        request.headers_mut().append(name.parse::<HeaderName>().unwrap(), value.parse().unwrap());
-    }
-    if let Some((id, _)) = &caller.key {
-        let time = now().to_string();
-        let signature = caller.sign(&time, "GET", "/v1/stream", "");
-        for (name, value) in
-            [("x-api-key", id), ("x-timestamp", &time), ("x-signature", &signature)]
-        {
-            request.headers_mut().insert(name, value.parse().unwrap());
-        }
-    }
-    let stream = TcpStream::connect(caller.address).unwrap();
-    stream.set_read_timeout(Some(SOON)).unwrap();
-    match tungstenite::client(request, stream) {
-        Ok((socket, _)) => Ok(socket),
-        Err(HandshakeError::Failure(Error::Http(refusal))) => Err(refusal.status().as_u16()),
-        Err(error) => panic!("{error}"),
-    }
-}
-
-/// Opens a WebSocket for one channel, and reads its snapshot.
-pub(crate) fn subscribed(caller: &Caller, channel: &str) -> WebSocket<TcpStream> {
-    let mut socket = open(caller);
-    ask(&mut socket, &json!({ "op": "subscribe", "channel": channel, "symbol": "ACME" }));
-    assert_eq!(hear(&mut socket)["type"], "snapshot");
-    socket
-}
-
-/// The code of the Close frame that comes next, and the first word of its reason.
-pub(crate) fn ending(socket: &mut WebSocket<TcpStream>) -> String {
-    match socket.read().unwrap() {
-        Message::Close(Some(frame)) => {
-            // Sends the reply, unless the server has not waited for it.
-            let _closed = socket.flush();
-            format!("{} {}", frame.code, frame.reason.split(':').next().unwrap())
-        }
-        Message::Ping(_) => ending(socket),
-        other => panic!("{other:?}"),
-    }
-}
-
-pub(crate) fn ask(socket: &mut WebSocket<TcpStream>, request: &Value) {
-    socket.send(Message::text(request.to_string())).unwrap();
-}
-
-pub(crate) fn hear(socket: &mut WebSocket<TcpStream>) -> Value {
-    loop {
-        if let Message::Text(text) = socket.read().unwrap() {
-            return serde_json::from_str(&text).unwrap();
-        }
-    }
-}
-
 #[test]
 fn a_book_is_a_picture_and_then_its_changes_and_equals_rest_at_the_same_number() {
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::new();
     site.trader.post("/v1/order", &order("BUY", "100", "24.00"));
     let mut socket = open(&site.anybody());
     ask(
@@ -107,14 +41,15 @@ fn a_book_is_a_picture_and_then_its_changes_and_equals_rest_at_the_same_number()
 fn a_thousand_clients_hear_the_same_and_take_little_memory() {
     const CLIENTS: u64 = 1_000;
     rialto::sys::process::raise_file_limit().unwrap();
-    let site = Site::new(&["--rate", "0", "--connections-each", "1100"]);
-    let before = site.api.memory().unwrap();
+    let site = Site::with("api.connections_each = 1100");
+    let server = site.venue.companion(1, Program::Api);
+    let before = memory(server).unwrap();
     let mut sockets: Vec<_> = (0..CLIENTS).map(|_| open(&site.anybody())).collect();
     for socket in &mut sockets {
         ask(socket, &json!({ "op": "subscribe", "channel": "book", "symbol": "ACME" }));
         assert_eq!(hear(socket)["type"], "snapshot");
     }
-    let each = site.api.memory().unwrap().saturating_sub(before) / CLIENTS;
+    let each = memory(server).unwrap().saturating_sub(before) / CLIENTS;
     assert!(each < 64 * 1_024, "{each} bytes for each client");
     site.trader.post("/v1/order", &order("BUY", "100", "24.00"));
     let changes: Vec<_> = sockets.iter_mut().map(hear).collect();
@@ -124,7 +59,7 @@ fn a_thousand_clients_hear_the_same_and_take_little_memory() {
 
 #[test]
 fn an_account_hears_of_its_orders_and_nobody_else_does() {
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::new();
     let mut stranger = open(&site.anybody());
     ask(&mut stranger, &json!({ "op": "subscribe", "channel": "orders" }));
     let complaint = hear(&mut stranger);
@@ -149,7 +84,7 @@ fn an_account_hears_of_its_orders_and_nobody_else_does() {
 
 #[test]
 fn instruments_and_figures_come_by_themselves_and_wrong_requests_are_answered() {
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::new();
     let mut socket = open(&site.anybody());
     ask(&mut socket, &json!({ "op": "subscribe", "channel": "instruments" }));
     let rows = hear(&mut socket)["rows"].clone();
@@ -199,11 +134,11 @@ fn instruments_and_figures_come_by_themselves_and_wrong_requests_are_answered() 
 
 #[test]
 fn one_connection_follows_several_symbols() {
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::new();
     let mut socket = open(&site.anybody());
     // Bids for each symbol, and returns those whose books are heard of. The book of the last one is
     // always subscribed, and the server publishes books in the order of their symbols.
-    let bid_for_all = |socket: &mut WebSocket<TcpStream>| {
+    let bid_for_all = |socket: &mut Socket| {
         for symbol in ["ACME", "GLOBX", "INITECH"] {
             let bid = json!({ "symbol": symbol, "side": "BUY", "quantity": "1", "price": "1.00" });
             assert_eq!(site.trader.post("/v1/order", &bid).status, 201);
@@ -239,7 +174,7 @@ fn one_connection_follows_several_symbols() {
 
 #[test]
 fn all_tickers_come_at_once_and_then_those_that_changed() {
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::new();
     let ticker =
         |symbol| site.anybody().get(&format!("/v1/marketdata/ticker?symbol={symbol}")).json;
     let mut socket = open(&site.anybody());

@@ -2,16 +2,17 @@
 
 use std::io::Write as _;
 
-use rialto_site::{signal, wait_for};
+use rialto_config::venue::Program;
+use rialto_site::websocket::{ask, ending, hear, open, subscribed, try_open};
+use rialto_site::{eventually, signal, wait_for};
 use serde_json::json;
 use tungstenite::protocol::CloseFrame;
 
 use crate::site::Site;
-use crate::stream::{ask, ending, hear, open, subscribed, try_open};
 
 #[test]
 fn a_close_frame_is_answered_and_bad_frames_and_the_shutdown_get_one() {
-    let mut site = Site::new(&[]);
+    let site = Site::new();
     let mut socket = subscribed(&site.anybody(), "book");
     socket.close(Some(CloseFrame { code: 1000.into(), reason: "bye".into() })).unwrap();
     assert_eq!(ending(&mut socket), "1000 bye");
@@ -25,19 +26,20 @@ fn a_close_frame_is_answered_and_bad_frames_and_the_shutdown_get_one() {
         assert_eq!(ending(&mut socket), expected);
     }
     let mut socket = subscribed(&site.reader, "orders");
-    site.api.stop();
+    signal(site.venue.companion(1, Program::Api), "TERM");
     assert_eq!(ending(&mut socket), "1001 SHUTDOWN");
+    eventually("it ends with success", || site.log().contains("exit status: 0"));
 }
 
 #[test]
 fn while_the_log_is_stalled_streams_are_closed_and_refused() {
-    let mut site = Site::new(&["--rate", "0"]);
+    let mut site = Site::new();
     let mut socket = subscribed(&site.anybody(), "book");
-    site.exchange.node(1).suspend();
+    site.venue.node(1).suspend();
     assert_eq!(ending(&mut socket), "1013 STALLED");
     assert_eq!(try_open(&site.anybody()).err(), Some(503));
     assert_eq!(site.anybody().get("/").status, 200);
-    signal(site.exchange.node(1).id(), "CONT");
+    site.venue.signal(1, "CONT");
     let mut socket = wait_for("streams are served", || try_open(&site.anybody()).ok());
     ask(&mut socket, &json!({ "op": "subscribe", "channel": "book", "symbol": "ACME" }));
     assert_eq!(hear(&mut socket)["type"], "snapshot");

@@ -1,17 +1,15 @@
 //! Streams have every trade, order and fill, and name those that an operator changes.
 
 use std::fs;
-use std::net::TcpStream;
 
+use rialto_site::websocket::{Socket, hear, subscribed};
 use serde_json::{Value, json};
-use tungstenite::WebSocket;
 
 use crate::site::Site;
-use crate::stream::{hear, subscribed};
 use crate::trading::order;
 
 /// The rows under `key` of the next changes, until there are `count`.
-fn rows(socket: &mut WebSocket<TcpStream>, key: &str, count: usize) -> Vec<Value> {
+fn rows(socket: &mut Socket, key: &str, count: usize) -> Vec<Value> {
     let mut rows = Vec::new();
     while rows.len() < count {
         let message = hear(socket);
@@ -27,7 +25,7 @@ fn rows(socket: &mut WebSocket<TcpStream>, key: &str, count: usize) -> Vec<Value
 #[test]
 fn a_sweep_arrives_whole_and_its_first_trades_are_busted_and_corrected_by_name() {
     const COUNT: usize = 1_200;
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::new();
     for number in 0..COUNT {
         let mut offer = order("SELL", "1", "25.00");
         offer["clientOrderId"] = json!(number.to_string());
@@ -35,7 +33,7 @@ fn a_sweep_arrives_whole_and_its_first_trades_are_busted_and_corrected_by_name()
     }
     let [mut trades, mut fills, mut orders] =
         ["trades", "fills", "orders"].map(|channel| subscribed(&site.reader, channel));
-    let mut beta = site.exchange.broker("BETA01");
+    let mut beta = site.venue.broker("BETA01");
     beta.buys(COUNT.try_into().unwrap(), "ACME", "25.00");
     let (public, own) = (rows(&mut trades, "trades", COUNT), rows(&mut fills, "fills", COUNT));
     assert!(public.iter().zip(&own).all(|(trade, fill)| trade[0] == fill["executionId"]));
@@ -44,7 +42,7 @@ fn a_sweep_arrives_whole_and_its_first_trades_are_busted_and_corrected_by_name()
     // Both trades are far older than those in a snapshot.
     let mut candles = subscribed(&site.anybody(), "candles");
     let id = |index: usize| public[index][0].as_str().unwrap();
-    site.exchange.operate(&["bust", "--yes", "--match", id(0)]).unwrap();
+    site.venue.operate(&["bust", "--yes", "--match", id(0)]);
     let snapshot = hear(&mut trades);
     assert_eq!((&snapshot["busted"], &snapshot["corrected"]), (&json!([public[0]]), &json!([])));
     assert_eq!(snapshot["trades"], json!(public[COUNT - 60..]));
@@ -58,7 +56,7 @@ fn a_sweep_arrives_whole_and_its_first_trades_are_busted_and_corrected_by_name()
         COUNT - 1
     );
 
-    site.exchange.operate(&["correct", "--yes", "--match", id(1), "--price", "25.10"]).unwrap();
+    site.venue.operate(&["correct", "--yes", "--match", id(1), "--price", "25.10"]);
     let corrected = &hear(&mut trades)["corrected"][0];
     assert_eq!([&corrected[0], &corrected[2]], [id(1), "25.10"]);
     let amended = &hear(&mut fills)["amended"][0];
@@ -68,7 +66,7 @@ fn a_sweep_arrives_whole_and_its_first_trades_are_busted_and_corrected_by_name()
 
 #[test]
 fn the_stream_has_the_balances_and_orders_of_rest() {
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::new();
     let [mut account, mut orders] =
         ["account", "orders"].map(|channel| subscribed(&site.reader, channel));
     let placed = site.trader.post("/v1/order", &order("BUY", "100", "24.00"));
@@ -87,21 +85,21 @@ fn the_stream_has_the_balances_and_orders_of_rest() {
 
 #[test]
 fn streams_go_on_in_the_next_day_and_name_the_balance_of_each_currency() {
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::new();
     let mut trades = subscribed(&site.anybody(), "trades");
-    site.exchange.operate(&["day-end"]).unwrap();
-    let market = site.exchange.path("market.toml");
+    site.venue.operate(&["day-end"]);
+    let market = site.venue.path("market.toml");
     let euro = "\n[[currency]]\ncode = \"EUR\"\ncash_decimals = 4\n";
     fs::write(&market, fs::read_to_string(&market).unwrap() + euro).unwrap();
-    site.exchange.operate(&["apply", "--market", &market]).unwrap();
-    site.exchange.operate(&["day-start"]).unwrap();
+    site.venue.operate(&["apply", "--market", &market]);
+    site.venue.operate(&["day-start"]);
     let snapshot =
         json!({ "channel": "trades", "type": "snapshot", "symbol": "ACME", "trades": [] });
     assert_eq!(hear(&mut trades), snapshot);
 
     let _beta = site.beta_offers();
     let mut account = subscribed(&site.reader, "account");
-    site.exchange.operate(&["deposit", "1001", "12.50", "EUR", "--reference", "1"]).unwrap();
+    site.venue.operate(&["deposit", "1001", "12.50", "EUR", "--reference", "1"]);
     let balances = hear(&mut account)["account"]["balances"].clone();
     let named = balances.as_array().unwrap().iter().map(|one| [&one["currency"], &one["amount"]]);
     assert_eq!(named.collect::<Vec<_>>(), [["USD", "1000000.00"], ["EUR", "12.50"]]);

@@ -1,6 +1,6 @@
 //! An order's terms reach the engine and survive a replace, and its totals follow busts.
 
-use rialto_site::{SMALL_MARKET, eventually};
+use rialto_site::{Outcome as _, SMALL_MARKET, eventually};
 use serde_json::{Value, json};
 
 use crate::site::Site;
@@ -13,7 +13,7 @@ fn with(mut order: Value, name: &str, value: impl Into<Value>) -> Value {
 
 #[test]
 fn a_replace_keeps_post_only_hidden_and_iceberg() {
-    let site = Site::new(&[]);
+    let site = Site::new();
     let _beta = site.beta_offers();
     let reprice = |order: Value, price: &str| {
         site.trader.put(&site.enter(&order), &json!({ "price": price, "quantity": "50" })).json
@@ -35,7 +35,7 @@ fn a_replace_keeps_post_only_hidden_and_iceberg() {
 
 #[test]
 fn a_plain_market_order_takes_what_there_is() {
-    let site = Site::new(&[]);
+    let site = Site::new();
     let _beta = site.beta_offers();
     let buy = json!({ "symbol": "ACME", "side": "BUY", "quantity": "100", "type": "MARKET" });
     let names = "timeInForce executedQuantity averagePrice status cancelReason";
@@ -46,15 +46,15 @@ fn a_plain_market_order_takes_what_there_is() {
 
 #[test]
 fn busts_and_corrections_change_the_totals_and_a_replace_loses_no_shares() {
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::new();
     let first = site.enter(&order("BUY", "100", "25.00"));
-    let mut beta = site.exchange.broker("BETA01");
+    let mut beta = site.venue.broker("BETA01");
     beta.sells(40, "ACME", "25.00");
     beta.sells(10, "ACME", "25.00");
     site.await_book("bids", &json!([["25.00", "50"]]));
     let trades = site.anybody().get("/v1/marketdata/trades?symbol=ACME").json;
     let id = |place: usize| trades[place]["id"].as_str().unwrap();
-    site.exchange.operate(&["bust", "--match", id(0), "--yes"]).unwrap();
+    site.venue.operate(&["bust", "--match", id(0), "--yes"]);
     let names = "quantity executedQuantity bustedQuantity remainingQuantity averagePrice";
     let totals = |path: &str| fields(&site.reader.get(path).json, names);
     eventually("the bust shows", || totals(&first) == json!(["100", "10", "40", "50", "25.00"]));
@@ -62,7 +62,7 @@ fn busts_and_corrections_change_the_totals_and_a_replace_loses_no_shares() {
     let second = site.trader.put(&first, &json!({ "price": "24.90", "quantity": "100" })).json;
     assert_eq!(fields(&second, names), json!(["100", "10", "0", "90", "25.00"]));
     let second = format!("/v1/order/{}", second["orderId"].as_str().unwrap());
-    site.exchange.operate(&["correct", "--match", id(1), "--price", "24.50", "--yes"]).unwrap();
+    site.venue.operate(&["correct", "--match", id(1), "--price", "24.50", "--yes"]);
     beta.sells(20, "ACME", "24.90");
     let corrected = json!(["100", "30", "0", "70", "24.76666666"]);
     eventually("the correction shows", || totals(&second) == corrected);
@@ -74,7 +74,7 @@ fn busts_and_corrections_change_the_totals_and_a_replace_loses_no_shares() {
 #[test]
 fn what_is_free_is_exactly_what_the_engine_lets_go() {
     let market = SMALL_MARKET.replace("maker_bp = \"-0.20\"", "maker_bp = \"0.37\"");
-    let site = Site::of_market(&market, &["--rate", "0"]);
+    let site = Site::of_market(&market);
     site.trades_at("25.33");
     site.next_day(|_| ());
     site.enter(&order("BUY", "777", "24.99"));
@@ -84,7 +84,7 @@ fn what_is_free_is_exactly_what_the_engine_lets_go() {
     });
     let on_close = site.trader.put(&site.enter(&on_close), &json!({ "quantity": "11" })).json;
     assert_eq!(fields(&on_close, "type auction status"), json!(["MARKET", "CLOSING", "NEW"]));
-    let mut beta = site.exchange.broker("BETA01");
+    let mut beta = site.venue.broker("BETA01");
     beta.sells(13, "ACME", "24.99");
     site.await_book("bids", &json!([["24.99", "764"]]));
 
@@ -95,16 +95,17 @@ fn what_is_free_is_exactly_what_the_engine_lets_go() {
         let mut withdraw = |amount| {
             reference += 1;
             let reference = reference.to_string();
-            site.exchange.operate(&["withdraw", "1001", amount, asset, "--reference", &reference])
+            site.venue
+                .run(1, &["market", "withdraw", "1001", amount, asset, "--reference", &reference])
         };
-        withdraw(account[row][0]["free"].as_str().unwrap()).unwrap();
-        assert!(withdraw(least).is_err(), "more {asset} was free than {account}");
+        withdraw(account[row][0]["free"].as_str().unwrap()).must_succeed();
+        assert!(!withdraw(least).0, "more {asset} was free than {account}");
     }
 }
 
 #[test]
 fn a_replace_keeps_the_price_or_quantity_that_it_omits() {
-    let site = Site::new(&["--rate", "0"]);
+    let site = Site::new();
     let path = site.enter(&with(order("BUY", "10", "24.00"), "clientOrderId", "a"));
     site.enter(&order("SELL", "3", "24.00"));
     assert_eq!(site.trader.put(&path, &json!({})).problem(), (400, "INVALID_BODY"));

@@ -1,22 +1,19 @@
 //! The servers of a venue's three hosts act as one.
 
 use std::io::ErrorKind;
-use std::net::TcpStream;
 
-use rialto_config::venue::{Endpoint, Program};
-use rialto_site::{Venue, VenuePlan, eventually, wait_for};
+use rialto_config::venue::Endpoint;
+use rialto_site::http::{Answer, Caller, now, printed_key};
+use rialto_site::websocket::{ending, hear, subscribed};
+use rialto_site::{Venue, eventually, wait_for};
 use tungstenite::Error;
 
-use crate::bad_input::signed;
-use crate::caller::{Answer, Caller, now};
 use crate::rights::browser;
-use crate::site::printed_key;
-use crate::stream::{ending, hear, subscribed};
+use crate::site::plan;
 use crate::trading::order;
 
 pub(crate) fn start(hosts: u32, settings: &str) -> Venue {
-    let settings = format!("api.rate = 0\n{settings}");
-    let venue = Venue::start(&VenuePlan::new(hosts).only(&[Program::Api]).settings(&settings));
+    let venue = Venue::start(&plan(hosts).settings(settings));
     for host in 1..=hosts {
         await_trading(&venue, host);
     }
@@ -24,11 +21,7 @@ pub(crate) fn start(hosts: u32, settings: &str) -> Venue {
 }
 
 pub(crate) fn await_trading(venue: &Venue, host: u32) {
-    let anybody = at(venue, host, None);
-    eventually("the server listens", || TcpStream::connect(anybody.address).is_ok());
-    eventually("the server trades", || {
-        anybody.try_get("/v1/status").is_some_and(|status| status.json["trading"] == true)
-    });
+    at(venue, host, None).await_trading().unwrap();
 }
 
 pub(crate) fn at(venue: &Venue, host: u32, key: Option<&(String, String)>) -> Caller {
@@ -73,7 +66,7 @@ fn any_host_serves_any_order_stream_and_browser_until_the_key_is_revoked() {
 
     let mut socket = subscribed(&second, "orders");
     let body = order("BUY", "10", "24.00").to_string();
-    let mut once = signed(&first, now(), "POST", "/v1/order", &body);
+    let mut once = first.signed(now(), "POST", "/v1/order", &body);
     once.push(("X-RECV-WINDOW", "60000".to_owned()));
     let path = first.send_as("POST", "/v1/order", &once, &body).headers["location"].clone();
     assert_eq!(second.get(&path).json["status"], "NEW");
@@ -119,7 +112,7 @@ fn after_the_loss_of_the_leaders_host_keys_and_orders_stay_and_no_signature_coun
     let mut once = Vec::new();
     let placed = wait_for("the order is entered", || {
         // The client's clock is ahead, nearly as far as a server allows.
-        once = signed(&first, now() + 900, "POST", "/v1/order", &body);
+        once = first.signed(now() + 900, "POST", "/v1/order", &body);
         once.push(("X-RECV-WINDOW", "60000".to_owned()));
         Some(first.send_as("POST", "/v1/order", &once, &body)).filter(|answer| answer.status == 201)
     });

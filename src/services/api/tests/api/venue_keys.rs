@@ -9,11 +9,11 @@ use std::thread;
 
 use rialto_config::venue::Endpoint;
 use rialto_control_plane::registry::{Expect, Grant, Table, Write, Writer};
-use rialto_site::{Running, Venue, eventually};
+use rialto_site::http::printed_key;
+use rialto_site::{Caller, Running, Venue, eventually};
 use serde_json::{Value, json};
 
-use crate::caller::Caller;
-use crate::site::{Site, printed_key};
+use crate::site::Site;
 use crate::trading::order;
 use crate::venue::{at, key_command, start};
 
@@ -142,7 +142,7 @@ fn without_postgresql_the_server_starts_and_refuses_only_applications() {
     let url = format!("postgres://rialto@{}/people", away.local_addr().unwrap());
     thread::spawn(move || away.incoming().for_each(drop));
     let key = rialto_reporter::OpenKey::generate().seal_key().to_string();
-    let site = Site::new(&["--applications", &url, "--applications-key", &key]);
+    let site = Site::with(&format!("venue.applications = '{url}'\napi.applications_key = '{key}'"));
     let application = json!({
         "name": "Ada Lovelace", "birthDate": "1985-12-10", "nationality": "GB",
         "address": { "street": "12 Long Lane", "city": "London", "country": "GB" },

@@ -4,7 +4,7 @@ use std::fs;
 
 use rialto::types::{AccountId, AccountStatus};
 use rialto_reporter::Question;
-use rialto_site::wait_for;
+use rialto_site::{eventually, wait_for};
 use serde_json::json;
 
 use crate::site::Site;
@@ -17,7 +17,7 @@ pub(crate) fn trade(site: &Site) -> String {
 /// As [`trade`], but first rejected orders fill the event log up to this event. A match number is
 /// the sequence of an event.
 pub(crate) fn trade_after(site: &Site, event: u64) -> String {
-    let [mut seller, mut buyer] = ["BETA01", "ALFA01"].map(|port| site.exchange.broker(port));
+    let [mut seller, mut buyer] = ["BETA01", "ALFA01"].map(|port| site.venue.broker(port));
     seller.offers(10, "ACME", "25.00");
     while site.last_event() < event {
         buyer.must_hear_nothing();
@@ -102,18 +102,22 @@ fn operations_and_supervision_change_the_market_at_once() {
     site.done("Bob", &["start-firm", "BETA"]);
     assert_eq!(statuses(), [trades, suspended]);
 
-    let access = || fs::read_to_string(site.path("access.toml")).unwrap();
+    let file = site.path("access/access.toml");
+    fs::write(&file, "# Ours.\nblock = []\n").unwrap();
+    let await_file = |text| eventually(text, || fs::read_to_string(&file).unwrap() == text);
     site.done("Cy", &["block", "192.0.2.0/24"]);
     site.done("Cy", &["block", "192.0.2.0/24"]);
-    assert_eq!(access(), "# Ours.\nblock = [\"192.0.2.0/24\"]\n");
+    await_file("# Ours.\nblock = [\"192.0.2.0/24\"]\n");
     site.done("Cy", &["unblock", "192.0.2.0/24"]);
-    assert_eq!(access(), "# Ours.\nblock = []\n");
+    await_file("# Ours.\nblock = []\n");
     assert!(site.say("Cy", &["block", "192.0.2.1/24"]).unwrap_err().contains("192.0.2.1/24"));
 
     let told = site.done("Cy", &["secret", "beta01"]);
     assert_eq!(told["shown"]["id"], json!("BETA01"));
     assert_eq!(told["shown"]["secret"].as_str().unwrap().len(), 10);
-    let kept = ["desk.db", "desk.db-wal"].map(|file| fs::read(site.path(file)).unwrap()).concat();
+    let kept = ["desk/desk.db", "desk/desk.db-wal"]
+        .map(|file| fs::read(site.path(file)).unwrap())
+        .concat();
     let secret = told["shown"]["secret"].as_str().unwrap().as_bytes();
     assert!(!kept.windows(secret.len()).any(|bytes| bytes == secret));
 }

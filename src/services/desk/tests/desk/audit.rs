@@ -1,9 +1,10 @@
 //! The audit log: what it records besides actions, its readers, and that of a release.
 
 use std::fs;
-use std::net::SocketAddr;
 use std::path::Path;
 
+use rialto_config::venue::Endpoint;
+use rialto_site::Caller;
 use rusqlite::Connection;
 
 use crate::people::apply;
@@ -11,10 +12,9 @@ use crate::site::Site;
 
 /// Person and text of the rows with this event.
 fn rows(site: &Site, event: &str) -> Vec<String> {
-    let audit = Connection::open(site.path("desk.db")).unwrap();
-    let sql = "SELECT person || ': ' || text FROM audit WHERE event = ?1 ORDER BY entry";
-    let mut statement = audit.prepare(sql).unwrap();
-    statement.query_map([event], |row| row.get(0)).unwrap().map(Result::unwrap).collect()
+    let audit = site.say("Ann", &["audit"]).unwrap();
+    let rows = audit["rows"].as_array().unwrap().iter().filter(|row| row["event"] == event);
+    rows.map(|row| ["person", "text"].map(|it| row[it].as_str().unwrap()).join(": ")).collect()
 }
 
 /// A connection in the middle of a transaction.
@@ -26,18 +26,14 @@ fn holding(site: &Site, file: &str, sql: &str) -> Connection {
 
 const READ: &str = "BEGIN; SELECT COUNT(*) FROM sqlite_schema";
 
-fn ask_as_a_stranger(desk: SocketAddr) {
-    let agent = ureq::Agent::config_builder().proxy(None).build().new_agent();
-    let answer = agent.get(format!("http://{desk}/v1/actions")).call();
-    assert!(matches!(answer, Err(ureq::Error::StatusCode(401))), "{answer:?}");
-}
-
 #[test]
 fn reads_of_personal_data_and_refusals_are_recorded_within_bounds() {
     let site = Site::new();
     let ada = apply(&site, "Ada");
+    site.audit(1);
+    let stranger = Caller::new(site.venue.address(1, Endpoint::Desk), None);
     for _ in 0..70 {
-        ask_as_a_stranger(site.desk().address().unwrap());
+        assert_eq!(stranger.get("/v1/actions").status, 401);
     }
     site.say("Ann", &["application", &ada]).unwrap();
     site.refuses("Bob", &["application", &ada], "scope compliance");
@@ -59,7 +55,7 @@ fn reads_of_personal_data_and_refusals_are_recorded_within_bounds() {
 
 #[test]
 fn programs_with_the_databases_open_do_not_block_the_kill_switch() {
-    let site = Site::new();
+    let site = Site::separate();
     let ada = apply(&site, "Ada");
     let _readers = ["desk.db", "applications.db"].map(|file| holding(&site, file, READ));
     site.done("Ann", &["admit", &ada, "--account", "1017", "--firm", "ALFA"]);
@@ -75,12 +71,12 @@ fn programs_with_the_databases_open_do_not_block_the_kill_switch() {
         assert!(!suspension.is_finished());
         drop(writer);
     });
-    assert_eq!(site.ended("2")["state"], "done");
+    site.ends("Bob", "2", "done");
 }
 
 #[test]
 fn the_files_of_a_released_desk_open_whole() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     site.kill_desk();
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
     for file in ["desk.db", "staff.toml"] {

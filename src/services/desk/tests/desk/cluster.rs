@@ -12,39 +12,39 @@ use rialto_site::{SOON, eventually, signal};
 use rialto_text::hex;
 use serde_json::{Value, json};
 
-use crate::venue::{Office, deposit, plan};
+use crate::site::{ADMINS, Site, deposit, plan};
 
 #[test]
 fn staff_proposals_audit_and_blocklist_outlive_the_leaders_host() {
-    let mut office = Office::start(&plan(3));
-    let (ann, bob) = (office.ann.clone(), office.bob.clone());
-    let cy = office.operate(2, &["person", "Cy", "--scope", "treasury"]);
-    let anns = office.proposed(3, &ann, &deposit("1"));
-    let cys = office.proposed(2, &cy, &deposit("2"));
-    office.done(1, &ann, &["block", "192.0.2.0/24"]);
-    office.refuses(3, &cy, &["halt"], "Cy does not have the scope operations");
-    office.operate(3, &["person", "cy", "--remove"]);
+    let mut site = Site::start(&plan(3));
+    let [ann, bob] = ADMINS;
+    site.hire((2, "Cy"), &["treasury"]);
+    let anns = site.proposed((3, ann), &deposit("1"));
+    let cys = site.proposed((2, "Cy"), &deposit("2"));
+    site.done(ann, &["block", "192.0.2.0/24"]);
+    site.refuses((3, "Cy"), &["halt"], "Cy does not have the scope operations");
+    site.operate(3, &["person", "cy", "--remove"]);
     for host in 1..=3 {
-        office.refuses(host, &cy, &["actions"], "no staff member has this secret");
+        site.refuses((host, "Cy"), &["actions"], "no staff member has this secret");
     }
-    let before = office.audit(1)["rows"].as_array().unwrap().clone();
+    let before = site.audit(1)["rows"].as_array().unwrap().clone();
 
-    let (lost, others) = (office.venue.leader(), office.venue.followers());
-    office.venue.wipe(lost);
-    let leader = office.venue.leader();
-    office.refuses(others[0], &ann, &["approve", &anns], "another person must approve it");
-    office.refuses(others[0], &bob, &["approve", &cys], "Cy no longer has the scope treasury");
-    office.refuses(others[1], &cy, &["approve", &anns], "no staff member has this secret");
-    office.done(others[1], &bob, &["approve", &anns]);
-    office.refuses(others[0], &ann, &deposit("1"), &format!("duplicate of action {anns}"));
-    assert_eq!([1, 2].map(|reference| office.payments(leader, reference)), [1, 0]);
-    let after = office.audit(others[0]);
+    let (lost, others) = (site.venue.leader(), site.venue.followers());
+    site.venue.wipe(lost);
+    let leader = site.venue.leader();
+    site.refuses((others[0], ann), &["approve", &anns], "another person must approve it");
+    site.refuses((others[0], bob), &["approve", &cys], "Cy no longer has the scope treasury");
+    site.refuses((others[1], "Cy"), &["approve", &anns], "no staff member has this secret");
+    site.done((others[1], bob), &["approve", &anns]);
+    site.refuses((others[0], ann), &deposit("1"), &format!("duplicate of action {anns}"));
+    assert_eq!([1, 2].map(|reference| site.payments(leader, reference)), [1, 0]);
+    let after = site.audit(others[0]);
     assert_eq!(after["rows"].as_array().unwrap()[..before.len()], before);
     assert_eq!(after["missing"], json!([]));
     let staff = before.iter().filter(|row| row["event"] == "staff").map(|row| &row["text"]);
     assert_eq!(staff.collect::<Vec<_>>(), ["Cy: scopes treasury", "cy: removed"]);
     for host in others {
-        let config = office.venue.config(host);
+        let config = site.venue.config(host);
         let file = config.service().unwrap().order_entry.access_file.as_ref().unwrap();
         let is_blocked = || fs::read_to_string(file).is_ok_and(|text| text.contains("192.0.2.0"));
         eventually("every host blocks the network", is_blocked);
@@ -52,7 +52,7 @@ fn staff_proposals_audit_and_blocklist_outlive_the_leaders_host() {
 }
 
 /// Commits what a desk does between an approval and the sending of its command.
-fn announce(office: &Office, host: u32, action: &Value, request: u64) {
+fn announce(site: &Site, host: u32, action: &Value, request: u64) {
     let row = |event: &str, person: &str, step: u64| {
         json!({
             "time": request * 1_000, "action": action["number"], "event": event, "person": person,
@@ -62,46 +62,45 @@ fn announce(office: &Office, host: u32, action: &Value, request: u64) {
     let batch =
         json!({"after": 1, "entries": [row("approved", "admin2", 0), row("sent", "desk", 1)]});
     let part = json!({"batch": request, "offset": 0, "is_last": true, "json": batch.to_string()});
-    office.writer(host).write(&Write::note(Table::AUDIT, "", &part)).unwrap();
+    site.writer(host).write(&Write::note(Table::AUDIT, "", &part)).unwrap();
 }
 
 #[test]
 fn a_failover_in_the_middle_of_approved_actions_pays_each_once() {
-    let mut office = Office::start(&plan(3));
+    let mut site = Site::start(&plan(3));
     let [paid, unsent] =
-        ["1", "2"].map(|reference| office.say(1, &office.ann, &deposit(reference)).unwrap());
+        ["1", "2"].map(|reference| site.say(ADMINS[0], &deposit(reference)).unwrap());
 
     // The leader's desk gets no further than this: both commands are announced, one is executed.
-    let desks = [1, 2, 3].map(|host| office.venue.companion(host, Program::Desk));
+    let desks = [1, 2, 3].map(|host| site.venue.companion(host, Program::Desk));
     for desk in desks {
         signal(desk, "STOP");
     }
-    let (leader, request) = (office.venue.leader(), rialto::agent::real_time().0 / 1_000);
-    announce(&office, leader, &unsent, request - 1);
-    announce(&office, leader, &paid, request);
-    let key = load_cluster_key(&office.venue.config(leader).control().cluster_key_file).unwrap();
+    let (leader, request) = (site.venue.leader(), rialto::agent::real_time().0 / 1_000);
+    announce(&site, leader, &unsent, request - 1);
+    announce(&site, leader, &paid, request);
+    let key = load_cluster_key(&site.venue.config(leader).control().cluster_key_file).unwrap();
     let (port, secret) = Grant::of(&key, Role::Desk).command_login().unwrap();
     let credentials = Credentials::new(&port.text(), &secret.reveal()).unwrap();
-    let session =
-        SessionClient::login(office.admin(leader), credentials, SessionId::BLANK, 0, SOON);
+    let session = SessionClient::login(site.admin(leader), credentials, SessionId::BLANK, 0, SOON);
     let line = hex::decode_array(paid["steps"][0]["lines"][0].as_str().unwrap()).unwrap();
-    let node = Administration::new(&office.venue.config_file(leader), port, "".as_ref()).unwrap();
+    let node = Administration::new(&site.venue.config_file(leader), port, "".as_ref()).unwrap();
     assert_eq!(node.send_in(&mut session.unwrap(), &[Line(line)], request).unwrap(), Outcome::Done);
 
-    let leader = office.venue.leader();
+    let leader = site.venue.leader();
     let others = (1..=3).filter(|host| *host != leader);
-    office.venue.signal(leader, "STOP");
+    site.venue.signal(leader, "STOP");
     signal(desks[leader as usize - 1], "KILL");
-    office.venue.wipe(leader);
+    site.venue.wipe(leader);
     for host in others {
         signal(desks[host as usize - 1], "CONT");
     }
-    let leader = office.venue.leader();
+    let leader = site.venue.leader();
     let sent_as = |action: &Value| {
-        let done = office.ends_done(leader, &action["number"].to_string());
+        let done = site.ends((leader, ADMINS[1]), &action["number"].to_string(), "done");
         done["steps"][0]["request"].as_u64().unwrap()
     };
     assert_eq!(sent_as(&paid), request);
     assert!(sent_as(&unsent) > request, "the overtaken number was replaced");
-    assert_eq!([1, 2].map(|reference| office.payments(leader, reference)), [1, 1]);
+    assert_eq!([1, 2].map(|reference| site.payments(leader, reference)), [1, 1]);
 }

@@ -1,4 +1,5 @@
-//! An approved action happens once, whatever is interrupted in between.
+//! An approved action happens once, whatever is interrupted in between. Only a separate desk
+//! outlives its node; `cluster` has the interruptions of a venue.
 
 use std::fs;
 use std::process::{Command, Stdio};
@@ -7,17 +8,17 @@ use rialto::cli::market::{Outcome, Prepared};
 use rialto::types::command::AccountUpdate;
 use rialto::types::{AccountId, AccountStatus, Suspension};
 use rialto_reporter::Question;
-use rialto_site::{eventually, must_say, signal, succeeds};
+use rialto_site::{eventually, must_say, succeeds};
 
-use crate::site::Site;
+use crate::site::{Site, outcome};
 
 #[test]
 fn a_desk_that_was_killed_between_approval_and_answer_deposits_once() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     let number = site.proposed("Ann", &["deposit", "1001", "100.00", "USD", "--reference", "4711"]);
 
     // The node does not answer. So the desk has announced the command in its table, and waits.
-    site.exchange.node(1).suspend();
+    site.venue.node(1).suspend();
     let mut approval = site.command("Bob", &["approve", &number]);
     let mut approval = approval.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     let state = |site: &Site| site.say("Bob", &["action", &number]).unwrap();
@@ -25,7 +26,7 @@ fn a_desk_that_was_killed_between_approval_and_answer_deposits_once() {
     site.kill_desk();
     approval.wait().unwrap();
     fs::copy(site.path("desk.db"), site.path("desk.db.sent")).unwrap();
-    signal(site.exchange.node(1).id(), "CONT");
+    site.venue.signal(1, "CONT");
     site.start_desk();
     eventually("the action is done", || state(&site)["state"] == "done");
     assert_eq!(site.cash(1001), "1000100.0000");
@@ -49,7 +50,7 @@ fn a_desk_that_was_killed_between_approval_and_answer_deposits_once() {
 
 #[test]
 fn a_number_that_another_program_overtook_is_replaced() {
-    let site = Site::new();
+    let site = Site::separate();
     let ahead = rialto::agent::real_time().0 / 1_000 + 60_000_000;
     let update = AccountUpdate::of_suspension(Suspension::Compliance(AccountId(2001)), true);
     let update = Prepared::new(String::new(), &update);
@@ -68,22 +69,28 @@ fn a_number_that_another_program_overtook_is_replaced() {
 
 #[test]
 fn a_log_that_stands_still_prepares_only_what_takes_rights_away() {
-    let mut site = Site::new();
-    site.exchange.node(1).stop();
+    let mut site = Site::separate();
+    site.venue.stop(1);
     let deposit = ["deposit", "1001", "1.00", "USD", "--reference", "1"];
-    site.refuses("Ann", &deposit, "nothing was done, because the node on this host is not running");
-    site.refuses("Ann", &["suspend", "7"], "the node on this host is not running");
+    must_say(
+        &site.say_once("Ann", &deposit).unwrap_err(),
+        &["nothing was done, because the node on this host is not running"],
+    );
+    must_say(
+        &site.say_once("Ann", &["suspend", "7"]).unwrap_err(),
+        &["the node on this host is not running"],
+    );
     let stopped = site.say("Ann", &["stop-firm", "BETA"]).unwrap();
     assert_eq!(stopped["state"], "approved");
     // The stop names no accounts, so it can miss none.
     assert!(stopped["note"].as_str().unwrap().starts_with("not executed yet"), "{stopped}");
 
     // The logs are restored from a copy, and the node starts on it.
-    let logs = site.exchange.logs(1);
+    let logs = site.venue.logs(1);
     let aside = logs.with_extension("aside");
     fs::rename(&logs, &aside).unwrap();
     succeeds(Command::new("cp").arg("--archive").arg(&aside).arg(&logs));
-    site.exchange.open().unwrap();
+    site.venue.open(1, &[]).unwrap();
     eventually("the firm is stopped", || {
         site.say("Ann", &["action", "1"]).unwrap()["state"] == "done"
     });
@@ -92,8 +99,8 @@ fn a_log_that_stands_still_prepares_only_what_takes_rights_away() {
 
 #[test]
 fn a_halt_that_was_not_sent_can_be_withdrawn_and_expires_with_its_day() {
-    let mut site = Site::new();
-    site.exchange.node(1).stop();
+    let mut site = Site::separate();
+    site.venue.stop(1);
     for symbol in ["ACME", "GLOBX"] {
         assert_eq!(site.say("Cy", &["halt", "--symbol", symbol]).unwrap()["state"], "approved");
     }
@@ -102,19 +109,35 @@ fn a_halt_that_was_not_sent_can_be_withdrawn_and_expires_with_its_day() {
     must_say(withdrawn["note"].as_str().unwrap(), &["withdrawn by Cy: a test"]);
 
     site.kill_desk();
-    site.exchange.open().unwrap();
-    site.exchange.operate(&["day-end"]).unwrap();
-    site.exchange.operate(&["day-start"]).unwrap();
+    site.venue.open(1, &[]).unwrap();
+    site.venue.next_day();
     site.start_desk();
-    must_say(site.ended("2")["note"].as_str().unwrap(), &["expired"]);
-    let mut broker = site.exchange.broker("ALFA01");
+    must_say(site.ends("Bob", "2", "failed")["note"].as_str().unwrap(), &["expired"]);
+    let mut broker = site.venue.broker("ALFA01");
     broker.bids(10, "ACME", "25.00");
     assert_eq!(site.halts(), 0);
 
     // Within its day a halt waits for the node.
-    site.exchange.node(1).stop();
+    site.venue.stop(1);
     assert_eq!(site.say("Cy", &["halt", "--symbol", "ACME"]).unwrap()["state"], "approved");
-    site.exchange.open().unwrap();
-    assert_eq!((&site.ended("3")["state"], site.halts()), (&"done".into(), 1));
+    site.venue.open(1, &[]).unwrap();
+    site.ends("Bob", "3", "done");
+    assert_eq!(site.halts(), 1);
     site.refuses("Cy", &["decline", "3"], "is not pending approval: done");
+}
+
+#[test]
+fn a_command_whose_answer_is_lost_says_that_it_may_have_taken_effect() {
+    let mute = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = mute.local_addr().unwrap().to_string();
+    std::thread::spawn(move || mute.incoming().for_each(drop));
+    let error = |words: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-desk"));
+        command.args(words).args(["--desk", &address]).env("RIALTO_DESK_SECRET", "c0ffee");
+        let error = outcome(&mut command).unwrap_err();
+        assert!(error.contains("no response from the desk"), "{error}");
+        error
+    };
+    assert!(error(&["suspend", "1001", "--reason", "complaint"]).contains("may have taken effect"));
+    assert!(!error(&["actions"]).contains("may have taken effect"));
 }

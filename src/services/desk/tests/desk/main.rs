@@ -1,5 +1,4 @@
-//! Stories of the desk: a real node, the desk beside it, and people on the staff who use its
-//! commands.
+//! Stories of the desk: a venue, and people on the staff who use its commands.
 #![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 mod actions;
@@ -18,6 +17,5 @@ mod rebuilt;
 mod restored;
 mod rights;
 mod site;
-mod venue;
 
 use rialto_site::eventually as until;

@@ -4,18 +4,30 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
 use rialto::types::Nanos;
-use rialto_reporter::{Location, People};
+use rialto_control_plane::registry::Table;
+use rialto_reporter::{OpenKey, People};
+use rialto_site::wait_for;
 use rusqlite::Connection;
 use serde_json::{Map, json};
 
 use crate::site::Site;
 
-/// Somebody applies, as through the public interface.
+/// The database of applications.
+pub(crate) fn people(site: &Site) -> People {
+    let database = site.venue.config(1).venue().and_then(|venue| venue.applications.clone());
+    People::open(&database.unwrap_or(site.path("applications.db")).parse().unwrap()).unwrap()
+}
+
+/// Somebody applies, as through the API.
 pub(crate) fn apply(site: &Site, name: &str) -> String {
-    let mut people =
-        People::open(&Location::File(site.exchange.directory.join("applications.db"))).unwrap();
+    let key = if site.venue.config(1).venue().is_some() {
+        let row = || site.registry(1).get::<String>(Table::FACTS, "applications-key").unwrap();
+        wait_for("the desk publishes the key", row).value.parse().unwrap()
+    } else {
+        fs::read_to_string(site.path("people.key")).unwrap().parse::<OpenKey>().unwrap().seal_key()
+    };
     let person = Map::from_iter([("name".to_owned(), json!(name))]);
-    people.apply(&person, &site.key.seal_key(), Nanos(1)).unwrap().to_string()
+    people(site).apply(&person, &key, Nanos(1)).unwrap().to_string()
 }
 
 #[test]
@@ -51,20 +63,6 @@ fn money_moves_once_when_two_people_agree() {
     let why = "refused: the balance does not suffice, or compliance has suspended the account";
     assert_eq!(failed["steps"][0]["state"], why, "{failed:#}");
     assert_eq!(site.cash(1001), "1000100.0000");
-
-    // As if it had been proposed two days ago.
-    let number = site.proposed("Bob", &["withdraw", "1001", "1", "USD", "--reference", "9"]);
-    let audit = Connection::open(site.path("desk.db")).unwrap();
-    let sql = "INSERT INTO audit SELECT NULL, time - 172800000000000, 99, event, person, step, \
-               request, '', text, data FROM audit WHERE action = ?1";
-    audit.execute(sql, [&number]).unwrap();
-    refused("Ann", &["approve", "99"], "too old");
-    site.done("Ann", &["approve", &number]);
-    for sql in ["DELETE FROM audit", "UPDATE audit SET person = 'Eve'"] {
-        let error = audit.execute(sql, []).unwrap_err().to_string();
-        assert!(error.contains("rows of the audit table are never"), "{error}");
-    }
-    assert!(site.second_desk().contains("another desk uses this database"));
 }
 
 #[test]
@@ -101,7 +99,26 @@ fn an_applicant_is_decided_about_once_and_their_text_stays_text() {
     let list = site.say("Ann", &["applications", "--all"]).unwrap();
     let states: Vec<_> = list.as_array().unwrap().iter().map(|one| &one["state"]).collect();
     assert_eq!(states, ["account 1017", "refused"]);
+}
 
+#[test]
+fn a_separate_desk_guards_its_audit_keys_and_staff_files() {
+    let site = Site::separate();
+    // As if it had been proposed two days ago.
+    let number = site.proposed("Bob", &["withdraw", "1001", "1", "USD", "--reference", "9"]);
+    let audit = Connection::open(site.path("desk.db")).unwrap();
+    let sql = "INSERT INTO audit SELECT NULL, time - 172800000000000, 99, event, person, step, \
+               request, '', text, data FROM audit WHERE action = ?1";
+    audit.execute(sql, [&number]).unwrap();
+    site.refuses("Ann", &["approve", "99"], "too old");
+    site.done("Ann", &["approve", &number]);
+    for sql in ["DELETE FROM audit", "UPDATE audit SET person = 'Eve'"] {
+        let error = audit.execute(sql, []).unwrap_err().to_string();
+        assert!(error.contains("rows of the audit table are never"), "{error}");
+    }
+    assert!(site.second_desk().contains("another desk uses this database"));
+
+    site.done("Ann", &["admit", &apply(&site, "Ada"), "--account", "1017", "--firm", "ALFA"]);
     // A new key takes the place of the old one.
     let keys = || fs::read_to_string(site.path("keys.toml")).unwrap();
     let before = keys();

@@ -9,15 +9,15 @@ use rialto_protocol::types::{Side, TRANSFERS_BLOCKED};
 use rialto_site::{eventually, order, prints, succeeds};
 use serde_json::json;
 
-use crate::venue::{Office, deposit, outcome, plan};
+use crate::site::{ADMINS, Site, deposit, outcome, plan};
 
 const RETENTION: &str = "logs.event_segment_mib = 1\nlogs.command_segment_mib = 1\n\
                          snapshots.every_commands = 1500\nretention.keep = 'needed'";
 
 /// Fills the logs with rejected orders until `is_done`, which gets each host's event log.
-fn fill(office: &Office, hosts: u32, is_done: impl Fn(&Reader) -> bool) {
-    let mut broker = office.venue.broker("BETA01");
-    let events = |host| Reader::open(&office.venue.config(host).logs().events()).unwrap();
+fn fill(site: &Site, hosts: u32, is_done: impl Fn(&Reader) -> bool) {
+    let mut broker = site.venue.broker("BETA01");
+    let events = |host| Reader::open(&site.venue.config(host).logs().events()).unwrap();
     eventually("the logs are filled", || {
         for _ in 0..500 {
             broker.enters(order(Side::Buy, 1, "NOSUCH", "1.00"));
@@ -29,73 +29,73 @@ fn fill(office: &Office, hosts: u32, is_done: impl Fn(&Reader) -> bool) {
 }
 
 /// Ends the day, archives it, and trades until no host's log has the events up to now.
-fn retire_the_first_day(office: &Office, hosts: u32) {
-    let venue = &office.venue;
+fn retire_the_first_day(site: &Site, hosts: u32) {
+    let venue = &site.venue;
     let used = Reader::open(&venue.config(venue.leader()).logs().events()).unwrap().committed();
-    fill(office, hosts, |events| events.committed().0 > used.0 + events.segment_bytes());
-    succeeds(&mut venue.command(1, &["market", "day-end"]));
+    fill(site, hosts, |events| events.committed().0 > used.0 + events.segment_bytes());
+    venue.operate(&["day-end"]);
     for host in 1..=hosts {
         let config = venue.config(host);
         let mut eod = venue.command(host, &["archive", "eod", "--logs"]);
         eod.args([&config.logs().directory, &config.venue().unwrap().archive]);
         eventually("the host has archived the day", || outcome(&mut eod).is_ok());
     }
-    succeeds(&mut venue.command(1, &["market", "day-start"]));
-    fill(office, hosts, |events| events.beginning().end > used);
+    venue.operate(&["day-start"]);
+    fill(site, hosts, |events| events.beginning().end > used);
 }
 
 #[test]
 fn a_host_without_the_first_day_names_what_it_lacks_works_and_gets_it_from_the_archive() {
-    let mut office = Office::start(&plan(1).settings(RETENTION));
-    let (ann, bob) = (&office.ann.clone(), &office.bob.clone());
-    let open = office.proposed(1, ann, &deposit("1"));
-    let declined = office.proposed(1, ann, &deposit("2"));
-    office.say(1, bob, &["decline", &declined]).unwrap();
-    office.done(1, ann, &["stop-firm", "ALFA"]);
-    let first_day = office.audit(1)["rows"].as_array().unwrap().clone();
-    let config = office.venue.config(1);
+    let mut site = Site::start(&plan(1).settings(RETENTION));
+    let [ann, bob] = ADMINS;
+    let open = site.proposed(ann, &deposit("1"));
+    let declined = site.proposed(ann, &deposit("2"));
+    site.say(bob, &["decline", &declined]).unwrap();
+    site.done(ann, &["stop-firm", "ALFA"]);
+    let first_day = site.audit(1)["rows"].as_array().unwrap().clone();
+    let config = site.venue.config(1);
     let venue = config.venue().unwrap();
-    retire_the_first_day(&office, 1);
+    retire_the_first_day(&site, 1);
     // The archived notes stay sealed under a key that the venue no longer uses.
-    let old = prints(&mut office.venue.command(1, &["key", "list"]));
+    let old = prints(&mut site.venue.command(1, &["key", "list"]));
     let is_id = |word: &&str| word.len() == 8 && u32::from_str_radix(word, 16).is_ok();
     let old = old.split_whitespace().find(is_id).unwrap();
     for step in [&["key", "add"][..], &["key", "use"], &["key", "retire", old, "--force"]] {
-        succeeds(&mut office.venue.command(1, step));
+        succeeds(&mut site.venue.command(1, step));
     }
 
-    office.venue.stop(1);
+    site.venue.stop(1);
     let day = fs::read_dir(&venue.archive).unwrap().map(|entry| entry.unwrap().path());
     let day = day.filter(|path| path.join("manifest.json").exists()).last().unwrap();
-    let away = office.venue.directory(1).join("away");
+    let away = site.venue.directory(1).join("away");
     fs::rename(&day, &away).unwrap();
     fs::remove_dir_all(venue.state(Program::Desk)).unwrap();
-    office.venue.start_host(1);
+    site.venue.start_host(1);
     let begins = Reader::open(&config.logs().events()).unwrap().beginning().next_sequence;
-    let missing = office.audit(1)["missing"].clone();
+    let missing = site.audit(1)["missing"].clone();
     assert_eq!((missing.as_array().unwrap().len(), &missing[0][1]), (1, &json!(begins - 1)));
-    office.refuses(1, bob, &["approve", &declined], "there is no action");
-    office.done(1, bob, &["approve", &open]);
-    assert_eq!(office.done(1, ann, &["start-firm", "ALFA"])["number"], 4);
+    site.refuses(bob, &["approve", &declined], "there is no action");
+    site.done(bob, &["approve", &open]);
+    assert_eq!(site.done(ann, &["start-firm", "ALFA"])["number"], 4);
 
     fs::rename(&away, &day).unwrap();
-    eventually("the audit is whole", || office.audit(1)["missing"] == json!([]));
-    assert_eq!(office.audit(1)["rows"].as_array().unwrap()[..first_day.len()], first_day);
-    let actions = office.say(1, ann, &["actions", "--all"]).unwrap();
+    eventually("the audit is whole", || site.audit(1)["missing"] == json!([]));
+    assert_eq!(site.audit(1)["rows"].as_array().unwrap()[..first_day.len()], first_day);
+    let actions = site.say(ann, &["actions", "--all"]).unwrap();
     let states: Vec<_> = actions.as_array().unwrap().iter().map(|case| &case["state"]).collect();
     assert_eq!(states, ["done", "done", "declined", "done"]);
 }
 
 #[test]
 fn blocked_transfers_wait_for_their_release_and_a_full_table_leaves_the_kill_switch() {
-    let office = Office::start(&plan(1));
-    let (ann, bob, mut writer) = (&office.ann, &office.bob, office.writer(1));
-    let number = office.proposed(1, ann, &deposit("1"));
+    let site = Site::start(&plan(1));
+    let ([ann, bob], mut writer) = (ADMINS, site.writer(1));
+    let number = site.proposed(ann, &deposit("1"));
     writer.write(&Write::store(Table::EXCHANGE, TRANSFERS_BLOCKED, Expect::Any, &1)).unwrap();
-    office.refuses(1, bob, &["approve", &number], "blocked since a restore");
-    office.refuses(1, ann, &deposit("2"), "--release transfers");
+    site.refuses(bob, &["approve", &number], "blocked since a restore");
+    site.refuses(ann, &deposit("2"), "--release transfers");
     writer.write(&Write::delete(Table::EXCHANGE, TRANSFERS_BLOCKED, Expect::Any)).unwrap();
-    office.done(1, bob, &["approve", &number]);
+    site.done(bob, &["approve", &number]);
 
     let mut keys = 0..;
     for bytes in [50_000, 2_000, 50, 0] {
@@ -105,8 +105,8 @@ fn blocked_transfers_wait_for_their_release_and_a_full_table_leaves_the_kill_swi
         let refusal = keys.find_map(|key| writer.write(&store(key)).err());
         assert!(matches!(refusal, Some(RegistryError::Full { .. })), "{refusal:?}");
     }
-    office.refuses(1, ann, &deposit("2"), "full");
-    office.done(1, ann, &["stop-firm", "BETA"]);
+    site.refuses(ann, &deposit("2"), "full");
+    site.done(ann, &["stop-firm", "BETA"]);
 }
 
 mod long {
@@ -114,23 +114,23 @@ mod long {
 
     #[test]
     fn a_host_that_came_by_an_image_gets_the_whole_audit() {
-        let mut office = Office::start(&plan(3).settings(RETENTION));
-        let open = office.proposed(2, &office.ann, &deposit("1"));
-        office.done(3, &office.ann, &["stop-firm", "ALFA"]);
-        let audit = office.audit(1);
-        retire_the_first_day(&office, 3);
+        let mut site = Site::start(&plan(3).settings(RETENTION));
+        let open = site.proposed((2, ADMINS[0]), &deposit("1"));
+        site.done((3, ADMINS[0]), &["stop-firm", "ALFA"]);
+        let audit = site.audit(1);
+        retire_the_first_day(&site, 3);
 
-        let new = office.venue.followers()[0];
-        office.venue.wipe(new);
-        office.venue.join(new);
-        office.venue.start_host(new);
+        let new = site.venue.followers()[0];
+        site.venue.wipe(new);
+        site.venue.join(new);
+        site.venue.start_host(new);
         eventually("the new host leads", || {
-            office.venue.run(new, &["cluster", "transfer", "--to", &new.to_string()]);
-            office.venue.leader() == new
+            site.venue.run(new, &["cluster", "transfer", "--to", &new.to_string()]);
+            site.venue.leader() == new
         });
-        let events = Reader::open(&office.venue.config(new).logs().events()).unwrap();
+        let events = Reader::open(&site.venue.config(new).logs().events()).unwrap();
         assert!(events.beginning().next_sequence > 1);
-        eventually("its audit is whole", || office.audit(new) == audit);
-        office.done(new, &office.bob, &["approve", &open]);
+        eventually("its audit is whole", || site.audit(new) == audit);
+        site.done((new, ADMINS[1]), &["approve", &open]);
     }
 }

@@ -1,16 +1,11 @@
 //! The node goes on with an older copy of its log, and the desk knows which actions that concerns.
 
 use std::fs;
-use std::process::Command;
 
-use rialto_site::{eventually, must_say, prints, succeeds};
+use rialto_site::{Venue, eventually, must_say, prints};
 
 use crate::actions::{trade, trade_after};
-use crate::site::Site;
-
-fn deposit(reference: &str) -> [&str; 6] {
-    ["deposit", "1001", "100.00", "USD", "--reference", reference]
-}
+use crate::site::{Site, deposit};
 
 fn pay(site: &Site, reference: &str) -> String {
     let number = site.proposed("Ann", &deposit(reference));
@@ -18,36 +13,24 @@ fn pay(site: &Site, reference: &str) -> String {
     number
 }
 
-fn back_up(site: &mut Site) {
-    site.exchange.node(1).kill();
-    let logs = site.exchange.logs(1);
-    succeeds(Command::new("cp").arg("--archive").arg(&logs).arg(logs.with_extension("copy")));
-    site.exchange.open().unwrap();
-}
-
 fn restore(site: &mut Site) {
-    site.exchange.node(1).kill();
-    let logs = site.exchange.logs(1);
-    fs::remove_dir_all(&logs).unwrap();
-    succeeds(Command::new("cp").arg("--archive").arg(logs.with_extension("copy")).arg(&logs));
+    site.venue.restore_files(Venue::kill);
     for file in ["report.db", "report.db-wal", "report.db-shm"] {
         let _may_be_missing = fs::remove_file(site.path(file));
     }
-    site.exchange.open().unwrap();
 }
 
 #[test]
 fn lost_actions_are_marked_and_a_lost_deposit_is_paid_again_once() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     let kept = pay(&site, "1");
-    back_up(&mut site);
+    site.venue.copy_files(Venue::kill);
     let lost = pay(&site, "2");
     let suspension = site.done("Ann", &["suspend", "2001"])["number"].to_string();
     restore(&mut site);
 
     let warning = format!("restored from an older copy: actions from number {lost} of 20");
-    let log = site.path("desk.log");
-    eventually("the desk warns", || fs::read_to_string(&log).unwrap().contains(&warning));
+    eventually("the desk warns", || site.desk().log_text().contains(&warning));
     let shown = |number: &str| prints(&mut site.command("Bob", &["action", number]));
     must_say(&shown(&lost), &[&warning]);
     must_say(&shown(&suspension), &[&warning]);
@@ -62,8 +45,8 @@ fn lost_actions_are_marked_and_a_lost_deposit_is_paid_again_once() {
 
 #[test]
 fn the_bust_of_a_lost_trade_hits_no_other_trade() {
-    let mut site = Site::new();
-    back_up(&mut site);
+    let mut site = Site::separate();
+    site.venue.copy_files(Venue::kill);
     let event = site.last_event() + 50;
     let number = trade_after(&site, event);
     let bust = site.proposed("Ann", &["bust", &number]);
@@ -88,7 +71,7 @@ fn the_bust_of_a_lost_trade_hits_no_other_trade() {
 fn the_bust_of_a_trade_of_an_earlier_session_names_that_cause() {
     let site = Site::new();
     let bust = site.proposed("Ann", &["bust", &trade(&site)]);
-    site.exchange.operate(&["day-end"]).unwrap();
+    site.venue.operate(&["day-end"]);
     let failed = site.fails("Bob", &bust);
     must_say(failed["steps"][0]["state"].as_str().unwrap(), &["the trade's session is over"]);
 }

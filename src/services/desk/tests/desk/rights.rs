@@ -3,21 +3,21 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 
-use rialto_reporter::{Location, OpenKey, People};
+use rialto_control_plane::registry::api_keys;
+use rialto_reporter::OpenKey;
 use rialto_site::{eventually, must_say, prints, signal};
 use serde_json::json;
 
-use crate::people::apply;
-use crate::site::Site;
+use crate::people::{apply, people};
+use crate::site::{Site, plan};
 
 fn erase(site: &Site, application: &str) {
-    let database = Location::File(site.path("applications.db").into());
-    People::open(&database).unwrap().erase(application.parse().unwrap()).unwrap();
+    people(site).erase(application.parse().unwrap()).unwrap();
 }
 
 #[test]
 fn a_proposal_ends_with_the_right_of_its_proposer() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     let deposit = |reference| ["deposit", "1001", "1.00", "USD", "--reference", reference];
     let (anns, bobs) = (site.proposed("Ann", &deposit("1")), site.proposed("Bob", &deposit("2")));
     site.hire("Ann", &["compliance"]);
@@ -37,7 +37,7 @@ fn a_proposal_ends_with_the_right_of_its_proposer() {
 
 #[test]
 fn a_trading_key_needs_two_people_where_the_desk_asks_for_it() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     site.hire("Di", &["compliance"]);
     site.restart_desk_with(&["--four-eyes-keys"]);
     let keys = || fs::read_to_string(site.path("keys.toml")).unwrap();
@@ -86,7 +86,7 @@ fn an_erased_application_can_only_be_rejected() {
 
 #[test]
 fn sighup_reloads_the_settings_unless_they_are_wrong() {
-    let mut site = Site::new();
+    let site = Site::separate();
     let reload = |site: &Site, file: &str, text: &str, logged: &str| {
         fs::write(site.path(file), text).unwrap();
         signal(site.desk().id(), "HUP");
@@ -95,8 +95,7 @@ fn sighup_reloads_the_settings_unless_they_are_wrong() {
     let ada = apply(&site, "Ada");
     reload(&site, "people.key", "c0ffee", "people.key: a key has 64 hexadecimal digits");
     assert_eq!(site.say("Ann", &["application", &ada]).unwrap()["personal"]["name"], "Ada");
-    site.key = OpenKey::generate();
-    reload(&site, "people.key", &site.key.reveal(), "settings reloaded");
+    reload(&site, "people.key", &OpenKey::generate().reveal(), "settings reloaded");
     let bob = apply(&site, "Bob");
     assert_eq!(site.say("Ann", &["application", &bob]).unwrap()["personal"]["name"], "Bob");
 
@@ -112,10 +111,10 @@ fn sighup_reloads_the_settings_unless_they_are_wrong() {
 
 #[test]
 fn a_new_file_of_keys_is_readable_only_by_a_group_that_its_directory_was_made_for() {
-    let site = Site::new();
+    let site = Site::separate();
     let keys = site.path("keys.toml");
     for (directory, file) in [(0o2770, 0o640), (0o770, 0o600), (0o2775, 0o600), (0o2700, 0o600)] {
-        fs::set_permissions(&site.exchange.directory, Permissions::from_mode(directory)).unwrap();
+        fs::set_permissions(site.venue.directory(1), Permissions::from_mode(directory)).unwrap();
         site.done("Ann", &["key", "1001"]);
         let mode = fs::metadata(&keys).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, file, "in a directory of mode {directory:o}");
@@ -129,7 +128,8 @@ fn an_applicant_of_a_stopped_firm_gets_no_key_until_the_firm_is_started() {
     site.done("Bob", &["stop-firm", "BETA"]);
     let ada = apply(&site, "Ada");
     let told = site.done("Ann", &["admit", &ada, "--account", "2017", "--firm", "BETA"]);
-    assert!(told["shown"].is_null() && !fs::exists(site.path("keys.toml")).unwrap(), "{told:#}");
+    let keys = api_keys::of_account(&site.registry(1), 2017).unwrap();
+    assert!(told["shown"].is_null() && keys.is_empty(), "{told:#}");
     must_say(told["note"].as_str().unwrap(), &["gets no API key", "start-firm"]);
     site.refuses("Ann", &["key", "2017"], "may not trade");
     site.done("Bob", &["start-firm", "BETA"]);
@@ -138,9 +138,8 @@ fn an_applicant_of_a_stopped_firm_gets_no_key_until_the_firm_is_started() {
 
 #[test]
 fn no_clerk_gets_an_administrative_secret_nor_alone_that_of_a_broker() {
-    let mut site = Site::new();
+    let mut site = Site::start(&plan(1).settings("desk.four_eyes_keys = true")).with_clerks();
     site.hire("Di", &["operations"]);
-    site.restart_desk_with(&["--four-eyes-keys"]);
     site.refuses("Cy", &["secret", "oper01"], "is administrative");
     assert!(site.say("Cy", &["secret", "BETA01"]).unwrap()["shown"]["secret"].is_string());
     let number = site.proposed("Cy", &["secret", "ALFA01"]);

@@ -1,59 +1,99 @@
-//! An exchange with its desk: a node and `rialto-desk` as processes of their own, which are gone
-//! when it is dropped.
+//! A venue with its desk, and the commands of its staff and operators.
 
 use std::collections::HashMap;
 use std::fs;
-use std::path::Path;
+use std::net::SocketAddr;
 use std::process::{Command, Output};
 
 use rialto::cli::market::Administration;
 use rialto::types::PortName;
 use rialto::types::command::Command as Logged;
+use rialto_config::venue::{Endpoint, Program};
+use rialto_control_plane::registry::{Grant, Registry, Writer};
 use rialto_event_store::{Cursor, Reader};
+use rialto_protocol::types::event::Event;
 use rialto_reporter::{Filter, Location, OpenKey, Question, Reporter, Reports};
-use rialto_site::{Exchange, Plan, Running, must_say, prints, wait_for};
+use rialto_site::{Running, Venue, VenuePlan, must_say, wait_for};
 use serde_json::Value;
 
-/// The staff, with their scopes.
-const STAFF: [(&str, &[&str]); 3] = [
-    ("Ann", &["compliance", "treasury", "supervision"]),
-    ("Bob", &["treasury", "supervision"]),
-    ("Cy", &["operations"]),
-];
+/// The first staff of a venue, who have all scopes.
+pub(crate) const ADMINS: [&str; 2] = ["admin1", "admin2"];
+
 pub(crate) struct Site {
-    desk: Option<Running>,
+    /// The desk, if it is no companion.
+    separate: Option<Running>,
     secrets: HashMap<&'static str, String>,
-    pub(crate) key: OpenKey,
-    pub(crate) exchange: Exchange,
+    pub(crate) venue: Venue,
+}
+
+/// A host and the name of the person who types a command there. A name alone is on host 1.
+pub(crate) trait Who: Copy {
+    fn on_host(self) -> (u32, &'static str);
+}
+
+impl Who for &'static str {
+    fn on_host(self) -> (u32, Self) {
+        (1, self)
+    }
+}
+
+impl Who for (u32, &'static str) {
+    fn on_host(self) -> Self {
+        self
+    }
+}
+
+pub(crate) fn plan(hosts: u32) -> VenuePlan {
+    VenuePlan::new(hosts).only(&[Program::Desk])
 }
 
 impl Site {
     pub(crate) fn new() -> Self {
-        let mut plan = Plan::of_test(env!("CARGO_TARGET_TMPDIR"));
-        "access_file = \"DIRECTORY/access.toml\"\n".clone_into(&mut plan.more);
-        let mut exchange = Exchange::prepare(&plan).unwrap();
-        fs::write(exchange.path("access.toml"), "# Ours.\nblock = []\n").unwrap();
-        let key = OpenKey::generate();
-        fs::write(exchange.path("people.key"), key.reveal()).unwrap();
-        exchange.open().unwrap();
-        let mut site = Self { desk: None, secrets: HashMap::new(), key, exchange };
-        for (name, scopes) in STAFF {
-            site.hire(name, scopes);
-        }
+        Self::start(&plan(1)).with_clerks()
+    }
+
+    pub(crate) fn start(plan: &VenuePlan) -> Self {
+        let venue = Venue::start(plan);
+        let secrets = ADMINS.map(|it| (it, fs::read_to_string(venue.staff_secret(it)).unwrap()));
+        Self { separate: None, secrets: secrets.into(), venue }
+    }
+
+    /// With a separate desk, which keeps staff, keys and audit in files.
+    pub(crate) fn separate() -> Self {
+        let venue = Venue::start(&VenuePlan::bare_node());
+        fs::write(venue.path("people.key"), OpenKey::generate().reveal()).unwrap();
+        let mut site = Self { separate: None, secrets: HashMap::new(), venue }.with_clerks();
         site.start_desk();
         site
     }
 
+    pub(crate) fn with_clerks(mut self) -> Self {
+        self.hire("Ann", &["compliance", "treasury", "supervision"]);
+        self.hire("Bob", &["treasury", "supervision"]);
+        self.hire("Cy", &["operations"]);
+        self
+    }
+
+    /// Adds a person to the staff, or replaces the person's scopes and secret.
+    pub(crate) fn hire(&mut self, who: impl Who, scopes: &[&str]) {
+        let ((host, name), staff) = (who.on_host(), self.path("staff.toml"));
+        let mut words = vec!["person", name];
+        words.extend(scopes.iter().flat_map(|scope| ["--scope", scope]));
+        if self.venue.config(host).venue().is_none() {
+            words.extend(["--staff", &staff]);
+        }
+        self.secrets.insert(name, self.operate(host, &words));
+    }
+
     pub(crate) fn path(&self, name: &str) -> String {
-        self.exchange.path(name)
+        self.venue.path(name)
     }
 
     fn desk_command(&self) -> Command {
-        let mut command = program();
-        command.args(["serve", "--listen", "127.0.0.1:0", "--port", "OPER01"]);
+        let mut command = self.program(1, &["serve", "--listen=127.0.0.1:0", "--port=OPER01"]);
+        command.arg("--secrets").arg(self.venue.secrets());
         for (option, file) in [
-            ("--config", "node-1.toml"),
-            ("--secrets", "secrets"),
+            ("--config", "node.toml"),
             ("--staff", "staff.toml"),
             ("--journal", "desk.db"),
             ("--applications", "applications.db"),
@@ -66,136 +106,171 @@ impl Site {
     }
 
     pub(crate) fn start_desk(&mut self) {
-        self.desk = Some(self.exchange.start_beside("desk", &mut self.desk_command()));
+        self.restart_desk_with(&[]);
     }
 
-    /// Starts the desk again with more options.
+    /// Starts the separate desk again with more options.
     pub(crate) fn restart_desk_with(&mut self, options: &[&str]) {
         self.kill_desk();
-        self.desk = Some(self.exchange.start_beside("desk", self.desk_command().args(options)));
+        self.separate = Some(self.venue.start_beside("desk", self.desk_command().args(options)));
     }
 
     pub(crate) fn desk(&self) -> &Running {
-        self.desk.as_ref().unwrap()
-    }
-
-    /// Adds a person to the staff, or replaces the person's scopes and secret.
-    pub(crate) fn hire(&mut self, name: &'static str, scopes: &[&str]) {
-        let mut command = program();
-        command.args(["person", name, "--staff", &self.path("staff.toml")]);
-        let secret = prints(command.args(scopes.iter().flat_map(|scope| ["--scope", scope])));
-        self.secrets.insert(name, secret.trim_start_matches("secret ").trim().to_owned());
-    }
-
-    /// Checks that the desk refuses a command with these words.
-    #[track_caller]
-    pub(crate) fn refuses(&self, name: &str, arguments: &[&str], why: &str) {
-        let is_stall = why.contains("node on this host");
-        let told = if is_stall { self.say(name, arguments) } else { self.insist(name, arguments) };
-        let told = told.unwrap_err();
-        assert!(told.contains(why), "{name} {arguments:?}: {told}");
+        self.separate.as_ref().unwrap()
     }
 
     pub(crate) fn kill_desk(&mut self) {
-        self.desk = None;
+        self.separate = None;
     }
 
     /// What another desk with the same files says.
     pub(crate) fn second_desk(&self) -> String {
-        String::from_utf8(self.desk_command().output().unwrap().stderr).unwrap()
+        outcome(&mut self.desk_command()).unwrap_err()
     }
 
-    /// A command of somebody on the staff.
-    pub(crate) fn command(&self, name: &str, arguments: &[&str]) -> Command {
-        let mut command = program();
-        let address = self.desk().address().unwrap().to_string();
-        let secret = self.secrets.get(name).map_or("none", |secret| secret);
-        command.env("RIALTO_DESK_SECRET", secret).args(arguments).args(["--desk", &address]);
+    /// `rialto desk` on a host.
+    pub(crate) fn program(&self, host: u32, arguments: &[&str]) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-desk"));
+        command.env("RIALTO_CONFIG", self.venue.config_file(host)).args(arguments);
         command
     }
 
-    /// What the desk answers to somebody, as JSON, or its error.
-    pub(crate) fn say(&self, name: &str, arguments: &[&str]) -> Result<Value, String> {
-        let mut command = self.command(name, arguments);
-        let Output { status, stdout, stderr } =
-            command.args(["--json", "--reason", "a test"]).output().unwrap();
-        if status.success() {
-            return Ok(serde_json::from_slice(&stdout).unwrap());
-        }
-        Err(String::from_utf8(stderr).unwrap())
-    }
-
-    /// As `say`, repeated while the desk finds that the logs lag, as they may on a busy host.
-    fn insist(&self, name: &str, arguments: &[&str]) -> Result<Value, String> {
-        let is_stall = |error: &String| error.contains("nothing was done, because");
-        wait_for("the logs are current", || {
-            Some(self.say(name, arguments)).filter(|told| !told.as_ref().is_err_and(is_stall))
+    /// Runs an operator's command until a leader has answered it, and returns what it printed.
+    #[track_caller]
+    pub(crate) fn operate(&self, host: u32, arguments: &[&str]) -> String {
+        wait_for("a leader answers", || match outcome(&mut self.program(host, arguments)) {
+            Err(error) if error.contains("leader") || error.contains("node on this host") => None,
+            told => Some(told.unwrap()),
         })
     }
 
-    /// Waits until an approved action is done or has failed.
-    #[track_caller]
-    pub(crate) fn ended(&self, number: &str) -> Value {
-        wait_for("the action ends", || {
-            let told = self.say("Bob", &["action", number]).unwrap();
-            Some(told).filter(|told| told["state"] != "approved")
+    /// A command of somebody on the staff.
+    pub(crate) fn command(&self, who: impl Who, words: &[&str]) -> Command {
+        let (host, name) = who.on_host();
+        let mut command = self.program(host, words);
+        command.env("RIALTO_DESK_SECRET", self.secrets.get(name).map_or("none", |it| it));
+        command.args(self.separate.iter().map(|it| format!("--desk={}", it.address().unwrap())));
+        command
+    }
+
+    /// The desk's answer as JSON, or its error.
+    pub(crate) fn say_once(&self, who: impl Who, words: &[&str]) -> Result<Value, String> {
+        let reason = (!words.contains(&"--reason")).then_some("--reason=a test");
+        let told = outcome(self.command(who, words).arg("--json").args(reason))?;
+        Ok(serde_json::from_str(&told).unwrap())
+    }
+
+    /// Repeats `say_once` while the request has certainly had no effect, as during an election, or
+    /// while the logs lag on a busy host.
+    pub(crate) fn say(&self, who: impl Who, words: &[&str]) -> Result<Value, String> {
+        let only_reads = ["action", "actions", "audit"].contains(&words[0]);
+        wait_for("the leader's desk answers", || match self.say_once(who, words) {
+            Err(error) if may_be_repeated(&error, only_reads) => None,
+            told => Some(told),
         })
     }
 
-    /// Approves an action that must fail, at once or at a retry. Returns the action.
     #[track_caller]
-    pub(crate) fn fails(&self, name: &str, number: &str) -> Value {
-        match self.insist(name, &["approve", number]) {
-            Ok(told) => assert_eq!(told["state"], "approved", "{told:#}"),
-            Err(error) => must_say(&error, &[&format!("action {number} failed")]),
-        }
-        let told = self.ended(number);
-        assert_eq!(told["state"], "failed", "{told:#}");
-        told
+    pub(crate) fn refuses(&self, who: impl Who, words: &[&str], why: &str) {
+        must_say(&self.say(who, words).unwrap_err(), &[why]);
     }
 
-    /// The number of halts in the command log.
-    pub(crate) fn halts(&self) -> usize {
-        count_commands(&self.exchange.logs(1), |command| matches!(command, Logged::Halt(_)))
-    }
-
-    /// The sequence of the newest event.
-    pub(crate) fn last_event(&self) -> u64 {
-        let mut events = Reader::open(&self.exchange.logs(1).join("events")).unwrap();
-        while events.next_frame().unwrap().is_some() {}
-        Cursor::of(&events).unwrap().unwrap().sequence
-    }
-
-    /// As `say`, for an action that must succeed without a second person, or for an approval.
+    /// Proposes an action that waits for a second person, and returns its number.
     #[track_caller]
-    pub(crate) fn done(&self, name: &str, arguments: &[&str]) -> Value {
-        let mut told = self.insist(name, arguments).unwrap();
-        if told["state"] == "approved" {
-            told = self.ended(&told["number"].to_string());
-        }
-        assert_eq!(told["state"], "done", "{told:#}");
-        told
-    }
-
-    /// As `say`, for an action that must wait for a second person; returns its number.
-    #[track_caller]
-    pub(crate) fn proposed(&self, name: &str, arguments: &[&str]) -> String {
-        let told = self.insist(name, arguments).unwrap();
+    pub(crate) fn proposed(&self, who: impl Who, words: &[&str]) -> String {
+        let told = self.say(who, words).unwrap();
         assert_eq!(told["state"], "proposed", "{told:#}");
         told["number"].to_string()
     }
 
-    /// The desk's port, used by another program.
+    /// A proposal or an approval that must succeed, at once or at a retry.
+    #[track_caller]
+    pub(crate) fn done(&self, who: impl Who, words: &[&str]) -> Value {
+        let told = self.say(who, words).unwrap();
+        let number = told["number"].to_string();
+        if told["state"] == "done" { told } else { self.ends(who, &number, "done") }
+    }
+
+    /// Approves an action that must fail, at once or at a retry. Returns the action.
+    #[track_caller]
+    pub(crate) fn fails(&self, who: impl Who, number: &str) -> Value {
+        match self.say(who, &["approve", number]) {
+            Ok(told) => assert_eq!(told["state"], "approved", "{told:#}"),
+            Err(error) => must_say(&error, &[&format!("action {number} failed")]),
+        }
+        self.ends(who, number, "failed")
+    }
+
+    /// Waits for the end of an approved action, which must have this state.
+    #[track_caller]
+    pub(crate) fn ends(&self, who: impl Who, number: &str, state: &str) -> Value {
+        let told = wait_for("the action ends", || {
+            Some(self.say(who, &["action", number]).unwrap()).filter(|it| it["state"] != "approved")
+        });
+        assert_eq!(told["state"], state, "{told:#}");
+        told
+    }
+
+    pub(crate) fn audit(&self, host: u32) -> Value {
+        self.say((host, ADMINS[1]), &["audit"]).unwrap()
+    }
+
+    pub(crate) fn grant(&self, host: u32) -> Grant {
+        Grant::operator(&self.venue.config(host)).unwrap()
+    }
+
+    pub(crate) fn registry(&self, host: u32) -> Registry {
+        Registry::read(&self.venue.config(host).logs().directory, self.grant(host)).unwrap()
+    }
+
+    pub(crate) fn admin(&self, host: u32) -> SocketAddr {
+        self.venue.config(host).venue().unwrap().leader(Endpoint::Admin).into()
+    }
+
+    pub(crate) fn writer(&self, host: u32) -> Writer {
+        Writer::new(self.admin(host), self.grant(host))
+    }
+
+    /// How often a host's event log shows the payment with this reference.
+    pub(crate) fn payments(&self, host: u32, reference: u64) -> usize {
+        let mut events = Reader::open(&self.venue.config(host).logs().events()).unwrap();
+        let mut count = 0;
+        while let Some(frame) = events.next_frame().unwrap() {
+            let all = frame.records().map(|record| Event::parse(record.unwrap().lines).unwrap());
+            let pays = |event: &Event<'_>| matches!(event, Event::BalanceChanged(change) if change.reference == reference);
+            count += all.filter(pays).count();
+        }
+        count
+    }
+
+    /// The number of halts in the command log.
+    pub(crate) fn halts(&self) -> usize {
+        let (mut commands, mut count) =
+            (Reader::open(&self.venue.logs(1).join("commands")).unwrap(), 0);
+        while let Some(frame) = commands.next_frame().unwrap() {
+            let all = frame.records().map(|record| Logged::parse(record.unwrap().lines).unwrap());
+            count += all.filter(|command| matches!(command, Logged::Halt(_))).count();
+        }
+        count
+    }
+
+    /// The sequence of the newest event.
+    pub(crate) fn last_event(&self) -> u64 {
+        let mut events = Reader::open(&self.venue.logs(1).join("events")).unwrap();
+        while events.next_frame().unwrap().is_some() {}
+        Cursor::of(&events).unwrap().unwrap().sequence
+    }
+
+    /// A separate desk's port, used by another program.
     pub(crate) fn operator(&self) -> Administration {
         let port = PortName::new("OPER01").unwrap();
-        let secrets = self.exchange.directory.join("secrets");
-        Administration::new(&self.exchange.config(1), port, &secrets).unwrap()
+        Administration::new(&self.venue.config_file(1), port, &self.venue.secrets()).unwrap()
     }
 
     /// The rows of the reporter's database that answer a question, about an account or all of them.
     pub(crate) fn report(&self, question: Question, account: Option<u32>) -> Vec<Value> {
-        let database = Location::File(self.exchange.directory.join("report.db"));
-        let mut reporter = Reporter::open(&self.exchange.logs(1), &database).unwrap();
+        let database = Location::File(self.venue.directory(1).join("report.db"));
+        let mut reporter = Reporter::open(&self.venue.logs(1), &database).unwrap();
         while !reporter.step().unwrap().is_current() {}
         let mut rows = Vec::new();
         let filter = Filter { account, ..Filter::default() };
@@ -215,22 +290,18 @@ impl Site {
     }
 }
 
-/// The number of commands of a kind in a node's logs.
-pub(crate) fn count_commands(logs: &Path, counts: impl Fn(&Logged<'_>) -> bool) -> usize {
-    let (mut commands, mut count) = (Reader::open(&logs.join("commands")).unwrap(), 0);
-    while let Some(frame) = commands.next_frame().unwrap() {
-        let all = frame.records().map(|record| Logged::parse(record.unwrap().lines).unwrap());
-        count += all.filter(&counts).count();
-    }
-    count
+pub(crate) fn deposit(reference: &str) -> [&str; 6] {
+    ["deposit", "1001", "100.00", "USD", "--reference", reference]
 }
 
-fn program() -> Command {
-    Command::new(env!("CARGO_BIN_EXE_rialto-desk"))
+fn may_be_repeated(error: &str, only_reads: bool) -> bool {
+    let unsent = ["nothing was done", "nothing was sent", "no leader", "Connection refused"];
+    unsent.iter().any(|words| error.contains(words))
+        || (only_reads && error.contains("no response from the desk"))
 }
 
-/// No test: it is the process of a node where the environment says so.
-#[test]
-fn a_node() {
-    rialto_site::be_a_node();
+pub(crate) fn outcome(command: &mut Command) -> Result<String, String> {
+    let Output { status, stdout, stderr } = command.output().unwrap();
+    let text = |bytes| String::from_utf8(bytes).unwrap();
+    if status.success() { Ok(text(stdout)) } else { Err(text(stderr)) }
 }

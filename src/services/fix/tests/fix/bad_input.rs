@@ -3,11 +3,12 @@
 use std::io::Write as _;
 use std::net::TcpStream;
 
-use crate::broker::{Broker, now, time};
+use crate::Broker;
 use crate::site::Site;
 use rialto::agent::real_time;
 use rialto::types::Nanos;
 use rialto_site::eventually;
+use rialto_site::fix::{now, time};
 
 #[test]
 fn wrong_messages_are_answered_or_ignored_as_fix_says() {

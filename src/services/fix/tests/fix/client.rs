@@ -53,7 +53,7 @@ impl Client {
 
     /// `QuickFIX`, which trades for ALFA over FIX 4.4.
     pub(crate) fn quickfix(site: &Site) -> Self {
-        let directory = site.exchange.directory.join("quickfix");
+        let directory = site.venue.directory(1).join("quickfix");
         Self::quickfix_as(("ALFA", &site.secret("ALFA01")), site.address, &directory)
     }
 

@@ -6,12 +6,16 @@ use rialto::counters::logged_errors;
 use rialto_site::eventually;
 use serde_json::Value;
 
-use crate::broker::Broker;
+use crate::Broker;
 use crate::site::Site;
 
 #[test]
 fn messages_refusals_and_sessions_are_counted_and_logged_as_json() {
-    let site = Site::with(&["--log-format", "json"]);
+    let mut site = Site::separate();
+    site.kill_gateway();
+    std::fs::remove_file(site.venue.folder.join("fix.log")).unwrap();
+    let options = ["--log-format", "json", "--secrets"];
+    site.start_gateway_by(site.serve_command().args(options).arg(site.venue.secrets()));
     let mut broker = site.alfa();
     for id in ["a", "b", "a"] {
         broker.enter(id, "1", "1", "24.00");
@@ -50,7 +54,7 @@ fn messages_refusals_and_sessions_are_counted_and_logged_as_json() {
     let refusal = |line: &&Value| line["message"].to_string().contains("wrong Password(554)");
     assert_eq!(lines.iter().find(refusal).unwrap()["level"], "WARN");
     eventually("the error is listed", || {
-        logged_errors(&site.exchange.directory.join("fix"))
+        logged_errors(&site.venue.directory(1).join("fix"))
             .iter()
             .any(|error| error.message.contains("wrong Password(554)"))
     });

@@ -6,8 +6,7 @@ use std::sync::LazyLock;
 use ironfix_core::FieldRef;
 use ironfix_core::message::{MsgType, RawMessage};
 use ironfix_dictionary::{Dictionary, SessionDictionary, Validator};
-
-use crate::broker::Message;
+use rialto_site::fix::{Check, Message};
 
 pub(crate) const STANDARD: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/share/quickfix");
@@ -54,10 +53,13 @@ fn faults(message: &Message) -> Vec<String> {
     faults.flatten().map(|fault| fault.to_string()).collect()
 }
 
-#[track_caller]
-pub(crate) fn check(message: &Message) {
-    let faults = faults(message);
-    assert!(faults.is_empty(), "{faults:?} in {message:?}");
+pub(crate) struct Dictionaries;
+
+impl Check for Dictionaries {
+    fn check(message: &Message) {
+        let faults = faults(message);
+        assert!(faults.is_empty(), "{faults:?} in {message:?}");
+    }
 }
 
 #[test]

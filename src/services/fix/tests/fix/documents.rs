@@ -49,9 +49,10 @@ fn the_example_trades() {
     let site = Site::new();
     let page = page();
     let example = page.split("```python\n").nth(1).unwrap().split("```").next().unwrap();
+    let example = example.replace("127.0.0.1", &site.address.ip().to_string());
     let mut command = python();
-    command.args(["-c", example]).env("PASSWORD", site.secret("ALFA01"));
-    command.env("PORT", site.address.port().to_string()).current_dir(&site.exchange.directory);
+    command.args(["-c", &example]).env("PASSWORD", site.secret("ALFA01"));
+    command.env("PORT", site.address.port().to_string()).current_dir(site.venue.directory(1));
     for _ in 0..2 {
         assert_eq!(prints(&mut command), "New 100 at 24\nCanceled 0 at 24\n");
     }

@@ -7,11 +7,11 @@ use std::net::TcpStream;
 use std::time::Instant;
 
 use rialto_config::venue::Endpoint;
+use rialto_site::fix::buy;
 use rialto_site::{SOON, Venue, eventually, wait_for};
 
 use crate::client::{Client, value};
 use crate::log::facts;
-use crate::requests::buy;
 use crate::takeover::sell;
 use crate::venue::{Dealer, await_mark, plan};
 

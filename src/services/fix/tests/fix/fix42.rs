@@ -1,22 +1,17 @@
 //! FIX 4.2. The broker checks each message against the dictionaries of that version.
 
-use std::fs;
-
 use rialto_site::eventually;
+use rialto_site::fix::{Message, buy, cancel, replace, status};
 
-use crate::broker::{Broker, Message};
-use crate::requests::{buy, cancel, replace, status};
-use crate::site::{SESSIONS, Site};
+use crate::Broker;
+use crate::site::{SESSIONS, Site, in_venue};
 use crate::trading::beta_offers;
 
 /// A site whose sessions of FIX 4.4 have this version instead.
 pub(crate) fn site_of(version: &str) -> Site {
-    let mut site = Site::new();
     let sessions =
         SESSIONS.replace("SP2\"", "SP2\"\nmilliseconds = true").replace("FIX.4.4", version);
-    fs::write(site.exchange.path("fix.toml"), sessions).unwrap();
-    site.restart_gateway();
-    site
+    Site::with(&in_venue(&sessions))
 }
 
 /// Logs on with the password in `RawData`.
@@ -52,9 +47,9 @@ fn the_life_of_an_order_and_its_drop_copy() {
     let trade = watcher.receive();
     assert_eq!(decimals(&trade, 273), 3);
     let number = trade.get(278);
-    site.exchange.operate(&["correct", "--match", number, "--price", "24.90", "--yes"]).unwrap();
+    site.venue.operate(&["correct", "--match", number, "--price", "24.90", "--yes"]);
     expect(broker.receive(), ["2", "1", "1", "60", "40"]);
-    site.exchange.operate(&["bust", "--match", number, "--yes"]).unwrap();
+    site.venue.operate(&["bust", "--match", number, "--yes"]);
     expect(broker.receive(), ["1", "1", "0", "0", "40"]);
     beta_offers(&site, 2);
     assert_eq!(broker.receive().all([20, 150, 32, 151]), ["0", "2", "40", "0"]);

@@ -1,10 +1,8 @@
 //! An instrument with listing rules and a name in Hangul is added to a running market.
 
-use std::fs;
-
 use rialto_site::eventually;
 
-use crate::broker::Broker;
+use crate::Broker;
 use crate::site::Site;
 
 const KOREA: &str = include_str!("../../../../../hwconfig/market-kr.toml");
@@ -29,9 +27,7 @@ fn the_security_list_has_ticks_limits_lots_and_the_name_in_both_versions() {
     let (instruments, _) = KOREA.split_once("[[firm]]").unwrap();
     let market =
         instruments.replace("daily_limit_bps", "round_lot = 10\ntest = true\ndaily_limit_bps");
-    let file = site.exchange.path("korea.toml");
-    fs::write(&file, market).unwrap();
-    site.exchange.operate(&["apply", "--market", &file]).unwrap();
+    site.venue.apply(&market);
 
     let later = entry(&mut site.alfa50());
     let start = "55=990010|48=XX7990010008|22=4|969=1|107=990010|350=15|\
@@ -48,7 +44,7 @@ fn the_security_list_has_ticks_limits_lots_and_the_name_in_both_versions() {
     assert!(earlier.starts_with(start) && earlier.ends_with(end), "{earlier}");
 
     for (price, why) in [("200100", "tick size"), ("259500", "daily limit")] {
-        let now = crate::broker::now();
+        let now = rialto_site::fix::now();
         let terms =
             [(11, price), (55, "990010"), (60, &now), (54, "1"), (38, "1"), (40, "2"), (44, price)];
         broker.send("D", &terms);

@@ -17,20 +17,6 @@ pub(crate) struct Fact {
     pub(crate) price: u64,
 }
 
-/// The node that leads, by the log of any node.
-pub(crate) fn leader(events: &Path) -> u16 {
-    let mut reader = Reader::open(events).unwrap();
-    let mut leader = 0;
-    while let Some(frame) = reader.next_frame().unwrap() {
-        for record in frame.records() {
-            if let Ok(Event::TermStarted(term)) = Event::parse(record.unwrap().lines) {
-                leader = term.node;
-            }
-        }
-    }
-    leader.try_into().unwrap()
-}
-
 /// What a port's broker must have been told, in the order of the log.
 pub(crate) fn facts(events: &Path, port: u32) -> Vec<Fact> {
     let mut reader = Reader::open(events).unwrap();

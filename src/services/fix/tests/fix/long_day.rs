@@ -3,10 +3,10 @@
 use rialto_config::venue::Program;
 use rialto_protocol::types::{ClientOrderId, Side};
 use rialto_protocol::wire::ouch::{Enter, Options};
-use rialto_site::{Venue, VenuePlan, eventually, immediate, order, succeeds, wait_for};
+use rialto_site::fix::{buy, cancel, status};
+use rialto_site::{Venue, VenuePlan, eventually, immediate, order, wait_for};
 
-use crate::requests::{buy, cancel, status};
-use crate::venue::{Dealer, await_mark, kill_gateway};
+use crate::venue::{Dealer, await_mark};
 
 /// Several times as many as the gateway keeps.
 const CLOSED: u32 = 700;
@@ -55,7 +55,7 @@ fn a_broker_that_first_logs_on_in_the_afternoon_is_answered_for_the_whole_day() 
     assert_eq!(resent.all([150, 37, 39]), ["I", entered.get(37), "2"]);
 
     // The resting side's fill comes first, and gives the trade its number.
-    succeeds(&mut venue.command(1, &["market", "bust", "--yes", "--match", fill.get(17)]));
+    venue.operate(&["bust", "--yes", "--match", fill.get(17)]);
     assert_eq!(dealer.receive().all([150, 11, 19]), ["H", "late", fill.get(17)]);
 }
 
@@ -73,8 +73,7 @@ fn a_correction_names_its_own_fill_when_that_of_the_other_side_is_forgotten() {
     }
     let mut named = fill.get(17).to_owned();
     for price in ["23.99", "23.98"] {
-        let words = ["market", "correct", "--yes", "--match", fill.get(527), "--price", price];
-        succeeds(&mut venue.command(1, &words));
+        venue.operate(&["correct", "--yes", "--match", fill.get(527), "--price", price]);
         let correction = dealer.receive();
         assert_eq!(correction.all([150, 19]), ["G", &named]);
         correction.get(17).clone_into(&mut named);
@@ -98,7 +97,7 @@ fn a_checkpoint_has_closed_orders_and_all_reports_that_an_absent_broker_is_owed(
         }
         let file = venue.directory(1).join("fix/checkpoint");
         eventually("there is a checkpoint", || file.exists());
-        kill_gateway(&venue, 1);
+        venue.restart(1, Program::Fix);
         eventually("the gateway continues from it", || {
             venue.log_text(1).matches("continuing from a checkpoint").count() == restarts
         });

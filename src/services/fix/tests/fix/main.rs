@@ -1,12 +1,8 @@
-//! Stories of the FIX gateway: a real node, `rialto-fix` beside it, and brokers who speak FIX.
+//! Stories of the FIX gateway: a venue, and brokers who speak FIX.
 #![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 mod away;
 mod bad_input;
-mod broker;
-#[path = "../../../api/tests/api/caller.rs"]
-#[expect(dead_code, reason = "the tests of the API use the rest")]
-mod caller;
 mod client;
 mod counters;
 mod days;
@@ -23,7 +19,6 @@ mod once;
 mod others;
 mod pipelined;
 mod recovery;
-mod requests;
 mod resends;
 mod rights;
 mod same;
@@ -35,3 +30,5 @@ mod takeover;
 mod terms;
 mod trading;
 mod venue;
+
+type Broker = rialto_site::fix::Session<dictionary::Dictionaries>;

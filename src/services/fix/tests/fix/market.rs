@@ -1,7 +1,8 @@
 //! Market data, instruments and phases over FIX.
 
-use crate::broker::{Broker, Message, now};
-use crate::requests::buy;
+use rialto_site::fix::{Message, buy, now};
+
+use crate::Broker;
 use crate::site::Site;
 use crate::trading::beta_offers;
 
@@ -80,7 +81,7 @@ fn a_subscriber_gets_every_trade_of_a_sweep_and_what_operators_do_to_them() {
     const TRADES: usize = 700;
     let site = Site::new();
     let (mut buyer, mut watcher) = (site.alfa(), site.alfa50());
-    let mut seller = site.exchange.broker("BETA01");
+    let mut seller = site.venue.broker("BETA01");
     for _ in 0..TRADES {
         seller.sells(1, "ACME", "25.00");
     }
@@ -109,9 +110,9 @@ fn a_subscriber_gets_every_trade_of_a_sweep_and_what_operators_do_to_them() {
         }
     };
     let number = &numbers[0];
-    site.exchange.operate(&["correct", "--match", number, "--price", "24.90", "--yes"]).unwrap();
+    site.venue.operate(&["correct", "--match", number, "--price", "24.90", "--yes"]);
     assert_eq!(next_change().all([268, 279, 278, 270]), ["1", "1", number, "24.90"]);
-    site.exchange.operate(&["bust", "--match", number, "--yes"]).unwrap();
+    site.venue.operate(&["bust", "--match", number, "--yes"]);
     assert_eq!(next_change().all([268, 279, 278]), ["1", "2", number]);
 }
 
@@ -155,7 +156,7 @@ fn the_statistics_of_the_day_follow_trades_and_busts() {
     buyer.receive();
     assert_eq!(entries(watcher.receive()), "1 7 25.10 1 9 25.025 1 B 80");
     assert_eq!(entries(buyer.ask(request(0))), "4 25.00 7 25.10 8 25.00 9 25.025 B 80");
-    site.exchange.operate(&["bust", "--match", first.get(527), "--yes"]).unwrap();
+    site.venue.operate(&["bust", "--match", first.get(527), "--yes"]);
     assert_eq!(entries(watcher.receive()), "1 4 25.10 1 8 25.10 1 9 25.10 1 B 20");
 }
 
@@ -165,14 +166,14 @@ fn the_status_of_a_security_has_its_auction_and_the_end_of_the_day() {
     let (mut buyer, mut watcher) = (site.alfa(), site.alfa50());
     assert_eq!(buyer.ask("e 324=s 55=NONE 263=0").all([35, 326]), ["f", "20"]);
     assert_eq!(watcher.ask("e 324=s 55=ACME 263=1").all([324, 326, 332]), ["s", "17", ""]);
-    site.exchange.operate(&["phase", "closing-auction"]).unwrap();
+    site.venue.operate(&["phase", "closing-auction"]);
     beta_offers(&site, 1);
     buyer.ask(buy("a", 100, "25"));
     for status in [next_with(&mut watcher, 332, "25.00"), buyer.ask("e 324=s 55=ACME 263=0")] {
         assert_eq!(status.all([326, 330, 331, 333]), ["5", "100", "60", "25.00"]);
     }
     let before = now();
-    site.exchange.operate(&["day-end"]).unwrap();
+    site.venue.operate(&["day-end"]);
     let closed = next_with(&mut watcher, 326, "18");
     assert!(closed.get(60) >= &before[..] && closed.get(332).is_empty(), "{closed:?}");
     assert!(watcher.ask("g 335=market 263=0").get(341) >= &before[..]);
@@ -184,13 +185,12 @@ fn subscriptions_end_when_their_instrument_gives_up_its_symbol() {
     let (mut books, mut phases) = (site.alfa(), site.alfa50());
     books.ask("V 262=book 263=1 264=0 267=1 269=0 146=1 55=ACME");
     phases.ask("e 324=phase 55=ACME 263=1");
-    site.exchange.operate(&["day-end"]).unwrap();
-    let (file, symbol) = (site.exchange.path("renamed.toml"), "\nsymbol = \"NEWCO\"");
+    site.venue.operate(&["day-end"]);
+    let symbol = "\nsymbol = \"NEWCO\"";
     let market = rialto_site::SMALL_MARKET.replace("ACME", "NEWCO");
     let renamed = market.replacen(symbol, &format!("\nrenamed_from = \"ACME\"{symbol}"), 1);
-    std::fs::write(&file, renamed).unwrap();
-    site.exchange.operate(&["apply", "--market", &file]).unwrap();
-    site.exchange.operate(&["day-start"]).unwrap();
+    site.venue.apply(&renamed);
+    site.venue.operate(&["day-start"]);
     for end in [next_with(&mut books, 35, "Y"), next_with(&mut phases, 379, "phase")] {
         assert!(end.get(58).starts_with("ACME is now NEWCO"), "{end:?}");
     }

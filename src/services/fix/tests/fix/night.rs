@@ -3,11 +3,9 @@
 use rialto::types::{Conditions, SessionId, Side};
 use rialto::wire::ouch::Enter;
 use rialto_config::venue::{Endpoint, Program};
-use rialto_site::{
-    Broker, Venue, VenuePlan, credentials, eventually, order, signal, succeeds, wait_for,
-};
+use rialto_site::fix::{buy, replace};
+use rialto_site::{Broker, Venue, VenuePlan, credentials, eventually, order, succeeds, wait_for};
 
-use crate::requests::{buy, replace};
 use crate::venue::Dealer;
 
 #[test]
@@ -27,9 +25,7 @@ fn an_order_keeps_its_place_through_a_night_a_failover_and_a_restart_of_each_pro
     let leader = venue.leader();
     venue.start_host(lost);
     for program in Program::ALL {
-        let pid = venue.companion(leader, program);
-        signal(pid, "KILL");
-        eventually("it runs again", || venue.companion(leader, program) != pid);
+        venue.restart(leader, program);
     }
     dealer.log_on();
     let mut attempts = 0..;

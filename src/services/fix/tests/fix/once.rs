@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::broker::{Broker, Message, now};
+use rialto_site::fix::{Message, now};
+
+use crate::Broker;
 use crate::log::facts;
 use crate::site::Site;
 
@@ -36,7 +38,7 @@ impl Careful {
                 assert_eq!(message.get(150), "0", "{message:?}");
                 *self.accepted.entry(message.get(11).to_owned()).or_default() += 1;
             }
-            "0" | "2" | "4" | "A" => {}
+            "0" | "1" | "2" | "4" | "A" => {}
             _ => panic!("{message:?}"),
         }
     }
@@ -138,14 +140,14 @@ fn orders_outlive_a_gateway_that_is_killed() {
 
 #[test]
 fn orders_outlive_a_leader_that_is_killed() {
-    let (mut site, leader) = Site::of_cluster();
+    let mut site = Site::beside_cluster(2);
     let (orders, accepted) = (BTreeMap::new(), BTreeMap::new());
     let mut careful = Careful { broker: site.alfa(), orders, accepted };
     for number in 0..100 {
         careful.enter(&format!("before-{number}"));
     }
     careful.hear_until(50);
-    site.exchange.node(leader).kill();
+    site.venue.kill(1);
     // The gateway holds them until it has a session with the new leader.
     for number in 0..100 {
         careful.enter(&format!("after-{number}"));

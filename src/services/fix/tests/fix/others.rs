@@ -53,10 +53,10 @@ fn quickfix_trades_while_the_gateway_is_killed() {
 #[test]
 fn quickfix_trades_while_the_leader_is_killed() {
     const ORDERS: usize = 600;
-    let (mut site, leader) = Site::of_cluster();
+    let mut site = Site::beside_cluster(2);
     let mut client = quickfix(&site, ORDERS);
     client.read(150);
-    site.exchange.node(leader).kill();
+    site.venue.kill(1);
     client.read(ORDERS);
     compare(&client.reports, &facts(&site.events(), 1), ORDERS);
 }
@@ -70,7 +70,7 @@ fn quickfix_trades_over_the_other_versions() {
     );
     for (version, settings, fill) in [("FIX.4.2", old, "2"), ("FIX.5.0SP2", new, "F")] {
         let site = site_of(version);
-        let (secret, directory) = (site.secret("ALFA01"), site.exchange.directory.join("quickfix"));
+        let (secret, directory) = (site.secret("ALFA01"), site.venue.directory(1).join("quickfix"));
         let mut client =
             Client::quickfix_with(&settings, ("ALFA", &secret), site.address, &directory);
         beta_offers(&site, 1);
@@ -88,7 +88,7 @@ fn jspurefix_trades() {
     let mut command = installed("node", "nodejs");
     command.arg(format!("{FOLDER}/day.js")).arg(site.address.ip().to_string());
     command.args([site.address.port().to_string(), site.secret("ALFA01")]);
-    command.args([site.exchange.path("jspurefix"), ORDERS.to_string()]);
+    command.args([site.venue.path("jspurefix"), ORDERS.to_string()]);
     let mut client = Client::start(&mut command);
     client.read(ORDERS);
     compare(&client.reports, &facts(&site.events(), 1), ORDERS);

@@ -1,10 +1,9 @@
 //! The engine decides requests that follow each other without a wait, and each gets one answer.
 
-use rialto_site::{eventually, signal};
+use rialto_site::eventually;
+use rialto_site::fix::{Message, buy, cancel, replace, status};
 
-use crate::broker::Message;
 use crate::log::facts;
-use crate::requests::{buy, cancel, replace, status};
 use crate::site::Site;
 use crate::trading::beta_offers;
 
@@ -107,7 +106,7 @@ fn a_second_cancel_of_an_auction_order_is_told_that_the_first_is_pending() {
     let site = Site::new();
     let mut broker = site.alfa();
     assert_eq!(broker.ask(buy("close", 100, "25") + " 59=7").get(39), "0");
-    site.exchange.operate(&["phase", "closing-auction", "--symbol", "ACME"]).unwrap();
+    site.venue.operate(&["phase", "closing-auction", "--symbol", "ACME"]);
     let answers = broker.answers([cancel("x", "close"), cancel("y", "close"), status("close")]);
     assert_eq!(outcomes(&answers), ["8 6 6", "9 6 3", "8 I 6"]);
 }
@@ -116,9 +115,9 @@ fn a_second_cancel_of_an_auction_order_is_told_that_the_first_is_pending() {
 fn a_rejected_request_stays_rejected_when_it_is_resent_after_a_restart() {
     let mut site = Site::new();
     let mut broker = site.alfa();
-    site.exchange.operate(&["halt", "--symbol", "ACME", "--reason", "T1"]).unwrap();
+    site.venue.operate(&["halt", "--symbol", "ACME", "--reason", "T1"]);
     assert_eq!(broker.ask(buy("halted", 1, "24")).all([150, 103]), ["8", "2"]);
-    site.exchange.operate(&["phase", "continuous", "--symbol", "ACME"]).unwrap();
+    site.venue.operate(&["phase", "continuous", "--symbol", "ACME"]);
     site.restart_gateway();
     let mut broker = broker.come_back(site.address, &site.secret("ALFA01"));
     for flag in [" 43=Y", " 97=Y"] {
@@ -132,12 +131,10 @@ fn a_rejected_request_stays_rejected_when_it_is_resent_after_a_restart() {
 
 #[test]
 fn while_the_log_stands_still_cancels_are_forwarded_and_orders_rejected() {
-    let (mut site, leader) = Site::of_cluster();
+    let mut site = Site::beside_cluster(2);
     let mut broker = site.alfa();
     assert_eq!(broker.ask(buy("rests", 1, "24")).get(39), "0");
-    let follower = site.exchange.node(if leader == 2 { 3 } else { 2 });
-    follower.suspend();
-    let follower = follower.id();
+    site.venue.node(2).suspend();
     broker.together(&[buy("blind", 1, "24")]);
     eventually("the gateway notices", || site.log().contains("orders and replaces are rejected"));
 
@@ -145,11 +142,11 @@ fn while_the_log_stands_still_cancels_are_forwarded_and_orders_rejected() {
     assert_eq!(broker.ask(replace("change", "rests", 2, "24")).all([35, 11]), ["9", "change"]);
     assert_eq!(broker.ask(status("rests")).all([35, 380]), ["j", "4"]);
     broker.together(&[cancel("x", "blind"), cancel("y", "change")]);
-    let events = site.exchange.logs(leader).join("events");
+    let events = site.venue.logs(1).join("events");
     let kinds = || facts(&events, 1).iter().map(|fact| fact.kind).collect::<String>();
     eventually("the leader cancels both orders", || kinds() == "0044");
 
-    signal(follower, "CONT");
+    site.venue.signal(2, "CONT");
     for expected in [["0", "blind", ""], ["4", "x", "blind"], ["4", "y", "rests"]] {
         assert_eq!(broker.receive().all([150, 11, 41]), expected);
     }
@@ -157,14 +154,13 @@ fn while_the_log_stands_still_cancels_are_forwarded_and_orders_rejected() {
 
 #[test]
 fn beside_a_lost_leader_cancels_reach_the_new_one() {
-    let (mut site, leader) = Site::of_cluster();
-    site.follow_node(leader);
+    let mut site = Site::beside_cluster(1);
     let mut broker = site.alfa();
     for id in ["first", "second"] {
         assert_eq!(broker.ask(buy(id, 1, "24")).get(39), "0");
     }
-    site.exchange.node(leader).kill();
-    let events = site.exchange.logs(leader % 3 + 1).join("events");
+    site.venue.kill(1);
+    let events = site.venue.logs(2).join("events");
     let kinds = || facts(&events, 1).iter().map(|fact| fact.kind).collect::<String>();
     broker.together(&[cancel("x", "first")]);
     eventually("the cancel that waited arrives", || kinds() == "004");

@@ -1,12 +1,12 @@
-//! Journals that are damaged or cannot be written, and logs that stop or are restored.
+//! A separate gateway's journals are damaged or cannot be written, and logs stop or are restored.
+//! `takeover` has these cases for a venue.
 
 use std::fs;
-use std::path::Path;
 use std::process::Command;
 
-use rialto_site::{eventually, succeeds};
+use rialto_site::{Venue, eventually, succeeds};
 
-use crate::broker::Broker;
+use crate::Broker;
 use crate::site::{SESSIONS, Site, session};
 use crate::trading::beta_offers;
 
@@ -32,21 +32,21 @@ fn must_reset(site: &Site, next: u64, words: &str) -> Broker {
 
 /// The contents of the files in the gateway's directory whose names begin so.
 fn kept(site: &Site, prefix: &str) -> Vec<Vec<u8>> {
-    let files = fs::read_dir(site.exchange.path("fix")).unwrap().map(Result::unwrap);
+    let files = fs::read_dir(site.venue.path("fix")).unwrap().map(Result::unwrap);
     let files = files.filter(|file| file.file_name().to_str().unwrap().starts_with(prefix));
     files.map(|file| fs::read(file.path()).unwrap()).collect()
 }
 
 #[test]
 fn a_damaged_journal_is_kept_and_no_report_comes_again_unmarked() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     let (mut broker, other) = (site.alfa(), site.alfa50());
     for id in ["a", "b", "c", "d"] {
         bid(&mut broker, id);
     }
     site.kill_gateway();
     // One bit is wrong, and the report of the last order is lost too.
-    let path = site.exchange.path("fix/ALFA.journal");
+    let path = site.venue.path("fix/ALFA.journal");
     let mut bytes = fs::read(&path).unwrap();
     let place = bytes.len() / 3;
     bytes[place] ^= 1;
@@ -64,10 +64,10 @@ fn a_damaged_journal_is_kept_and_no_report_comes_again_unmarked() {
 
 #[test]
 fn a_full_disk_ends_the_connection_and_loses_nothing() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     let mut broker = site.alfa();
     bid(&mut broker, "before");
-    let (path, gateway) = (site.exchange.path("fix/ALFA.journal"), site.gateway().id().to_string());
+    let (path, gateway) = (site.venue.path("fix/ALFA.journal"), site.gateway().id().to_string());
     let limit = |bytes: &str| {
         succeeds(Command::new("prlimit").args(["--pid", &gateway, &format!("--fsize={bytes}:")]));
     };
@@ -90,33 +90,11 @@ fn a_full_disk_ends_the_connection_and_loses_nothing() {
     broker.is_alive();
 }
 
-fn copy(from: &Path, to: &Path) {
-    succeeds(Command::new("cp").arg("-a").args([from, to]));
-}
-
-/// Restarts the node, and keeps a copy of its files as they were in between.
-fn back_up(site: &mut Site) {
-    site.exchange.node(1).stop();
-    for path in [site.exchange.logs(1), site.exchange.directory.join("control-1")] {
-        copy(&path, &path.with_extension("copy"));
-    }
-    site.exchange.open().unwrap();
-}
-
-fn restore(site: &mut Site) {
-    site.exchange.node(1).stop();
-    for path in [site.exchange.logs(1), site.exchange.directory.join("control-1")] {
-        fs::remove_dir_all(&path).unwrap();
-        fs::rename(path.with_extension("copy"), &path).unwrap();
-    }
-    site.exchange.open().unwrap();
-}
-
-/// Has ALFA enter the order `kept`, and then others that a [`restore`] loses.
+/// Has ALFA enter the order `kept`, and then others that a restore loses.
 fn trade_past_a_backup(site: &mut Site) -> Broker {
     bid(&mut site.alfa(), "kept");
     site.kill_gateway();
-    back_up(site);
+    site.venue.copy_files(Venue::stop);
     site.start_gateway();
     let mut broker = site.alfa();
     for number in 0..20 {
@@ -138,9 +116,9 @@ fn trades_after_the_restore(site: &Site, next: u64) {
 
 #[test]
 fn a_running_gateway_notices_a_restore() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     let mut broker = trade_past_a_backup(&mut site);
-    restore(&mut site);
+    site.venue.restore_files(Venue::stop);
     broker.is_logged_out("the gateway");
     site.gateway().await_line("ready");
     trades_after_the_restore(&site, broker.next);
@@ -148,14 +126,12 @@ fn a_running_gateway_notices_a_restore() {
 
 #[test]
 fn the_day_that_a_restore_ends_is_reported_to_its_end() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     let broker = trade_past_a_backup(&mut site);
     site.kill_gateway();
-    restore(&mut site);
+    site.venue.restore_files(Venue::stop);
     // As a node does that starts with --new-incarnation.
-    for command in ["day-end", "day-start"] {
-        site.exchange.operate(&[command]).unwrap();
-    }
+    site.venue.next_day();
     site.start_gateway();
     site.restart_gateway();
     let mut broker = must_reset(&site, broker.next, "earlier state");
@@ -167,13 +143,13 @@ fn the_day_that_a_restore_ends_is_reported_to_its_end() {
 
 #[test]
 fn a_gateway_without_its_journals_reports_the_day_again() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     let (mut broker, mut copies) = (site.alfa(), site.copies());
     broker.enter("rests", "1", "60", "25.00");
     assert_eq!([broker.receive().get(150), copies.receive().get(150)], ["0", "0"]);
     site.kill_gateway();
     beta_offers(&site, 60);
-    fs::remove_dir_all(site.exchange.path("fix")).unwrap();
+    fs::remove_dir_all(site.venue.path("fix")).unwrap();
     site.start_gateway();
     assert!(site.log().contains("ALFA: there is no journal"));
     site.restart_gateway();
@@ -201,16 +177,16 @@ fn a_gateway_without_its_journals_reports_the_day_again() {
 
 #[test]
 fn a_restored_log_is_noticed_when_it_has_grown_longer_than_the_old_one() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     let broker = trade_past_a_backup(&mut site);
     site.kill_gateway();
-    restore(&mut site);
-    let mut beta = site.exchange.broker("BETA01");
+    site.venue.restore_files(Venue::stop);
+    let mut beta = site.venue.broker("BETA01");
     for _ in 0..100 {
         beta.offers(1, "ACME", "25.50");
     }
     // The session is not even configured when the gateway finds out.
-    fs::write(site.exchange.path("fix.toml"), session("OTHER", "ALFA03")).unwrap();
+    fs::write(site.venue.path("fix.toml"), session("OTHER", "ALFA03")).unwrap();
     site.start_gateway();
     site.reload(SESSIONS);
     trades_after_the_restore(&site, broker.next);
@@ -218,9 +194,9 @@ fn a_restored_log_is_noticed_when_it_has_grown_longer_than_the_old_one() {
 
 #[test]
 fn journals_without_a_cursor_are_adopted_unless_they_are_ahead_of_the_log() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     let broker = trade_past_a_backup(&mut site);
-    let cursor = site.exchange.path("fix/cursor");
+    let cursor = site.venue.path("fix/cursor");
     site.kill_gateway();
     fs::remove_file(&cursor).unwrap();
     site.start_gateway();
@@ -228,16 +204,16 @@ fn journals_without_a_cursor_are_adopted_unless_they_are_ahead_of_the_log() {
     bid(&mut broker, "adopted");
     site.kill_gateway();
     fs::remove_file(&cursor).unwrap();
-    restore(&mut site);
+    site.venue.restore_files(Venue::stop);
     site.start_gateway();
     trades_after_the_restore(&site, broker.next);
 }
 
 #[test]
 fn after_a_reboot_reports_that_the_journal_may_have_lost_are_marked() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     let mut broker = site.alfa();
-    let (path, cursor) = (site.exchange.path("fix/ALFA.journal"), site.exchange.path("fix/cursor"));
+    let (path, cursor) = (site.venue.path("fix/ALFA.journal"), site.venue.path("fix/cursor"));
     let synced = fs::read(&path).unwrap();
     bid(&mut broker, "told");
     site.kill_gateway();
@@ -252,13 +228,13 @@ fn after_a_reboot_reports_that_the_journal_may_have_lost_are_marked() {
 
 mod long {
     use rialto::types::Side;
-    use rialto_site::{NodeConfig, immediate, order, rialto, signal};
+    use rialto_site::{VenuePlan, immediate, order, signal};
 
     use super::*;
 
     /// Has BETA fill the event log until `is_done`.
     fn fill_log(site: &Site, is_done: impl Fn() -> bool) {
-        let mut beta = site.exchange.broker("BETA01");
+        let mut beta = site.venue.broker("BETA01");
         eventually("the log has moved on", || {
             for _ in 0..1_000 {
                 beta.enters(immediate(order(Side::Sell, 1, "ACME", "25.50")));
@@ -273,15 +249,8 @@ mod long {
     #[test]
     fn a_broker_is_told_when_events_were_retired_before_their_reports() {
         for is_running in [false, true] {
-            let mut site = Site::new();
-            // Retention needs snapshots, which only the real program takes.
-            site.exchange.node(1).stop();
-            let config = site.exchange.config(1);
-            let changes = "retention.keep = 'needed'\nsnapshots.every_commands = 5000";
-            NodeConfig::read(&config).with(changes).write(&config).unwrap();
-            let _node =
-                site.exchange.start_beside("node", rialto().args(["run", "--config"]).arg(config));
-            site.restart_gateway();
+            let retention = "retention.keep = 'needed'\nsnapshots.every_commands = 5000";
+            let mut site = Site::beside(VenuePlan::bare_node().settings(retention), 1);
             let mut broker = site.alfa50();
             bid(&mut broker, "expires");
             if is_running {
@@ -292,9 +261,7 @@ mod long {
 
             let has_segment = |number: u8| site.events().join(format!("{number:08}.seg")).exists();
             fill_log(&site, || has_segment(4));
-            for command in ["day-end", "day-start"] {
-                site.exchange.operate(&[command]).unwrap();
-            }
+            site.venue.next_day();
             fill_log(&site, || !has_segment(1));
             if is_running {
                 signal(site.gateway().id(), "CONT");
@@ -311,15 +278,15 @@ mod long {
 
     #[test]
     fn brokers_are_logged_out_while_the_log_stands_still() {
-        let mut site = Site::new();
+        let mut site = Site::separate();
         let mut broker = site.alfa();
-        site.exchange.node(1).stop();
+        site.venue.stop(1);
         broker.is_logged_out("cannot follow the exchange");
         let mut early = Broker::connect(site.address, "FIX.4.4", "ALFA");
         (early.next, early.expected) = (broker.next, broker.expected);
         early.send_logon(&site.secret("ALFA01"), &[]);
         early.is_logged_out("cannot follow the exchange");
-        site.exchange.open().unwrap();
+        site.venue.open(1, &[]).unwrap();
         eventually("the log is live", || site.log().contains("current again"));
         bid(&mut site.alfa(), "again");
     }

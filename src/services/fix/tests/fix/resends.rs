@@ -2,21 +2,22 @@
 
 use std::fs;
 
+use rialto_site::fix::{buy, cancel, replace, status};
 use rialto_site::wait_for;
 
-use crate::broker::Broker;
-use crate::requests::{buy, cancel, replace, status};
+use crate::Broker;
 use crate::site::Site;
 
 /// The exchange carries out these requests, which cause `reports` messages, but the gateway dies
-/// before it journals any. Returns the broker, logged on again.
+/// before it journals any. Returns the broker, logged on again. The gateway is a separate one,
+/// because a venue's mark would show that the journal was set back.
 fn lose_answers(
     site: &mut Site,
     mut broker: Broker,
     requests: &[String],
     reports: usize,
 ) -> Broker {
-    let path = site.exchange.path("fix/ALFA.journal");
+    let path = site.venue.path("fix/ALFA.journal");
     let (journal, numbers) = (fs::read(&path).unwrap(), (broker.next, broker.expected));
     broker.together(requests);
     for _ in 0..reports {
@@ -31,7 +32,7 @@ fn lose_answers(
 
 #[test]
 fn a_resent_cancel_or_replace_is_answered_under_its_own_id() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     let mut broker = site.alfa();
     broker.answers([buy("a", 1, "24"), buy("b", 1, "24")]);
     let requests = [cancel("stop", "a"), replace("more", "b", 2, "24")];
@@ -45,12 +46,12 @@ fn a_resent_cancel_or_replace_is_answered_under_its_own_id() {
 
 #[test]
 fn a_reject_that_was_never_journaled_is_final() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     let broker = site.alfa();
-    site.exchange.operate(&["halt", "--symbol", "ACME", "--reason", "T1"]).unwrap();
+    site.venue.operate(&["halt", "--symbol", "ACME", "--reason", "T1"]);
     let requests = [buy("first", 1, "24"), buy("second", 1, "24")];
     let mut broker = lose_answers(&mut site, broker, &requests, 2);
-    site.exchange.operate(&["phase", "continuous", "--symbol", "ACME"]).unwrap();
+    site.venue.operate(&["phase", "continuous", "--symbol", "ACME"]);
     for (request, id) in requests.into_iter().zip(["first", "second"]) {
         assert_eq!(broker.ask(request + " 43=Y").all([150, 11, 103]), ["8", id, "2"]);
     }
@@ -59,7 +60,7 @@ fn a_reject_that_was_never_journaled_is_final() {
 
 #[test]
 fn a_resent_mass_cancel_runs_once_and_spares_later_orders() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     let mut broker = site.alfa();
     broker.ask(buy("before", 1, "24"));
     let requests = ["q 11=all 530=7".to_owned(), buy("after", 1, "24")];
@@ -82,7 +83,7 @@ fn a_resent_mass_cancel_runs_once_and_spares_later_orders() {
 
 #[test]
 fn a_resent_mass_cancel_spares_later_orders_after_two_restarts_in_a_row() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     let mut broker = site.alfa();
     broker.ask(buy("before", 1, "24"));
     let requests = ["q 11=all 530=7".to_owned(), buy("after", 1, "24")];
@@ -102,10 +103,10 @@ fn a_mass_cancel_of_the_night_succeeds_and_its_resend_spares_the_next_days_order
     let site = Site::new();
     let mut broker = site.alfa();
     broker.ask(buy("before", 1, "24"));
-    site.exchange.operate(&["day-end"]).unwrap();
+    site.venue.operate(&["day-end"]);
     assert_eq!(broker.receive().all([150, 11]), ["C", "before"]);
     assert_eq!(broker.ask("q 11=night 530=7").all([531, 533]), ["7", "0"]);
-    site.exchange.operate(&["day-start"]).unwrap();
+    site.venue.operate(&["day-start"]);
     let mut ids = (0..).map(|count| format!("next{count}"));
     let next = wait_for("the day has begun", || {
         ids.next().filter(|id| broker.ask(buy(id, 1, "24")).get(150) == "0")

@@ -1,31 +1,30 @@
 //! Who may be logged on: secrets that are replaced, reloads, and the operator's command.
 
 use std::fs;
-use std::process::Command;
 
 use rialto_site::{eventually, fails, must_say, prints};
 
-use crate::broker::Broker;
+use crate::Broker;
 use crate::site::{SESSIONS, Site, session};
 
 /// Whether a Logon with this password gets any answer.
 fn is_answered(site: &Site, comp_id: &str, password: &str) -> bool {
     let mut broker = Broker::connect(site.address, "FIX.4.4", comp_id);
     let fields = [(98, "0"), (108, "30"), (141, "Y"), (554, password)];
-    broker.try_send(broker.write("A", 1, &crate::broker::now(), &fields).as_bytes());
+    broker.try_send(broker.write("A", 1, &rialto_site::fix::now(), &fields).as_bytes());
     broker.hear().is_some()
 }
 
 /// Gives a port a new secret, and returns it.
 fn replace_secret(site: &Site, port: &str) -> String {
-    let file = site.exchange.path(&format!("new-{port}"));
-    site.exchange.operate(&["secret", port, "--new-secrets", &file]).unwrap();
+    let file = site.venue.path(&format!("new-{port}"));
+    site.venue.operate(&["secret", port, "--new-secrets", &file]);
     rialto_site::secret(file.as_ref(), port).unwrap()
 }
 
 #[test]
 fn a_replaced_secret_ends_its_session_and_only_the_new_one_logs_on() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     let (mut trader, mut copies, mut other) = (site.alfa(), site.copies(), site.alfa50());
     let [new, new_copies] = ["ALFA01", "ALFACC"].map(|port| replace_secret(&site, port));
     trader.is_logged_out("secret was replaced");
@@ -53,7 +52,7 @@ fn a_replaced_secret_ends_its_session_and_only_the_new_one_logs_on() {
 
 #[test]
 fn the_gateway_needs_no_secrets_file() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     site.kill_gateway();
     site.start_gateway_by(&mut site.serve_command());
     assert!(!is_answered(&site, "ALFA", "WRONG"));
@@ -64,15 +63,16 @@ fn the_gateway_needs_no_secrets_file() {
     // Without a node, only a password that it has confirmed is accepted.
     broker.send("5", &[]);
     while broker.hear().is_some() {}
-    site.exchange.node(1).stop();
+    site.venue.stop(1);
     assert!(!is_answered(&site, "COPIES", &site.secret("ALFACC")));
     eventually("the reason is logged", || site.log().contains("the node cannot verify"));
     assert!(is_answered(&site, "ALFA", &site.secret("ALFA01")));
+    site.gateway().stop();
 }
 
 #[test]
 fn a_reload_adds_changes_and_removes_sessions_and_a_bad_file_does_nothing() {
-    let mut site = Site::new();
+    let site = Site::separate();
     let (mut alfa, mut alfa50) = (site.alfa(), site.alfa50());
     let beta = session("BETA", "BETA01");
     for (file, why) in [
@@ -117,26 +117,22 @@ fn a_reload_adds_changes_and_removes_sessions_and_a_bad_file_does_nothing() {
 #[test]
 fn an_operator_logs_a_broker_out() {
     let mut site = Site::new();
-    let state = site.exchange.path("fix");
-    let logout = |comp_id| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-fix"));
-        command.args(["logout", comp_id, "--state", &state]);
-        command
-    };
+    let logout = |comp_id| site.venue.command(1, &["fix", "logout", comp_id]);
     let (mut broker, mut other) = (site.alfa(), site.alfa50());
     assert_eq!(prints(&mut logout("ALFA")), "ALFA is logged out\n");
     broker.is_logged_out("by the exchange");
     other.is_alive();
     must_say(&fails(&mut logout("ALFA")), &["ALFA is not logged on"]);
     must_say(&fails(&mut logout("NOBODY")), &["no session \"NOBODY\""]);
-    site.gateway().stop();
+    let mut late = logout("ALFA");
+    site.venue.stop(1);
     other.is_logged_out("shutting down");
-    must_say(&fails(&mut logout("ALFA")), &["is a gateway running"]);
+    must_say(&fails(late.args(["--state", &site.venue.path("fix")])), &["is a gateway running"]);
 }
 
 #[test]
 fn cancel_on_disconnect_cancels_only_for_the_sessions_that_ask_for_it() {
-    let mut site = Site::new();
+    let mut site = Site::separate();
     let plain = format!("{SESSIONS}{}", session("QUICK", "ALFA03"));
     site.reload(&plain);
     let secret = site.secret("ALFA03");
@@ -172,6 +168,6 @@ fn cancel_on_disconnect_cancels_only_for_the_sessions_that_ask_for_it() {
     // A port that keeps its orders cannot honor the key.
     site.kill_gateway();
     let keeping = session("BETA", "BETA01") + "cancel_on_disconnect = true";
-    fs::write(site.exchange.path("fix.toml"), keeping).unwrap();
+    fs::write(site.venue.path("fix.toml"), keeping).unwrap();
     must_say(&fails(&mut site.serve_command()), &["session BETA", "disconnect = \"cancel\""]);
 }

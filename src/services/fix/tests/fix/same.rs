@@ -2,20 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::iter::repeat_with;
-use std::net::TcpStream;
 
-use rialto::types::{Conditions, Price, Quantity, SessionId, Side, UserRefNum};
+use rialto::types::{Conditions, Price, Quantity, Side, UserRefNum};
 use rialto::wire::ouch::{Options, Outbound, Replace, first_reference};
 use rialto_config::venue::{Endpoint, Program};
-use rialto_site::{
-    Broker as Ouch, Venue, VenuePlan, credentials, eventually, immediate, order, price, prints,
-    wait_for,
-};
+use rialto_site::fix::{buy, cancel, replace};
+use rialto_site::{Broker as Ouch, Caller, Venue, VenuePlan, immediate, order, price, wait_for};
 use serde_json::json;
 
-use crate::broker::Broker;
-use crate::caller::Caller;
-use crate::requests::{buy, cancel, replace};
+use crate::Broker;
 
 const PRICES: [&str; 3] = ["24.99", "25.00", "25.01"];
 const STOP: &str = PRICES[2];
@@ -63,22 +58,14 @@ impl Way {
     fn open(venue: &Venue, name: &'static str) -> Self {
         let mut way = match name {
             "OUCH" => {
-                let (to, login) = (
-                    venue.public(Endpoint::OrderEntry),
-                    credentials(&venue.secrets(), "ALFA01").unwrap(),
-                );
-                let ouch =
-                    wait_for("it logs in", || Ouch::login_to(to, login, SessionId::BLANK, 1).ok());
-                Self::Ouch(Box::new(Ouch { next_ref: 1_000, ..ouch }), BTreeMap::new())
+                let to = venue.public(Endpoint::OrderEntry);
+                let client = wait_for("it logs in", || venue.log_in(to, "ALFA01", 1).ok());
+                Self::Ouch(Box::new(Ouch { client, next_ref: 1_000 }), BTreeMap::new())
             }
             "REST" => {
-                let key = prints(
-                    &mut venue.command(1, &["api", "key", "--account=1001", "--scope=trade"]),
-                );
-                let (words, to): (Vec<_>, _) =
-                    (key.split_whitespace().collect(), venue.public(Endpoint::Api));
-                eventually("it listens", || TcpStream::connect(to).is_ok());
-                Self::Rest(Caller::new(to, Some((words[1].into(), words[3].into()))))
+                let caller = venue.caller(&["--account=1001", "--scope=trade"]).unwrap();
+                caller.await_trading().unwrap();
+                Self::Rest(caller)
             }
             _ => {
                 let version = if name == "FIX.5.0SP2" { "FIXT.1.1" } else { name };
@@ -207,9 +194,7 @@ fn story(name: &'static str, mut seed: u64) -> Vec<String> {
     let (mut told, mut orders) = (Vec::new(), Vec::<Entered>::new());
     for step in 1..240 {
         if step % 60 == 0 {
-            for command in ["day-end", "day-start"] {
-                assert!(venue.run(1, &["market", command]).0);
-            }
+            venue.next_day();
             if name == "OUCH" {
                 way = Way::open(&venue, name);
             } else {

@@ -2,9 +2,10 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
+use rialto_site::fix::{Message, now};
 use rialto_site::{Port, Running, Scratch, eventually, rialto, run, secret, succeeds, wait_for};
 
-use crate::broker::{Broker, Message, now};
+use crate::Broker;
 
 fn enter(broker: &mut Broker, id: &str, side: &str, price: &str) -> Message {
     wait_for("the order is accepted", || {

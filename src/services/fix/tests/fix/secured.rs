@@ -1,15 +1,14 @@
 //! Sessions over TLS.
 
 use std::fs;
-use std::net::TcpStream;
 use std::sync::Arc;
 
-use rialto_site::SOON;
+use rialto_site::connect;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned, crypto};
 
-use crate::broker::Broker;
+use crate::Broker;
 use crate::site::{SESSIONS, Site};
 
 const FIRST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/tls");
@@ -29,9 +28,7 @@ fn log_on(site: &Site, trusted: &str, comp_id: &str, port: &str) -> Broker {
         .with_no_client_auth();
     let name = ServerName::try_from("localhost").unwrap();
     let connection = ClientConnection::new(Arc::new(config), name).unwrap();
-    let stream = TcpStream::connect(site.address).unwrap();
-    stream.set_read_timeout(Some(SOON)).unwrap();
-    let stream = StreamOwned::new(connection, stream);
+    let stream = StreamOwned::new(connection, connect(site.address).unwrap());
     let mut broker = Broker::over(Box::new(stream), "FIX.4.4", comp_id);
     broker.send_logon(&site.secret(port), &[(141, "Y")]);
     assert_eq!(broker.receive().get(35), "A");
@@ -41,7 +38,7 @@ fn log_on(site: &Site, trusted: &str, comp_id: &str, port: &str) -> Broker {
 #[test]
 fn a_broker_trades_over_tls_and_not_without_it() {
     let [certificate, key] = ["certificate.pem", "key.pem"].map(|name| format!("{FIRST}/{name}"));
-    let site = Site::with(&["--tls-certificate", &certificate, "--tls-key", &key]);
+    let site = Site::with(&format!("fix.tls_certificate = '{certificate}'\nfix.tls_key = '{key}'"));
     let mut broker = log_on(&site, FIRST, "ALFA", "ALFA01");
     broker.enter("a", "1", "1", "24.00");
     assert_eq!(broker.receive().all([150, 11]), ["0", "a"]);
@@ -54,8 +51,9 @@ fn a_broker_trades_over_tls_and_not_without_it() {
 
 #[test]
 fn a_renewed_certificate_is_used_once_its_key_is_there_too() {
-    let mut site = Site::new();
-    let [certificate, key] = ["certificate.pem", "key.pem"].map(|name| site.exchange.path(name));
+    // A venue's node refuses such a reload before its gateway hears of it.
+    let mut site = Site::separate();
+    let [certificate, key] = ["certificate.pem", "key.pem"].map(|name| site.venue.path(name));
     fs::copy(format!("{FIRST}/certificate.pem"), &certificate).unwrap();
     fs::copy(format!("{FIRST}/key.pem"), &key).unwrap();
     site.kill_gateway();

@@ -1,12 +1,12 @@
 //! The session protocol over real connections and journals. `src/protocol/tests` has its cases.
 
 use std::io::Write as _;
-use std::net::TcpStream;
 use std::{fs, thread};
 
-use rialto_site::{SOON, eventually};
+use rialto_site::fix::now;
+use rialto_site::{connect, eventually};
 
-use crate::broker::{Broker, now};
+use crate::Broker;
 use crate::site::Site;
 
 const BOOK: [(u32, &str); 7] =
@@ -64,8 +64,7 @@ fn a_message_that_is_too_long_is_rejected_once() {
 fn a_basket_of_orders_does_not_end_the_session() {
     const ORDERS: u64 = 20_000;
     let site = Site::new();
-    let mut stream = TcpStream::connect(site.address).unwrap();
-    stream.set_read_timeout(Some(SOON)).unwrap();
+    let mut stream = connect(site.address).unwrap();
     let mut broker = Broker::over(Box::new(stream.try_clone().unwrap()), "FIX.4.4", "ALFA");
     broker.send_logon(&site.secret("ALFA01"), &[]);
     assert_eq!(broker.receive().get(35), "A");
@@ -87,11 +86,11 @@ fn a_basket_of_orders_does_not_end_the_session() {
 
 #[test]
 fn the_message_log_has_both_directions_and_no_password() {
-    let site = Site::with(&["--message-log-mib", "1"]);
+    let site = Site::with("fix.message_log_mib = 1");
     let mut broker = site.alfa();
     broker.enter("a", "1", "1", "24.00");
     broker.receive();
-    let read = || fs::read_to_string(site.exchange.path("fix/ALFA.messages")).unwrap_or_default();
+    let read = || fs::read_to_string(site.venue.path("fix/ALFA.messages")).unwrap_or_default();
     eventually("the log is written", || read().lines().count() == 4);
     let expected =
         [(" in  ", "|554=***|"), (" out ", "|35=A|"), (" in  ", "|11=a|"), (" out ", "|150=0|")];

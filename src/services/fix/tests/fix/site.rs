@@ -1,5 +1,4 @@
-//! An exchange with its FIX gateway: a node, or a cluster, and `rialto-fix` as processes of their
-//! own, which are gone when it is dropped.
+//! A venue with its FIX gateway, and three sessions of ALFA.
 
 use std::collections::HashMap;
 use std::fs;
@@ -8,10 +7,10 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use rialto::counters::CounterReader;
-use rialto_site::{Exchange, Plan, Port, Running, eventually, signal};
+use rialto_config::venue::{Endpoint, Program};
+use rialto_site::{Running, SMALL_MARKET, Venue, VenuePlan, connect, eventually, signal};
 
-use crate::broker::Broker;
-use crate::log::leader;
+use crate::Broker;
 
 /// Further ports for the market: ALFA's account 1001 trades here over FIX, BETA's by OUCH.
 const PORTS: &str = "
@@ -57,117 +56,111 @@ networks = [\"127.0.0.1\"]
 ";
 
 pub(crate) struct Site {
-    gateway: Option<Running>,
+    /// The gateway, if it is no companion.
+    separate: Option<Running>,
     /// Where the gateway accepts sessions.
     pub(crate) address: SocketAddr,
-    /// The node whose log the gateway reads.
-    followed: u16,
-    arguments: Vec<String>,
-    pub(crate) exchange: Exchange,
-    _port: Port,
+    /// The host whose log the gateway reads.
+    followed: u32,
+    pub(crate) venue: Venue,
+}
+
+/// The entries of a sessions file as settings of a venue.
+pub(crate) fn in_venue(sessions: &str) -> String {
+    sessions.replace("[[session]]", "[[fix.session]]")
 }
 
 impl Site {
     pub(crate) fn new() -> Self {
-        Self::with(&[])
+        Self::with("")
     }
 
-    /// With these arguments for the gateway besides the usual ones. `DIRECTORY` in them is the
-    /// site's.
-    pub(crate) fn with(arguments: &[&str]) -> Self {
-        Self::of_nodes(1, arguments)
+    pub(crate) fn with(settings: &str) -> Self {
+        let plan = VenuePlan::new(1).only(&[Program::Fix]).settings(&in_venue(SESSIONS));
+        let site = Self::start(plan.settings(settings), 1);
+        eventually("the gateway listens", || connect(site.address).is_ok());
+        site
     }
 
-    /// With a cluster of three nodes, whose leader has the address for orders. The gateway reads
-    /// the log of a follower. Returns the leader, too.
-    pub(crate) fn of_cluster() -> (Self, u16) {
-        let mut site = Self::of_nodes(3, &[]);
-        let leader = leader(&site.events());
-        if leader == site.followed {
-            site.followed = 3;
-            site.restart_gateway();
-        }
-        (site, leader)
+    /// With a separate gateway, which has only its journals.
+    pub(crate) fn separate() -> Self {
+        Self::beside(VenuePlan::bare_node(), 1)
     }
 
-    /// Has the gateway read the log of another node.
-    pub(crate) fn follow_node(&mut self, host: u16) {
-        self.followed = host;
-        self.restart_gateway();
+    /// With a separate gateway that reads the log of one of three hosts. Host 1 leads.
+    pub(crate) fn beside_cluster(followed: u32) -> Self {
+        Self::beside(VenuePlan::new(3).only(&[]).settings("cluster.election_ms = 2000"), followed)
     }
 
-    fn of_nodes(nodes: u16, arguments: &[&str]) -> Self {
-        let mut plan = Plan::of_test(env!("CARGO_TARGET_TMPDIR"));
-        plan.nodes = nodes;
-        plan.market += PORTS;
-        let exchange = Exchange::start(&plan).unwrap();
-        fs::write(exchange.path("fix.toml"), SESSIONS).unwrap();
-        let place = exchange.path("");
-        let arguments = arguments.iter().map(|argument| argument.replace("DIRECTORY", &place));
-        let port = Port::claim();
-        let mut site = Self {
-            gateway: None,
-            address: port.address,
-            followed: if nodes == 1 { 1 } else { 2 },
-            arguments: arguments.collect(),
-            exchange,
-            _port: port,
-        };
+    pub(crate) fn beside(plan: VenuePlan, followed: u32) -> Self {
+        let mut site = Self::start(plan, followed);
+        fs::write(site.venue.path("fix.toml"), SESSIONS).unwrap();
         site.start_gateway();
         site
     }
 
-    /// The command that runs the gateway, without `--secrets`.
+    fn start(plan: VenuePlan, followed: u32) -> Self {
+        let venue = Venue::start(&plan.market([SMALL_MARKET, PORTS].concat()));
+        let address = (venue.ip(1), venue.public(Endpoint::Fix).port()).into();
+        Self { separate: None, address, followed, venue }
+    }
+
+    /// The command that runs a separate gateway, without `--secrets`.
     pub(crate) fn serve_command(&self) -> Command {
-        let Self { exchange, .. } = self;
+        let Self { venue, .. } = self;
         // With that signal ignored, a limit on the size of files acts like a full disk.
         let mut command = Command::new("sh");
         command.args(["-c", "trap '' XFSZ; exec \"$@\"", "-", env!("CARGO_BIN_EXE_rialto-fix")]);
         command.args(["serve", "--listen", &self.address.to_string()]);
-        command.args(["--connect", &exchange.order_entry.to_string()]);
-        command.arg("--config").arg(exchange.config(self.followed));
-        command.args(["--sessions", &exchange.path("fix.toml"), "--state", &exchange.path("fix")]);
-        command.args(&self.arguments);
+        command.args(["--connect", &venue.public(Endpoint::OrderEntry).to_string()]);
+        command.arg("--config").arg(venue.config_file(self.followed));
+        command.args(["--sessions", &venue.path("fix.toml"), "--state", &venue.path("fix")]);
         command
     }
 
     pub(crate) fn start_gateway(&mut self) {
-        self.start_gateway_by(
-            self.serve_command().args(["--secrets", &self.exchange.path("secrets")]),
-        );
+        self.start_gateway_by(self.serve_command().arg("--secrets").arg(self.venue.secrets()));
     }
 
     pub(crate) fn start_gateway_by(&mut self, command: &mut Command) {
-        self.gateway = Some(self.exchange.start_beside("fix", command));
+        self.separate = Some(self.venue.start_beside("fix", command));
     }
 
     pub(crate) fn gateway(&mut self) -> &mut Running {
-        self.gateway.as_mut().unwrap()
+        self.separate.as_mut().unwrap()
     }
 
-    /// Writes the sessions file, sends SIGHUP, and waits for the verdict on the file. Returns what
-    /// the gateway has logged since the signal.
-    pub(crate) fn reload(&mut self, sessions: &str) -> String {
-        fs::write(self.exchange.path("fix.toml"), sessions).unwrap();
+    pub(crate) fn kill_gateway(&mut self) {
+        drop(self.separate.take().unwrap());
+    }
+
+    /// Replaces the sessions, sends SIGHUP, and waits for the gateway's verdict. Returns what has
+    /// been logged since the signal.
+    pub(crate) fn reload(&self, sessions: &str) -> String {
         let before = self.log().len();
-        signal(self.gateway().id(), "HUP");
+        if let Some(gateway) = &self.separate {
+            fs::write(self.venue.path("fix.toml"), sessions).unwrap();
+            signal(gateway.id(), "HUP");
+        } else {
+            self.venue.configure(1, &in_venue(sessions));
+            self.venue.signal(1, "HUP");
+        }
         eventually("the gateway reloads", || self.log()[before..].contains("the sessions "));
         self.log().split_off(before)
     }
 
-    pub(crate) fn kill_gateway(&mut self) {
-        self.gateway = None;
-    }
-
-    /// Kills the gateway and starts it again, at the same address.
+    /// Kills the gateway, and waits until the next one listens.
     pub(crate) fn restart_gateway(&mut self) {
-        self.kill_gateway();
-        self.start_gateway();
+        if self.separate.take().is_some() {
+            return self.start_gateway();
+        }
+        self.venue.restart(1, Program::Fix);
+        eventually("the gateway listens", || connect(self.address).is_ok());
     }
 
     /// The event log that the gateway reads.
     pub(crate) fn events(&self) -> PathBuf {
-        self.exchange.logs(self.followed).join("events")
+        self.venue.logs(self.followed).join("events")
     }
 
     /// ALFA, over FIX 4.4.
@@ -186,19 +179,19 @@ impl Site {
     }
 
     pub(crate) fn secret(&self, port: &str) -> String {
-        self.exchange.secret(port).unwrap()
+        self.venue.secret(port)
     }
 
     /// What the gateway has counted.
     pub(crate) fn counters(&self) -> HashMap<String, u64> {
-        let reader = CounterReader::open(&self.exchange.directory.join("fix")).unwrap();
+        let reader = CounterReader::open(&self.venue.directory(1).join("fix")).unwrap();
         assert!(reader.is_running());
         reader.counters().collect()
     }
 
     /// What the gateway has logged.
     pub(crate) fn log(&self) -> String {
-        fs::read_to_string(self.exchange.path("fix.log")).unwrap()
+        self.separate.as_ref().map_or_else(|| self.venue.log_text(1), Running::log_text)
     }
 }
 
@@ -208,10 +201,4 @@ pub(crate) fn session(comp_id: &str, port: &str) -> String {
         "[[session]]\ncomp_id = '{comp_id}'\nport = '{port}'\nversion = 'FIX.4.4'\n\
          networks = ['127.0.0.1']\n"
     )
-}
-
-/// No test: it is the process of a node where the environment says so.
-#[test]
-fn a_node() {
-    rialto_site::be_a_node();
 }

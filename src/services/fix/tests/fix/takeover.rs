@@ -3,11 +3,11 @@
 use std::fs;
 use std::process::Command;
 
-use rialto_config::venue::Endpoint;
-use rialto_site::{Running, Venue, eventually, succeeds};
+use rialto_config::venue::{Endpoint, Program};
+use rialto_site::fix::{buy, cancel, status};
+use rialto_site::{Backend, Running, Venue, eventually, succeeds};
 
-use crate::requests::{buy, cancel, status};
-use crate::venue::{Dealer, await_mark, kill_gateway, plan};
+use crate::venue::{Dealer, await_mark, plan};
 
 pub(crate) fn sell(venue: &Venue, quantity: &str) {
     // A new leader listens a moment after its election.
@@ -23,7 +23,7 @@ fn a_restart_continues_from_the_journal_and_a_damaged_one_from_the_mark() {
     let mut dealer = Dealer::new(&venue);
     dealer.enter(&buy("rests", 3, "24"));
     dealer.disconnect();
-    kill_gateway(&venue, 1);
+    venue.restart(1, Program::Fix);
     dealer.send(&buy("queued", 1, "23"));
     assert_eq!(dealer.receive().all([150, 11]), ["0", "queued"]);
     assert!(dealer.gap < 10 && dealer.repeats == 0);
@@ -36,7 +36,7 @@ fn a_restart_continues_from_the_journal_and_a_damaged_one_from_the_mark() {
         let mut bytes = fs::read(&path).unwrap();
         bytes[0] ^= 0x40;
         fs::write(&path, bytes).unwrap();
-        kill_gateway(&venue, 1);
+        venue.restart(1, Program::Fix);
         sell(&venue, "1");
         dealer.send(&buy(name, 1, "23"));
         let mut reports = [dealer.receive(), dealer.receive()];
@@ -67,7 +67,7 @@ fn requests_that_the_lost_gateway_has_answered_do_not_act_again() {
     eventually("the exchange has all four", || crate::log::facts(&events, 1).len() == 3);
     dealer.disconnect();
     fs::remove_file(venue.directory(1).join("fix/ALFA01.journal")).unwrap();
-    kill_gateway(&venue, 1);
+    venue.restart(1, Program::Fix);
 
     dealer.log_on();
     dealer.send(&status("last"));
@@ -82,7 +82,7 @@ fn requests_that_the_lost_gateway_has_answered_do_not_act_again() {
     // A broker that resets at a takeover gets the reports that it has not acknowledged.
     dealer.disconnect();
     fs::remove_file(venue.directory(1).join("fix/ALFA01.journal")).unwrap();
-    kill_gateway(&venue, 1);
+    venue.restart(1, Program::Fix);
     sell(&venue, "1");
     unread.is_reset_due = true;
     while unread.receive().all([150, 11]) != ["F", "last"] {}
@@ -100,8 +100,7 @@ fn a_broker_that_was_away_for_days_gets_their_reports_though_its_journal_fails()
     eventually("its report is journaled", || read().windows(6).any(|bytes| bytes == b"unread"));
     dealer.disconnect();
     for _ in 0..2 {
-        succeeds(&mut venue.command(1, &["market", "day-end"]));
-        succeeds(&mut venue.command(1, &["market", "day-start"]));
+        venue.next_day();
     }
     // The gateway notices only when it must resend.
     fs::write(&journal, vec![0xff; read().len()]).unwrap();
@@ -143,7 +142,7 @@ fn a_separate_gateways_session_moves_into_the_venue_with_its_numbers() {
     // It no longer depends on its journal.
     dealer.disconnect();
     fs::remove_file(state.join("ALFA01.journal")).unwrap();
-    kill_gateway(&venue, 1);
+    venue.restart(1, Program::Fix);
     sell(&venue, "1");
     assert_eq!(dealer.receive().all([150, 39]), ["F", "2"]);
 }
@@ -188,19 +187,16 @@ fn a_bust_names_a_fill_of_an_earlier_generation_by_its_own_exec_id() {
     let mut dealer = Dealer::new(&venue);
     dealer.is_reset_due = true;
     assert_eq!(dealer.receive().get(35), "B");
-    succeeds(&mut venue.command(1, &["market", "bust", "--yes", "--match", fill.get(527)]));
+    venue.operate(&["bust", "--yes", "--match", fill.get(527)]);
     let mut reports = std::iter::repeat_with(|| dealer.receive());
     let bust = reports.find(|report| report.get(150) == "H").unwrap();
     assert_eq!(bust.get(19), fill.get(17));
     assert!(bust.get(17).contains('-') && !fill.get(17).contains('-'), "{bust:?}");
 }
 
-/// `net_ring` is a DPDK port that leads nowhere, so the kernel cannot reach the brokers' address.
 #[test]
 fn the_gateway_reaches_order_entry_on_a_host_whose_port_belongs_to_dpdk() {
-    let port = "order_entry = { backend = 'dpdk', listen = '10.9.0.1:9001' }
-                dpdk.device = 'net_ring0'";
-    let venue = Venue::start(&plan(1).settings(port));
+    let venue = Venue::start(&plan(1).backend(Backend::Dpdk));
     Dealer::new(&venue).enter(&buy("rests", 3, "24"));
     eventually("a local login", || venue.counter(1, "order_entry_local.logins") >= Some(1));
 }

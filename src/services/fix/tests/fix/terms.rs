@@ -6,9 +6,8 @@ use rialto::agent::real_time;
 use rialto::event_store::Reader;
 use rialto::types::Nanos;
 use rialto::types::event::{Event, Replaced};
+use rialto_site::fix::{buy, cancel, now, replace, status, time};
 
-use crate::broker::{now, time};
-use crate::requests::{buy, cancel, replace, status};
 use crate::site::Site;
 use crate::trading::beta_offers;
 
@@ -71,14 +70,12 @@ fn busted_shares_leave_the_order_and_corrections_name_the_report_before_them() {
     let fill = broker.receive();
     let mut corrected = fill.get(17).to_owned();
     for price in ["24.90", "24.80"] {
-        site.exchange
-            .operate(&["correct", "--match", fill.get(527), "--price", price, "--yes"])
-            .unwrap();
+        site.venue.operate(&["correct", "--match", fill.get(527), "--price", price, "--yes"]);
         let correction = broker.receive();
         assert_eq!(correction.all([150, 19, 14, 6]), ["G", &corrected, "60", price]);
         correction.get(17).clone_into(&mut corrected);
     }
-    site.exchange.operate(&["bust", "--match", fill.get(527), "--yes"]).unwrap();
+    site.venue.operate(&["bust", "--match", fill.get(527), "--yes"]);
     let shares = [150, 39, 38, 14, 151, 6];
     let bust = broker.receive();
     assert_eq!((bust.all(shares), bust.get(19)), (["H", "0", "40", "0", "40", "0"], fill.get(17)));
@@ -155,7 +152,7 @@ fn the_drop_copy_has_the_rejects_of_the_exchange() {
     assert_eq!((copy.all(same), reject.get(150)), (reject.all(same), "8"));
     assert_eq!(copy.all([797, 448]), ["Y", "ALFA01"]);
     // Of an order that came over OUCH, the log has only the reason.
-    site.exchange.broker("ALFA02").buys(900_000, "ACME", "24.00");
+    site.venue.broker("ALFA02").buys(900_000, "ACME", "24.00");
     let copy = copies.receive();
     assert_eq!(copy.all([150, 11, 55, 448, 58]), ["8", "", "[N/A]", "ALFA02", reject.get(58)]);
 }

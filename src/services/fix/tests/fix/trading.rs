@@ -1,11 +1,13 @@
 //! Orders from a broker to the exchange and back.
 
-use crate::broker::{Broker, now};
+use rialto_site::fix::now;
+
+use crate::Broker;
 use crate::site::Site;
 
 /// Has BETA offer 60 ACME at 25.00 over OUCH, with this order number.
 pub(crate) fn beta_offers(site: &Site, number: u32) {
-    let mut beta = site.exchange.broker("BETA01");
+    let mut beta = site.venue.broker("BETA01");
     beta.next_ref = number;
     beta.sells(60, "ACME", "25.00");
     beta.hears();
@@ -54,8 +56,8 @@ fn trade(site: &Site, mut broker: Broker, round: u32) {
 
 #[test]
 fn orders_are_entered_replaced_canceled_and_filled_in_both_versions() {
-    for arguments in [&[][..], &["--spin"]] {
-        let site = Site::with(arguments);
+    for settings in ["", "fix.spin = true"] {
+        let site = Site::with(settings);
         trade(&site, site.alfa(), 1);
         trade(&site, site.alfa50(), 2);
     }

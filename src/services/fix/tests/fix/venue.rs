@@ -1,26 +1,21 @@
 //! A venue whose nodes run the gateway, and a broker who does what a failover asks of it.
 
 use std::collections::BTreeMap;
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 
 use rialto_config::venue::{Endpoint, Program};
 use rialto_control_plane::registry::{Grant, Registry, Table};
-use rialto_site::{SMALL_MARKET, SOON, Venue, VenuePlan, eventually, signal, wait_for};
+use rialto_site::fix::{Message, now};
+use rialto_site::{SMALL_MARKET, Venue, VenuePlan, connect, eventually, wait_for};
 use serde_json::Value;
 
-use crate::broker::{Broker, Message, now};
+use crate::Broker;
 
 const COPIES: &str = "\n[[port]]\nname = 'ALFACC'\nfirm = 'ALFA'\nkind = 'drop_copy'\n";
 
 /// `init` gives each port a session with the port's name.
 pub(crate) fn plan(hosts: u32) -> VenuePlan {
     VenuePlan::new(hosts).only(&[Program::Fix]).market(format!("{SMALL_MARKET}{COPIES}"))
-}
-
-pub(crate) fn kill_gateway(venue: &Venue, host: u32) {
-    let pid = venue.companion(host, Program::Fix);
-    signal(pid, "KILL");
-    eventually("the node starts another gateway", || venue.companion(host, Program::Fix) != pid);
 }
 
 /// Waits until ALFA01's mark covers the event of this report.
@@ -40,7 +35,7 @@ pub(crate) struct Dealer {
     broker: Option<Broker>,
     /// The next numbers to send and to receive.
     numbers: (u64, u64),
-    /// The requests by their numbers, as in `requests.rs`.
+    /// The requests by their numbers, in their short form.
     sent: BTreeMap<u64, String>,
     pub(crate) has_next_expected: bool,
     pub(crate) is_reset_due: bool,
@@ -85,8 +80,7 @@ impl Dealer {
         fields.extend(self.is_reset_due.then_some((141, "Y")));
         fields.extend(self.has_next_expected.then_some((789, &expected[..])));
         let (broker, answer) = wait_for("a gateway answers the Logon", || {
-            let stream = TcpStream::connect(self.address).ok()?;
-            stream.set_read_timeout(Some(SOON)).unwrap();
+            let stream = connect(self.address).ok()?;
             let mut broker = Broker::over(Box::new(stream), "FIX.4.4", "ALFA01");
             broker.try_send(broker.write("A", number, &now(), &fields).as_bytes());
             broker.hear_any().map(|answer| (broker, answer))

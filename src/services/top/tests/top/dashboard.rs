@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::path::Path;
 
 use rialto::counters::Meanings;
@@ -10,8 +10,7 @@ use rialto_site::{Port, Running, eventually, installed};
 use rialto_top::metrics::Families;
 use serde_json::Value;
 
-use crate::metrics::Server;
-use crate::site::{Site, get};
+use crate::{get, trade, with_metrics};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../hwconfig/prometheus");
 
@@ -61,28 +60,24 @@ fn dashboard_and_alerts_use_names_that_are_served() {
 #[test]
 fn every_query_returns_data_of_a_running_node() {
     let mut command = installed("prometheus", "prometheus");
-    let site = Site::new();
-    let _stay = site.trade();
-    let server = Server::new(&site);
+    let (venue, server) = with_metrics();
+    let _stay = trade(&venue);
     let port = Port::claim();
     let address = port.address;
     let example = fs::read_to_string(Path::new(FOLDER).join("prometheus.yml")).unwrap();
-    let config = example.replace("127.0.0.1:9464", &server.address.to_string());
+    let config = example.replace("127.0.0.1:9464", &server.to_string());
     assert_ne!(config, example, "the example names the default address of rialto metrics");
     let config = config.replace("scrape_interval: 15s", "scrape_interval: 1s");
-    fs::copy(Path::new(FOLDER).join("alerts.yml"), site.exchange.directory.join("alerts.yml"))
-        .unwrap();
-    fs::write(site.exchange.directory.join("prometheus.yml"), config).unwrap();
+    fs::copy(Path::new(FOLDER).join("alerts.yml"), venue.folder.join("alerts.yml")).unwrap();
+    fs::write(venue.folder.join("prometheus.yml"), config).unwrap();
     command.arg(format!("--web.listen-address={address}"));
     command.args(["--config.file=prometheus.yml", "--storage.tsdb.path=data"]);
-    command.current_dir(&site.exchange.directory);
-    let log = site.exchange.directory.join("prometheus.log");
+    command.current_dir(&venue.folder);
+    let log = venue.folder.join("prometheus.log");
     let _prometheus = Running::spawn(&mut command, &log).unwrap();
-    eventually("Prometheus is ready", || {
-        TcpStream::connect(address).is_ok() && get(address, "/-/ready").0 == 200
-    });
+    eventually("Prometheus is ready", || get(address, "/-/ready").0 == 200);
 
-    let names = get(server.address, "/metrics").1;
+    let names = get(server, "/metrics").1;
     let names = names_in(&names);
     let mut asked = 0;
     for query in queries() {

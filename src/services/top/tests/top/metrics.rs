@@ -5,35 +5,23 @@ use std::process::Command;
 
 use rialto::counters::{COUNTERS_FILE, CounterFile, CounterReader, Meanings};
 use rialto::types::Nanos;
-use rialto_site::{Running, eventually};
+use rialto_site::{Running, Venue, eventually};
 
-use crate::site::{Site, get};
+use crate::{get, start, trade, with_metrics};
 
-/// The running program, and where it serves.
-pub(crate) struct Server {
-    _process: Running,
-    pub(crate) address: SocketAddr,
-}
-
-impl Server {
-    pub(crate) fn new(site: &Site) -> Self {
-        Self::with(site, &[])
-    }
-
-    fn with(site: &Site, arguments: &[&str]) -> Self {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-metrics"));
-        command.arg(&site.logs).args(["--market", "--listen", "127.0.0.1:0"]).args(arguments);
-        let process = site.exchange.start_beside("metrics", &mut command);
-        Self { address: process.address().unwrap(), _process: process }
-    }
+/// A separate server, which outlives its node, and its address.
+fn separate(venue: &Venue, arguments: &[&str]) -> (SocketAddr, Running) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-metrics"));
+    command.arg(venue.logs(1)).args(["--market", "--listen", "127.0.0.1:0"]).args(arguments);
+    let process = venue.start_beside("metrics", &mut command);
+    (process.address().unwrap(), process)
 }
 
 #[test]
 fn every_counter_of_the_node_is_served_with_its_explanation() {
-    let site = Site::new();
-    let _stay = site.trade();
-    let server = Server::new(&site);
-    let metrics = || get(server.address, "/metrics").1;
+    let (venue, server) = with_metrics();
+    let _stay = trade(&venue);
+    let metrics = || get(server, "/metrics").1;
     let traded = "rialto_symbol_shares{symbol=\"ACME\"} 60";
     eventually("the trade is served", || metrics().lines().any(|line| line == traded));
     for line in [
@@ -46,20 +34,19 @@ fn every_counter_of_the_node_is_served_with_its_explanation() {
     ] {
         eventually(line, || metrics().lines().any(|served| served == line));
     }
-    let (counters, meanings) = (CounterReader::open(&site.logs).unwrap(), Meanings::new());
+    let (counters, meanings) = (CounterReader::open(&venue.logs(1)).unwrap(), Meanings::new());
     let unexplained = counters.counters().filter(|(name, _)| meanings.of(name).is_none());
     assert_eq!(unexplained.collect::<Vec<_>>(), []);
-    assert_eq!(get(server.address, "/").0, 404);
+    assert_eq!(get(server, "/").0, 404);
 }
 
 #[test]
 fn the_counters_of_a_fix_gateway_are_served_too() {
-    let site = Site::new();
-    let state = site.exchange.directory.join("fix");
+    let venue = start();
+    let state = venue.folder.join("fix");
     std::fs::create_dir_all(&state).unwrap();
-    let server = Server::with(&site, &["--fix", state.to_str().unwrap()]);
-    let is_served =
-        |line: &str| get(server.address, "/metrics").1.lines().any(|served| served == line);
+    let (server, _process) = separate(&venue, &["--fix", state.to_str().unwrap()]);
+    let is_served = |line: &str| get(server, "/metrics").1.lines().any(|served| served == line);
     assert!(is_served("rialto_fix_up 0"));
     let mut file = CounterFile::create(&state.join(COUNTERS_FILE), 1, Nanos(1)).unwrap();
     let mut block = file.block("fix", &["sessions", "in.order", "refused.symbol"]);
@@ -79,12 +66,12 @@ fn the_counters_of_a_fix_gateway_are_served_too() {
 
 #[test]
 fn a_node_is_healthy_and_ready_until_it_is_gone() {
-    let mut site = Site::new();
-    let server = Server::new(&site);
-    let ask = |path| get(server.address, path);
+    let mut venue = start();
+    let (server, _process) = separate(&venue, &[]);
+    let ask = |path| get(server, path);
     assert_eq!(ask("/healthz"), (200, "the node runs\n".to_owned()));
     assert_eq!(ask("/readyz"), (200, "the node does its part\n".to_owned()));
-    site.exchange.node(1).kill();
+    venue.kill(1);
     let gone = (503, "the node does not run\n".to_owned());
     eventually("the end of the node is noticed", || ask("/readyz") == gone);
     assert_eq!(ask("/healthz"), gone);

@@ -5,21 +5,21 @@ use std::process::Command;
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::crossterm::event::{KeyCode, KeyEvent};
-use rialto_site::eventually;
+use rialto_site::{Venue, eventually};
 use rialto_top::health::Watcher;
 use rialto_top::market::Market;
 use rialto_top::screen::{Look, Picture, Theme, draw};
 
-use crate::site::Site;
+use crate::{start, trade};
 
 /// The node as `rialto top` sees it, once it has seen the trade.
-fn picture(site: &Site) -> Picture {
-    let market = Market::follow(&site.logs).unwrap();
+fn picture(venue: &Venue) -> Picture {
+    let market = Market::follow(&venue.logs(1)).unwrap();
     eventually("both sessions and the trade are seen", || {
         let now = market.now();
         now.activity.sessions().filter(|session| session.traffic.executed == 1).count() == 2
     });
-    let mut picture = Picture::new(site.logs.clone(), Watcher::new(site.logs.clone()), market);
+    let mut picture = Picture::new(venue.logs(1), Watcher::new(venue.logs(1)), market);
     picture.renew();
     picture
 }
@@ -45,9 +45,9 @@ fn row(lines: &[String], word: &str) -> Vec<String> {
 
 #[test]
 fn a_small_terminal_shows_one_view_at_a_time() {
-    let site = Site::new();
-    let _stay = site.trade();
-    let picture = picture(&site);
+    let venue = start();
+    let _stay = trade(&venue);
+    let picture = picture(&venue);
     let mut look = Look::new(Theme::TEXT);
     let press = |look: &mut Look, key| assert!(!look.press(KeyEvent::from(key)));
     let all = lines(&picture, &mut look, (80, 24));
@@ -56,7 +56,8 @@ fn a_small_terminal_shows_one_view_at_a_time() {
         "{}",
         all[0]
     );
-    assert_eq!(row(&all, "sessions")[..5], ["sessions", "up", "2", "of", "3"]);
+    // The market has three ports, and the venue's programs have the others.
+    assert_eq!(row(&all, "sessions")[..5], ["sessions", "up", "2", "of", "17"]);
     assert!(all[23].contains("q quit"), "{}", all[23]);
 
     press(&mut look, KeyCode::Char('4'));
@@ -71,9 +72,9 @@ fn a_small_terminal_shows_one_view_at_a_time() {
 
 #[test]
 fn a_large_terminal_shows_everything() {
-    let site = Site::new();
-    let _stay = site.trade();
-    let all = lines(&picture(&site), &mut Look::new(Theme::TEXT), (200, 50)).join("\n");
+    let venue = start();
+    let _stay = trade(&venue);
+    let all = lines(&picture(&venue), &mut Look::new(Theme::TEXT), (200, 50)).join("\n");
     for part in
         ["Traffic", "Latency", "Cluster", "Duty cycles", "Queues", "Network", "Books", "Sessions"]
     {
@@ -84,8 +85,8 @@ fn a_large_terminal_shows_everything() {
 
 #[test]
 fn any_size_and_any_key_are_survived() {
-    let site = Site::new();
-    let picture = picture_without_trade(&site);
+    let venue = start();
+    let picture = picture_without_trade(&venue);
     let mut look = Look::new(Theme::TEXT);
     for size in [(1, 1), (3, 3), (20, 5), (79, 23), (150, 44), (300, 100)] {
         for key in ['1', '2', '3', '4', '5', '6', '7', '8', 's', 'p', 'x'] {
@@ -96,23 +97,23 @@ fn any_size_and_any_key_are_survived() {
     }
 }
 
-fn picture_without_trade(site: &Site) -> Picture {
-    let market = Market::follow(&site.logs).unwrap();
-    Picture::new(site.logs.clone(), Watcher::new(site.logs.clone()), market)
+fn picture_without_trade(venue: &Venue) -> Picture {
+    let market = Market::follow(&venue.logs(1)).unwrap();
+    Picture::new(venue.logs(1), Watcher::new(venue.logs(1)), market)
 }
 
 #[test]
 fn without_a_terminal_everything_is_printed_once() {
-    let site = Site::new();
-    let _stay = site.trade();
+    let venue = start();
+    let _stay = trade(&venue);
     let mut top = Command::new(env!("CARGO_BIN_EXE_rialto-top"));
-    let output = top.arg(&site.logs).output().unwrap();
+    let output = top.arg(venue.logs(1)).output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
     assert!(output.status.success() && text.starts_with("node 1  standalone"), "{text}");
     assert!(text.contains("ACME") && text.is_ascii(), "{text}");
 
     let mut top = Command::new(env!("CARGO_BIN_EXE_rialto-top"));
-    let output = top.arg(&site.exchange.directory).output().unwrap();
+    let output = top.arg(&*venue.folder).output().unwrap();
     let error = String::from_utf8(output.stderr).unwrap();
     assert!(!output.status.success() && error.contains("no counters here"), "{error}");
 }

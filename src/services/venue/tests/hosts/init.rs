@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -12,8 +10,8 @@ use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Program};
 use rialto_control_plane::registry::{Grant, Registry, Table};
 use rialto_site::{
-    SMALL_MARKET, Scratch, Venue, VenuePlan, eventually, fails, must_say, rialto, run, signal,
-    succeeds,
+    Caller, SMALL_MARKET, Scratch, Venue, VenuePlan, eventually, fails, must_say, rialto, run,
+    signal, succeeds,
 };
 
 /// Every file and directory below `folder`, with its contents.
@@ -67,13 +65,8 @@ fn a_lone_host_trades_after_one_command_and_keeps_its_companions_running() {
 
     signal(venue.companion(1, Program::Metrics), "KILL");
     eventually("the restarted metrics server counts its restart", || {
-        let Ok(mut server) = TcpStream::connect(venue.address(1, Endpoint::Metrics)) else {
-            return false;
-        };
-        let mut page = String::new();
-        let asked = server.write_all(b"GET /metrics HTTP/1.0\r\n\r\n");
-        asked.and_then(|()| server.read_to_string(&mut page)).is_ok()
-            && page.contains("restarts_total{program=\"metrics\"} 1")
+        let page = Caller::new(venue.address(1, Endpoint::Metrics), None).try_get("/metrics");
+        page.is_some_and(|it| it.text().contains("restarts_total{program=\"metrics\"} 1"))
     });
     assert_eq!(venue.counter(1, "companion.reporter.restarts"), Some(0));
 

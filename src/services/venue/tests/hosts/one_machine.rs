@@ -1,19 +1,13 @@
 //! A cluster on the loopback interface.
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
-
 use rialto_config::venue::{Endpoint, Program};
-use rialto_site::{SOON, Venue, VenuePlan, eventually};
+use rialto_site::{Caller, Venue, VenuePlan, eventually};
 
 /// Waits until the service address leads to the API server that takes orders.
 fn await_leading_api(venue: &Venue) {
+    let server = Caller::new(venue.public(Endpoint::Api), None);
     eventually("the leader's API answers", || {
-        let Ok(mut server) = TcpStream::connect(venue.public(Endpoint::Api)) else { return false };
-        server.set_read_timeout(Some(SOON)).unwrap();
-        let mut answer = String::new();
-        let asked = server.write_all(b"GET /leader HTTP/1.0\r\nHost: localhost\r\n\r\n");
-        asked.and_then(|()| server.read_to_string(&mut answer)).is_ok() && answer.contains(" 200 ")
+        server.try_get("/leader").is_some_and(|it| it.status == 200)
     });
 }
 

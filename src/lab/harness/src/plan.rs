@@ -1,0 +1,141 @@
+//! The parameters of a [`Venue`](crate::Venue).
+
+use std::net::SocketAddrV4;
+use std::path::PathBuf;
+
+use rialto_config::venue::Program;
+
+use crate::{NodeConfig, SMALL_MARKET};
+
+/// Long enough for a busy machine, and short enough for a failover in a test.
+const ELECTION_MS: u32 = 1_000;
+
+/// The network stack of order entry and feed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Backend {
+    #[default]
+    Kernel,
+    /// A `net_ring` port, which leads nowhere. All orders come through the local order entry that
+    /// such a host opens for API and FIX.
+    Dpdk,
+}
+
+/// The transport of replication.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Transport {
+    #[default]
+    Udp,
+    /// With multicast. It needs the feature `aeron`.
+    Aeron,
+}
+
+/// The settings of a venue to start.
+#[derive(Clone, Debug, Default)]
+pub struct VenuePlan {
+    pub(crate) hosts: u32,
+    pub(crate) programs: Vec<Program>,
+    pub(crate) market: String,
+    settings: Vec<String>,
+    pub(crate) init_arguments: Vec<String>,
+    pub(crate) program: Option<PathBuf>,
+    pub(crate) backend: Backend,
+    pub(crate) transport: Transport,
+    pub(crate) is_bare: bool,
+    /// The directory of a benchmark.
+    pub(crate) bench: Option<PathBuf>,
+}
+
+impl VenuePlan {
+    /// A lone host, or a cluster, with all companions and `hwconfig/market-small.toml`.
+    pub fn new(hosts: u32) -> Self {
+        let market = SMALL_MARKET.to_owned();
+        Self { hosts, programs: Program::ALL.to_vec(), market, ..Self::default() }
+    }
+
+    /// A lone node whose file has no `[venue]`, for the tests of separate services. Its files and
+    /// addresses are where a venue has them.
+    pub fn bare_node() -> Self {
+        Self { is_bare: true, ..Self::new(1) }
+    }
+
+    /// A lone host with the sizes that `init` chooses, and its files in `directory`. This `rialto`
+    /// runs all commands, which end with the calling thread. Both paths are absolute.
+    pub fn of_bench(rialto: PathBuf, directory: PathBuf) -> Self {
+        Self { bench: Some(directory), ..Self::new(1).program(rialto) }
+    }
+
+    #[must_use]
+    pub fn backend(self, backend: Backend) -> Self {
+        Self { backend, ..self }
+    }
+
+    #[must_use]
+    pub fn transport(self, transport: Transport) -> Self {
+        Self { transport, ..self }
+    }
+
+    /// Runs the agents on these threads, such as one of [`PLACEMENTS`](crate::PLACEMENTS).
+    #[must_use]
+    pub fn placement(self, threads: &str) -> Self {
+        self.settings(&format!("placement.threads = [{threads}]"))
+    }
+
+    /// Runs only these companions, and the link.
+    #[must_use]
+    pub fn only(mut self, programs: &[Program]) -> Self {
+        self.programs = [programs, &[Program::Link]].concat();
+        self
+    }
+
+    /// Uses this text as the market file.
+    #[must_use]
+    pub fn market(mut self, text: impl Into<String>) -> Self {
+        self.market = text.into();
+        self
+    }
+
+    /// Adds keys to `node.toml`.
+    #[must_use]
+    pub fn settings(mut self, toml: &str) -> Self {
+        self.settings.push(toml.to_owned());
+        self
+    }
+
+    /// Adds arguments to `rialto init`.
+    #[must_use]
+    pub fn init_arguments(mut self, arguments: &[&str]) -> Self {
+        self.init_arguments.extend(arguments.iter().map(|&argument| argument.to_owned()));
+        self
+    }
+
+    /// Runs the nodes with this `rialto`, and so with the companions beside it.
+    #[must_use]
+    pub fn program(mut self, rialto: PathBuf) -> Self {
+        self.program = Some(rialto);
+        self
+    }
+
+    /// Adds the keys of this plan to `config`. No other venue has the port of `feed`.
+    pub(crate) fn configure(&self, mut config: NodeConfig, feed: SocketAddrV4) -> NodeConfig {
+        config = config.with(&format!("node.host_checks = 'off'\nfeed.group = '{feed}'"));
+        if self.bench.is_none() {
+            config = config.segments(4).with("capacity.orders = 65536");
+            // Many nodes share a few cores, and most of them wait.
+            config = config.with("placement.idle_sleep_us = 1000");
+        }
+        if self.hosts > 1 {
+            config = config.with(&format!("cluster.election_ms = {ELECTION_MS}"));
+        }
+        if self.backend == Backend::Dpdk {
+            let entry = "order_entry = { backend = 'dpdk', listen = '10.9.0.1:9001' }";
+            config = config.with(entry).with("dpdk.device = 'net_ring0'");
+        }
+        if self.transport == Transport::Aeron {
+            let group = format!("cluster.aeron.group = '239.255.73.1:{}'", feed.port());
+            config = config.with(&group).with("cluster.transport = 'aeron'");
+        }
+        self.settings.iter().fold(config, |all, more| all.with(more))
+    }
+}
