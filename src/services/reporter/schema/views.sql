@@ -221,11 +221,11 @@ SELECT
             SELECT x.sequence, x.leaves FROM executions x WHERE x.order_number = e.order_number AND x.day = e.day
             UNION ALL
             SELECT v.sequence, v.leaves FROM order_events v
-            WHERE v.order_number = e.order_number AND v.day = e.day
+            WHERE v.order_number = e.order_number AND v.day BETWEEN e.day AND e.day + 1
                 AND v.action IN ('canceled', 'self_match_canceled', 'modified')
             UNION ALL
             SELECT r.order_number, 0 FROM orders r
-            WHERE r.replaces = e.order_number AND r.replaces <> 0 AND r.day = e.day
+            WHERE r.replaces = e.order_number AND r.replaces <> 0 AND r.day BETWEEN e.day AND e.day + 1
         ) l WHERE l.sequence < a.sequence ORDER BY l.sequence DESC LIMIT 1
     ), a.reason, a.match_number, e.instrument, e.day
 FROM executions e

@@ -54,13 +54,24 @@ pub struct Record<'a> {
     values: &'a [Value],
 }
 
-const PRICES: &[&str] =
-    &["price", "old_price", "original_price", "average_price", "open", "high", "low", "close"];
+const PRICES: &[&str] = &[
+    "price",
+    "old_price",
+    "original_price",
+    "average_price",
+    "stop",
+    "last_price",
+    "open",
+    "high",
+    "low",
+    "close",
+];
 const CASH: &[&str] = &[
     "notional",
     "average_notional",
     "difference",
     "fee",
+    "last_fee",
     "buy_fee",
     "sell_fee",
     "opening",

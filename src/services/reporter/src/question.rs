@@ -75,6 +75,13 @@ struct View {
     has_symbol: bool,
 }
 
+/// Further columns of an order `r`: the number by which its client knows it, and its stop price.
+const ORDER_CONDITIONS: &str = ", COALESCE((
+        SELECT c.first_order FROM order_conditions c WHERE c.order_number = r.order_number
+    ), r.order_number) AS first_order, COALESCE((
+        SELECT c.stop_price FROM order_conditions c WHERE c.order_number = r.order_number
+    ), 0) AS stop";
+
 /// An index of executions finds the trades of an account.
 const TRADES_OF_ACCOUNT: &str =
     "match_number IN (SELECT e.match_number FROM executions e WHERE e.account = ?)";
@@ -177,7 +184,8 @@ impl Question {
             (Self::Positions, None) => "day, account, symbol",
             (_, None) => "day, account, currency",
         };
-        let mut text = format!("SELECT * FROM report_{}{conditions}", view.name);
+        let more = if self == Self::Orders { ORDER_CONDITIONS } else { "" };
+        let mut text = format!("SELECT r.*{more} FROM report_{} r{conditions}", view.name);
         match filter.limit {
             Some(limit) => {
                 let newest = order.split(", ").map(|column| format!("{column} DESC"));

@@ -244,7 +244,7 @@ pub(crate) fn execution(state: &State, fill: &ledger::Fill) -> Option<Execution>
 
 /// An order of an earlier day, from a reporter's database.
 pub(crate) fn past_order(row: &Record<'_>) -> Order {
-    let price = past_price(row);
+    let price = past_price(row, "price");
     let is_all_or_none =
         row.integer("min_quantity") > 0 && row.integer("min_quantity") == row.integer("quantity");
     let identifier = row.text("identifier");
@@ -305,9 +305,9 @@ pub(crate) fn past_execution(row: &Record<'_>) -> Execution {
         symbol: row.text("symbol").to_owned(),
         instrument_id: row.integer("instrument").to_string(),
         side: side(letter(row, "side") == Side::Buy.byte()),
-        price: past_price(row).unwrap_or_default(),
+        price: past_price(row, "last_price").unwrap_or_default(),
         quantity: row.integer("quantity").to_string(),
-        fee: decimal(row.integer("fee").into(), decimals, decimals.min(2)),
+        fee: decimal(row.integer("last_fee").into(), decimals, decimals.min(2)),
         fee_currency: row.text("currency").to_owned(),
         liquidity: liquidity(ledger::is_maker(letter(row, "liquidity"))),
         busted: row.integer("busted") == 1,
@@ -324,8 +324,8 @@ pub(super) fn past_time(row: &Record<'_>) -> u64 {
 }
 
 /// `None` for the price of a market order.
-pub(super) fn past_price(row: &Record<'_>) -> Option<String> {
-    let price = Price(row.integer("price").cast_unsigned());
+pub(super) fn past_price(row: &Record<'_>, column: &str) -> Option<String> {
+    let price = Price(row.integer(column).cast_unsigned());
     (price != Price::MARKET).then(|| past_scale(row).price(price))
 }
 

@@ -51,7 +51,7 @@ pub(crate) fn past_trade(row: &Record<'_>) -> Trade {
         id: row.integer("match_number").to_string(),
         instrument_id: row.integer("instrument").to_string(),
         time: past_time(row),
-        price: past_price(row).unwrap_or_default(),
+        price: past_price(row, "last_price").unwrap_or_default(),
         quantity: row.integer("quantity").to_string(),
         side: match row.text("aggressor") {
             "B" => Some("BUY"),

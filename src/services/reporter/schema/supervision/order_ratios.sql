@@ -6,8 +6,14 @@ FROM (
         CAST(SUM(c.orders) AS BIGINT) AS orders, CAST(SUM(c.executions) AS BIGINT) AS executions,
         CAST(SUM(c.orders) AS BIGINT) / COALESCE(NULLIF(CAST(SUM(c.executions) AS BIGINT), 0), 1) AS ratio
     FROM (
-        SELECT day, instrument, firm, account, COUNT(*) AS orders, 0 AS executions FROM orders
-        WHERE day BETWEEN $1 AND $2 AND order_number BETWEEN $3 AND $4 GROUP BY 1, 2, 3, 4
+        SELECT day, instrument, firm, account, COUNT(*) AS orders, 0 AS executions FROM orders o
+        WHERE day BETWEEN $1 AND $2 AND order_number BETWEEN $3 AND $4
+            -- The exchange itself enters a triggered or carried order again.
+            AND NOT EXISTS (
+                SELECT 1 FROM order_conditions k
+                WHERE k.order_number = o.order_number AND k.first_order <> k.order_number
+            )
+        GROUP BY 1, 2, 3, 4
         UNION ALL
         SELECT day, instrument, firm, account, 0, COUNT(*) FROM standing_executions
         WHERE day BETWEEN $1 AND $2 AND sequence BETWEEN $3 AND $4 GROUP BY 1, 2, 3, 4

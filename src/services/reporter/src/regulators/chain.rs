@@ -1,38 +1,61 @@
 //! Checks that the events of every order of a day lead from its entry to its end without a gap: the
 //! shares left after each event follow from those before it.
+//!
+//! An order with a last date may outlive its day. Then the next day must cancel it in the night, or
+//! carry it with the shares that were left.
 
 use std::collections::HashMap;
 
-use super::{Day, parameters};
-use crate::answer::Record;
+use super::Day;
+use crate::answer::{Record, Value};
 use crate::question::Statement;
 use crate::{Location, ReportError};
 
 /// The open orders at a point of the day. Only these are in memory.
 #[derive(Debug, Default)]
 pub(super) struct Chains {
-    /// Shares left, by order.
-    open: HashMap<i64, i64>,
+    /// By order: the shares left, and whether it may outlive this day.
+    open: HashMap<i64, (i64, bool)>,
     /// The first gap: its order, and what is wrong.
     broken: Option<(i64, String)>,
     /// The number of gaps.
     gaps: u64,
 }
 
-/// The events of a day that change the shares left of an order, in the order of the log.
+/// The orders that the day before has parked, as if they entered with the shares that were left.
+/// Then the events of the day that change the shares left of an order, in the order of the log.
+const EVENTS: &str = "SELECT o.order_number AS sequence, o.order_number, 'entered' AS action,
+        o.quantity, COALESCE((
+            SELECT MIN(l.leaves) FROM (
+                SELECT leaves FROM executions WHERE order_number = o.order_number AND day = $5
+                UNION ALL
+                SELECT leaves FROM order_events WHERE order_number = o.order_number AND day = $5
+                    AND action IN ('canceled', 'self_match_canceled', 'modified')
+                UNION ALL
+                SELECT 0 FROM orders WHERE replaces = o.order_number AND replaces <> 0 AND day = $5
+            ) l
+        ), o.quantity) AS leaves, 0 AS replaces, 0 AS first_order, 0 AS lasts
+    FROM order_conditions c JOIN orders o ON o.order_number = c.order_number AND o.day = $5
+    WHERE c.order_number > (SELECT start_sequence FROM days WHERE day = $5)
+        AND c.order_number <= $2 AND c.last_date <> 0 AND o.order_state <> 'D'
+    UNION ALL
+    SELECT o.order_number, o.order_number, 'entered', o.quantity,
+        CASE WHEN o.order_state = 'D' THEN 0 ELSE o.quantity END, o.replaces,
+        COALESCE(c.first_order, o.order_number), CASE WHEN c.last_date >= $4 THEN 1 ELSE 0 END
+    FROM orders o LEFT JOIN order_conditions c ON c.order_number = o.order_number
+    WHERE o.day = $1 AND o.order_number > $2 AND o.order_number <= $3
+    UNION ALL
+    SELECT sequence, order_number, 'executed', quantity, leaves, 0, 0, 0
+    FROM executions WHERE day = $1 AND sequence > $2 AND sequence <= $3
+    UNION ALL
+    SELECT sequence, order_number, action, quantity, leaves, 0, 0, 0
+    FROM order_events WHERE day = $1 AND sequence > $2 AND sequence <= $3
+        AND action IN ('canceled', 'self_match_canceled', 'modified')
+    ORDER BY sequence";
+
 pub(super) fn statement(day: &Day) -> Statement {
-    let text = "SELECT order_number AS sequence, order_number, 'entered' AS action, quantity, \
-                    CASE WHEN order_state = 'D' THEN 0 ELSE quantity END AS leaves, replaces \
-                FROM orders WHERE day = $1 AND order_number > $2 AND order_number <= $3 \
-                UNION ALL \
-                SELECT sequence, order_number, 'executed', quantity, leaves, 0 \
-                FROM executions WHERE day = $1 AND sequence > $2 AND sequence <= $3 \
-                UNION ALL \
-                SELECT sequence, order_number, action, quantity, leaves, 0 \
-                FROM order_events WHERE day = $1 AND sequence > $2 AND sequence <= $3 \
-                    AND action IN ('canceled', 'self_match_canceled', 'modified') \
-                ORDER BY sequence";
-    Statement { text: text.to_owned(), parameters: parameters(day) }
+    let parameters = [day.number, day.events.0, day.events.1, day.date, day.number - 1];
+    Statement { text: EVENTS.to_owned(), parameters: parameters.map(Value::Integer).to_vec() }
 }
 
 impl Chains {
@@ -42,12 +65,20 @@ impl Chains {
         let action = row.text("action");
         if action == "entered" {
             let replaced = row.integer("replaces");
-            if replaced != 0 && self.open.remove(&replaced).is_none() {
-                let what = format!("order {order} replaced it, but it was not open");
-                self.note(replaced, what);
+            match self.open.remove(&replaced) {
+                None if replaced != 0 => {
+                    self.note(replaced, format!("order {order} replaced it, but it was not open"));
+                }
+                Some((left, _)) if left != quantity && row.integer("first_order") != order => {
+                    let what = format!(
+                        "order {order} continues it with {quantity} shares, but {left} were left"
+                    );
+                    self.note(replaced, what);
+                }
+                _ => {}
             }
             if leaves > 0 {
-                self.open.insert(order, leaves);
+                self.open.insert(order, (leaves, row.integer("lasts") == 1));
             }
             return;
         }
@@ -57,8 +88,8 @@ impl Chains {
                 return;
             }
             // A client may only take shares away.
-            Some(&before) if action == "modified" => leaves.min(before),
-            Some(&before) => before - quantity,
+            Some(&(before, _)) if action == "modified" => leaves.min(before),
+            Some(&(before, _)) => before - quantity,
         };
         if leaves != expected {
             let what = format!(
@@ -70,7 +101,7 @@ impl Chains {
         if leaves == 0 {
             self.open.remove(&order);
         } else {
-            self.open.insert(order, leaves);
+            self.open.entry(order).and_modify(|open| open.0 = leaves);
         }
     }
 
@@ -81,9 +112,10 @@ impl Chains {
         self.broken.get_or_insert((order, what));
     }
 
-    /// Ends the day, which no order outlives.
+    /// Ends the day, which only orders with a last date outlive.
     pub(super) fn finish(mut self, database: &Location) -> Result<(), ReportError> {
-        if let Some((&order, leaves)) = self.open.iter().min() {
+        self.open.retain(|_, (_, lasts)| !*lasts);
+        if let Some((&order, (leaves, _))) = self.open.iter().min() {
             let what = format!("{leaves} shares are left at the end of the day");
             self.gaps += self.open.len() as u64 - 1;
             self.note(order, what);

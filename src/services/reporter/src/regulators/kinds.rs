@@ -104,6 +104,9 @@ const CANCELED: &str = "(SELECT sequence, order_number, day, time, instrument, q
 const TRADE: &str = "trades e JOIN orders b ON b.order_number = e.buy_order AND b.day = e.day \
                      JOIN orders s ON s.order_number = e.sell_order AND s.day = e.day \
                      JOIN firms bf ON bf.firm = e.buy_firm JOIN firms sf ON sf.firm = e.sell_firm";
+/// The kind of sale when the trade was made: a Modify may have changed it since the order's entry.
+const SALE: &str = "(SELECT x.side FROM executions x WHERE x.sequence >= e.match_number AND \
+                    x.day = $1 AND x.side <> 'B' ORDER BY x.sequence LIMIT 1)";
 /// A trade that was changed. It may be of an earlier day.
 const AMENDED: &str = "trade_amendments e JOIN trades t ON t.match_number = e.match_number";
 
@@ -255,7 +258,7 @@ pub(super) const KINDS: &[Kind] = &[
             ("orderKeyDate", "s.time", Time),
             ("senderIMID", "sf.code", Text),
             ("lei", lei!("sf"), Text),
-            ("side", "s.side", Side),
+            ("side", SALE, Side),
             ("capacity", "s.capacity", Text),
             ("", "", End),
         ],

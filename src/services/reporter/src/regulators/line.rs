@@ -86,14 +86,15 @@ fn show(form: Form, value: &Value, day: &Day, decimals: u8) -> Option<String> {
     }
 }
 
-/// Local time on the day, whose midnight the log has. A trade that is amended may be of an earlier
-/// day.
+/// Local time. An order that entered on the day before keeps the key that it had in that export.
 fn local_time(time: Nanos, day: &Day) -> String {
     const DAY: u64 = 86_400 * Nanos::SECOND.0;
-    // The date of the day in UTC, at the same time of day as there.
-    let date = u32::try_from(day.date).ok().and_then(rialto_protocol::types::Date::from_number);
-    let shift = date.map_or(0, |date| i128::from(date.midnight().0) - i128::from(day.midnight.0));
-    let local = u64::try_from(i128::from(time.0) + shift).unwrap_or_default();
+    let (end, earlier_offset) = day.before;
+    let local = time.0.saturating_add_signed(if time.0.cast_signed() <= end {
+        earlier_offset
+    } else {
+        day.offset
+    });
     let (date, within) = (rialto_protocol::types::Date::of(Nanos(local)), local % DAY);
     let (seconds, nanos) = (within / Nanos::SECOND.0, within % Nanos::SECOND.0);
     let (hours, minutes, seconds) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
@@ -108,7 +109,8 @@ mod tests {
     fn times_are_local_to_the_exchange() {
         // New York in winter: midnight is 05:00 UTC.
         let midnight = Nanos(1_795_410_000_000_000_000);
-        let day = Day { number: 1, date: 20_261_123, midnight, events: (0, 9) };
+        let offset = -5 * 3_600 * 1_000_000_000;
+        let day = Day { number: 1, date: 20_261_123, offset, before: (0, 0), events: (0, 9) };
         let opening = Nanos(midnight.0 + 34_200 * Nanos::SECOND.0 + 1);
         assert_eq!(local_time(opening, &day), "20261123T093000.000000001");
         let before = Nanos(midnight.0 - 1);

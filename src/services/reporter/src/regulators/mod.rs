@@ -12,7 +12,7 @@ use std::fs::{self, File};
 use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 
-use rialto_protocol::types::{Date, Nanos};
+use rialto_protocol::types::Date;
 
 use self::chain::Chains;
 use self::kinds::KINDS;
@@ -36,8 +36,10 @@ pub struct Exported {
 struct Day {
     number: i64,
     date: i64,
-    /// Local midnight.
-    midnight: Nanos,
+    /// Nanoseconds by which local time is ahead of UTC.
+    offset: i64,
+    /// The end of the day before, and its offset. The clocks may have changed since.
+    before: (i64, i64),
     /// The events after the first and up to the second belong to the day.
     events: (i64, i64),
 }
@@ -102,19 +104,23 @@ fn parameters(day: &Day) -> Vec<Value> {
 
 /// The days of a date that have ended. A day that began anew after a disaster has the same date.
 fn days(store: &mut Store, date: Date) -> Result<Vec<Day>, ReportError> {
-    let text = "SELECT day, date, midnight, end_sequence FROM days ORDER BY day".to_owned();
-    let (mut days, mut before) = (Vec::new(), 0);
+    let text =
+        "SELECT day, date, midnight, end_sequence, end_time FROM days ORDER BY day".to_owned();
+    let (mut days, mut last_event, mut before) = (Vec::new(), 0, (0, 0));
     store.ask(&Statement { text, parameters: Vec::new() }, &mut |row| {
         let (began, end) = (row.integer("date"), row.integer("end_sequence"));
+        let in_utc = began.try_into().ok().and_then(Date::from_number).map(Date::midnight);
+        let offset = in_utc.map_or(0, |it| it.0.cast_signed() - row.integer("midnight"));
         if end != 0 && began == i64::from(date.number()) {
             days.push(Day {
                 number: row.integer("day"),
                 date: began,
-                midnight: Nanos(row.integer("midnight").cast_unsigned()),
-                events: (before, end),
+                offset,
+                before,
+                events: (last_event, end),
             });
         }
-        before = end;
+        (last_event, before) = (end, (row.integer("end_time"), offset));
         Ok(())
     })?;
     Ok(days)

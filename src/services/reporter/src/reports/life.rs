@@ -7,7 +7,8 @@ use crate::question::Statement;
 use crate::store::See;
 
 impl Reports {
-    /// Every event of an order, of the orders it replaced, and of those that replaced it, by time.
+    /// Every event of an order, of the orders it replaced, and of those that replaced it: order by
+    /// order, each by time.
     ///
     /// # Errors
     /// [`ReportError::NoOrder`], and errors of the database and of `see`.

@@ -96,8 +96,10 @@ struct Fills {
 
 /// Trades of the instrument `$1` with match numbers from `$2` on and below `$3`.
 const TRADES: &str = "SELECT t.match_number, t.time, t.symbol, t.price, t.price_decimals, \
-     i.tick_size, t.quantity, t.aggressor, t.auction, t.amended, t.instrument
-     FROM report_trades t JOIN instruments i ON i.instrument = t.instrument
+     i.tick_size, t.quantity, t.aggressor, t.auction, t.amended, t.instrument,
+        COALESCE(b.old_price, t.price) AS last_price
+    FROM report_trades t JOIN instruments i ON i.instrument = t.instrument
+    LEFT JOIN trade_amendments b ON b.match_number = t.match_number AND b.action = 'busted'
      WHERE t.instrument = $1 AND t.match_number >= $2 AND t.match_number < $3
      ORDER BY t.match_number";
 
@@ -109,12 +111,17 @@ const EXECUTIONS: &str = "SELECT o.sequence, o.time, o.match_number,
      CASE WHEN a.action = 'corrected' THEN a.price ELSE o.price END AS price,
      CASE WHEN a.action = 'corrected' AND o.side = 'B' THEN a.buy_fee
           WHEN a.action = 'corrected' THEN a.sell_fee ELSE o.fee END AS fee,
-     CASE WHEN a.action = 'busted' THEN 1 ELSE 0 END AS busted, o.instrument, c.code AS currency
-     FROM executions o JOIN instruments i ON i.instrument = o.instrument
+     CASE WHEN a.action = 'busted' THEN 1 ELSE 0 END AS busted, o.instrument, c.code AS currency,
+        COALESCE(b.old_price, a.price, o.price) AS last_price,
+        CASE WHEN o.side = 'B' THEN COALESCE(b.buy_old_fee, a.buy_fee, o.fee)
+            ELSE COALESCE(b.sell_old_fee, a.sell_fee, o.fee) END AS last_fee
+    FROM executions o JOIN instruments i ON i.instrument = o.instrument
      JOIN currencies c ON c.currency = o.currency
      LEFT JOIN symbols n ON n.instrument = o.instrument AND n.day = o.day
      LEFT JOIN order_conditions k ON k.order_number = o.order_number
-    LEFT JOIN amended_trades a ON a.match_number = o.match_number WHERE o.account = $1";
+    LEFT JOIN amended_trades a ON a.match_number = o.match_number
+    LEFT JOIN trade_amendments b ON b.match_number = a.match_number AND b.action = 'busted'
+    WHERE o.account = $1";
 
 impl Reports {
     /// The number and the time of the last event in the database. Later ones are missing in all
@@ -216,7 +223,8 @@ impl Reports {
 
     /// Trades of `past.instrument`, in the order in which they happened, without their parties.
     /// `past.events` are match numbers; `past.account` and `past.order` are ignored. A corrected
-    /// trade has its present price, and `amended` is `busted`, `corrected` or empty.
+    /// trade has its present price, and `amended` is `busted`, `corrected` or empty. A busted one
+    /// has the `price` at which it was made, and the `last_price` that it had before the bust.
     ///
     /// # Errors
     /// Errors of the database and of `see`.
@@ -262,7 +270,8 @@ impl Reports {
         Ok(numbers.start)
     }
 
-    /// Executions of an account, in the order in which they happened.
+    /// Executions of an account, in the order in which they happened. A busted one has `price` and
+    /// `fee` as it was made, and `last_price` and `last_fee` as they were before the bust.
     ///
     /// # Errors
     /// Errors of the database and of `see`.
