@@ -13,6 +13,7 @@ mod outcome;
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
+use std::process::Stdio;
 use std::{fs, io};
 
 use clap::ValueEnum as _;
@@ -125,7 +126,7 @@ pub fn run(args: &Args) -> Result<(), CliError> {
     let scratch = Scratch::within(Path::new("/dev/shm"), "drill")?;
     let logs = scratch.path().display();
     let words = format!("cluster drill {} --inside-with-logs {logs} --dir", args.options());
-    run_in_lab(&std::env::current_exe()?, &words, &args.dir, args.json)
+    run_in_lab(&std::env::current_exe()?, &words, &args.dir, args.json, Stdio::inherit())
 }
 
 /// Runs `program` in the lab of a cluster. Its arguments are `words` and the new directory `dir`,
@@ -135,6 +136,7 @@ pub(super) fn run_in_lab(
     words: &str,
     dir: &Path,
     json: bool,
+    output: Stdio,
 ) -> Result<(), CliError> {
     network::check(Lab::Nodes(inside::NODES))?;
     fs::create_dir(dir)
@@ -142,7 +144,7 @@ pub(super) fn run_in_lab(
     let absolute = dir.canonicalize()?;
     let words = words.split(' ').map(OsStr::new).chain([absolute.as_os_str()]);
     let words = words.chain(json.then(|| OsStr::new("--json")));
-    if !network::run_program(Lab::Nodes(inside::NODES), program, words)?.success() {
+    if !network::run_program(Lab::Nodes(inside::NODES), program, words, output)?.success() {
         return Err(CliError::Drill { dir: dir.to_owned() });
     }
     Ok(fs::remove_dir_all(&absolute)?)

@@ -78,7 +78,7 @@ pub fn run(
     lab: Lab,
     arguments: impl IntoIterator<Item = impl Into<OsString>>,
 ) -> Result<ExitStatus, LabError> {
-    run_program(lab, &exe()?, arguments)
+    run_program(lab, &exe()?, arguments, Stdio::inherit())
 }
 
 /// As [`run`], for any program that stops at the end of its standard input.
@@ -86,9 +86,10 @@ pub(crate) fn run_program(
     lab: Lab,
     program: &Path,
     arguments: impl IntoIterator<Item = impl Into<OsString>>,
+    output: Stdio,
 ) -> Result<ExitStatus, LabError> {
     let mut inside = enter(lab);
-    inside.arg(program).args(arguments.into_iter().map(Into::into));
+    inside.arg(program).args(arguments.into_iter().map(Into::into)).stdout(output);
     let stop = signals()?;
     let mut inside = inside.stdin(Stdio::piped()).spawn().map_err(LabError::start("unshare"))?;
     loop {
@@ -125,7 +126,8 @@ pub(super) fn stop_flag() -> Result<Arc<AtomicBool>, LabError> {
     Ok(stop)
 }
 
-fn signals() -> Result<Arc<AtomicBool>, LabError> {
+/// A flag that SIGINT and SIGTERM set.
+pub(crate) fn signals() -> Result<Arc<AtomicBool>, LabError> {
     let stop = Arc::new(AtomicBool::new(false));
     for signal in [SIGINT, SIGTERM] {
         let registered = signal_hook::flag::register(signal, Arc::clone(&stop));

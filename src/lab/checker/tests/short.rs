@@ -1,5 +1,7 @@
 //! The checker's short run: some faults, three short days, and no limits in seconds. Also its soak.
 
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -20,6 +22,40 @@ fn a_venue_keeps_its_rules_under_faults_and_the_rules_find_planted_ones() {
     checker.args(["--seed", &std::env::var("RIALTO_SEED").unwrap_or_else(|_| "1".to_owned())]);
     let status = checker.status().unwrap();
     assert!(status.success(), "its logs are kept in {}", folder.keep().display());
+}
+
+/// Stands in for the checker, whose rounds take hours. It has a finding with seed 9.
+const ROUND: &str = r#"#!/bin/sh
+[ "$5" != 9 ] || found='"a leak"'
+printf '{"seconds":%s,"seed":%s,"findings":[%s],"longest_outage_ms":%s,' "$3" "$5" "$found" "$5"
+printf '"processes":{"node1":{"files":[%s,%s],"looks":1}}}' $((20 - $5)) "$5"
+[ -z "$found" ]
+"#;
+
+#[test]
+fn a_soak_of_many_orders_runs_in_rounds_until_one_has_findings() {
+    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    for suffix in ["", "-venue", "-api", "-fix", "-desk", "-reporter", "-archive", "-metrics"] {
+        let name = format!("rialto{suffix}");
+        let built = Path::new(env!("CARGO_BIN_EXE_rialto-checker")).with_file_name(&name);
+        fs::hard_link(built, folder.path().join(name)).unwrap();
+    }
+    let checker = folder.path().join("rialto-checker");
+    fs::write(&checker, ROUND).unwrap();
+    fs::set_permissions(checker, fs::Permissions::from_mode(0o700)).unwrap();
+    for (first, last, seconds, findings) in [(1, 4, 20_003, vec![]), (8, 9, 10_001, vec!["a leak"])]
+    {
+        let mut soak = Command::new(folder.path().join("rialto"));
+        soak.args(format!("cluster soak --seconds 20003 --json --seed {first}").split(' '));
+        let output = soak.current_dir(&folder).stderr(Stdio::inherit()).output().unwrap();
+        let expected = json!({
+            "seconds": seconds, "seed": first, "findings": findings, "longest_outage_ms": last,
+            "processes": { "node1": { "files": [20 - first, last], "looks": last - first + 1 } },
+        });
+        assert_eq!(serde_json::from_slice::<Value>(&output.stdout).unwrap(), expected);
+        assert_eq!(output.status.success(), findings.is_empty());
+        assert_eq!(folder.path().join("rialto-soak").exists(), !findings.is_empty());
+    }
 }
 
 /// The soak has limits in seconds, so it needs a machine with time to spare.
