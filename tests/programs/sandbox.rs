@@ -214,6 +214,42 @@ fn the_node_supervises_the_companions_and_faults_reach_the_api() {
     stop(sandbox);
 }
 
+#[test]
+fn the_api_server_follows_a_file_of_keys_that_is_replaced_extended_or_removed() {
+    let place = Place::new();
+    let (host, files) = (place.host.to_string(), place.directory.join("exchange"));
+    let mut command = rialto();
+    command.args(["sandbox", "--rate", "0", "--listen", &host, "--feed", &place.feed, "--dir"]);
+    let sandbox = Started::new(command.arg(&files));
+    let (keys, new) = (files.join("keys.toml"), files.join("keys.new"));
+    let table: toml::Table = fs::read_to_string(&keys).unwrap().parse().unwrap();
+    let account = table["key"][0]["account"].to_string();
+    let add_key = |file: &PathBuf| {
+        succeeds(rialto().args(["api", "key", "--account", &account, "--keys"]).arg(file))
+    };
+    let verdict = |key: &str| {
+        let script = "import rialto, sys\n\
+            rest = dict(url=sys.argv[1], key=sys.argv[3], secret=sys.argv[5])\n\
+            try: rialto.Rest({'rest': rest}).get('/v1/account'); print('valid')\n\
+            except rialto.RestError as error: print(error.status)";
+        let mut python = Command::new("python3");
+        python.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/client/python"));
+        python.args(["-Bc", script, &format!("http://{host}:8080")]).args(key.split_whitespace());
+        succeeds(&mut python).trim().to_owned()
+    };
+    let first = add_key(&keys);
+    eventually("an added key is valid", || verdict(&first) == "valid");
+    let second = add_key(&new);
+    fs::rename(new, &keys).unwrap();
+    eventually("the new file's key is valid", || verdict(&second) == "valid");
+    assert_eq!(verdict(&first), "401");
+    let third = add_key(&keys);
+    eventually("a key added to the new file is valid", || verdict(&third) == "valid");
+    fs::remove_file(keys).unwrap();
+    eventually("all keys end with the file", || verdict(&third) == "401");
+    stop(sandbox);
+}
+
 /// Kills the API server among the descendants of a process.
 pub(crate) fn kill_api_server(process: u32) {
     if fs::read_to_string(format!("/proc/{process}/comm")).is_ok_and(|name| name == "rialto-api\n")

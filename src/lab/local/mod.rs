@@ -7,6 +7,7 @@
 )]
 
 pub mod error;
+mod keys;
 pub mod market;
 mod plan;
 mod site;
@@ -16,6 +17,7 @@ use std::path::{self, Path, PathBuf};
 use std::process::{self, Command};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 use std::{env, fs, io, thread};
 
@@ -55,6 +57,8 @@ pub struct Local {
     dir: PathBuf,
     /// The id and the secret of the REST key.
     key: Option<[String; 2]>,
+    /// Keeps the API server's link to the file of keys current.
+    _keys_link: Option<Sender<()>>,
     /// After the processes, so that they have ended when these are removed.
     temporary: [Option<Scratch>; 2],
 }
@@ -86,6 +90,7 @@ impl Local {
         let config = init::found(&place, &settings, &place.market(), &market.text, &staff)?;
         fs::rename(dir.join(init::SECRETS_FILE), dir.join("secrets"))?;
         let key = programs.contains(&Program::Api).then(|| write_web_files(&dir)).transpose()?;
+        let keys_link = key.is_some().then(|| keys::follow(&dir)).transpose()?;
 
         let mut children = Children::new(&dir);
         let node = start_node(&mut children, &dir, site.dir.is_some())?;
@@ -94,6 +99,7 @@ impl Local {
             node,
             traders: Vec::new(),
             key: key.clone(),
+            _keys_link: keys_link,
             config,
             dir,
             temporary: [temporary, on_disk],
@@ -326,14 +332,13 @@ fn write_web_files(dir: &Path) -> Result<[String; 2]> {
     PortSecrets::read(&dir.join("secrets"))
         .and_then(|all| all.only(port.as_slice()).write_new(&folder.join("secrets")))
         .map_err(io::Error::other)?;
-    let (mut command, keys) = (network::rialto()?, folder.join("keys.toml"));
+    let (mut command, keys) = (network::rialto()?, dir.join(keys::KEYS));
     command.args(["api", "key", "--account", &WEB.account.to_string(), "--scope", "trade"]);
     let made = command.arg("--keys").arg(&keys).output()?;
     let said = String::from_utf8_lossy(&made.stdout);
     let ["id", id, "secret", secret] = said.split_whitespace().collect::<Vec<_>>()[..] else {
         return Err(Error::in_file(&keys, String::from_utf8_lossy(&made.stderr).trim()));
     };
-    fs::hard_link(&keys, dir.join("keys.toml"))?;
     fs::write(folder.join(NOTICE), "")?;
     Ok([id, secret].map(str::to_owned))
 }

@@ -6,6 +6,7 @@ use std::{env, io};
 use rialto_config::venue::Program;
 use rialto_control_plane::programs::{API, DESK, FIX, METRICS, REPORTER, VENUE};
 
+use super::keys::KEYS;
 use super::market::{Market, WEB};
 use super::site::{Addresses, SiteArgs, reachable};
 use crate::network::files::quoted;
@@ -73,7 +74,7 @@ impl Plan<'_> {
         // The API server trades at the brokers' address, so that a proxy's faults reach it too.
         let connect = reachable(self.site.addresses().order_entry);
         let [secrets, keys, notice] =
-            ["secrets", "keys.toml", NOTICE].map(|name| quoted(&dir.join(WEB_FOLDER).join(name)));
+            ["secrets", KEYS, NOTICE].map(|name| quoted(&dir.join(WEB_FOLDER).join(name)));
         format!(
             "[venue]\nwithout = {without:?}\n\
              [node]\nname = \"local\"\nhost_checks = \"off\"\n\
