@@ -319,6 +319,8 @@ def lines(libraries: list[str], folder: Path) -> list[str]:
     calls = subprocess.check_output(
         command.split(), env=os.environ | {"RUSTDOC": __file__}
     ).splitlines()
+    # No library names an item of the tests' harness.
+    calls = [call for call in calls if b'"--crate-name", "rialto_site"' not in call]
     # The JSON has no cycles, and searching it for them takes longer than reading it.
     gc.disable()
     with ThreadPoolExecutor(os.cpu_count()) as pool:
