@@ -19,6 +19,7 @@ from urllib.parse import quote
 from ccxt.base import errors
 from ccxt.base.decimal_to_precision import ROUND, TICK_SIZE
 from ccxt.base.exchange import Exchange
+from ccxt.base.types import Market, MarketInterface, Num
 
 Json = dict[str, Any]
 
@@ -115,6 +116,8 @@ def refuse(params: Iterable[str] | None) -> None:
 
 
 class Rialto(Exchange):
+    urls: Json
+    options: Json
     last_timestamp = 0
 
     def describe(self) -> Json:
@@ -134,15 +137,15 @@ class Rialto(Exchange):
     # Requests
 
     def ask(self, path: str, params: Json | None = None) -> Any:
-        return self.request(path, "public", "GET", self.omit_none(params or {}))
+        return self.request(path, ["public"], "GET", self.omit_none(params or {}))
 
     def ask_signed(self, method: str, path: str, params: Json | None = None) -> Any:
-        return self.request(path, "private", method, self.omit_none(params or {}))
+        return self.request(path, ["private"], method, self.omit_none(params or {}))
 
     def sign(
         self,
         path: str,
-        api: str = "public",
+        api: list[str] | str = "public",
         method: str = "GET",
         params: Json | None = None,
         headers: Json | None = None,
@@ -154,7 +157,7 @@ class Rialto(Exchange):
         elif params:
             path += "?" + self.urlencode(params)
         headers = {"Content-Type": "application/json"} if body else {}
-        if api == "private":
+        if "private" in api:
             self.check_required_credentials()
             # Equal requests with one timestamp have one signature, which counts once.
             self.last_timestamp = max(self.milliseconds(), self.last_timestamp + 1)
@@ -166,18 +169,18 @@ class Rialto(Exchange):
 
     def handle_errors(
         self,
-        status: int,
+        code: int,
         reason: str,
         url: str,
         method: str,
         headers: Json,
         body: str,
         response: Any,
-        request_headers: Json,
-        request_body: str | None,
+        requestHeaders: Json,
+        requestBody: str | None,
     ) -> None:
-        if status >= 400 and response:
-            error = ERRORS.get(response["code"]) or ERRORS.get(status, errors.ExchangeError)
+        if code >= 400 and response:
+            error = ERRORS.get(response["code"]) or ERRORS.get(code, errors.ExchangeError)
             raise error(f"{self.id} {response['code']}: {response['message']}")
 
     def pages(self, path: str, query: Json, rows: str, cursor: str, sent_as: str) -> Iterator[Json]:
@@ -281,7 +284,7 @@ class Rialto(Exchange):
         }
         return self.safe_balance({**balances, "info": account})
 
-    def price_to_precision(self, symbol: str, price: float | str) -> str:
+    def price_to_precision(self, symbol: str | None, price: object) -> str:
         """Rounds to the tick that holds at this price."""
         steps = self.market(symbol)["info"]["tickTable"]
         ticks = [step["tickSize"] for step in steps if Decimal(step["from"]) <= Decimal(str(price))]
@@ -295,7 +298,7 @@ class Rialto(Exchange):
         type: str,
         side: str,
         amount: float,
-        price: float | None = None,
+        price: Num = None,
         params: Json | None = None,
     ) -> Json:
         """`params` may have clientOrderId, timeInForce (DAY, IOC, FOK, GTC, GTD or PO), expireDate,
@@ -335,8 +338,8 @@ class Rialto(Exchange):
         symbol: str,
         type: str,
         side: str,
-        amount: float | None = None,
-        price: float | None = None,
+        amount: Num = None,
+        price: Num = None,
         params: Json | None = None,
     ) -> Json:
         """Returns the replacement, which has a new id. Terms that are not given stay."""
@@ -419,7 +422,7 @@ class Rialto(Exchange):
     def omit_none(self, params: Json) -> Json:
         return {name: value for name, value in params.items() if value is not None}
 
-    def market_of(self, row: Json) -> Json:
+    def market_of(self, row: Json) -> MarketInterface:
         """The market of an order or trade. Its symbol may have changed, or passed to another."""
         id = row["instrumentId"]
         if id not in self.options.get("instruments", {}):
@@ -436,9 +439,9 @@ class Rialto(Exchange):
         self.options.setdefault("instruments", {}).update(by_id)
         return markets
 
-    def parse_market(self, product: Json) -> Json:
-        base, quote = product["symbol"], product["settlementCurrency"]
-        lot, tick = float(product["lotSize"]), float(product["tickSize"])
+    def parse_market(self, market: Json) -> Json:
+        base, quote = market["symbol"], market["settlementCurrency"]
+        lot, tick = float(market["lotSize"]), float(market["tickSize"])
         return self.safe_market_structure(
             {
                 "id": base,
@@ -449,14 +452,14 @@ class Rialto(Exchange):
                 "quoteId": quote,
                 "type": "spot",
                 "spot": True,
-                "active": product["phase"] not in (None, "HALTED", "CLOSED"),
+                "active": market["phase"] not in (None, "HALTED", "CLOSED"),
                 "precision": {"amount": lot, "price": tick},
                 "limits": {"amount": {"min": lot, "max": 999_999.0}},
-                "info": product,
+                "info": market,
             }
         )
 
-    def parse_ticker(self, ticker: Json, market: Json | None = None) -> Json:
+    def parse_ticker(self, ticker: Json, market: Market = None) -> Json:
         bid, bid_volume = ticker["bid"] or (None, None)
         ask, ask_volume = ticker["ask"] or (None, None)
         return self.safe_ticker(
@@ -478,7 +481,7 @@ class Rialto(Exchange):
             }
         )
 
-    def parse_trade(self, trade: Json, market: Json | None = None) -> Json:
+    def parse_trade(self, trade: Json, market: Market = None) -> Json:
         market = self.market_of(trade)
         side, liquidity = trade["side"], trade.get("liquidity")
         fee = {"cost": trade["fee"], "currency": trade["feeCurrency"]} if "fee" in trade else None
@@ -497,7 +500,7 @@ class Rialto(Exchange):
         }
         return self.safe_trade(fields, market)
 
-    def parse_order(self, order: Json, market: Json | None = None) -> Json:
+    def parse_order(self, order: Json, market: Market = None) -> Json:
         market = self.market_of(order)
         fields = {
             "id": order["orderId"],
