@@ -130,12 +130,20 @@ pub(crate) mod long {
     use super::*;
 
     pub(crate) fn release() -> PathBuf {
+        program_of("86137802")
+    }
+
+    fn program_of(release: &str) -> PathBuf {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/program.sh");
-        prints(&mut Command::new(script)).trim().into()
+        prints(Command::new(script).arg(release)).trim().into()
     }
 
     /// Starts three voters; those of `released` run the program of the release.
     pub(crate) fn start(released: &[u32]) -> Cluster {
+        start_with(released, release)
+    }
+
+    fn start_with(released: &[u32], release: fn() -> PathBuf) -> Cluster {
         let mut cluster = Cluster::unstarted("");
         let site = |host| {
             let setup = Setup { host, logs: Logs::BehindOnDisk, ..Setup::default() };
@@ -205,6 +213,20 @@ pub(crate) mod long {
         cluster.nodes[other].launch(&[]);
         cluster.nodes[leader].site.await_log("does not know the active version");
         trade(&cluster, &mut orders);
+    }
+
+    #[test]
+    fn an_upgrade_from_the_newest_release_rolls_is_taken_back_and_rolls_again() {
+        let newest = || program_of("cd49a822");
+        let (mut cluster, mut orders) = (start_with(&[1, 2, 3], newest), 0);
+        for program in [None, Some(&newest()), None] {
+            roll(&mut cluster, program, &mut orders);
+        }
+        let leader = trade(&cluster, &mut orders);
+        for at in 0..3 {
+            cluster.comes_to_have(at, leader);
+            assert_eq!(cluster.counter(at, "replica.unreadable"), 0);
+        }
     }
 
     #[test]

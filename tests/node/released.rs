@@ -3,14 +3,15 @@
 //! trade.
 
 use std::fs::{self, File, Permissions};
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
-use rialto::event_store::Control;
+use rialto::event_store::{Control, Reader};
 use rialto::types::SessionId;
-use rialto_site::{Broker, Logs, Node, Setup, Site, rialto, succeeds};
+use rialto_site::{Broker, Logs, Node, Scratch, Setup, Site, rialto, succeeds};
 
-use crate::replay::{Replay, copy_files, read_log, stop_and_replay};
+use crate::replay::{Replay, copy_files, read_log, replay, stop_and_replay};
 use crate::snapshots::snapshots_of;
 
 /// Size of a segment in these logs. The stored files are truncated after the last frame.
@@ -60,6 +61,11 @@ fn logs_of_format_3_are_valid_and_give_the_same_events_byte_for_byte() {
     logs_replay("format-3", 3, "2612270004");
 }
 
+#[test]
+fn logs_of_format_4_are_valid_and_give_the_same_events_byte_for_byte() {
+    logs_replay("format-4", 4, "2612290004");
+}
+
 fn logs_replay(format: &str, version: u32, session: &str) {
     let site = site_of(format);
     for log in [site.commands(), site.events()] {
@@ -78,9 +84,11 @@ fn logs_replay(format: &str, version: u32, session: &str) {
 
 #[test]
 fn a_node_starts_from_each_released_snapshot_and_trades() {
-    let formats = ["format-1", "format-2", "format-3"];
+    let formats = ["format-1", "format-2", "format-3", "format-4"];
     for (format, place) in formats.into_iter().flat_map(|format| [(format, 0), (format, 1)]) {
         let site = site_of(format);
+        // Under version 4, trading would resume with an auction after so long a pause.
+        site.configure("node.outage_s = 4000000000");
         let found = snapshots_of(&site);
         assert_eq!(found.len(), 2);
         found[..place].iter().for_each(|newer| fs::remove_file(newer).unwrap());
@@ -93,6 +101,36 @@ fn a_node_starts_from_each_released_snapshot_and_trades() {
         alfa.next_ref = 1_000;
         alfa.buys(10, "ACME", "24.95");
         alfa.must_hear(&["accepted #1000 B 10 ACME 24.95", "executed #1000 10 24.95 R"]);
+        if format == "format-4" {
+            // A trade at 24.40 triggers a stop order of the day before, which sells one share.
+            let mut beta = Broker::login_at(&node, "BETA01", 0).unwrap();
+            beta.next_ref = 1_000;
+            beta.sells(12, "ACME", "24.40");
+            alfa.must_hear(&["executed #3 10 24.45 J"]);
+            alfa.must_hear(&["executed #2 2 24.40 A", "executed #2 1 24.40 A"]);
+        }
         stop_and_replay(&mut node);
     }
+}
+
+#[test]
+fn a_released_venue_gives_the_same_events_and_its_digest_stands_for_its_segment() {
+    let folder = Scratch::on_disk();
+    let mut tar = Command::new("tar");
+    tar.current_dir(&*folder).args(["--no-same-owner", "-xf"]);
+    succeeds(tar.arg(released("venue-4/files.tar.xz")).arg("1/logs"));
+    let events = folder.join("1/logs/events");
+    assert!(replay(&read_log(&folder.join("1/logs/commands"))).events == read_log(&events));
+
+    let (mut reader, mut in_log) = (Reader::open(&events).unwrap(), Vec::new());
+    let mut by_digest = reader.clone();
+    while let Some(frame) = reader.next_frame().unwrap() {
+        in_log.extend(frame.rare_events().map(|it| (it.sequence, it.lines.to_vec())));
+    }
+    // A reader that ignored the digest would meet this hole.
+    let segment = File::options().write(true).open(events.join("00000000.seg")).unwrap();
+    segment.write_all_at(&vec![0; 1 << 19], 4_096).unwrap();
+    let (end, mut found) = (reader.committed(), Vec::new());
+    by_digest.read_rare(end, &mut |it| found.push((it.sequence, it.lines.to_vec()))).unwrap();
+    assert!(found.len() > 100 && found == in_log, "{} of {}", found.len(), in_log.len());
 }

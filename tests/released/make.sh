@@ -183,6 +183,10 @@ T
 operator apply --config node.toml --market changed.toml --new-secrets new-secrets
 trades BETA02 'buy 100 INITECH 7.10' 'buy 100 ACME 24.50'
 trades ALFA01 'sell 30 ACME 24.50' 'buy 10 ACME 24.40'
+if "$rialto" market dividend --help >/dev/null 2>&1; then
+    trades ALFA02 'buy 20 GLOBX 105.00 gtc' 'sell 7 ACME 24.00 stop=24.10 gtc' 'sell 1 ACME 24.40 stop=24.40 gtc'
+    operator rename INITECH INIT --date "$(date -u -d '+30 days' +%F)" --config node.toml
+fi
 operator phase closing-auction
 trades ALFA01 'sell 40 ACME 24.40'
 operator phase closed

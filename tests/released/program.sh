@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Prints the path of the last release's program `rialto`, which is built at the first call.
+# Prints the path of a release's program `rialto`, which is built at the first call.
+# usage: program.sh [RELEASE]     by default the last one without identities and multicast groups
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-RELEASE=86137802
+RELEASE=${1:-86137802}
 tree=$(realpath -m "${CARGO_TARGET_DIR:-target}/released/$RELEASE-program")
 if [[ ! -x $tree/rialto ]]; then
     mkdir -p "$tree/source"

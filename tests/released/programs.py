@@ -36,8 +36,9 @@ MOVED = {
     "steward_socket": "socket_path",
     '#[path = "../src/main.rs"]': f'#[path = "{ROOT}/src/main.rs"]',
 }
-# Files without tests whose helpers use inner items that are gone. This tree's take their place.
-REPLACED = ["src/services/venue/tests/registry/main.rs"]
+# Files without tests whose helpers use inner items that are gone. Those of a later release, which
+# fit the earlier harness, take their place.
+REPLACED = {"src/services/venue/tests/registry/main.rs": "cd49a822"}
 # The tests that are left out of every release.
 LEFT_OUT = [
     # Entry points of child processes.
@@ -48,6 +49,9 @@ LEFT_OUT = [
     "test(the_tables_are_those_of_the_program)",
     "test(the_dictionaries_are_those_of_the_program)",
     "test(=replay::every_figure_is_reported_and_no_file_remains)",
+]
+# Those that are left out of the releases before version 4 of the rules.
+BEFORE_VERSION_4 = [
     # These expect the release's schema of the reporter.
     "test(the_dictionary_has_every_table_and_every_column)",
     "test(a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_version)",
@@ -67,7 +71,9 @@ LEFT_OUT = [
 OF_LAYOUT = ["tests/architecture.rs"]
 # The releases, and the further tests that are left out of each.
 RELEASES: dict[str, list[str]] = {}
+RELEASES["cd49a822"] = []
 RELEASES["836a6f34"] = [
+    *BEFORE_VERSION_4,
     # It expects a port's new secret without the second person of `four_eyes_keys`.
     "test(the_log_has_no_usable_secret_and_nothing_about_an_applicant)",
     # It may trace while Aeron still frees the streams with which the cluster was founded.
@@ -78,6 +84,7 @@ RELEASES["836a6f34"] = [
     "test(a_host_that_begins_with_an_image_archives_the_open_day_itself)",
 ]
 RELEASES["86137802"] = [
+    *BEFORE_VERSION_4,
     # It reserves huge pages on the host.
     "test(huge_pages) & package(=rialto-bench)",
     # These expect shares left of a replaced order, or an unknown cost of 0.
@@ -159,7 +166,10 @@ def unpack(release: str, changed: float) -> None:
     files = [tree / name for name in names.splitlines()]
     for file in (file for file in files if file.suffix == ".rs"):
         name = str(file.relative_to(tree))
-        text = "" if name in OF_LAYOUT else (ROOT / name if name in REPLACED else file).read_text()
+        text = "" if name in OF_LAYOUT else file.read_text()
+        if name in REPLACED:
+            show = ["git", "show", f"{REPLACED[name]}:{name}"]
+            text = subprocess.check_output(show, cwd=ROOT, text=True)
         for old, new in MOVED.items():
             text = text.replace(old, new)
         file.write_text(text)

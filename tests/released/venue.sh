@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# `make` packs the files of a venue that RIALTO has run. `open` checks that RIALTO continues from them.
+# `make-N` packs the files of a venue that RIALTO has run. `open-N` checks that RIALTO continues from
+# them. N is the version of the rules, as in the name of the fixture.
 # The files name their paths and addresses, so both run in namespaces, with FOLDER at /mnt.
-# usage: hwconfig/lab.sh tests/released/venue.sh make|open RIALTO FILE.tar.gz FOLDER
+# usage: hwconfig/lab.sh tests/released/venue.sh make-N|open-N RIALTO FILE FOLDER
 set -euxo pipefail
 rialto=$(realpath "$2") packed=$(realpath "$3") here=$(dirname "$(realpath "$0")")
 mount --bind "$4" /mnt
@@ -15,6 +16,7 @@ join() { "$rialto" join 127.0.1.1 --token "1/tokens/$1.token" --directory "/mnt/
 desk() { on "$1" desk --secret "1/staff/$2.secret" "${@:3}"; }
 order() { "$rialto" client --connect 127.0.1.100:9001 --secrets 1/secrets.txt --user "$@"; }
 trades() { "$rialto" report trades --database "$1/reporter/report.db"; }
+reconcile() { "$rialto" report reconcile --database "$1/reporter/report.db" --logs "$1/logs" 2>&1; }
 
 # says TEXT COMMAND...: repeats the command until it succeeds and prints the text.
 says() {
@@ -25,15 +27,16 @@ says() {
     done
 }
 
-make() {
-    cat >settings.toml <<END
+# found MARKET: starts two hosts, with a key, a proposal and a trade.
+found() {
+    cat >>settings.toml <<END
 node.host_checks = "off"
 logs = { command_segment_mib = 1, event_segment_mib = 1 }
 capacity.orders = 4096
 snapshots.every_commands = 50
 cluster.election_ms = 2000
 END
-    "$rialto" init --market "$here/../../hwconfig/market-small.toml" --settings settings.toml \
+    "$rialto" init --market "$1" --settings settings.toml \
         --hosts 127.0.1.1,127.0.1.2,127.0.1.3 --address 127.0.1.100 --directory /mnt/1
     start 1
     says "" join 2
@@ -42,6 +45,10 @@ END
     order ALFA01 buy 10 ACME 25.03
     on 1 api key --account 1001 --scope trade >api.key
     says "" desk 1 admin1 deposit 1001 250.00 USD --reference 4711 --reason "bank transfer"
+}
+
+make-3() {
+    found "$here/../../hwconfig/market-small.toml"
     on 1 market day-end
     on 1 market day-start
     order BETA01 sell 1000 ACME 25.07
@@ -60,7 +67,7 @@ has_all() {
     says 25.03 trades "$1"
 }
 
-open() {
+open-3() {
     tar --extract --no-same-owner --file "$packed"
     # A token expires after a day.
     sed -i 's/"expires":[0-9]*/"expires":99999999999/' 1/control/tokens/3
@@ -76,6 +83,121 @@ open() {
     "$rialto" restore backup --hosts 127.0.1.1 --directory /mnt/restored
     start restored
     has_all restored
+    stop
+}
+
+# Browser sessions, GTC orders and corporate actions depend on the date, so programs get this one.
+set_clock() {
+    mkdir clock
+    cc -shared -fPIC -DSHIFT=$(($(date -ud "$1" +%s) - EPOCHSECONDS)) -o clock/clock.so "$here/clock.c"
+    # Companions may read the libraries of LD_LIBRARY_PATH.
+    export LD_LIBRARY_PATH=/mnt/clock:${LD_LIBRARY_PATH:-/lib} LD_PRELOAD=/mnt/clock/clock.so
+}
+
+web() { curl --silent --noproxy '*' --max-time 20 "http://127.0.1.100:8080$1" "${@:2}"; }
+browser() { web "$1" --header "Cookie: $(<cookie)"; }
+
+# fix TEXT NUMBER MESSAGE...: logs on with this sequence number, sends, and awaits a field.
+fix() {
+    python3 - "$(awk '$1 == "BETAFX" { print $2 }' 1/secrets.txt)" "$@" <<'END'
+import socket, sys, time
+_, secret, wanted, first, *messages = sys.argv
+now = time.strftime("%Y%m%d-%H:%M:%S", time.gmtime(time.time()))
+with socket.create_connection(("127.0.1.100", 9878), 30) as gateway:
+    heard = b""
+    for number, message in enumerate([f"A|98=0|108=30|554={secret}", *messages], int(first)):
+        body = f"35={message[0]}|49=BETA|56=RIALTO|34={number}|52=NOW{message[1:]}|".replace("=NOW|", f"={now}|")
+        text = f"8=FIX.4.4|9={len(body)}|{body}".replace("|", "\1").encode()
+        gateway.sendall(text + b"10=%03d\1" % (sum(text) % 256))
+        while (b"35=A" if message[0] == "A" else wanted.encode()) not in heard:
+            heard += gateway.recv(65536) or sys.exit(f"the gateway has closed after {heard}")
+    print(heard.decode().replace("\1", "|"))
+END
+}
+
+# Orders that leave nothing but events.
+fill_log() {
+    awk -v left="$1" 'BEGIN { while (left--) print "buy 1 GLOBX 112.00 ioc" }' | order ALFA01 >/dev/null
+}
+
+# It needs the program `parts` in the PATH.
+make-4() {
+    set_clock "2026-12-28 22:00"
+    export RIALTO_CHECKPOINT_EVENTS=1000 RIALTO_OPERATOR=operator1
+    echo 'fix.session = [{ comp_id = "BETA", port = "BETAFX" }]' >settings.toml
+    found "$here/venue-4/market.toml"
+    order ALFA01 'buy 30 ACME 24.50 gtc id=kept/1' 'buy 7 ACME 25.20 stop=25.07 gtc' \
+        'buy 5 ACME 24.00 until=2027-01-15' 'buy 5 GLOBX 110.00 gtc'
+    order BETA01 'sell 10 ACME 24.50' 'sell 1000 ACME 25.07 gtc'
+    fill_log 4500
+    on 1 market day-end
+    sed -i 's/^orders = 4096/orders = 8192/' {1,2}/node.toml
+    says "" on 1 cluster raise-capacity
+    on 1 market day-start
+    says 39=0 fix 11=over-fix 1 'D|11=over-fix|55=ACME|54=2|60=NOW|38=3|40=2|44=26.00|59=1'
+    on 1 market dividend GLOBX 0.50 --date 2026-12-29
+    on 1 market split GLOBX 2:1 --date 2026-12-29
+    on 1 market rename INITECH INIT --date 2026-12-29
+    on 1 market delist INITECH --date 2027-02-01
+    on 1 market halt --symbol INITECH --reason T1
+    on 1 api link --account 1001 --minutes 1440 | grep -o '/sign-in.*' >used-link
+    web "$(<used-link)" --include | sed -n 's/^set-cookie: \([^;]*\).*/\1/p' >cookie
+    says 1001 browser /v1/account
+    fill_log 2100
+    says 0001 ls 2/archive
+    parts 1/logs parts
+    on 1 backup backup
+    on 1 market day-end
+    for host in 1 2; do says "2 days" reconcile $host; done
+    stop
+    # As if the hosts had stopped before they had finished the second day's archive.
+    rm -r {1,2}/archive
+    mkdir 2/archive
+    cp -r parts/2* 2/archive
+    mv parts 1/archive
+    XZ_OPT=-9 tar --create --xz --file "$packed" 1 2 api.key cookie used-link backup backup.keys
+}
+
+open-4() {
+    tar --extract --no-same-owner --file "$packed"
+    set_clock "2026-12-29 06:00"
+    ls 1/archive/2612280001/orders-0002.parquet 1/{archive/.open,api/candles,fix}/checkpoint
+    # Host 1 has the FIX journal, so it is to lead.
+    sed -i 's/^election_ms = .*/election_ms = 10000/' 2/node.toml
+    start 1
+    start 2
+    says "" join 3
+    start 3
+    says '"firmLei":"000000EXAMPLE0ALFA72"' browser /v1/account
+    says "401 Unauthorized" web "$(<used-link)" --include
+    says '"clientOrderId":"kept/1"' browser '/v1/orders?open=true'
+    says "waits for 2026-12-29 GLOBX: split 2:1" on 1 market show
+    says "orders: 8192" "$rialto" log dump 1/logs/commands --kind VenueLimits
+    says "canceled  ref 3 5" order ALFA01 --session PARKED --sequence 2106 'cancel 3'
+
+    on 1 market day-start
+    order ALFA01 buy 1 ACME 25.07
+    says "triggered ref 2 buy 7 ACME" order ALFA01 query
+    order BETA01 sell 100 ACME 24.00 ioc
+    # 99,504.70, a dividend of 50.00, 8 shares at 25.07, and the 20 that were left at 24.50.
+    says '"amount":"98864.14","held":"0.00"' browser /v1/account
+    says '"symbol":"GLOBX","quantity":"200"' browser /v1/account
+    says '"isin":"XX7990010008"' web /v1/products
+    says '"haltCauses":["INSTRUMENT"]' web /v1/products
+    says "waits for 2027-02-01 INIT: delist" on 1 market show
+    says "|11=over-fix|" fix 150=0 3 '2|7=2|16=2'
+    for host in 1 2 3; do
+        has_all $host
+        says 175.49 trades $host
+        says "2 days" reconcile $host
+        says operator1 "$rialto" report audit --database $host/reporter/report.db
+        says 2612280002 "$rialto" archive verify $host/archive
+    done
+    stop
+    "$rialto" restore backup --hosts 127.0.1.1 --directory /mnt/restored
+    start restored
+    has_all restored
+    says "waits for 2027-02-01 INIT: delist" on restored market show
     stop
 }
 

@@ -359,7 +359,7 @@ fn play_all(stories: &mut Vec<Story>, written: &str, version: u32) -> String {
     told.join("\n")
 }
 
-/// Fails if a story of a released version is gone or has other events. Adds new ones if it `writes`.
+/// Fails if a story of a released version is gone or has other events. `writes` adds new ones.
 fn keep_released(name: &str, stories: &[Story], writes: bool) {
     let path = folder(VERSION_MAX).join(HASHES);
     let turn = fs::File::open(&path).unwrap();

@@ -13,6 +13,7 @@ fn archives_of_all_releases_are_valid() {
         ("format-1", 1, "2612180001"),
         ("format-2", 3, "2612260003"),
         ("format-3", 3, "2612270003"),
+        ("format-4", 3, "2612290003"),
     ] {
         let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/released");
         let found = archives(&released.join(format).join("archive")).unwrap();
@@ -22,6 +23,7 @@ fn archives_of_all_releases_are_valid() {
         assert_eq!(manifest.session, last);
         let rows = |table| manifest.files_of(table).map(|file| file.rows).sum::<u64>();
         assert!(rows("executions") > 100 && rows("orders") > 100, "{manifest:?}");
+        assert_eq!(rows("order_conditions") > 0, format == "format-4");
     }
 }
 

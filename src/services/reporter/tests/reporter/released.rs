@@ -10,11 +10,14 @@ use crate::reconciling::execute;
 use crate::server::Server;
 use crate::{Scratch, catch_up, reconciled, rows};
 
-/// A file of `tests/released/reporter-5`, which its README describes.
-fn released(name: &str) -> Vec<u8> {
-    let directory =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/released/reporter-5");
-    zstd::decode_all(fs::File::open(directory.join(format!("{name}.zst"))).unwrap()).unwrap()
+/// A file of `tests/released`, which the README of its folder describes.
+fn stored(name: &str) -> Vec<u8> {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/released");
+    fs::read(directory.join(name)).unwrap()
+}
+
+fn released(schema: u32, name: &str) -> Vec<u8> {
+    zstd::decode_all(&stored(&format!("reporter-{schema}/{name}.zst"))[..]).unwrap()
 }
 
 /// The result of a query, one text for each row.
@@ -59,21 +62,27 @@ fn contents(database: &Location) -> Vec<String> {
     all
 }
 
-#[test]
-fn a_database_of_schema_5_is_migrated_and_then_equals_a_new_one() {
+/// Continues both databases of a schema from logs with this `segment`, and compares them with new
+/// ones. `before` and `after` check more of each.
+fn continues(
+    schema: u32,
+    ended_days: u64,
+    segment: impl Fn(&str) -> Vec<u8>,
+    before: impl Fn(&Location),
+    after: impl Fn(&Location),
+) {
     let scratch = Scratch::new();
     for log in ["commands", "events"] {
         fs::create_dir_all(scratch.logs().join(log)).unwrap();
-        fs::write(scratch.logs().join(log).join("00000000.seg"), released(log)).unwrap();
+        fs::write(scratch.logs().join(log).join("00000000.seg"), segment(log)).unwrap();
     }
     let server = Server::start();
     let in_files = [scratch.file(), Location::File(scratch.join("new.db"))];
     let on_server = [server.database("old"), server.database("anew")];
     for ([old, new], dump) in [(in_files, "sqlite.sql"), (on_server, "postgres.sql")] {
-        execute(&old, &String::from_utf8(released(dump)).unwrap());
+        execute(&old, &String::from_utf8(released(schema, dump)).unwrap());
         execute(&old, "CREATE VIEW own AS SELECT session FROM days");
-        let refused = Reports::open(&old).unwrap_err().to_string();
-        assert!(refused.contains("its schema is version 5"), "{refused}");
+        before(&old);
         catch_up(&scratch, &old);
         catch_up(&scratch, &new);
         let (migrated, right) = (contents(&old), contents(&new));
@@ -82,10 +91,34 @@ fn a_database_of_schema_5_is_migrated_and_then_equals_a_new_one() {
         for (migrated, right) in migrated.iter().zip(&right) {
             assert_eq!(migrated, right);
         }
-        assert_eq!(reconciled(&scratch, &old).days, 4);
+        assert_eq!(reconciled(&scratch, &old).days, ended_days);
         // What no log has is still there.
         assert_eq!(texts(&old, "SELECT * FROM own", "SELECT * FROM own").len(), 4);
-        let applicants = rows(|see| People::open(&old)?.list(see));
-        assert_eq!(told(&applicants, "applicant decision account"), "1 approved 2\n");
+        after(&old);
     }
+}
+
+#[test]
+fn a_database_of_schema_5_is_migrated_and_then_equals_a_new_one() {
+    let before = |old: &Location| {
+        let refused = Reports::open(old).unwrap_err().to_string();
+        assert!(refused.contains("its schema is version 5"), "{refused}");
+    };
+    let after = |old: &Location| {
+        let applicants = rows(|see| People::open(old)?.list(see));
+        assert_eq!(told(&applicants, "applicant decision account"), "1 approved 2\n");
+    };
+    continues(5, 4, |log| released(5, log), before, after);
+}
+
+#[test]
+fn a_database_of_schema_7_carries_its_orders_into_the_next_day_and_then_equals_a_new_one() {
+    let segment = |log: &str| {
+        let mut bytes = stored(&format!("format-4/{log}/00000000.seg"));
+        bytes.resize(1 << 20, 0);
+        bytes
+    };
+    let sql = "SELECT CAST(count(*) AS text) FROM order_conditions";
+    let has = |count| move |old: &Location| assert_eq!(texts(old, sql, sql), [count]);
+    continues(7, 3, segment, has("3"), has("6"));
 }

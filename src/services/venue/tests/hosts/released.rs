@@ -1,4 +1,4 @@
-//! The files of a released venue, which `tests/released/venue-3/README.md` describes.
+//! The files of released venues, which `tests/released/venue-*/README.md` describe.
 
 mod long {
     use std::process::Command;
@@ -7,11 +7,20 @@ mod long {
 
     #[test]
     fn released_hosts_trade_again_their_token_joins_and_their_backup_restores() {
+        open("open-3", "tests/released/venue-3/files.tar.gz");
+    }
+
+    #[test]
+    fn a_venue_of_version_4_keeps_its_parked_orders_actions_sessions_and_archive() {
+        open("open-4", "tests/released/venue-4/files.tar.xz");
+    }
+
+    fn open(story: &str, files: &str) {
         let folder = Scratch::on_disk();
         let mut lab = Command::new("sh");
         lab.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../.."));
-        lab.args(["hwconfig/lab.sh", "tests/released/venue.sh", "open"]);
-        lab.arg(rialto().get_program()).arg("tests/released/venue-3/files.tar.gz");
+        lab.args(["hwconfig/lab.sh", "tests/released/venue.sh", story]);
+        lab.arg(rialto().get_program()).arg(files);
         succeeds(lab.arg(&*folder));
     }
 }
