@@ -6,12 +6,11 @@ use std::path::Path;
 use rialto::event_store::Reader;
 use rialto::types::{Line, Position};
 use rialto_archive::{LogPart, Manifest, verify};
+use rialto_site::history::{day_end, eventful_day};
 use zerocopy::IntoBytes as _;
 
 use crate::SMALL;
-use crate::exchange::day_end;
 use crate::scratch::{ended_day, open_day};
-use crate::trading::eventful_day;
 
 /// The frames of a part of a log, one after the other.
 fn frames(log: &Path, part: &LogPart) -> Vec<u8> {
@@ -62,7 +61,8 @@ fn archived_days_can_go_from_the_logs() {
     let (scratch, mut exchange) = ended_day(10_000);
     scratch.eod(SMALL_FILES).unwrap();
     let archive = scratch.archive_of("2611230001");
-    exchange.release(&Manifest::read(&archive).unwrap().unwrap());
+    let Manifest { commands, events, .. } = Manifest::read(&archive).unwrap().unwrap();
+    exchange.release(commands.sealed_below, events.sealed_below);
     eventful_day(&mut exchange, 10_000);
     exchange.end_day();
     assert!(exchange.event_reader().beginning().next_sequence > 1);

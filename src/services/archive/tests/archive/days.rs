@@ -6,10 +6,9 @@ use rialto::types::Position;
 use rialto_archive::eod::{PART_EVENTS, archive_next};
 use rialto_archive::rows::{CashMovementRow, ExecutionRow, OrderRow, TradeRow};
 use rialto_archive::{ArchiveError, Cut, Manifest, verify};
+use rialto_site::history::{ALFA, Exchange, day_end, eventful_day};
 
-use crate::exchange::{ALFA, Exchange, day_end};
 use crate::scratch::{ended_day, new_exchange, open_day};
-use crate::trading::eventful_day;
 use crate::{SMALL, Scratch, rows_of};
 
 #[test]
@@ -226,7 +225,7 @@ fn a_restart_keeps_the_finished_parts_of_an_open_day_unless_one_is_missing() {
     for restart in 0..4 {
         for number in numbers.by_ref().take(2_000) {
             exchange.buy(ALFA, number, "1 BOLT 1000");
-            exchange.sell(crate::exchange::BETA, number, "1 BOLT 1000");
+            exchange.sell(rialto_site::history::BETA, number, "1 BOLT 1000");
         }
         if restart == 1 {
             std::fs::remove_file(live.join(".open/trades-0000.parquet")).unwrap();

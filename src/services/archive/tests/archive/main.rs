@@ -3,18 +3,15 @@
 
 #![allow(clippy::unwrap_used)]
 
-#[path = "../../../reporter/src/bench/commands.rs"]
-mod commands;
 mod copies;
 mod damage;
 mod days;
 mod duckdb;
-mod exchange;
+mod lived_in;
 mod process;
 mod released;
 mod rows;
 mod scratch;
-mod trading;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -22,8 +19,9 @@ use std::path::{Path, PathBuf};
 use rialto_archive::eod::{Outcome, archive};
 use rialto_archive::table::Row;
 use rialto_archive::{ArchiveError, Cut, Manifest, read_rows};
+use rialto_site::eventually as until;
 
-use self::scratch::{Scratch, said, until};
+use self::scratch::{Scratch, said};
 
 /// Small enough for several row groups and files of a short day.
 const SMALL: Cut = Cut { group_rows: 7, file_groups: 3 };

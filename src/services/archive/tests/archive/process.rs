@@ -9,7 +9,7 @@ use rialto_archive::verify;
 use crate::scratch::{ended_day, must_end, open_day};
 use crate::{Scratch, said, until};
 
-fn program() -> Command {
+pub(crate) fn program() -> Command {
     Command::new(env!("CARGO_BIN_EXE_rialto-archive"))
 }
 

@@ -6,49 +6,45 @@ use std::path::Path;
 
 use rialto::types::event::{Event, EventHeader};
 use rialto::types::{FrameHeader, Line, Quantity, Side};
-use rialto_archive::Cut;
+use rialto_archive::Manifest;
 use rialto_archive::rows::{
     BalanceRow, CashMovementRow, ExecutionRow, OrderRow, PositionMovementRow, TradeAmendmentRow,
     TradeRow,
 };
 use rialto_archive::table::{Row, Text, Values};
+use rialto_site::history::{
+    ALFA, Exchange, REFUSED_REQUEST, SLOW, day_of_busts, day_of_order_types,
+};
+use serde_json::Value as Json;
 
-use crate::exchange::{ALFA, Exchange, SLOW};
-use crate::scratch::{new_exchange, open_day};
-use crate::trading::{REFUSED_REQUEST, amend_some, day_of_busts, day_of_order_types, eventful_day};
+use crate::scratch::{ended_day, new_exchange};
 use crate::{SMALL, Scratch, rows_of};
+
+/// A row as an object with its columns.
+pub(crate) fn cells<R: Row>(row: R) -> Json {
+    let mut columns: Vec<_> = R::COLUMNS.iter().map(|column| Values::new(column.kind)).collect();
+    row.spread(&mut columns);
+    let values = columns.iter().map(|values| match values {
+        Values::Integers(values) => Json::from(values[0]),
+        Values::Texts(values) => values[0].as_utf8().unwrap().into(),
+    });
+    R::COLUMNS.iter().map(|column| column.name).zip(values).collect()
+}
 
 /// A row as `column=value`, without empty columns and positions in the logs.
 fn show<R: Row>(row: R) -> String {
-    let mut columns: Vec<_> = R::COLUMNS.iter().map(|column| Values::new(column.kind)).collect();
-    row.spread(&mut columns);
-    let mut shown = Vec::new();
-    for (column, values) in R::COLUMNS.iter().zip(&columns) {
-        let value = match values {
-            Values::Integers(values) => values[0].to_string(),
-            Values::Texts(values) => values[0].as_utf8().unwrap().to_owned(),
-        };
-        let is_number = matches!(values, Values::Integers(_));
-        let is_place = ["sequence", "time", "command", "receive_time"].contains(&column.name);
-        if !(is_place || value.is_empty() || (value == "0" && is_number)) {
-            shown.push(format!("{}={value}", column.name));
-        }
-    }
-    shown.join(" ")
+    let (row, places) = (cells(row), ["sequence", "time", "command", "receive_time"]);
+    let names = R::COLUMNS.iter().map(|column| column.name);
+    let names = names.filter(|name| !places.contains(name) && row[name] != 0 && row[name] != "");
+    let shown = names
+        .map(|name| format!("{name}={}", row[name].as_str().unwrap_or(&row[name].to_string())));
+    shown.collect::<Vec<_>>().join(" ")
 }
 
-/// Many row groups and files for a day with thousands of rows.
-const MEDIUM: Cut = Cut { group_rows: 200, file_groups: 2 };
-
-fn archived(more: u32) -> (Scratch, Exchange) {
-    let (scratch, mut exchange) = open_day(more);
-    if more > 0 {
-        amend_some(&mut exchange);
-    }
-    exchange.end_day();
-    let cut = if more == 0 { SMALL } else { MEDIUM };
-    assert_eq!(scratch.eod(cut).unwrap(), ["archived 2611230001"]);
-    (scratch, exchange)
+fn archived() -> Scratch {
+    let (scratch, _exchange) = ended_day(0);
+    assert_eq!(scratch.eod(SMALL).unwrap(), ["archived 2611230001"]);
+    scratch
 }
 
 /// Passes every event with its sequence and frame header to `see`.
@@ -63,7 +59,7 @@ fn each_event(exchange: &Exchange, mut see: impl FnMut(u64, &FrameHeader, &[Line
 
 #[test]
 fn every_change_of_an_order_is_a_row_with_its_terms() {
-    let (scratch, _exchange) = archived(0);
+    let scratch = archived();
     let rows = rows_of::<OrderRow>(&scratch.archive_of("2611230001"));
     let shown: Vec<_> = rows.into_iter().map(show).collect();
     let golden: Vec<_> = include_str!("orders.txt").lines().collect();
@@ -90,7 +86,7 @@ fn a_replace_has_its_self_match_strategy_whether_it_is_accepted_or_rejected() {
 
 #[test]
 fn every_fill_has_two_executions_a_trade_and_its_movements() {
-    let (scratch, _exchange) = archived(0);
+    let scratch = archived();
     let archive = scratch.archive_of("2611230001");
     let mut shown = vec!["executions".to_owned()];
     shown.extend(rows_of::<ExecutionRow>(&archive).into_iter().map(show));
@@ -236,7 +232,7 @@ fn later_step(event: &Event<'_>, sequence: i64, row: &OrderRow) -> Option<OrderR
             user_ref_num: e.user_ref_num.0.into(),
             ..blank
         },
-        Event::OrderIdentified(e) => OrderRow {
+        Event::OrderIdentified(e) if !e.client_order_id.is_none() => OrderRow {
             action: "identified".into(),
             order: e.order.0.cast_signed(),
             user_ref_num: e.user_ref_num.0.into(),
@@ -254,25 +250,28 @@ fn later_step(event: &Event<'_>, sequence: i64, row: &OrderRow) -> Option<OrderR
     Some(step)
 }
 
-/// Checks that every row matches its event, and that no row is missing. Returns the number of
-/// executions, and the number of rows for each action.
-fn compare(archive: &Path, exchange: &Exchange) -> (u32, BTreeMap<String, u32>) {
+/// Checks that every row matches its event, and that no row is missing.
+pub(crate) fn compare(archive: &Path, exchange: &mut Exchange) {
+    let Manifest { events, session, .. } = Manifest::read(archive).unwrap().unwrap();
+    let day = exchange.facts().sessions.iter().find(|it| it.started.session.text() == session);
+    let instruments = day.unwrap().instruments.clone();
     let mut orders = rows_of::<OrderRow>(archive).into_iter().peekable();
     let mut executions = rows_of::<ExecutionRow>(archive).into_iter();
     let mut cash = rows_of::<CashMovementRow>(archive).into_iter();
     let mut positions = rows_of::<PositionMovementRow>(archive).into_iter();
     let mut amendments = rows_of::<TradeAmendmentRow>(archive).into_iter();
-    let (mut fills, mut actions) = (0, BTreeMap::new());
     // The order shown under each number, and the order of the previous row.
-    let (mut shown, mut before) = (BTreeMap::new(), 0);
+    let (mut shown, mut before, mut lasting) = (BTreeMap::new(), 0, Vec::new());
     each_event(exchange, |sequence, frame, lines| {
+        if !(events.first_sequence..=events.last_sequence).contains(&sequence) {
+            return;
+        }
         let place = (i64::try_from(sequence).unwrap(), i64::try_from(frame.time.0).unwrap());
         let event = Event::parse(lines).unwrap();
-        let symbol = ["", "ACME", "BOLT", "DOTS"]
-            [usize::from(EventHeader::view(lines).unwrap().instrument.0)];
+        let defined = instruments.get(&EventHeader::view(lines).unwrap().instrument.0);
+        let symbol = defined.map(|it| it.symbol.text()).unwrap_or_default();
         match event {
             Event::Executed(e) => {
-                fills += 1;
                 let row = executions.next().unwrap();
                 assert_eq!((row.sequence, row.time.0), place);
                 let told = (row.order, row.contra, row.match_number, row.price, row.quantity);
@@ -300,7 +299,6 @@ fn compare(archive: &Path, exchange: &Exchange) -> (u32, BTreeMap<String, u32>) 
                 assert_eq!((row.buy_old_fee, row.buy_fee), (e.terms.buyer.fee, 0));
                 assert_eq!((row.sell_old_fee, row.sell_fee), (e.terms.seller.fee, 0));
                 assert_eq!(row.symbol.as_str(), symbol);
-                *actions.entry(text(&row.action)).or_default() += 1;
             }
             Event::TradeCorrected(e) => {
                 let row = amendments.next().unwrap();
@@ -310,7 +308,6 @@ fn compare(archive: &Path, exchange: &Exchange) -> (u32, BTreeMap<String, u32>) 
                 assert_eq!(row.price, e.terms.price.0.cast_signed());
                 assert_eq!((row.buy_fee, row.sell_fee), (e.terms.buyer.fee, e.terms.seller.fee));
                 assert_eq!(row.symbol.as_str(), symbol);
-                *actions.entry(text(&row.action)).or_default() += 1;
             }
             Event::FillBusted(e) => {
                 let row = cash.next().unwrap();
@@ -354,30 +351,20 @@ fn compare(archive: &Path, exchange: &Exchange) -> (u32, BTreeMap<String, u32>) 
         let is_named = matches!(event, Event::Rejected(_)) || row.symbol.as_str() == symbol;
         assert!(is_named, "{row:?}");
         if row.action.as_str() == "reduced" {
-            assert_eq!(shown.get(&row.shown_as), Some(&before), "{row:?}");
+            // It follows a row of its order, unless the day's end parks that.
+            let order = shown[&row.shown_as];
+            assert!(order == before || lasting.contains(&order) && row.shown == 0, "{row:?}");
+        } else if matches!(event, Event::Replaced(e) if e.kept_place()) {
+            shown.values_mut().filter(|it| **it == row.original).for_each(|it| *it = row.order);
         } else if row.shown_as != 0 {
             shown.insert(row.shown_as, row.order);
         }
         before = row.order;
-        *actions.entry(text(&row.action)).or_default() += 1;
+        lasting.extend((row.time_in_force.as_str() == "1").then_some(row.order));
     });
     assert_eq!((orders.next(), executions.next()), (None, None));
     assert_eq!((cash.next(), positions.next()), (None, None));
     assert_eq!(amendments.next(), None);
-    (fills, actions)
-}
-
-#[test]
-fn the_rows_of_a_busy_day_match_its_events_in_order() {
-    let (scratch, exchange) = archived(3_000);
-    let archive = scratch.archive_of("2611230001");
-    let (fills, actions) = compare(&archive, &exchange);
-    assert!(fills > 1_000, "{fills} executions");
-    for action in ["restated", "modified", "reduced", "rested", "canceled", "self_match_canceled"] {
-        assert!(actions[action] > 30, "{actions:?}");
-    }
-    assert!(actions["busted"] > 5 && actions["corrected"] > 10, "{actions:?}");
-    assert!(crate::names_in(&archive).iter().any(|name| name == "orders-0010.parquet"));
 }
 
 #[test]
@@ -387,7 +374,7 @@ fn busts_and_corrections_have_rows_and_movements() {
     exchange.end_day();
     assert_eq!(scratch.eod(SMALL).unwrap(), ["archived 2611230001"]);
     let archive = scratch.archive_of("2611230001");
-    compare(&archive, &exchange);
+    compare(&archive, &mut exchange);
     assert_eq!(closing(&archive), exchange.balances());
     let mut shown: Vec<_> = rows_of::<TradeAmendmentRow>(&archive).into_iter().map(show).collect();
     let cash = rows_of::<CashMovementRow>(&archive).into_iter();
@@ -406,7 +393,7 @@ fn every_type_of_order_has_complete_rows() {
     exchange.end_day();
     assert_eq!(scratch.eod(SMALL).unwrap(), ["archived 2611230001"]);
     let archive = scratch.archive_of("2611230001");
-    compare(&archive, &exchange);
+    compare(&archive, &mut exchange);
     let mut shown: Vec<_> = rows_of::<OrderRow>(&archive).into_iter().map(show).collect();
     shown.extend(rows_of::<ExecutionRow>(&archive).into_iter().map(show));
     let golden: Vec<_> = include_str!("order_types.txt").lines().collect();
@@ -425,7 +412,7 @@ fn client_order_id_is_a_row_after_the_accepted_order() {
     exchange.end_day();
     assert_eq!(scratch.eod(SMALL).unwrap(), ["archived 2611230001"]);
     let archive = scratch.archive_of("2611230001");
-    compare(&archive, &exchange);
+    compare(&archive, &mut exchange);
     let rows = rows_of::<OrderRow>(&archive).into_iter();
     let shown: Vec<_> = rows
         .map(|row| format!("{} {} {:?}", text(&row.action), text(&row.firm), row.cl_ord_id))
@@ -440,49 +427,10 @@ fn client_order_id_is_a_row_after_the_accepted_order() {
 }
 
 /// All closing balances in the archive.
-fn closing(archive: &Path) -> BTreeMap<(i64, String), i64> {
+pub(crate) fn closing(archive: &Path) -> BTreeMap<(i64, String), i64> {
     let rows = rows_of::<BalanceRow>(archive).into_iter();
     let rows = rows.map(|row| ((row.account, row.name.as_str().to_owned()), row.closing));
     rows.filter(|(_, closing)| *closing != 0).collect()
-}
-
-#[test]
-fn closing_balances_and_movements_match_the_engine() {
-    let (scratch, mut exchange) = archived(2_000);
-    let archive = scratch.archive_of("2611230001");
-    assert_eq!(closing(&archive), exchange.balances());
-
-    let mut sums: BTreeMap<(i64, String), i64> = BTreeMap::new();
-    for row in rows_of::<CashMovementRow>(&archive) {
-        *sums.entry((row.account, text(&row.currency))).or_default() += row.amount;
-    }
-    for row in rows_of::<PositionMovementRow>(&archive) {
-        *sums.entry((row.account, text(&row.symbol))).or_default() += row.amount;
-    }
-    sums.retain(|_, sum| *sum != 0);
-    assert_eq!(sums, exchange.balances());
-
-    // Transfers between two days are in the later archive, whose opening balances are the closing
-    // ones of the earlier.
-    exchange.transfer(1, "USD", -1_234_567);
-    exchange.transfer(9, "KRW", 88);
-    eventful_day(&mut exchange, 500);
-    exchange.end_day();
-    assert_eq!(scratch.eod(MEDIUM).unwrap(), ["archived 2611240001"]);
-    let next = scratch.archive_of("2611240001");
-    assert_eq!(closing(&next), exchange.balances());
-    let before = closing(&archive);
-    for row in rows_of::<BalanceRow>(&next) {
-        let key = (row.account, row.name.as_str().to_owned());
-        assert_eq!(row.opening, before.get(&key).copied().unwrap_or(0), "{row:?}");
-        let transferred = match (row.account, row.name.as_str()) {
-            (1, "USD") => -1_234_567,
-            (2, "USD") => -5_000_000,
-            (9, "KRW") => 88,
-            _ => 0,
-        };
-        assert_eq!(row.transferred, transferred, "{row:?}");
-    }
 }
 
 fn text(text: &Text) -> String {

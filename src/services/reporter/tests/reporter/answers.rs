@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 
 use rialto::types::{Date, Side};
 use rialto_reporter::{Filter, Location, Question, Reports, reconcile};
+use rialto_site::history::{ALFA, Exchange, day_of_busts};
 use serde_json::Value as Json;
 
-use crate::exchange::{ALFA, Exchange};
 use crate::scratch::{ended_day, new_exchange, open_day};
 use crate::server::Server;
-use crate::trading::{amend_some, day_of_busts, day_of_order_types, eventful_day};
-use crate::{Scratch, ask, catch_up, reconciled, rows};
+use crate::{Scratch, ask, catch_up, rows};
 
 /// Fills a file and a server from the same logs, and passes each to `see`.
 pub(crate) fn in_both(scratch: &Scratch, mut see: impl FnMut(&Location)) {
@@ -44,38 +43,6 @@ pub(crate) fn told(rows: &[Json], columns: &str) -> String {
         columns.split(' ').map(|column| text(&row[column])).collect::<Vec<_>>().join(" ") + "\n"
     };
     rows.iter().map(line).collect()
-}
-
-#[test]
-fn everyone_has_in_the_database_what_the_engine_says() {
-    let (scratch, mut exchange) = new_exchange();
-    let server = Server::start();
-    let databases = [scratch.file(), server.database("balances")];
-    let check = |exchange: &Exchange| {
-        for database in &databases {
-            catch_up(&scratch, database);
-            assert_eq!(balances(database), exchange.balances(), "{database}");
-        }
-    };
-    check(&exchange);
-    day_of_busts(&mut exchange);
-    check(&exchange);
-    exchange.end_day();
-    // Between two days.
-    exchange.transfer(1, "USD", 5);
-    check(&exchange);
-    eventful_day(&mut exchange, 1_000);
-    amend_some(&mut exchange);
-    check(&exchange);
-    exchange.end_day();
-    day_of_order_types(&mut exchange);
-    exchange.end_day();
-    for database in &databases {
-        catch_up(&scratch, database);
-        let done = reconciled(&scratch, database);
-        assert_eq!((done.days, done.differences), (3, 0));
-        assert!(done.rows > 2_000 && done.balances > 20, "{done:?}");
-    }
 }
 
 #[test]

@@ -8,13 +8,12 @@ use std::time::Duration;
 use rialto_archive::eod::archive;
 use rialto_archive::{Cut, Manifest};
 use rialto_reporter::{Location, Record, Reporter, reconcile, reconcile_with_archive};
+use rialto_site::history::{Exchange, day_end, eventful_day};
 use rusqlite::Connection;
 
 use crate::answers::told;
-use crate::exchange::{Exchange, day_end};
 use crate::process::{address, kill_repeatedly, run};
 use crate::scratch::must_end;
-use crate::trading::eventful_day;
 use crate::{Scratch, catch_up, rows, said};
 
 /// Some thousand records in a file, so that a day has several.
@@ -44,7 +43,8 @@ fn traded(scratch: &Scratch, mut see: impl FnMut(usize)) -> Exchange {
             archive(&scratch.logs(), &scratch.archives(), CUT, |_| ()).unwrap();
             let newest = fs::read_dir(scratch.archives()).unwrap().map(Result::unwrap);
             let newest = newest.map(|entry| entry.path()).max().unwrap();
-            exchange.release(&Manifest::read(&newest).unwrap().unwrap());
+            let Manifest { commands, events, .. } = Manifest::read(&newest).unwrap().unwrap();
+            exchange.release(commands.sealed_below, events.sealed_below);
         }
     }
     exchange

@@ -2,10 +2,10 @@
 
 use postgres::Client;
 use rialto_reporter::{Filter, Location, Question, Reporter};
+use rialto_site::history::{amend_some, eventful_day};
 
 use crate::scratch::{ended_day, open_day};
 use crate::server::Server;
-use crate::trading::{amend_some, eventful_day};
 use crate::{ask, catch_up, reconciled};
 
 /// Random orders of a day, whose events are enough for both connections.

@@ -1,19 +1,18 @@
 //! Tests a running reporter whose logs stand still, or are replaced by an image or a restore.
 
-use std::fs::{self, File};
-use std::process::Command;
+use std::fs;
 use std::time::Instant;
 
 use rialto_reporter::Reports;
+use rialto_site::history::Exchange;
+use rialto_site::{Running, signal};
 
-use crate::exchange::Exchange;
-use crate::process::{Running, address, program, run};
+use crate::process::{address, program, run};
 use crate::scratch::{must_end, open_day};
 use crate::{Scratch, reconciled, said, until};
 
 fn start(scratch: &Scratch) -> Running {
-    let log = File::create(scratch.join("said")).unwrap();
-    Running(run(scratch, &address(&scratch.file())).stderr(log).spawn().unwrap())
+    Running::spawn(&mut run(scratch, &address(&scratch.file())), &scratch.join("said")).unwrap()
 }
 
 /// How often the reporter has logged these words.
@@ -53,8 +52,7 @@ fn after_an_image_it_goes_on_where_the_database_ends() {
 #[test]
 fn it_goes_on_after_sighup() {
     let (scratch, exchange, reporter) = followed();
-    let hangup = ["-c", "kill -HUP $0", &reporter.0.id().to_string()];
-    assert!(Command::new("sh").args(hangup).status().unwrap().success());
+    signal(reporter.id(), "HUP");
     drop(exchange);
     until("the stall is logged", || logged(&scratch, "may lack the newest events") > 0);
 }
@@ -73,9 +71,9 @@ fn a_restore_stops_it_and_the_database_stays(transfers: i64) {
         // A log is live while its time keeps pace with the clock.
         let seconds = began.elapsed().as_secs();
         restored.wait(seconds - std::mem::replace(&mut ticked, seconds));
-        reporter.0.try_wait().unwrap().is_some()
+        reporter.status().is_some()
     });
-    assert_eq!(reporter.0.wait().unwrap().code(), Some(1));
+    assert_eq!(reporter.wait().code(), Some(1));
     assert_eq!((logged(&scratch, "Keep the database"), stored(&scratch)), (1, before));
     let mut status = program();
     status.args(["status", "--database", &address(&scratch.file()), "--logs"]).arg(scratch.logs());
@@ -103,9 +101,11 @@ fn it_waits_for_a_node_and_says_when_the_node_has_stopped() {
     let exchange = Exchange::new(&scratch.logs());
     until("the reporter has caught up", || logged(&scratch, "has all events") > 0);
     drop(exchange);
-    until("the stall is logged", || logged(&scratch, "may lack the newest events") > 0);
+    // A reporter that saw the log while it was empty has logged another stall before.
+    let stall = "is not running; the database may lack the newest events";
+    until("the stall is logged", || logged(&scratch, stall) > 0);
     let mut status = program();
     status.args(["status", "--database", &address(&scratch.file()), "--logs"]).arg(scratch.logs());
     must_end(&said(&mut status), 2, r#""live":false,"reason":"the node on this host is not run"#);
-    assert_eq!(logged(&scratch, "may lack the newest events"), 1);
+    assert_eq!(logged(&scratch, stall), 1);
 }

@@ -3,39 +3,16 @@
 
 use std::fs;
 
-use rialto::types::command::{CommandHeader, InstrumentSplit, InstrumentUpdate, NewOrder};
-use rialto::types::{Nanos, Side, Symbol, TimeInForce};
+use rialto::types::command::NewOrder;
+use rialto::types::{Side, TimeInForce};
 use rialto_reporter::{Filter, Location, Past, Question, Reports, export_day};
+use rialto_site::history::{ALFA, BETA, Exchange, day_end};
 use serde_json::Value as Json;
-use zerocopy::FromZeros;
 
 use crate::answers::{in_both, told};
-use crate::exchange::{ALFA, BETA, Exchange, day_end};
 use crate::past::all_of;
 use crate::scratch::new_exchange;
 use crate::{Scratch, ask, reconciled, rows};
-
-pub(crate) fn rename(exchange: &mut Exchange, old: &str, new: &str) {
-    exchange.give(&InstrumentUpdate {
-        header: CommandHeader::internal::<InstrumentUpdate>(Nanos::ZERO),
-        symbol: Symbol::new(old).unwrap(),
-        new_symbol: Symbol::new(new).unwrap(),
-        tick_size: 1,
-        lot_size: 1,
-        ..InstrumentUpdate::new_zeroed()
-    });
-}
-
-pub(crate) fn split(exchange: &mut Exchange, symbol: &str, (new_shares, old_shares): (u32, u32)) {
-    exchange.give(&InstrumentSplit {
-        header: CommandHeader::internal::<InstrumentSplit>(Nanos::ZERO),
-        symbol: Symbol::new(symbol).unwrap(),
-        new_shares,
-        old_shares,
-        date: 20_261_124,
-        ..InstrumentSplit::new_zeroed()
-    });
-}
 
 /// On 2026-11-23 account 2 buys ACME in two sessions of one minute. Over night ACME becomes NEWCO,
 /// ten of its shares become one, and BOLT takes the symbol ACME. On the next day both trade.
@@ -67,9 +44,9 @@ pub(crate) fn story() -> (Scratch, Exchange) {
     exchange.bust(exchange.trades()[5]);
     exchange.end_day();
 
-    rename(&mut exchange, "ACME", "NEWCO");
-    split(&mut exchange, "NEWCO", (1, 10));
-    rename(&mut exchange, "BOLT", "ACME");
+    exchange.rename("ACME", "NEWCO");
+    exchange.split("NEWCO", (1, 10));
+    exchange.rename("BOLT", "ACME");
     exchange.start_day();
     exchange.buy(ALFA, 1, "41 NEWCO 2500000");
     exchange.sell(BETA, 1, "41 NEWCO 2500000");
@@ -105,7 +82,7 @@ pub(crate) fn exported(
 #[test]
 fn every_row_has_the_symbol_of_its_day_and_a_symbol_finds_all_days() {
     let (scratch, mut exchange) = story();
-    rename(&mut exchange, "NEWCO", "LAST");
+    exchange.rename("NEWCO", "LAST");
     exchange.transfer(2, "LAST", 1);
     in_both(&scratch, |database| {
         let symbols = |rows: &[Json], column| {

@@ -4,20 +4,16 @@
 
 #[path = "../../src/bench/commands.rs"]
 mod commands;
-#[path = "../../../archive/tests/archive/exchange.rs"]
-mod exchange;
 #[path = "../../../archive/tests/archive/scratch.rs"]
 mod scratch;
-#[path = "../../../archive/tests/archive/trading.rs"]
-mod trading;
 
 mod answers;
 mod archived;
-mod audit;
 mod connections;
 mod following;
 mod history;
 mod listing_rules;
+mod lived_in;
 mod past;
 mod people;
 mod process;
@@ -32,9 +28,10 @@ mod year;
 use rialto_reporter::{
     Filter, Location, Question, Reconciled, Record, ReportError, Reporter, Reports, reconcile,
 };
+use rialto_site::eventually as until;
 use serde_json::Value as Json;
 
-use self::scratch::{Scratch, said, until};
+use self::scratch::{Scratch, said};
 
 impl Scratch {
     /// A SQLite database.

@@ -1,16 +1,16 @@
 //! Tests the program: killed at any moment, with a server that crashes, and with bad input.
 
 use std::fs;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
 use rialto_reporter::{Filter, Location, Question, Reports};
+use rialto_site::Running;
+use rialto_site::history::{Exchange, eventful_day};
 
-use crate::exchange::Exchange;
 use crate::scratch::{ended_day, must_end, open_day};
 use crate::server::Server;
-use crate::trading::eventful_day;
 use crate::{Scratch, ask, catch_up, reconciled, said, until};
 
 pub(crate) fn program() -> Command {
@@ -41,7 +41,7 @@ pub(crate) fn address(database: &Location) -> String {
 pub(crate) fn kill_repeatedly(command: &mut Command, times: u32, unit: Duration) {
     let mut delay = 7;
     for _ in 0..times {
-        let _killed = Running(command.stderr(Stdio::null()).spawn().unwrap());
+        let _killed = Running::spawn(command, "/dev/null".as_ref()).unwrap();
         delay = delay * 37 % 101;
         thread::sleep(unit * delay);
     }
@@ -86,7 +86,7 @@ fn a_server_that_crashes_and_comes_back_has_everything_once() {
     let database = server.database("crashes");
     let (scratch, mut exchange) = open_day(2_000);
     let mut reporter =
-        Running(run(&scratch, &address(&database)).stderr(Stdio::null()).spawn().unwrap());
+        Running::spawn(&mut run(&scratch, &address(&database)), &scratch.join("said")).unwrap();
     for round in 1..=3 {
         server.crash();
         exchange.transfer(1, "USD", round);
@@ -94,7 +94,7 @@ fn a_server_that_crashes_and_comes_back_has_everything_once() {
     }
     exchange.end_day();
     until("the reporter has the end of the day", || {
-        assert!(reporter.0.try_wait().unwrap().is_none(), "the reporter ended");
+        assert!(reporter.status().is_none(), "the reporter ended");
         // The first reporter makes the tables.
         Reports::open(&database).is_ok()
             && ask(&database, Question::Audit, &Filter::default())
@@ -103,16 +103,6 @@ fn a_server_that_crashes_and_comes_back_has_everything_once() {
     });
     let done = reconciled(&scratch, &database);
     assert_eq!(done.differences, 0);
-}
-
-/// A process that ends with its test.
-pub(crate) struct Running(pub(crate) Child);
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
 }
 
 #[test]
@@ -232,7 +222,7 @@ fn each_day_is_reconciled_at_its_end_and_the_node_keeps_its_logs_until_then() {
     let mut exchange = Exchange::new(&scratch.logs());
     eventful_day(&mut exchange, 200);
     let mut command = run(&scratch, &address(&database));
-    let _reporter = Running(command.arg("--reconcile").stderr(Stdio::null()).spawn().unwrap());
+    let _reporter = Running::spawn(command.arg("--reconcile"), &scratch.join("said")).unwrap();
     // Days, rows compared, and differences.
     let reconciled = || {
         let connection = rusqlite::Connection::open(address(&database)).unwrap();

@@ -1,77 +1,131 @@
 //! Tests the export for regulators: it has every event of a day, and a gap in an order's events
 //! stops it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
 
-use rialto_reporter::{Filter, Question, export_day};
+use rialto::types::Date;
+use rialto::types::event::LogEvent;
+use rialto_reporter::{Location, export_day};
+use rialto_site::history::{Facts, Order, live, same_rows};
+use rialto_site::{Random, must_say};
 use rusqlite::Connection;
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 
 use crate::process::{address, program};
-use crate::scratch::{must_end, open_day};
+use crate::reconciling::execute;
+use crate::scratch::{must_end, new_exchange, open_day};
 use crate::server::Server;
-use crate::trading::{amend_some, day_of_order_types};
-use crate::{ask, catch_up, said};
+use crate::{Scratch, catch_up, said};
 
-/// The events of each file, by the name of their type.
-fn events(directory: &Path) -> BTreeMap<String, Vec<Json>> {
-    let files = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
-    let events = files.map(|path| {
-        let text = fs::read_to_string(&path).unwrap();
-        let lines = text.lines().map(|line| serde_json::from_str(line).unwrap());
-        let name = path.file_stem().unwrap().to_str().unwrap();
-        let (date, name) = name.split_once('_').unwrap();
-        assert_eq!(date, "20261123");
-        (name.to_owned(), lines.collect::<Vec<Json>>())
+/// Exports a date. Returns the events of each file, by the name of their type.
+fn export(scratch: &Scratch, database: &Location, date: Date) -> BTreeMap<String, Vec<Json>> {
+    let directory = scratch.join(&date.to_string());
+    let files = export_day(database, date, &directory).unwrap();
+    assert_eq!(fs::read_dir(directory).unwrap().count(), files.len());
+    let events = files.iter().map(|file| {
+        let text = fs::read_to_string(&file.path).unwrap();
+        assert_eq!(text.lines().count() as u64, file.events);
+        let name = file.path.file_stem().unwrap().to_str().unwrap();
+        let name = name.strip_prefix(&format!("{}_", date.number())).unwrap();
+        (name.to_owned(), text.lines().map(|line| line.parse().unwrap()).collect())
     });
     events.collect()
 }
 
-#[test]
-fn a_day_is_exported_completely_and_equally_from_both_databases() {
-    let (scratch, mut exchange) = open_day(2_000);
-    amend_some(&mut exchange);
-    exchange.end_day();
-    day_of_order_types(&mut exchange);
-    exchange.end_day();
-    let server = Server::start();
-    let databases = [scratch.file(), server.database("regulators")];
-    let exports = databases.each_ref().map(|database| {
-        catch_up(&scratch, database);
-        let directory = scratch.join("out");
-        let files = export_day(database, "2026-11-23".parse().unwrap(), &directory).unwrap();
-        let found = events(&directory);
-        assert_eq!(files.len(), found.len());
-        for file in files {
-            assert_eq!(fs::read_to_string(&file.path).unwrap().lines().count() as u64, file.events);
+/// Compares every file of every date with the lived-in history.
+pub(crate) fn every_date_agrees(scratch: &Scratch, database: &Location, facts: &Facts) {
+    let (mut counts, mut keys) = (BTreeMap::<_, usize>::new(), BTreeMap::new());
+    for date in facts.sessions.iter().map(|it| it.date).collect::<BTreeSet<_>>() {
+        for (kind, events) in export(scratch, database, date) {
+            let (columns, right) =
+                right_events(&kind, facts, |day| facts.sessions[day].date == date);
+            *counts.entry(kind).or_default() += same_rows(&events, columns, right);
+            // The key of an order links its events, also across a change of the clocks.
+            for [id, key] in [["orderID", "orderKeyDate"], ["priorOrderID", "priorOrderKeyDate"]] {
+                for event in &events {
+                    let known = keys.entry(event[id].to_string()).or_insert(event[key].clone());
+                    assert_eq!(*known, event[key], "{event}");
+                }
+            }
         }
-        // The second day has every type of order; its chains are complete too.
-        export_day(database, "2026-11-24".parse().unwrap(), &scratch.join("second")).unwrap();
-        fs::remove_dir_all(directory).unwrap();
-        found
-    });
-    assert_eq!(exports[0], exports[1]);
-
-    let [events, _] = exports;
-    let count = |name: &str| events[name].len();
-    let to = Filter { to: Some("2026-11-23".parse().unwrap()), ..Filter::default() };
-    let rows = |question| ask(&databases[0], question, &to);
-    let trades = rows(Question::Trades);
-    assert_eq!((count("Trade"), count("OrderFilled")), (trades.len(), 2 * trades.len()));
-    let orders = rows(Question::Orders);
-    let replaced = |event: &&Json| event["orderID"] != event["priorOrderID"];
-    let modified = events["OrderModified"].iter().filter(replaced).count();
-    assert_eq!(count("OrderAccepted") + modified, orders.len());
-    for name in ["OrderCanceled", "OrderRestated", "TradeBreak", "TradeCorrection"] {
-        assert!(count(name) > 0, "{name}");
     }
-    assert!(events["OrderModified"].len() > modified);
+    assert!(counts.values().all(|count| *count > 0), "{counts:?}");
+}
 
-    // The day's first order rests and is filled, as docs/operating/reporter.md shows.
+/// Some fields of a kind of event, and their values on the days that are wanted.
+fn right_events(
+    kind: &str,
+    facts: &Facts,
+    is_wanted: impl Fn(usize) -> bool,
+) -> (&'static str, Vec<Json>) {
+    let side = |side| ["B", "SL", "SS", "SX"]["BSTE".find(side).unwrap()];
+    let mut rows = BTreeMap::new();
+    for it @ Order { number, symbol, .. } in facts.orders.values() {
+        let earlier = facts.chain(it).skip(1).flat_map(|it| &it.fills);
+        let mut executed: u32 = earlier.map(|&at| facts.fills[at].made.quantity.0).sum();
+        let mut before = it.quantity;
+        for &(at, day, action, leaves) in &it.steps {
+            let lost = std::mem::replace(&mut before, leaves) - leaves;
+            executed += if action == "executed" { lost } else { 0 };
+            let row = match (kind, action, it.replaces) {
+                _ if !is_wanted(day) => continue,
+                ("OrderAccepted", "entered", 0) => json!([number, symbol, side(it.side), leaves]),
+                ("OrderModified", "entered", 1..) => {
+                    json!([number, it.replaces, executed + leaves, leaves])
+                }
+                ("OrderModified", "modified", _) => {
+                    json!([number, number, executed + leaves, leaves])
+                }
+                ("OrderCanceled", "canceled", _) | ("OrderFilled", "executed", _) => {
+                    json!([number, lost, leaves])
+                }
+                _ => continue,
+            };
+            rows.insert(at, row);
+        }
+    }
+    for [it, sale] in facts.trades().filter(|[it, _]| kind == "Trade" && is_wanted(it.day)) {
+        let row =
+            json!([it.trade, it.quantity, it.made.order.0, sale.made.order.0, side(sale.side)]);
+        rows.insert(it.trade, row);
+    }
+    for (at, _, event) in facts.events().filter(|it| is_wanted(it.1)) {
+        let row = match (kind, event) {
+            ("OrderRestated", LogEvent::Restated(e)) => json!([e.order.0, e.quantity.0]),
+            ("TradeBreak", LogEvent::TradeBusted(e)) => json!([e.terms.match_number.0]),
+            ("TradeCorrection", LogEvent::TradeCorrected(e)) => json!([e.terms.match_number.0]),
+            _ => continue,
+        };
+        rows.insert(at, row);
+    }
+    let columns = match kind {
+        "OrderAccepted" => "orderID symbol side quantity",
+        "OrderModified" => "orderID priorOrderID quantity leavesQty",
+        "OrderCanceled" => "orderID cancelQty leavesQty",
+        "OrderFilled" => "orderID quantity leavesQty",
+        "OrderRestated" => "orderID displayQty",
+        "Trade" => "tradeID quantity buyDetails/orderID sellDetails/orderID sellDetails/side",
+        "TradeBreak" | "TradeCorrection" => "tradeID",
+        _ => panic!("compare the events {kind} with the history here"),
+    };
+    (columns, rows.into_values().collect())
+}
+
+#[test]
+fn both_databases_give_the_same_export() {
+    let ((scratch, mut exchange), server) = (new_exchange(), Server::start());
+    live(&mut exchange, Random::seed(), |_| ());
+    let [in_file, on_server] = [scratch.file(), server.database("regulators")].map(|database| {
+        catch_up(&scratch, &database);
+        ["2026-11-23", "2026-11-25"].map(|date| export(&scratch, &database, date.parse().unwrap()))
+    });
+    assert_eq!(in_file, on_server);
+    let [events, _] = in_file;
+
+    // The day's first order rests and trades, as docs/operating/reporter.md shows.
     let first = events["OrderAccepted"][0].to_string();
-    let number = orders[0]["order_number"].to_string();
+    let number = exchange.facts().orders.keys().next().unwrap().to_string();
     let expected = format!(
         r#"{{"type":"OrderAccepted","eventTimestamp":"20261123T143000.000135000",
         "orderKeyDate":"20261123T143000.000135000","orderID":"{number}","symbol":"ACME",
@@ -87,7 +141,7 @@ fn a_day_is_exported_completely_and_equally_from_both_databases() {
     assert_eq!(first, expected.to_string());
     let trade = &events["Trade"][0];
     assert_eq!(trade["sellDetails"]["orderID"], number);
-    assert_eq!((&trade["buyDetails"]["side"], &trade["quantity"]), (&"B".into(), &100.into()));
+    assert_eq!((&trade["buyDetails"]["side"], &trade["quantity"]), (&"B".into(), &40.into()));
 }
 
 #[test]
@@ -128,4 +182,29 @@ fn a_gap_in_the_events_of_an_order_stops_the_export_and_is_named() {
             .unwrap();
     }
     must_end(&export(), 0, "20261123_OrderAccepted.jsonl: ");
+}
+
+#[test]
+fn a_gap_in_an_order_that_outlives_its_session_stops_the_export() {
+    let (scratch, mut exchange) = new_exchange();
+    live(&mut exchange, Random::seed(), |_| ());
+    let (database, facts) = (scratch.file(), exchange.facts());
+    catch_up(&scratch, &database);
+    // A stop order that waits through a night, and an order that is reduced in a break.
+    let calm = || facts.orders.values().filter(|it| it.symbol == "CALM");
+    let stop = calm().find(|it| it.waits && it.replaces != 0).unwrap();
+    let reduced = calm().find(|it| it.replaces != 0).unwrap();
+    for (table, order, named, what) in [
+        ("orders", stop, stop.replaces, "30 shares are left at the end of the day"),
+        (
+            "order_events",
+            reduced,
+            reduced.number,
+            "continues it with 470 shares, but 520 were left",
+        ),
+    ] {
+        execute(&database, &format!("DELETE FROM {table} WHERE order_number = {}", order.number));
+        let error = export_day(&database, facts.sessions[order.day].date, &scratch.join("out"));
+        must_say(&error.unwrap_err().to_string(), &[&format!("order {named}: "), what]);
+    }
 }

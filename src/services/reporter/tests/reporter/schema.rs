@@ -5,11 +5,10 @@ use std::fs;
 use std::path::Path;
 
 use rialto_reporter::{Filter, Location, Question, Reports};
+use rialto_site::history::{Exchange, eventful_day};
 
-use crate::exchange::Exchange;
 use crate::scratch::open_day;
 use crate::server::Server;
-use crate::trading::eventful_day;
 use crate::{Scratch, ask, catch_up, reconciled};
 
 /// The tables with their columns, as the page lists them, and the columns that it explains.

@@ -6,12 +6,12 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
 use rialto_reporter::Location;
+use rialto_site::{Scratch, succeeds};
 
 use crate::until;
-use tempfile::TempDir;
 
 pub(crate) struct Server {
-    directory: TempDir,
+    directory: Scratch,
     process: Option<Child>,
     /// The TCP port on loopback, which takes TLS; by default there is none.
     port: Option<u16>,
@@ -19,21 +19,36 @@ pub(crate) struct Server {
 
 impl Server {
     pub(crate) fn start() -> Self {
-        let directory = TempDir::with_prefix("rialto-pg-").unwrap();
+        let directory = Scratch::within(&std::env::temp_dir()).unwrap();
         if let Some((user, group)) = other_user() {
             chown(&directory, Some(user), Some(group)).unwrap();
         }
         let mut server = Self { directory, process: None, port: None };
-        let made = server
-            .command("initdb")
-            .args(["--auth=trust", "--username=reporter", "--encoding=UTF8", "--locale=C"])
-            .args(["--no-sync", "-D"])
-            .arg(server.directory.path().join("data"))
-            .stdout(Stdio::null())
-            .status();
-        assert!(made.unwrap().success(), "initdb failed");
+        server.make_data();
         server.begin();
         server
+    }
+
+    /// Makes the data directory. `initdb` takes seconds, so only the first server of a build runs
+    /// it, and the others unpack its result.
+    fn make_data(&self) {
+        let version = programs().display().to_string().replace('/', "-");
+        let template =
+            PathBuf::from(format!("{}/initdb{version}.tar", env!("CARGO_TARGET_TMPDIR")));
+        let lock = fs::File::create(template.with_extension("lock")).unwrap();
+        lock.lock().unwrap();
+        if let Ok(template) = fs::File::open(&template) {
+            drop(lock);
+            succeeds(self.command("/bin/tar").args(["-xf", "-"]).stdin(template));
+            return;
+        }
+        let mut initdb = self.command("initdb");
+        initdb.args(["--auth=trust", "--username=reporter", "--encoding=UTF8", "--locale=C"]);
+        succeeds(initdb.args(["--no-sync", "--wal-segsize=1", "-D", "data"]));
+        let unfinished = template.with_extension("part");
+        let file = fs::File::create(&unfinished).unwrap();
+        succeeds(self.command("/bin/tar").args(["-cf", "-", "data"]).stdout(file));
+        fs::rename(unfinished, template).unwrap();
     }
 
     /// A server with this certificate, whose key lies beside it, and its port.
@@ -44,7 +59,7 @@ impl Server {
             (certificate, "data/server.crt"),
             (&certificate.with_file_name("key.pem"), "data/server.key"),
         ] {
-            let (to, (user, group)) = (server.directory.path().join(to), other_user().unzip());
+            let (to, (user, group)) = (server.directory.join(to), other_user().unzip());
             rialto_control_plane::files::write_private(&to, &fs::read(from).unwrap()).unwrap();
             chown(&to, user, group).unwrap();
         }
@@ -56,9 +71,9 @@ impl Server {
 
     /// Starts the server, again if it was stopped.
     pub(crate) fn begin(&mut self) {
-        let sockets = format!("unix_socket_directories={}", self.directory.path().display());
+        let sockets = format!("unix_socket_directories={}", self.directory.display());
         let mut command = self.command("postgres");
-        command.arg("-D").arg(self.directory.path().join("data"));
+        command.arg("-D").arg(self.directory.join("data"));
         // No network at all; and what a test writes need not survive the machine.
         for setting in ["listen_addresses=", &sockets, "fsync=off"] {
             command.args(["-c", setting]);
@@ -66,7 +81,7 @@ impl Server {
         if let Some(port) = self.port {
             command.args(["-h", "127.0.0.1", "-l", "-p", &port.to_string()]);
         }
-        let log = fs::File::create(self.directory.path().join("log")).unwrap();
+        let log = fs::File::create(self.directory.join("log")).unwrap();
         self.process = Some(command.stderr(log).stdout(Stdio::null()).spawn().unwrap());
         until("PostgreSQL starts", || self.config("postgres").connect(postgres::NoTls).is_ok());
     }
@@ -74,7 +89,7 @@ impl Server {
     /// Stops the server as in a crash: connections end, and open transactions are lost.
     pub(crate) fn crash(&mut self) {
         if let Some(mut process) = self.process.take() {
-            let data = self.directory.path().join("data");
+            let data = self.directory.join("data");
             let mut stop = self.command("pg_ctl");
             stop.args(["stop", "-m", "immediate", "-D"]).arg(data).stdout(Stdio::null());
             assert!(stop.status().unwrap().success());
@@ -86,7 +101,7 @@ impl Server {
     #[allow(dead_code, reason = "for the tests of desk and API")]
     pub(crate) fn host_for_companions(&self) -> String {
         fs::set_permissions(&self.directory, fs::Permissions::from_mode(0o755)).unwrap();
-        self.directory.path().display().to_string().replace('/', "%2F")
+        self.directory.display().to_string().replace('/', "%2F")
     }
 
     /// An empty database.
@@ -105,7 +120,7 @@ impl Server {
         config
     }
 
-    /// A program of PostgreSQL's, which refuses to run as root.
+    /// A program of PostgreSQL's, or one with an absolute path, as the server's user: never root.
     fn command(&self, program: &str) -> Command {
         let path = programs().join(program);
         let mut command = if other_user().is_some() {

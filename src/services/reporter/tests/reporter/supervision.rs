@@ -3,11 +3,11 @@
 use rialto::types::command::{CommandHeader, Halt, IssueDefine, PortDefine, PortUp, Put};
 use rialto::types::{Epoch, FirmCode, Isin, Lei, Nanos, Phase, PortId, PortKind, Symbol};
 use rialto_reporter::{Filter, Question, Reports, Supervision};
+use rialto_site::history::{ALFA, BETA, day_end};
 use zerocopy::FromZeros as _;
 
 use crate::answers::{in_both, told};
 use crate::commands::At;
-use crate::exchange::{ALFA, BETA, day_end};
 use crate::history::exported;
 use crate::scratch::new_exchange;
 use crate::{ask, reconciled, rows};

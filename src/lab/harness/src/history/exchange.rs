@@ -4,76 +4,86 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use rialto::engine::{Capacity, Engine, IndexSeed};
-use rialto::event_store::{Landmark, LogKind, Options, Reader, SnapshotMark, Snapshots, Writer};
-use rialto::order_manager::Asset;
-use rialto::types::command::{
+use rialto_engine::order_manager::Asset;
+use rialto_engine::{Capacity, Engine, IndexSeed};
+use rialto_event_store::{Landmark, LogKind, Options, Reader, SnapshotMark, Snapshots, Writer};
+use rialto_protocol::types::command::{
     ActivateVersion, BustTrade, Cancel, CommandHeader, DayEnd, DayStart, Fee, FirmDefine, Halt,
-    Identity, InstrumentDefine, NewOrder, PortDefine, PortUp, Replace, Resume, SetPhase, Tick,
-    TradeCorrection, Transfer,
+    Identity, InstrumentDefine, InstrumentSplit, InstrumentUpdate, NewOrder, PortDefine, PortUp,
+    Replace, Resume, SetPhase, Tick, TimeZone, TradeCorrection, Transfer,
 };
-use rialto::types::event::{Event, TradeSearch};
-use rialto::types::{
-    AccountId, BustReason, Cause, ClOrdId, ClientOrderId, Date, Epoch, FrameKind, Line,
+use rialto_protocol::types::event::{Event, TradeSearch};
+use rialto_protocol::types::{
+    AccountId, BustReason, Cause, ClOrdId, ClientOrderId, Conditions, Date, Epoch, FrameKind, Line,
     MatchNumber, Nanos, Phase, PortId, Position, Price, Quantity, Record, RiskScope, SelfMatchKey,
     SessionId, Side, Symbol, TimeInForce, TradeTerms, UserRefNum,
 };
-use rialto_archive::Manifest;
+
 use zerocopy::FromZeros;
 
-use crate::commands::At;
+use super::Facts;
+use super::commands::At;
 
 const SEGMENT_BYTES: u64 = 1 << 20;
 /// 2026-11-23 14:30 UTC.
 const OPENING: Nanos = Nanos(1_795_444_200_000_000_000);
 /// The operators' commands have no receive time.
-const OPERATOR: At = At(Nanos::ZERO);
+pub(super) const OPERATOR: At = At(Nanos::ZERO);
 
 /// Port of the firm ALFA.
-pub(crate) const ALFA: PortId = PortId(1);
-pub(crate) const BETA: PortId = PortId(2);
+pub const ALFA: PortId = PortId(1);
+pub const BETA: PortId = PortId(2);
 /// Port that may send two messages per second.
-pub(crate) const SLOW: PortId = PortId(3);
+pub const SLOW: PortId = PortId(3);
 
-/// A command of no session, with these fields and zero in all others.
-macro_rules! internal {
-    ($type:ident { $($field:ident $(: $value:expr)?),* $(,)? }) => {{
-        let header = CommandHeader::internal::<$type>(Nanos::ZERO);
-        $type { header, $($field $(: $value)?,)* ..$type::new_zeroed() }
-    }};
-}
-
-pub(crate) struct Exchange {
-    engine: Engine,
+#[derive(Debug)]
+pub struct Exchange {
+    pub(super) engine: Engine,
     commands: Writer,
     events: Writer,
     payload: Vec<Line>,
     count: u16,
-    pub(crate) now: Nanos,
+    pub now: Nanos,
     epochs: BTreeMap<PortId, Epoch>,
     reference: u64,
-    date: Date,
+    pub(super) date: Date,
     /// The days that have begun on this date.
     sessions: u16,
+    /// The last number that [`Exchange::number`] gave.
+    number: u32,
+    /// The time zone, and the seconds by which it is ahead of UTC.
+    zone: ([u8; TimeZone::NAME_BYTES], u64),
+    facts: Facts,
+    /// At the first event that `facts` lacks.
+    unfolded: Reader,
 }
 
 impl Exchange {
     /// Creates an exchange with logs below `logs` and a defined market, before the first day.
-    pub(crate) fn new(logs: &Path) -> Self {
+    pub fn new(logs: &Path) -> Self {
+        Self::at(logs, OPENING)
+    }
+
+    pub(super) fn at(logs: &Path, now: Nanos) -> Self {
         let limits = Capacity::SMALL.limits(SEGMENT_BYTES);
         let log = |name, kind| {
             Writer::open(&logs.join(name), Options::new(kind, SEGMENT_BYTES)).unwrap().0
         };
+        let events = log("events", LogKind::Events);
         let mut exchange = Self {
             engine: Engine::new(&limits, IndexSeed::new([0; IndexSeed::BYTES])),
             commands: log("commands", LogKind::Commands),
-            events: log("events", LogKind::Events),
+            unfolded: events.reader(),
+            events,
+            facts: Facts::default(),
+            number: 1_000,
+            zone: ([0; TimeZone::NAME_BYTES], 0),
             payload: Vec::new(),
             count: 0,
-            now: OPENING,
+            now,
             epochs: BTreeMap::new(),
             reference: 0,
-            date: Date::of(OPENING),
+            date: Date::of(now),
             sessions: 0,
         };
         exchange.give(&limits);
@@ -82,33 +92,43 @@ impl Exchange {
     }
 
     /// Adds a command to the current frame, and returns its sequence.
-    pub(crate) fn push<C: Record>(&mut self, command: &C) -> u64 {
+    pub fn push<C: Record>(&mut self, command: &C) -> u64 {
         self.payload.extend_from_slice(command.lines());
         self.count += 1;
         self.commands.chain().next_sequence + u64::from(self.count) - 1
     }
 
     /// Activates a version of the engine's rules.
-    pub(crate) fn activate(&mut self, version: u32) {
+    pub fn activate(&mut self, version: u32) {
         self.give(&internal!(ActivateVersion { version }));
     }
 
     /// Enters an order with a client order id.
-    pub(crate) fn give_identified(&mut self, order: &NewOrder, id: &str) {
-        let id = ClientOrderId::new(id).unwrap();
-        self.payload.extend(Identity::added_to(order.lines(), id));
-        self.count += 1;
+    pub fn give_identified(&mut self, order: &NewOrder, id: &str) {
+        self.push_with(order, ClientOrderId::new(id).unwrap(), Conditions::NONE);
         self.seal();
     }
 
-    /// Number of commands in the current frame.
-    pub(crate) const fn pending(&self) -> u16 {
-        self.count
+    /// Adds an order or a Replace to the current frame, with its id and conditions if it has any.
+    pub(super) fn push_with<C: Record>(&mut self, order: &C, id: ClientOrderId, of: Conditions) {
+        if (id, of) == Default::default() {
+            self.push(order);
+            return;
+        }
+        let [first, second, _] = Identity::added_to(order.lines(), id);
+        self.payload.extend([first, second, Identity::line(id, of)]);
+        self.count += 1;
+    }
+
+    /// A new user reference number, above those of carried orders and of scripted days.
+    pub(super) const fn number(&mut self) -> u32 {
+        self.number += 1;
+        self.number
     }
 
     /// Ends the frame: appends it to the command log, applies it, and appends its events to the
     /// event log.
-    pub(crate) fn seal(&mut self) {
+    pub fn seal(&mut self) {
         self.now = self.now.after(Nanos::from_micros(3));
         let mut chain = *self.commands.chain();
         let cause = Cause { index: chain.index + 1, term: 1, time: self.now };
@@ -123,46 +143,55 @@ impl Exchange {
     }
 
     /// Applies a command in a separate frame.
-    pub(crate) fn give<C: Record>(&mut self, command: &C) {
+    pub fn give<C: Record>(&mut self, command: &C) {
         self.push(command);
         self.seal();
     }
 
-    pub(crate) fn wait(&mut self, seconds: u64) {
+    pub fn wait(&mut self, seconds: u64) {
         self.now = self.now.after(Nanos::from_secs(seconds));
         self.give(&internal!(Tick {}));
     }
 
     /// Starts the next day, with sessions of all ports.
-    pub(crate) fn start_day(&mut self) -> SessionId {
+    pub fn start_day(&mut self) -> SessionId {
         self.sessions += 1;
         let session = self.date.session(self.sessions);
-        self.give(&DayStart { session, ..OPERATOR.day(self.date) });
+        let midnight = self.date.midnight().since(Nanos::from_secs(self.zone.1));
+        self.give(&DayStart { session, midnight, ..OPERATOR.day(self.date) }.in_zone(&self.zone.0));
         self.log_in();
         session
     }
 
-    pub(crate) fn log_in(&mut self) {
+    pub(super) fn set_zone(&mut self, name: &str, ahead_s: u64) {
+        self.zone = (format!("{name:40}").as_bytes().try_into().unwrap(), ahead_s);
+        self.give(&internal!(TimeZone { name: self.zone.0 }));
+    }
+
+    /// Logs all ports in; between two days to cancel parked orders.
+    pub fn log_in(&mut self) {
         for port in [ALFA, BETA, SLOW] {
             let header = CommandHeader::new::<PortUp>(port, Epoch::NONE, self.now);
-            let epoch = Epoch(self.push(&PortUp { header, ..PortUp::new_zeroed() }));
+            let epoch =
+                Epoch(self.push(&PortUp { header, ..PortUp::new_zeroed() }.for_parked(true)));
             self.epochs.insert(port, epoch);
             self.seal();
         }
     }
 
     /// Ends the day, and continues at the same time of the next one.
-    pub(crate) fn end_day(&mut self) {
+    pub fn end_day(&mut self) {
         self.give(&day_end());
         self.next_date();
     }
 
-    pub(crate) fn next_date(&mut self) {
+    pub fn next_date(&mut self) {
         self.now = self.now.after(Nanos::from_secs(86_400));
-        (self.date, self.sessions) = (Date::of(self.now), 0);
+        (self.date, self.sessions) =
+            (Date::of(self.date.midnight().after(Nanos::from_secs(86_400))), 0);
     }
 
-    pub(crate) fn order(&self, port: PortId, number: u32, side: Side, what: &str) -> NewOrder {
+    pub fn order(&self, port: PortId, number: u32, side: Side, what: &str) -> NewOrder {
         let mut words = what.split(' ');
         let mut word = || words.next().unwrap();
         let terms = (word().parse().unwrap(), word(), word().parse().unwrap());
@@ -170,15 +199,15 @@ impl Exchange {
         NewOrder { cl_ord_id: ClOrdId::new(&format!("id {number}")).unwrap(), ..order }
     }
 
-    pub(crate) fn buy(&mut self, port: PortId, number: u32, what: &str) {
+    pub fn buy(&mut self, port: PortId, number: u32, what: &str) {
         self.give(&self.order(port, number, Side::Buy, what));
     }
 
-    pub(crate) fn sell(&mut self, port: PortId, number: u32, what: &str) {
+    pub fn sell(&mut self, port: PortId, number: u32, what: &str) {
         self.give(&self.order(port, number, Side::Sell, what));
     }
 
-    pub(crate) fn cancel(&mut self, port: PortId, number: u32) {
+    pub fn cancel(&mut self, port: PortId, number: u32) {
         self.give(&Cancel {
             header: self.header::<Cancel>(port),
             user_ref_num: UserRefNum(number),
@@ -186,11 +215,11 @@ impl Exchange {
         });
     }
 
-    pub(crate) fn replace(&mut self, port: PortId, numbers: (u32, u32), quantity: u32, to: u64) {
+    pub fn replace(&mut self, port: PortId, numbers: (u32, u32), quantity: u32, to: u64) {
         self.give(&self.replace_of(port, numbers, (quantity, to)));
     }
 
-    pub(crate) fn replace_of(
+    pub fn replace_of(
         &self,
         port: PortId,
         (old, new): (u32, u32),
@@ -211,31 +240,47 @@ impl Exchange {
     }
 
     /// Halts and resumes an instrument, which begins an auction of one second.
-    pub(crate) fn begin_auction(&mut self, symbol: &str) {
+    pub fn begin_auction(&mut self, symbol: &str) {
         let symbol = Symbol::new(symbol).unwrap();
         self.give(&internal!(Halt { symbol }));
         self.give(&internal!(Resume { symbol, auction_ms: 1_000 }));
     }
 
-    pub(crate) fn set_phase(&mut self, symbol: &str, phase: Phase) {
+    pub fn set_phase(&mut self, symbol: &str, phase: Phase) {
         self.give(&internal!(SetPhase {
             symbol: Symbol::new(symbol).unwrap(),
             phase: phase.byte(),
         }));
     }
 
-    pub(crate) fn transfer(&mut self, account: u32, asset: &str, amount: i64) {
+    pub fn transfer(&mut self, account: u32, asset: &str, amount: i64) {
         let transfer = self.transfer_of(account, asset, amount);
         self.give(&transfer);
     }
 
-    pub(crate) fn transfer_of(&mut self, account: u32, asset: &str, amount: i64) -> Transfer {
+    pub fn transfer_of(&mut self, account: u32, asset: &str, amount: i64) -> Transfer {
         self.reference += 1;
         OPERATOR.transfer(self.reference, account, asset, amount)
     }
 
+    pub fn rename(&mut self, old: &str, new: &str) {
+        let [symbol, new_symbol] = [old, new].map(|name| Symbol::new(name).unwrap());
+        self.give(&internal!(InstrumentUpdate { symbol, new_symbol, tick_size: 1, lot_size: 1 }));
+    }
+
+    pub fn split(&mut self, symbol: &str, (new_shares, old_shares): (u32, u32)) {
+        let (symbol, date) = (Symbol::new(symbol).unwrap(), self.date.number());
+        self.give(&internal!(InstrumentSplit { symbol, new_shares, old_shares, date }));
+    }
+
+    /// The fold of all events so far.
+    pub fn facts(&mut self) -> &Facts {
+        self.facts.follow(&mut self.unfolded);
+        &self.facts
+    }
+
     /// Busts a trade.
-    pub(crate) fn bust(&mut self, trade: u64) {
+    pub fn bust(&mut self, trade: u64) {
         self.give(&internal!(BustTrade {
             terms: self.terms_of(trade),
             reason: BustReason::Erroneous.byte(),
@@ -243,7 +288,7 @@ impl Exchange {
     }
 
     /// Corrects the price of a trade.
-    pub(crate) fn correct(&mut self, trade: u64, price: u64) {
+    pub fn correct(&mut self, trade: u64, price: u64) {
         self.give(&internal!(TradeCorrection {
             terms: self.terms_of(trade),
             price: Price(price),
@@ -252,7 +297,7 @@ impl Exchange {
     }
 
     /// The current terms of a trade.
-    pub(crate) fn terms_of(&self, trade: u64) -> TradeTerms {
+    pub fn terms_of(&self, trade: u64) -> TradeTerms {
         let mut search = TradeSearch::new(MatchNumber(trade));
         for _ in 0..2 {
             self.each_event(|sequence, event| search.learn(sequence, event));
@@ -261,7 +306,7 @@ impl Exchange {
     }
 
     /// The match numbers of all trades, in order.
-    pub(crate) fn trades(&self) -> Vec<u64> {
+    pub fn trades(&self) -> Vec<u64> {
         let mut trades = Vec::new();
         self.each_event(|_, event| {
             if let Event::Executed(executed) = event {
@@ -282,7 +327,7 @@ impl Exchange {
     }
 
     /// All balances of the engine, by account and name of the asset.
-    pub(crate) fn balances(&self) -> BTreeMap<(i64, String), i64> {
+    pub fn balances(&self) -> BTreeMap<(i64, String), i64> {
         let manager = self.engine.order_manager();
         let balances = manager.wallet.balances().iter().map(|balance| {
             let account = manager.accounts.get(balance.account).unwrap().id;
@@ -295,17 +340,14 @@ impl Exchange {
         balances.filter(|(_, total)| *total != 0).collect()
     }
 
-    /// Lets the logs drop what is archived. Each does so when it next needs a segment.
-    pub(crate) fn release(&self, manifest: &Manifest) {
-        for (log, part) in [(&self.commands, &manifest.commands), (&self.events, &manifest.events)]
-        {
-            log.retirement().below(Position(part.sealed_below));
-        }
+    /// Lets the logs drop what is below these positions. Each does so when it next needs a segment.
+    pub fn release(&self, commands: u64, events: u64) {
+        self.commands.retirement().below(Position(commands));
+        self.events.retirement().below(Position(events));
     }
 
     /// Stores a snapshot of the engine beside the logs, as a node does.
-    #[allow(dead_code, reason = "only the reporter reads snapshots")]
-    pub(crate) fn snapshot(&self, logs: &Path) {
+    pub fn snapshot(&self, logs: &Path) {
         let mark = SnapshotMark {
             commands: *self.commands.chain(),
             events: Landmark::of(self.events.chain()),
@@ -314,11 +356,11 @@ impl Exchange {
         Snapshots::new(&logs.join("snapshots")).store(&mark, &self.engine.snapshot()).unwrap();
     }
 
-    pub(crate) fn event_reader(&self) -> Reader {
+    pub fn event_reader(&self) -> Reader {
         self.events.reader()
     }
 
-    pub(crate) fn header<C: Record>(&self, port: PortId) -> CommandHeader {
+    pub fn header<C: Record>(&self, port: PortId) -> CommandHeader {
         CommandHeader::new::<C>(port, self.epochs[&port], self.now)
     }
 
@@ -354,6 +396,6 @@ impl Exchange {
     }
 }
 
-pub(crate) fn day_end() -> DayEnd {
+pub fn day_end() -> DayEnd {
     internal!(DayEnd {})
 }

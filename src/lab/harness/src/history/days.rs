@@ -1,18 +1,20 @@
-//! The orders and requests of several trading days.
+//! Scripted days, whose rows the tests of the archive know letter for letter.
 
-use rialto::types::command::{
+use rialto_protocol::types::command::{
     AccountQuery, Cancel, DisableEntry, EnableEntry, MassCancel, Modify, NewOrder,
 };
-use rialto::types::{
+use rialto_protocol::types::{
     AccountId, ClOrdId, FirmCode, Phase, PortId, Price, Quantity, SessionId, Side, Symbol,
     TimeInForce, UserRefNum,
 };
 use zerocopy::FromZeros;
 
-use crate::exchange::{ALFA, BETA, Exchange, SLOW};
+use super::exchange::{ALFA, BETA, Exchange, SLOW};
+use super::flow::trade;
+use crate::Random;
 
 /// A day with everything that can happen to a limit order, followed by `more` random orders.
-pub(crate) fn eventful_day(exchange: &mut Exchange, more: u32) -> SessionId {
+pub fn eventful_day(exchange: &mut Exchange, more: u32) -> SessionId {
     let session = exchange.start_day();
     // An order rests and is filled, the other side's rest is replaced and then canceled.
     exchange.sell(ALFA, 1, "100 ACME 250000");
@@ -58,15 +60,15 @@ pub(crate) fn eventful_day(exchange: &mut Exchange, more: u32) -> SessionId {
     exchange.set_phase("BOLT", Phase::ClosingAuction);
     exchange.cancel(ALFA, 6);
     exchange.transfer(2, "USD", -5_000_000);
-    trade_at_random(exchange, more);
+    trade(exchange, &mut Random(1), &[("ACME", 250_000), ("DOTS", 70_000)], more);
     session
 }
 
 /// The number of the refused mass cancel of [`day_of_order_types`].
-pub(crate) const REFUSED_REQUEST: UserRefNum = UserRefNum(12);
+pub const REFUSED_REQUEST: UserRefNum = UserRefNum(12);
 
 /// A day with every type of order and request.
-pub(crate) fn day_of_order_types(exchange: &mut Exchange) {
+pub fn day_of_order_types(exchange: &mut Exchange) {
     exchange.start_day();
     // A hidden order trades, and is replaced by a displayed one.
     let order = hidden(exchange.order(ALFA, 1, Side::Sell, "100 ACME 250000"));
@@ -131,7 +133,7 @@ pub(crate) fn day_of_order_types(exchange: &mut Exchange) {
 }
 
 /// A day on which trades are busted and corrected.
-pub(crate) fn day_of_busts(exchange: &mut Exchange) {
+pub fn day_of_busts(exchange: &mut Exchange) {
     exchange.start_day();
     // A trade is busted as it was made. The order that rests stays in the book, without the busted
     // shares.
@@ -163,112 +165,32 @@ pub(crate) fn day_of_busts(exchange: &mut Exchange) {
     exchange.transfer(2, "KRW", -1);
 }
 
-/// Busts some trades of the day, and corrects others.
-pub(crate) fn amend_some(exchange: &mut Exchange) {
-    amend_after(exchange, 0);
-}
-
-/// As [`amend_some`], after this many trades of earlier days.
-pub(crate) fn amend_after(exchange: &mut Exchange, earlier: usize) {
-    for (nth, trade) in exchange.trades().into_iter().skip(earlier).enumerate() {
-        match nth % 60 {
-            7 => exchange.bust(trade),
-            20 => {
-                let price = exchange.terms_of(trade).price.0;
-                exchange.correct(trade, price + 3);
-                exchange.correct(trade, price - 3);
-            }
-            _ => {}
-        }
-    }
-}
-
-/// Random orders of every type, cancels and modifies of ALFA and BETA, at prices so close that many
-/// trade.
-fn trade_at_random(exchange: &mut Exchange, count: u32) {
-    let mut state = 0x9E37_79B9_7F4A_7C15_u64;
-    let mut random = |below: u32| {
-        state =
-            state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        u32::try_from((state >> 33) % u64::from(below)).unwrap()
-    };
-    // Orders have even numbers, mass cancels odd ones.
-    let number_of = |nth: u32| 100 + 2 * nth;
-    for nth in 0..count {
-        let (port, symbol, price) = match random(4) {
-            0 => (ALFA, "ACME", 250_000 + random(40)),
-            1 => (BETA, "ACME", 250_000 + random(40)),
-            2 => (ALFA, "DOTS", 70_000 + random(5)),
-            _ => (BETA, "DOTS", 70_000 + random(5)),
-        };
-        let side = if random(2) == 0 { Side::Buy } else { Side::Sell };
-        let what = format!("{} {symbol} {price}", 1 + random(300));
-        let order = exchange.order(port, number_of(nth), side, &what);
-        let order = match random(10) {
-            0 => hidden(order),
-            1 | 2 => reserve(order, 1 + random(60)),
-            3 => fill_or_kill(order),
-            4 => market(order),
-            5 => good_till(order, 1 + random(3)),
-            _ => order,
-        };
-        let self_match = if port == BETA { [0, b'O', b'D'][random(3) as usize] } else { 0 };
-        exchange.push(&NewOrder { self_match, ..order });
-        let earlier = number_of(nth - random(30).min(nth));
-        let left = random(200);
-        match random(6) {
-            0 | 1 => {
-                let to = if left < 100 { 0 } else { left };
-                let cancel = cancel(exchange, port, earlier, to);
-                exchange.push(&cancel);
-            }
-            2 | 3 => {
-                let modify = modify(exchange, (port, earlier), side, left);
-                exchange.push(&modify);
-            }
-            _ => {}
-        }
-        if random(200) == 0 {
-            let mass_cancel = mass_cancel(exchange, port, number_of(nth) + 1, symbol);
-            exchange.push(&mass_cancel);
-        }
-        if exchange.pending() > 20 {
-            exchange.seal();
-        }
-        if random(50) == 0 {
-            exchange.seal();
-            exchange.wait(1);
-        }
-    }
-    exchange.seal();
-}
-
-fn hidden(order: NewOrder) -> NewOrder {
+pub(super) fn hidden(order: NewOrder) -> NewOrder {
     NewOrder { display: b'N', ..order }
 }
 
-fn reserve(order: NewOrder, shown: u32) -> NewOrder {
+pub(super) fn reserve(order: NewOrder, shown: u32) -> NewOrder {
     NewOrder { max_floor: Quantity(shown), ..order }
 }
 
-fn immediate(order: NewOrder) -> NewOrder {
+pub(super) fn immediate(order: NewOrder) -> NewOrder {
     NewOrder { time_in_force: TimeInForce::ImmediateOrCancel.byte(), ..order }
 }
 
-fn fill_or_kill(order: NewOrder) -> NewOrder {
+pub(super) fn fill_or_kill(order: NewOrder) -> NewOrder {
     NewOrder { min_quantity: order.quantity, ..immediate(order) }
 }
 
-fn market(order: NewOrder) -> NewOrder {
+pub(super) fn market(order: NewOrder) -> NewOrder {
     NewOrder { price: Price::MARKET, ..immediate(order) }
 }
 
-fn good_till(order: NewOrder, seconds: u32) -> NewOrder {
+pub(super) fn good_till(order: NewOrder, seconds: u32) -> NewOrder {
     let time_in_force = TimeInForce::GoodTillTime.byte();
     NewOrder { time_in_force, expire_time_s: seconds, ..order }
 }
 
-fn cancel(exchange: &Exchange, port: PortId, number: u32, to: u32) -> Cancel {
+pub(super) fn cancel(exchange: &Exchange, port: PortId, number: u32, to: u32) -> Cancel {
     Cancel {
         header: exchange.header::<Cancel>(port),
         user_ref_num: UserRefNum(number),
@@ -277,7 +199,12 @@ fn cancel(exchange: &Exchange, port: PortId, number: u32, to: u32) -> Cancel {
     }
 }
 
-fn modify(exchange: &Exchange, (port, number): (PortId, u32), side: Side, to: u32) -> Modify {
+pub(super) fn modify(
+    exchange: &Exchange,
+    (port, number): (PortId, u32),
+    side: Side,
+    to: u32,
+) -> Modify {
     Modify {
         header: exchange.header::<Modify>(port),
         user_ref_num: UserRefNum(number),
@@ -287,7 +214,12 @@ fn modify(exchange: &Exchange, (port, number): (PortId, u32), side: Side, to: u3
     }
 }
 
-fn mass_cancel(exchange: &Exchange, port: PortId, number: u32, symbol: &str) -> MassCancel {
+pub(super) fn mass_cancel(
+    exchange: &Exchange,
+    port: PortId,
+    number: u32,
+    symbol: &str,
+) -> MassCancel {
     MassCancel {
         header: exchange.header::<MassCancel>(port),
         user_ref_num: UserRefNum(number),
