@@ -428,6 +428,11 @@ impl Protocol {
             Phase::Leaving(sent, _) | Phase::LoggingOut(sent, _)
                 if since(sent) >= LOGOUT_TIMEOUT =>
             {
+                // A broker that has not answered the last probe is told the reason all the same.
+                if let Phase::Leaving(_, why) = &self.phase {
+                    let why = why.clone();
+                    self.send(OutboundMessage::new(MsgType::Logout).push_str(58, &why), 0, now);
+                }
                 return self.close("");
             }
             Phase::Leaving(..) | Phase::LoggingOut(..) | Phase::Closed(_) => return,

@@ -24,7 +24,11 @@ fn replace_secret(site: &Site, port: &str) -> String {
 
 #[test]
 fn a_replaced_secret_ends_its_session_and_only_the_new_one_logs_on() {
-    let mut site = Site::separate();
+    replaces_secrets(Site::new());
+    replaces_secrets(Site::separate());
+}
+
+fn replaces_secrets(mut site: Site) {
     let (mut trader, mut copies, mut other) = (site.alfa(), site.copies(), site.alfa50());
     let [new, new_copies] = ["ALFA01", "ALFACC"].map(|port| replace_secret(&site, port));
     trader.is_logged_out("secret was replaced");
@@ -41,7 +45,7 @@ fn a_replaced_secret_ends_its_session_and_only_the_new_one_logs_on() {
     assert_eq!(trader.receive().all([150, 11]), ["0", "a"]);
     assert_eq!(copies.receive().all([150, 11]), ["0", "a"]);
 
-    // The secrets file still has the old one.
+    // A separate gateway's secrets file still has the old one.
     site.restart_gateway();
     assert!(!is_answered(&site, "ALFA", &site.secret("ALFA01")));
     let mut trader = trader.come_back(site.address, &new);
@@ -71,8 +75,8 @@ fn the_gateway_needs_no_secrets_file() {
 }
 
 #[test]
-fn a_reload_adds_changes_and_removes_sessions_and_a_bad_file_does_nothing() {
-    let site = Site::separate();
+fn a_bad_sessions_file_changes_nothing_and_starts_no_gateway() {
+    let mut site = Site::separate();
     let (mut alfa, mut alfa50) = (site.alfa(), site.alfa50());
     let beta = session("BETA", "BETA01");
     for (file, why) in [
@@ -86,6 +90,17 @@ fn a_reload_adds_changes_and_removes_sessions_and_a_bad_file_does_nothing() {
         alfa50.is_alive();
     }
 
+    // A port that keeps its orders cannot honor the key.
+    site.kill_gateway();
+    let keeping = session("BETA", "BETA01") + "cancel_on_disconnect = true";
+    fs::write(site.venue.path("fix.toml"), keeping).unwrap();
+    must_say(&fails(&mut site.serve_command()), &["session BETA", "disconnect = \"cancel\""]);
+}
+
+#[test]
+fn a_reload_adds_changes_and_removes_sessions() {
+    let (site, beta) = (Site::new(), session("BETA", "BETA01"));
+    let (mut alfa, mut alfa50) = (site.alfa(), site.alfa50());
     let log = site.reload(&format!("{SESSIONS}{}", session("TYPO", "NOPE")));
     must_say(&log, &["TYPO: the market has no port NOPE"]);
 
@@ -132,7 +147,7 @@ fn an_operator_logs_a_broker_out() {
 
 #[test]
 fn cancel_on_disconnect_cancels_only_for_the_sessions_that_ask_for_it() {
-    let mut site = Site::separate();
+    let site = Site::new();
     let plain = format!("{SESSIONS}{}", session("QUICK", "ALFA03"));
     site.reload(&plain);
     let secret = site.secret("ALFA03");
@@ -143,11 +158,11 @@ fn cancel_on_disconnect_cancels_only_for_the_sessions_that_ask_for_it() {
         let names = ["fix.sessions", "fix.ports_up"];
         eventually("the gateway notices", || names.map(|name| site.counters()[name]) == gauges);
     };
-    await_gauges(&site, [1, 3]);
+    await_gauges(&site, [1, 1]);
     let numbers = (broker.next, broker.expected);
     drop(broker);
     // The port stays logged in.
-    await_gauges(&site, [0, 3]);
+    await_gauges(&site, [0, 1]);
     let mut broker = Broker::connect(site.address, "FIX.4.4", "QUICK");
     (broker.next, broker.expected) = numbers;
     broker.send_logon(&secret, &[]);
@@ -164,10 +179,4 @@ fn cancel_on_disconnect_cancels_only_for_the_sessions_that_ask_for_it() {
     assert_eq!(broker.receive().all([150, 11]), ["4", "rests"]);
     broker.enter("again", "1", "1", "24.00");
     assert_eq!(broker.receive().all([150, 11]), ["0", "again"]);
-
-    // A port that keeps its orders cannot honor the key.
-    site.kill_gateway();
-    let keeping = session("BETA", "BETA01") + "cancel_on_disconnect = true";
-    fs::write(site.venue.path("fix.toml"), keeping).unwrap();
-    must_say(&fails(&mut site.serve_command()), &["session BETA", "disconnect = \"cancel\""]);
 }
