@@ -10,6 +10,7 @@ use rialto::client::{Credentials, FeedItem, FeedOrder, FeedSocket, read_snapshot
 use rialto::config::Config;
 use rialto::types::SessionId;
 use rialto::wire::itch::Message;
+use rialto_site::process::{children, read};
 use rialto_site::{Broker, SOON, Scratch, eventually, fails, must_say, rialto, succeeds, wait_for};
 
 use crate::replay::{MESSAGES, Place, Started};
@@ -252,12 +253,8 @@ fn the_api_server_follows_a_file_of_keys_that_is_replaced_extended_or_removed() 
 
 /// Kills the API server among the descendants of a process.
 pub(crate) fn kill_api_server(process: u32) {
-    if fs::read_to_string(format!("/proc/{process}/comm")).is_ok_and(|name| name == "rialto-api\n")
-    {
+    if read(process, "comm") == "rialto-api\n" {
         return rialto_site::signal(process, "KILL");
     }
-    for thread in fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten() {
-        let children = fs::read_to_string(thread.path().join("children")).unwrap_or_default();
-        children.split_whitespace().for_each(|child| kill_api_server(child.parse().unwrap()));
-    }
+    children(process).into_iter().for_each(kill_api_server);
 }

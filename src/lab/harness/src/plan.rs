@@ -135,6 +135,8 @@ impl VenuePlan {
         if self.transport == Transport::Aeron {
             let group = format!("cluster.aeron.group = '239.255.73.1:{}'", feed.port());
             config = config.with(&group).with("cluster.transport = 'aeron'");
+            // Aeron knows an interface only by its first address.
+            config = config.with("cluster.aeron.interface = '127.0.0.1'");
         }
         self.settings.iter().fold(config, |all, more| all.with(more))
     }
