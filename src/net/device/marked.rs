@@ -1,4 +1,5 @@
-//! A device that marks the frames that it sends with a VLAN tag and a DSCP, and can capture them.
+//! A device that marks the frames that it sends with a VLAN tag and a DSCP, lets routers fragment
+//! the long ones, and can capture them.
 
 use std::time::Instant;
 
@@ -40,7 +41,7 @@ impl Marking {
         let plain = &mut frame[self.tag_bytes()..];
         let written = write(plain);
         if self.dscp != 0 {
-            set_dscp(plain, self.dscp);
+            change_header(plain, |header| header[1] = self.dscp << 2);
         }
         if self.is_tagged() {
             let control = u16::from(self.priority.unwrap_or(0)) << 13 | self.vlan;
@@ -59,18 +60,31 @@ impl Marking {
     }
 }
 
-/// Sets the DSCP of a frame with an IPv4 packet, and corrects the checksum of its header.
-fn set_dscp(frame: &mut [u8], dscp: u8) {
+/// Changes the header of a frame with an IPv4 packet, and corrects its checksum.
+fn change_header(frame: &mut [u8], change: impl FnOnce(&mut [u8])) {
     let (head, packet) = frame.split_at_mut(EthernetHeader::LEN);
     if head[ADDRESS_BYTES..] != ETHER_TYPE_IPV4.to_be_bytes() {
         return;
     }
     let length = usize::from(packet[0] & 0x0f) * 4;
     let header = &mut packet[..length];
-    header[1] = dscp << 2;
+    change(header);
     header[10..12].fill(0);
     let sum = checksum(sum(0, header));
     header[10..12].copy_from_slice(&sum.to_be_bytes());
+}
+
+/// Frames up to this length are taken to fit every path: their packets have 576 bytes (RFC 791).
+const UNFRAGMENTED_BYTES_MAX: usize = EthernetHeader::LEN + 576;
+
+/// Lets routers fragment a frame's packet: clears "don't fragment", and gives it the next
+/// identification. Unlike path MTU discovery this needs no ICMP, and also serves multicast.
+fn allow_fragments(frame: &mut [u8], identification: &mut u16) {
+    *identification = identification.wrapping_add(1);
+    change_header(frame, |header| {
+        header[4..6].copy_from_slice(&identification.to_be_bytes());
+        header[6] = 0;
+    });
 }
 
 /// A device whose sent frames are marked. Received frames keep their tags.
@@ -79,12 +93,14 @@ pub(crate) struct Marked<D> {
     pub(crate) inner: D,
     pub(crate) marking: Marking,
     pub(crate) tap: Option<Box<Tap>>,
+    /// The identification of the last packet that may be fragmented.
+    pub(crate) identification: u16,
 }
 
 impl<D> Marked<D> {
     /// Without marks and capture.
     pub(crate) fn new(inner: D) -> Self {
-        Self { inner, marking: Marking::default(), tap: None }
+        Self { inner, marking: Marking::default(), tap: None, identification: 0 }
     }
 
     /// Captures a received frame, if frames are captured.
@@ -108,9 +124,15 @@ impl<D: Device> Device for Marked<D> {
     }
 
     fn transmit<R>(&mut self, length: usize, write: impl FnOnce(&mut [u8]) -> R) -> Option<R> {
-        let Self { inner, marking, tap } = self;
+        let Self { inner, marking, tap, identification } = self;
         inner.transmit(length + marking.tag_bytes(), |frame| {
-            let written = marking.write(frame, write);
+            let written = marking.write(frame, |plain| {
+                let written = write(plain);
+                if length > UNFRAGMENTED_BYTES_MAX {
+                    allow_fragments(plain, identification);
+                }
+                written
+            });
             if let Some(tap) = tap {
                 tap.copy(frame);
             }

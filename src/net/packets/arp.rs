@@ -1,8 +1,8 @@
 //! ARP packets, and the table of neighbours.
 //!
-//! Does no I/O: takes packets and the time, returns packets. Answers for one address only, and
-//! learns only from packets addressed to it, so that other traffic on the segment cannot fill the
-//! table.
+//! Does no I/O: takes packets and the time, returns packets. Answers for one address only. Any ARP
+//! packet updates the entry of its sender, but only a request for that address adds one (RFC 826).
+//! Hosts that were only heard never take the place of a host to which something is sent.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::Ipv4Addr;
@@ -108,8 +108,11 @@ pub struct Neighbours {
     mac: MacAddress,
     network: Ipv4Network,
     table: HashMap<Ipv4Addr, Neighbour>,
-    /// The hosts in the table, oldest first.
-    order: VecDeque<Ipv4Addr>,
+    /// The hosts in the table, oldest first: those to which something was sent, and the others.
+    used: VecDeque<Ipv4Addr>,
+    unused: VecDeque<Ipv4Addr>,
+    /// Whether a used host has got another Ethernet address.
+    has_changed: bool,
     /// Configured addresses, which ARP packets never change.
     fixed: HashMap<Ipv4Addr, MacAddress>,
 }
@@ -117,11 +120,17 @@ pub struct Neighbours {
 #[derive(Clone, Copy, Debug, Default)]
 struct Neighbour {
     mac: Option<MacAddress>,
-    heard: Nanos,
+    /// The address that `mac` replaced.
+    previous: Option<MacAddress>,
+    /// When ARP last confirmed `mac`.
+    heard: Option<Nanos>,
     asked: Option<Nanos>,
+    /// Whether a frame has come from another address since then.
+    is_doubted: bool,
+    is_used: bool,
 }
 
-/// Most hosts in the table. When it is full, a new host replaces the oldest one, which is asked for
+/// Most hosts in the table. When it is full, a new host replaces an old one, which is asked for
 /// again when needed.
 pub const NEIGHBOURS_MAX: usize = 1024;
 /// An address is asked for again after this time. The old answer is used until the new one arrives.
@@ -135,8 +144,8 @@ impl Neighbours {
     pub fn new(mac: MacAddress, network: Ipv4Network) -> Self {
         // Twice the bound, so that the map does not grow because of removed entries.
         let table = HashMap::with_capacity(2 * NEIGHBOURS_MAX);
-        let order = VecDeque::with_capacity(NEIGHBOURS_MAX);
-        Self { mac, network, table, order, fixed: HashMap::new() }
+        let [used, unused] = [(); 2].map(|()| VecDeque::with_capacity(NEIGHBOURS_MAX));
+        Self { mac, network, table, used, unused, has_changed: false, fixed: HashMap::new() }
     }
 
     /// Adds hosts with configured Ethernet addresses.
@@ -161,35 +170,61 @@ impl Neighbours {
     /// Learns from a packet, and returns the reply if it asks for this host's address.
     pub fn take(&mut self, packet: &ArpPacket, now: Nanos) -> Option<ArpPacket> {
         let ours = self.network.address();
-        if packet.target != ours
-            || packet.sender == ours
+        if packet.sender == ours
             || !packet.sender_mac.is_unicast()
             || !self.network.contains(packet.sender)
             || self.contradicts(packet.sender, packet.sender_mac)
         {
             return None;
         }
-        match packet.operation {
-            ArpOperation::Request => {
-                if !self.fixed.contains_key(&packet.sender) {
-                    self.learn(packet.sender, packet.sender_mac, now);
-                }
-                Some(ArpPacket {
-                    operation: ArpOperation::Reply,
-                    sender_mac: self.mac,
-                    sender: ours,
-                    target_mac: packet.sender_mac,
-                    target: packet.sender,
-                })
-            }
-            // Replies are only accepted after a request.
-            ArpOperation::Reply => {
-                if self.table.get(&packet.sender).is_some_and(|known| known.asked.is_some()) {
-                    self.learn(packet.sender, packet.sender_mac, now);
-                }
-                None
-            }
+        let asks = packet.operation == ArpOperation::Request && packet.target == ours;
+        if asks {
+            self.admit(packet.sender);
         }
+        if let Some(known) = self.table.get_mut(&packet.sender) {
+            let before = known.mac.replace(packet.sender_mac);
+            if before.is_some_and(|before| before != packet.sender_mac) {
+                known.previous = before;
+                self.has_changed |= known.is_used;
+            }
+            (known.heard, known.asked, known.is_doubted) = (Some(now), None, false);
+        }
+        asks.then_some(ArpPacket {
+            operation: ArpOperation::Reply,
+            sender_mac: self.mac,
+            sender: ours,
+            target_mac: packet.sender_mac,
+            target: packet.sender,
+        })
+    }
+
+    /// Notes an IPv4 packet from or through `host` that came from `mac`. It may be forged, so the
+    /// address only stands in for an unknown one, and makes [`Neighbours::find`] ask.
+    pub(crate) fn saw(&mut self, host: Ipv4Addr, mac: MacAddress) {
+        let known = match self.table.get_mut(&host) {
+            None => self.admit(host),
+            known => known,
+        };
+        if let Some(known) = known {
+            known.is_doubted |= *known.mac.get_or_insert(mac) != mac;
+        }
+    }
+
+    /// Gives `host` a place that received packets cannot take.
+    pub(crate) fn keep(&mut self, host: Ipv4Addr) {
+        if !self.fixed.contains_key(&host) {
+            self.neighbour(host);
+        }
+    }
+
+    /// Whether a used host has got another Ethernet address since the last call.
+    pub(crate) const fn take_change(&mut self) -> bool {
+        std::mem::replace(&mut self.has_changed, false)
+    }
+
+    /// The Ethernet address of `host`, if it has replaced `mac`.
+    pub(crate) fn successor(&self, host: Ipv4Addr, mac: MacAddress) -> Option<MacAddress> {
+        self.table.get(&host).filter(|known| known.previous == Some(mac))?.mac
     }
 
     /// The Ethernet address of a host on the segment, if known, and a request to send, if one is
@@ -199,7 +234,8 @@ impl Neighbours {
             return (Some(given), None);
         }
         let neighbour = self.neighbour(host);
-        let fresh = neighbour.mac.is_some() && now.since(neighbour.heard) < FRESH;
+        let lasts = if neighbour.is_doubted { ASK_INTERVAL } else { FRESH };
+        let fresh = neighbour.heard.is_some_and(|heard| now.since(heard) < lasts);
         let asked = neighbour.asked.is_some_and(|asked| now.since(asked) < ASK_INTERVAL);
         let mac = neighbour.mac;
         if fresh || asked {
@@ -225,21 +261,39 @@ impl Neighbours {
         }
     }
 
-    fn learn(&mut self, host: Ipv4Addr, mac: MacAddress, now: Nanos) {
-        *self.neighbour(host) = Neighbour { mac: Some(mac), heard: now, asked: None };
+    /// The entry of a host that was heard, created unless the host is fixed or all entries are used.
+    fn admit(&mut self, host: Ipv4Addr) -> Option<&mut Neighbour> {
+        if self.fixed.contains_key(&host) {
+            return None;
+        }
+        if !self.table.contains_key(&host) {
+            if self.table.len() == NEIGHBOURS_MAX {
+                self.table.remove(&self.unused.pop_front()?);
+            }
+            self.unused.push_back(host);
+        }
+        Some(self.table.entry(host).or_default())
     }
 
-    /// The host's entry, created if needed. In a full table, a new entry replaces the oldest one.
+    /// The entry of a host to which something is sent, created if needed. In a full table it
+    /// replaces the oldest unused entry, or else the oldest.
     fn neighbour(&mut self, host: Ipv4Addr) -> &mut Neighbour {
-        if !self.table.contains_key(&host) {
-            if self.order.len() == NEIGHBOURS_MAX
-                && let Some(first) = self.order.pop_front()
-            {
-                self.table.remove(&first);
+        match self.table.get(&host) {
+            Some(known) if known.is_used => {}
+            Some(_) => self.unused.retain(|&other| other != host),
+            None => {
+                if self.table.len() == NEIGHBOURS_MAX
+                    && let Some(oldest) = self.unused.pop_front().or_else(|| self.used.pop_front())
+                {
+                    self.table.remove(&oldest);
+                }
             }
-            self.order.push_back(host);
         }
-        self.table.entry(host).or_default()
+        let neighbour = self.table.entry(host).or_default();
+        if !std::mem::replace(&mut neighbour.is_used, true) {
+            self.used.push_back(host);
+        }
+        neighbour
     }
 }
 
@@ -337,7 +391,7 @@ mod tests {
             neighbours.take(&packet(ArpOperation::Request, sender, OURS), Nanos(u64::from(host)));
         }
         assert_eq!(
-            (neighbours.table.len(), neighbours.order.len()),
+            (neighbours.table.len(), neighbours.unused.len()),
             (NEIGHBOURS_MAX, NEIGHBOURS_MAX)
         );
         assert_eq!(neighbours.find(THEIRS, Nanos(99_999)).0, None, "the oldest entry was replaced");

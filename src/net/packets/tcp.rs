@@ -1,9 +1,11 @@
-//! TCP: the part of a segment's header that is needed to find its connection, and to challenge the
-//! peer.
+//! TCP: the part of a segment's header that is needed to find its connection, to challenge the
+//! peer, and to notice losses.
 //!
 //! Checksums and the state of connections are left to the TCP engine.
 
-use super::ipv4::{Ipv4Header, checksum, sum};
+use std::net::SocketAddrV4;
+
+use super::ipv4::{Ipv4Header, PROTOCOL_TCP, checksum, sum};
 
 /// The fields of a segment's header that the stack reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +56,115 @@ impl Segment {
     }
 }
 
+/// Whether sequence number `one` comes before `other`.
+#[inline]
+pub(crate) const fn is_before(one: u32, other: u32) -> bool {
+    one.wrapping_sub(other).cast_signed() < 0
+}
+
+const OPTION_END: u8 = 0;
+const OPTION_PADDING: u8 = 1;
+const OPTION_MSS: u8 = 2;
+const OPTION_WINDOW_SCALE: u8 = 3;
+const OPTION_SACK: u8 = 5;
+
+/// The bytes between a segment's fixed header and its payload.
+#[inline]
+fn options(segment: &[u8]) -> Option<&[u8]> {
+    segment.get(Segment::HEADER_LEN..usize::from(segment.get(12)? >> 4) * 4)
+}
+
+/// The value of the option of this kind.
+fn option(mut options: &[u8], kind: u8) -> Option<&[u8]> {
+    loop {
+        options = match *options {
+            [] | [_] | [OPTION_END, ..] => return None,
+            [OPTION_PADDING, ..] => &options[1..],
+            [found, length, ..] if found == kind => return options.get(2..length.into()),
+            [_, length, ..] => options.get(usize::from(length.max(2))..)?,
+        };
+    }
+}
+
+/// What a peer's SYN says about the segments that it takes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Offer {
+    /// The most bytes in a segment to the peer.
+    pub(crate) mss: u16,
+    /// The peer's windows are in units of two to this power (RFC 7323 2).
+    pub(crate) window_shift: u8,
+}
+
+impl Offer {
+    /// Reads the packet with a SYN, for a sender whose packets have at most `mtu` bytes.
+    pub(crate) fn of(packet: &[u8], mtu: usize) -> Self {
+        const MSS_DEFAULT: u16 = 536;
+        const SHIFT_MAX: u8 = 14;
+        let options = Ipv4Header::parse(packet).and_then(|(_, segment)| options(segment));
+        let value = |kind| option(options?, kind);
+        let mss = value(OPTION_MSS).and_then(<[u8]>::first_chunk).copied().map(u16::from_be_bytes);
+        let ours = u16::try_from(mtu.saturating_sub(KEEP_ALIVE_LEN)).unwrap_or(u16::MAX);
+        let shift = value(OPTION_WINDOW_SCALE).and_then(<[u8]>::first);
+        Self {
+            mss: mss.filter(|&mss| mss > 0).unwrap_or(MSS_DEFAULT).min(ours.max(1)),
+            window_shift: shift.map_or(0, |&shift| shift.min(SHIFT_MAX)),
+        }
+    }
+}
+
+/// What a segment says about the bytes that its sender has received.
+#[derive(Debug)]
+pub(crate) struct Acknowledgment<'a> {
+    pub(crate) sequence: u32,
+    /// Sequence number of the first byte that is missing.
+    pub(crate) number: u32,
+    pub(crate) window: u16,
+    /// Whether the segment carries nothing else.
+    pub(crate) is_bare: bool,
+    options: &'a [u8],
+}
+
+/// The sequence numbers of a first byte and after a last one.
+type Block = (u32, u32);
+
+impl<'a> Acknowledgment<'a> {
+    /// Reads a segment; `None` if it is malformed or acknowledges nothing.
+    #[inline]
+    pub(crate) fn parse(segment: &'a [u8]) -> Option<Self> {
+        let header = segment.first_chunk::<{ Segment::HEADER_LEN }>()?;
+        let options = options(segment).filter(|_| header[13] & ACK != 0)?;
+        Some(Self {
+            sequence: u32::from_be_bytes([header[4], header[5], header[6], header[7]]),
+            number: u32::from_be_bytes([header[8], header[9], header[10], header[11]]),
+            window: u16::from_be_bytes([header[14], header[15]]),
+            is_bare: header[13] & (SYN | FIN) == 0 && header.len() + options.len() == segment.len(),
+            options,
+        })
+    }
+
+    pub(crate) const fn has_options(&self) -> bool {
+        !self.options.is_empty()
+    }
+
+    /// The SACK blocks: acknowledged bytes that arrived twice (RFC 2883), and the span of all that
+    /// arrived after a gap (RFC 2018).
+    pub(crate) fn selective(&self) -> (Option<Block>, Option<Block>) {
+        let (edges, _) = option(self.options, OPTION_SACK).unwrap_or_default().as_chunks();
+        let (mut twice, mut held) = (None, None);
+        for block in edges.as_chunks().0 {
+            let [start, end] = block.map(u32::from_be_bytes);
+            if is_before(start, self.number) {
+                twice = Some((start, end));
+            } else if is_before(self.number, start) && is_before(start, end) {
+                let (first, last) = held.unwrap_or((start, end));
+                let first = if is_before(start, first) { start } else { first };
+                held = Some((first, if is_before(last, end) { end } else { last }));
+            }
+        }
+        (twice, held)
+    }
+}
+
 /// Sequence numbers of a connection in both directions, taken from the segments that we send.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
@@ -82,7 +193,7 @@ impl Progress {
         let length = u32::try_from(payload).unwrap_or(0) + marks;
         let first = number(4);
         let next = first.wrapping_add(length);
-        let behind = |number: u32| number.wrapping_sub(self.next).cast_signed() < 0;
+        let behind = |number: u32| is_before(number, self.next);
         let repeats =
             if flags & SYN != 0 { next == self.next } else { length > 0 && behind(first) };
         if flags & SYN != 0 || !behind(next) {
@@ -90,6 +201,14 @@ impl Progress {
         }
         self.repeats = self.repeats.wrapping_add(u32::from(repeats));
         self.expected = number(8);
+    }
+
+    pub(crate) const fn next(&self) -> u32 {
+        self.next
+    }
+
+    pub(crate) const fn expected(&self) -> u32 {
+        self.expected
     }
 
     /// Whether anything was sent for the first time since `before`.
@@ -115,20 +234,33 @@ impl Progress {
     /// header `ip`.
     #[must_use]
     pub fn keep_alive(&self, ip: &Ipv4Header, segment: Segment) -> [u8; KEEP_ALIVE_LEN] {
-        let ip = Ipv4Header { payload_len: 20, ..*ip };
-        let mut bytes = [0; KEEP_ALIVE_LEN];
-        let (header, tcp) = bytes.split_at_mut(Ipv4Header::LEN);
-        header.copy_from_slice(&ip.emit());
-        tcp[0..2].copy_from_slice(&segment.source_port.to_be_bytes());
-        tcp[2..4].copy_from_slice(&segment.destination_port.to_be_bytes());
-        tcp[4..8].copy_from_slice(&self.expected.wrapping_sub(1).to_be_bytes());
-        tcp[8..12].copy_from_slice(&self.next.to_be_bytes());
-        tcp[12] = 5 << 4;
-        tcp[13] = ACK;
-        let check = checksum(sum(ip.pseudo_sum(), tcp));
-        tcp[16..18].copy_from_slice(&check.to_be_bytes());
-        bytes
+        let from = SocketAddrV4::new(ip.source, segment.source_port);
+        let to = SocketAddrV4::new(ip.destination, segment.destination_port);
+        bare_ack((from, to), (self.expected.wrapping_sub(1), self.next), 0)
     }
+}
+
+/// Builds a packet with an ACK and no data.
+pub(crate) fn bare_ack(
+    (from, to): (SocketAddrV4, SocketAddrV4),
+    (sequence, acknowledged): (u32, u32),
+    window: u16,
+) -> [u8; KEEP_ALIVE_LEN] {
+    let (source, destination) = (*from.ip(), *to.ip());
+    let ip = Ipv4Header { source, destination, protocol: PROTOCOL_TCP, ttl: 64, payload_len: 20 };
+    let mut bytes = [0; KEEP_ALIVE_LEN];
+    let (header, tcp) = bytes.split_at_mut(Ipv4Header::LEN);
+    header.copy_from_slice(&ip.emit());
+    tcp[0..2].copy_from_slice(&from.port().to_be_bytes());
+    tcp[2..4].copy_from_slice(&to.port().to_be_bytes());
+    tcp[4..8].copy_from_slice(&sequence.to_be_bytes());
+    tcp[8..12].copy_from_slice(&acknowledged.to_be_bytes());
+    tcp[12] = 5 << 4;
+    tcp[13] = ACK;
+    tcp[14..16].copy_from_slice(&window.to_be_bytes());
+    let check = checksum(sum(ip.pseudo_sum(), tcp));
+    tcp[16..18].copy_from_slice(&check.to_be_bytes());
+    bytes
 }
 
 const KEEP_ALIVE_LEN: usize = Ipv4Header::LEN + Segment::HEADER_LEN;
@@ -182,6 +314,24 @@ mod tests {
             assert_eq!(progress.has_advanced(&before), next != before.next);
             assert_eq!(progress.repeats_since(&before), repeats - before.repeats);
         }
+    }
+
+    #[test]
+    fn an_option_is_found_after_others_and_not_after_a_malformed_one() {
+        let scale = |options| option(options, OPTION_WINDOW_SCALE);
+        assert_eq!(scale(&[2, 4, 5, 180, 1, 3, 3, 7]), Some(&[7][..]));
+        for options in [&[0, 3, 3, 7][..], &[3, 3], &[3, 1, 7], &[2, 9, 3, 3, 7], &[2, 0], &[3]] {
+            assert_eq!(scale(options), None, "{options:?}");
+        }
+    }
+
+    #[test]
+    fn sack_blocks_are_read_across_the_wrap_of_sequence_numbers() {
+        let number = u32::MAX - 10;
+        let edges = [number - 9, number, 20, 30, number + 5, 4, 90, 80].map(u32::to_be_bytes);
+        let options = &[&[1, 1, OPTION_SACK, 34], edges.as_flattened()].concat();
+        let ack = Acknowledgment { sequence: 0, number, window: 1, is_bare: true, options };
+        assert_eq!(ack.selective(), (Some((number - 9, number)), Some((number + 5, 30))));
     }
 
     #[test]

@@ -16,7 +16,7 @@
 //! | interval between challenge ACKs | 1 s | 50 ms |
 //! | delayed ACK | set to 200 ms | 10 ms |
 //!
-//! `recovery` shortens the delay after the loss of a last segment further.
+//! `recovery` mends most losses before a timeout.
 
 use rialto_protocol::types::Nanos;
 use smoltcp::time::{Duration, Instant};
@@ -27,6 +27,9 @@ const SCALE: u64 = 20;
 /// How long the engine delays an ACK, by its clock. In real time these are 10 ms, in which data can
 /// be sent along with the ACK.
 pub(super) const ACK_DELAY: Duration = Duration::from_millis(10 * SCALE);
+
+/// The engine's longest retransmission timeout, by its clock.
+pub(super) const TIMEOUT_MAX: Duration = Duration::from_secs(60);
 
 /// The engine's time at `now`.
 pub(super) fn engine_time(now: Nanos) -> Instant {

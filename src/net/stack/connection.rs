@@ -35,7 +35,7 @@ pub(super) struct StackConnection {
     pub(super) phase: Phase,
     pub(super) generation: u32,
     pub(super) peer: SocketAddrV4,
-    /// The Ethernet address for answers: that of the sender of the connection's first segment.
+    /// The Ethernet address for answers: at first that of the SYN, then see `neighbours`.
     pub(super) neighbour: MacAddress,
     /// The sequence numbers of the last segment sent to the peer.
     pub(super) progress: Progress,
@@ -58,19 +58,25 @@ pub(super) struct StackConnection {
 /// segment arrives.
 const _: () = assert!(size_of::<StackConnection>() <= 3 * 64);
 
-/// The buffers of a connection.
+/// What a connection allocates besides its socket.
 #[derive(Debug)]
 struct Buffers {
     rx: SocketBuffer<'static>,
     tx: SocketBuffer<'static>,
     straddling: Buffer,
+    recovery: Recovery,
 }
 
 impl Buffers {
     fn new(rx_bytes: usize, tx_bytes: usize) -> Self {
         let buffer = |bytes| SocketBuffer::new(vec![0; bytes]);
         let straddling = Buffer::new(CONTIGUOUS_BYTES);
-        Self { rx: buffer(rx_bytes), tx: buffer(tx_bytes), straddling }
+        Self {
+            rx: buffer(rx_bytes),
+            tx: buffer(tx_bytes),
+            straddling,
+            recovery: Recovery::default(),
+        }
     }
 }
 
@@ -94,9 +100,8 @@ impl StackConnection {
         buffers.into_iter().map(Self::new).collect()
     }
 
-    fn new(Buffers { rx, tx, straddling }: Buffers) -> Self {
+    fn new(Buffers { rx, tx, straddling, recovery }: Buffers) -> Self {
         let mut socket = Socket::new(rx, tx);
-        socket.set_nagle_enabled(false);
         socket.set_ack_delay(Some(ACK_DELAY));
         let mut sockets = SocketSet::new(vec![SocketStorage::EMPTY]);
         let handle = sockets.add(socket);
@@ -108,7 +113,7 @@ impl StackConnection {
             peer: SocketAddrV4::new(std::net::Ipv4Addr::UNSPECIFIED, 0),
             neighbour: MacAddress::default(),
             progress: Progress::default(),
-            recovery: Recovery::default(),
+            recovery,
             deadline: Nanos::MAX,
             dirty: false,
             ended: false,
@@ -139,20 +144,19 @@ impl StackConnection {
     pub(super) fn listen(&mut self, local: IpListenEndpoint, peer: SocketAddrV4, from: MacAddress) {
         let socket = self.socket_mut();
         socket.abort();
+        socket.set_nagle_enabled(false);
         socket.listen(local).expect("an aborted socket is closed, and the port is not zero");
         self.phase = Phase::HalfOpen;
         self.peer = peer;
         self.neighbour = from;
-        self.recovery = Recovery::default();
     }
 
-    /// Notes that segments may have been sent. `before` holds the sequence numbers from before.
-    pub(super) fn note_sent(&mut self, before: &Progress, now: Nanos) {
-        if self.phase == Phase::HalfOpen {
-            self.recovery.answered(now);
-        } else if self.progress.has_advanced(before) {
-            self.recovery.sent(now);
-        }
+    /// The bytes in the engine's receive buffer and in its send buffer.
+    #[inline]
+    pub(super) fn queues(&self) -> (u32, u32) {
+        let socket = self.socket();
+        let count = |bytes| u32::try_from(bytes).unwrap_or(u32::MAX);
+        (count(socket.recv_queue()), count(socket.send_queue()))
     }
 
     /// Whether the engine may send now.

@@ -1,9 +1,8 @@
 //! Runs the timers of connections, and sends their segments in turn.
 
-use smoltcp::iface::PollResult;
+use rialto_protocol::types::Nanos;
 
 use super::connection::Phase;
-use super::link::Link;
 use super::{LINGER, Stack};
 use crate::device::Device;
 
@@ -45,14 +44,14 @@ impl<D: Device> Stack<D> {
         work
     }
 
-    /// Makes the engine retransmit what is not acknowledged.
+    /// Asks for a retransmission of what is not acknowledged.
     fn probe(&mut self, slot: u32) {
         let now = self.clock.now();
         let connection = &mut self.connections[slot as usize];
-        let shown = connection.recovery.engine_time(now);
-        let deadline = self.engine.poll_at(shown, &connection.sockets);
-        let deadline = deadline.filter(|_| connection.awaits_acknowledgment());
-        self.counters.tail_probes += u64::from(connection.recovery.probe(now, deadline));
+        connection.recovery.probe_at = Nanos::MAX;
+        let probes = connection.awaits_acknowledgment()
+            && connection.recovery.probe(connection.progress.next(), now);
+        self.counters.tail_probes += u64::from(probes);
     }
 
     /// Sends for the connections that have something to send, in turn, until the device is full or
@@ -81,27 +80,15 @@ impl<D: Device> Stack<D> {
 
     /// Sends up to `most` segments of one connection.
     fn turn(&mut self, slot: u32, most: usize) -> usize {
-        let now = self.clock.now();
         // The engine drops a retransmission that it cannot hand over, so it is only called when the
         // device has room.
         for sent in 0..most {
             if !self.has_room(1) {
                 return sent;
             }
-            let connection = &mut self.connections[slot as usize];
-            if !connection.may_send() {
+            if !self.connections[slot as usize].may_send() || !self.send_segment(slot) {
                 return sent;
             }
-            let shown = connection.recovery.engine_time(now);
-            let before = connection.progress;
-            let mut link =
-                Link::to(&mut self.device, connection.neighbour).noting(&mut connection.progress);
-            let result = self.engine.poll_egress(shown, &mut link, &mut connection.sockets);
-            if result == PollResult::None {
-                return sent;
-            }
-            connection.note_sent(&before, now);
-            self.counters.repeated += u64::from(connection.progress.repeats_since(&before));
         }
         most
     }

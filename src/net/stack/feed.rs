@@ -38,7 +38,11 @@ impl<D: Device> Stack<D> {
         marking: Marking,
         port: Option<(D, Option<Tap>)>,
     ) -> Result<Self, StackError> {
-        let port = port.map(|(inner, tap)| Marked { inner, marking, tap: tap.map(Box::new) });
+        let port = port.map(|(inner, tap)| Marked {
+            marking,
+            tap: tap.map(Box::new),
+            ..Marked::new(inner)
+        });
         port.iter().try_for_each(|port| check_mtu(port.mtu()))?;
         let replies = RateLimit::new(ARP_REPLIES_PER_SECOND_MAX, ARP_REPLY_BURST_MAX);
         Ok(Self { feed: Some(Box::new(Feed { source, marking, replies, port })), ..self })

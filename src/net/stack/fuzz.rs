@@ -3,6 +3,8 @@
 //! A failure prints its seed; `RIALTO_SEED=n` repeats it.
 #![expect(clippy::cast_possible_truncation, reason = "random numbers are cut to what is needed")]
 
+use std::net::Ipv4Addr;
+
 use smoltcp::wire::{TcpControl, TcpRepr, TcpSeqNumber};
 
 use super::tests::by_hand::{Bench, bench, datagram, parsed, peer, query, syn};

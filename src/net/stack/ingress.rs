@@ -21,7 +21,7 @@ use crate::ipv4::{
     Ipv4Header, PROTOCOL_ICMP, PROTOCOL_IGMP, PROTOCOL_TCP, PROTOCOL_UDP, checksum, is_host, sum,
 };
 use crate::steering::Way;
-use crate::tcp::Segment;
+use crate::tcp::{Offer, Segment};
 
 const ICMP_ECHO_REQUEST: u8 = 8;
 
@@ -170,7 +170,10 @@ impl<D: Device> Stack<D> {
                     self.answer(from, packet);
                 }
             }
-            PROTOCOL_UDP => self.take_datagram(&ip, payload),
+            PROTOCOL_UDP => {
+                self.note_sender(ip.source, from);
+                self.take_datagram(&ip, payload);
+            }
             _ => self.counters.not_ours += 1,
         }
     }
@@ -248,7 +251,10 @@ impl<D: Device> Stack<D> {
                 self.challenge(slot, ip, segment);
             }
             Some(slot) if segment.resets() => self.take_reset(slot, ip, packet, segment),
-            Some(slot) => self.take_own_segment(slot, packet),
+            Some(slot) => {
+                self.receive_segment(slot, from, packet, payload);
+                self.look(slot);
+            }
             None if listening && segment.opens() => self.accept(from, peer, packet),
             None if segment.resets() => {}
             None if self.resets.take(self.clock.now()) => {
@@ -260,11 +266,7 @@ impl<D: Device> Stack<D> {
     }
 
     fn take_own_segment(&mut self, slot: u32, packet: &[u8]) {
-        let connection = &mut self.connections[slot as usize];
-        let mut link = Link::with(&mut self.device, connection.neighbour, packet)
-            .noting(&mut connection.progress);
-        let shown = connection.recovery.engine_time(self.clock.now());
-        self.engine.poll_ingress_single(shown, &mut link, &mut connection.sockets);
+        self.pass_to_engine(slot, packet);
         self.look(slot);
     }
 
@@ -336,6 +338,7 @@ impl<D: Device> Stack<D> {
         };
         let connection = &mut self.connections[slot as usize];
         connection.listen(local, peer, from);
+        connection.recovery.reset(Offer::of(packet, self.tcp_mtu));
         connection.deadline = now.after(HALF_OPEN);
         let mut link = Link::with(&mut self.device, from, packet);
         let shown = connection.recovery.engine_time(now);

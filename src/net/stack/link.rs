@@ -89,6 +89,44 @@ fn engine_checksums(Offloads { verifies, fills, .. }: Offloads) -> phy::Checksum
     }
 }
 
+/// Gives the engine a bare ACK that the stack has made up. An answer is dropped, because the peer
+/// has not asked for it and the device may have no room.
+pub(super) struct Unanswered<'a>(pub(super) &'a [u8]);
+
+impl phy::Device for Unanswered<'_> {
+    type RxToken<'t>
+        = Received<'t>
+    where
+        Self: 't;
+    type TxToken<'t>
+        = Dropped
+    where
+        Self: 't;
+
+    fn receive(&mut self, _now: Instant) -> Option<(Received<'_>, Dropped)> {
+        Some((Received(self.0), Dropped))
+    }
+
+    fn transmit(&mut self, _now: Instant) -> Option<Dropped> {
+        None
+    }
+
+    fn capabilities(&self) -> DeviceCapabilities {
+        let mut capabilities = DeviceCapabilities::default();
+        capabilities.medium = Medium::Ip;
+        capabilities
+    }
+}
+
+pub(super) struct Dropped;
+
+impl phy::TxToken for Dropped {
+    fn consume<R, F: FnOnce(&mut [u8]) -> R>(self, length: usize, write: F) -> R {
+        // The answer to an ACK has no payload, and a TCP header has at most 60 bytes.
+        write(&mut [0; Ipv4Header::LEN + 60][..length])
+    }
+}
+
 pub(super) struct Received<'a>(&'a [u8]);
 
 impl phy::RxToken for Received<'_> {

@@ -18,15 +18,17 @@ mod feed;
 mod fuzz;
 mod ingress;
 mod link;
+mod neighbours;
 mod presence;
 mod recovery;
+mod retransmit;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::{BuildHasher as _, RandomState};
 use std::io;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::SocketAddrV4;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -47,6 +49,7 @@ pub use self::datagram_port::{DatagramPort, Unsent};
 use self::datagrams::DATAGRAMS_WAITING_MAX;
 use self::feed::Feed;
 use self::link::Link;
+use self::neighbours::Following;
 use self::presence::Announcing;
 use super::access::AccessList;
 use super::arp::{ArpPacket, Neighbours};
@@ -108,6 +111,7 @@ pub struct Stack<D> {
     mac: MacAddress,
     clock: Elapsed,
     neighbours: Neighbours,
+    following: Following,
     /// The TCP engine. It is used for all connections, each with its own socket set.
     engine: Interface,
     /// An empty socket set, with which the engine answers packets without a connection.
@@ -176,6 +180,7 @@ impl<D: Device> Stack<D> {
             mac,
             clock,
             neighbours: Neighbours::new(mac, network).with_fixed(&config.neighbours),
+            following: Following::default(),
             engine,
             nobody: SocketSet::new(Vec::new()),
             connections: StackConnection::many(
@@ -305,19 +310,21 @@ impl<D: Device> Stack<D> {
         let connection = &mut self.connections[slot as usize];
         let before = connection.phase;
         let alive = connection.look(slot, &mut self.events, now);
-        self.counters.opened +=
-            u64::from(before == Phase::HalfOpen && connection.phase == Phase::Open);
+        if before == Phase::HalfOpen && connection.phase == Phase::Open {
+            self.counters.opened += 1;
+            self.note_neighbour(slot);
+        }
         if !alive {
             self.release(slot);
             return;
         }
         let connection = &self.connections[slot as usize];
-        let recovery = connection.recovery;
+        let recovery = &connection.recovery;
         let due = self.engine.poll_at(recovery.engine_time(now), &connection.sockets);
         let due = due.filter(|_| connection.may_send());
         let due = due.map_or(Nanos::MAX, |at| recovery.real_time(at));
         let timer = due.min(connection.deadline).min(recovery.probe_at);
-        if due <= now {
+        if due <= now || recovery.is_due() {
             self.mark_dirty(slot);
         }
         if timer != Nanos::MAX {
@@ -380,21 +387,6 @@ impl<D: Device> Stack<D> {
             self.counters.tx_frames += port.flush() as u64;
         }
     }
-
-    /// The Ethernet address to which a datagram for `host` is sent. If it is unknown, it is
-    /// requested.
-    fn resolve(&mut self, host: Ipv4Addr) -> Option<MacAddress> {
-        if host.is_multicast() {
-            return Some(MacAddress::multicast(host));
-        }
-        let on_link = self.neighbours.network().contains(host);
-        let hop = if on_link { host } else { self.config.gateway? };
-        let (known, arp_request) = self.neighbours.find(hop, self.clock.now());
-        if let Some(arp_request) = arp_request {
-            send_arp(&mut self.device, MacAddress::BROADCAST, &arp_request);
-        }
-        known
-    }
 }
 
 fn send_arp<D: Device>(device: &mut D, to: MacAddress, packet: &ArpPacket) -> bool {
@@ -454,7 +446,7 @@ impl<D: Device> Transport for Stack<D> {
         self.announce();
         self.report_membership();
         self.first_stamp = None;
-        of_feed + self.run_timers() + self.ingress()
+        of_feed + self.run_timers() + self.ingress() + self.follow_neighbours()
     }
 
     fn next_event(&mut self) -> Option<NetEvent> {

@@ -4,7 +4,8 @@
 //! everything that proper clients do not send: `frames` tests single frames, `hostile` floods,
 //! `forged` forged addresses and numbers, `admission` access lists and rates. `presence` tests
 //! opening and shutting, `loss` the delay caused by lost frames, `scale` ten thousand connections,
-//! `marks` VLANs and the feed's own way, and `shards` several stacks of one device.
+//! `marks` VLANs and the feed's own way, and `shards` several stacks of one device. `recovery`
+//! tests busy sessions and replays on a bad `line`, and `paths` changes of the path.
 
 mod admission;
 pub(super) mod by_hand;
@@ -13,13 +14,18 @@ mod forged;
 mod frames;
 mod groups;
 mod hostile;
+mod line;
 mod loss;
 mod lossy;
 mod marks;
 mod offload;
+mod paths;
 mod presence;
+mod recovery;
 mod scale;
 mod shards;
+
+use std::net::Ipv4Addr;
 
 use smoltcp::iface::{PollResult, SocketHandle};
 use smoltcp::socket::tcp::{Socket, SocketBuffer, State};

@@ -1,0 +1,165 @@
+//! Passes a connection's segments to and from the TCP engine, and makes the engine follow the
+//! decisions of `recovery`.
+//!
+//! The engine has no calls for that, so it gets the input to which any TCP responds as wanted:
+//!
+//! | wanted | input |
+//! |---|---|
+//! | retransmit the oldest segment | three duplicate ACKs |
+//! | retransmit everything | a time after its timeout |
+//! | keep to a congestion window | an ACK with that window |
+//!
+//! These ACKs never acknowledge more than the peer has, so a wrong decision cannot lose a byte.
+
+use std::net::SocketAddrV4;
+
+use smoltcp::iface::PollResult;
+use smoltcp::socket::tcp::State;
+
+use super::Stack;
+use super::connection::Phase;
+use super::link::{Link, Unanswered};
+use super::recovery::Repeat;
+use crate::device::Device;
+use crate::ethernet::MacAddress;
+use crate::tcp::{Acknowledgment, bare_ack};
+
+impl<D: Device> Stack<D> {
+    /// Passes a packet to the engine, which may answer it.
+    pub(super) fn pass_to_engine(&mut self, slot: u32, packet: &[u8]) {
+        let connection = &mut self.connections[slot as usize];
+        let mut link = Link::with(&mut self.device, connection.neighbour, packet)
+            .noting(&mut connection.progress);
+        let shown = connection.recovery.engine_time(self.clock.now());
+        self.engine.poll_ingress_single(shown, &mut link, &mut connection.sockets);
+    }
+
+    /// Passes `packet` with the peer's `segment` to the engine, and learns from it about the path.
+    pub(super) fn receive_segment(
+        &mut self,
+        slot: u32,
+        from: MacAddress,
+        packet: &[u8],
+        segment: &[u8],
+    ) {
+        let Some(ack) = Acknowledgment::parse(segment) else { return };
+        if self.connections[slot as usize].neighbour != from {
+            self.follow_peer(slot, from, packet, &ack);
+        }
+        let (unread, queued) = self.connections[slot as usize].queues();
+        self.pass_to_engine(slot, packet);
+
+        let connection = &mut self.connections[slot as usize];
+        if connection.recovery.lift_limit() {
+            connection.socket_mut().set_nagle_enabled(false);
+        }
+        // The engine's queues show what it has accepted.
+        let (now_unread, now_queued) = connection.queues();
+        let (next, now) = (connection.progress.next(), self.clock.now());
+        let recovery = &mut connection.recovery;
+        recovery.received = recovery.received.wrapping_add(now_unread.saturating_sub(unread));
+        if now_queued < queued {
+            recovery.advanced(queued - now_queued, next, now);
+        }
+        if ack.number != recovery.oldest {
+            return;
+        }
+        let window = std::mem::replace(&mut recovery.window, ack.window);
+        let is_duplicate = ack.is_bare
+            && (now_queued, ack.window) == (queued, window)
+            && window > 0
+            && recovery.in_flight(next) > 0;
+        if is_duplicate || ack.has_options() {
+            recovery.read(&ack, is_duplicate, next, now);
+        }
+        if is_duplicate {
+            self.reset_duplicates(slot);
+        }
+    }
+
+    /// Lets the engine send one segment, for which the device must have room. Returns whether it
+    /// had one.
+    pub(super) fn send_segment(&mut self, slot: u32) -> bool {
+        let is_asked = self.connections[slot as usize].recovery.is_alert() && self.steer(slot);
+        let now = self.clock.now();
+        let connection = &mut self.connections[slot as usize];
+        let shown = connection.recovery.engine_time(now);
+        let before = connection.progress;
+        let mut link =
+            Link::to(&mut self.device, connection.neighbour).noting(&mut connection.progress);
+        if self.engine.poll_egress(shown, &mut link, &mut connection.sockets) == PollResult::None {
+            return false;
+        }
+        let (progress, recovery) = (&connection.progress, &mut connection.recovery);
+        let repeats = progress.repeats_since(&before);
+        self.counters.repeated += u64::from(repeats);
+        if connection.phase == Phase::HalfOpen {
+            recovery.answered(progress.next(), progress.expected(), now);
+            return true;
+        }
+        if repeats > 0 && !is_asked {
+            recovery.timed_out(before.next(), now);
+        }
+        if progress.has_advanced(&before) {
+            recovery.sent(progress.next(), now);
+        }
+        true
+    }
+
+    /// Prepares the engine for its next segment. Returns whether that is to be a retransmission.
+    fn steer(&mut self, slot: u32) -> bool {
+        let connection = &mut self.connections[slot as usize];
+        let (next, (_, queued)) = (connection.progress.next(), connection.queues());
+        let repeat = connection.recovery.take_due(queued, next, self.clock.now());
+        if !connection.awaits_acknowledgment() {
+            return false;
+        }
+        let window = connection.recovery.window;
+        match repeat {
+            Some(Repeat::All) => connection.recovery.expire(),
+            Some(Repeat::Oldest) => {
+                self.reset_duplicates(slot);
+                self.acknowledge(slot, &[window; 3]);
+            }
+            None => {}
+        }
+        let connection = &mut self.connections[slot as usize];
+        if let Some(limit) = connection.recovery.take_limit(queued) {
+            // Otherwise the rest of the window would be filled with ever shorter segments.
+            connection.socket_mut().set_nagle_enabled(true);
+            self.acknowledge(slot, &[limit]);
+        }
+        repeat.is_some()
+    }
+
+    /// Resets the engine's count of duplicate ACKs by a window update, so that it makes a fast
+    /// retransmit when it is asked to, and only then.
+    fn reset_duplicates(&mut self, slot: u32) {
+        let window = self.connections[slot as usize].recovery.window;
+        self.acknowledge(slot, &[if window == 1 { 2 } else { 1 }, window]);
+    }
+
+    /// Repeats the peer's last ACK to the engine, once with each of `windows`.
+    fn acknowledge(&mut self, slot: u32, windows: &[u16]) {
+        let connection = &mut self.connections[slot as usize];
+        let has_ended = match connection.socket().state() {
+            State::Established | State::FinWait1 => false,
+            State::CloseWait | State::Closing => true,
+            // In LAST-ACK the engine ignores duplicate ACKs, so only its timeout is left.
+            _ => return,
+        };
+        let recovery = &connection.recovery;
+        let numbers = (recovery.received.wrapping_add(has_ended.into()), recovery.oldest);
+        let ends =
+            (connection.peer, SocketAddrV4::new(self.config.address, self.config.listen_port));
+        let shown = recovery.engine_time(self.clock.now());
+        for &window in windows {
+            let packet = bare_ack(ends, numbers, window);
+            self.engine.poll_ingress_single(
+                shown,
+                &mut Unanswered(&packet),
+                &mut connection.sockets,
+            );
+        }
+    }
+}
