@@ -101,12 +101,7 @@ pub(crate) fn require_taps() {
 /// Runs `connect`, and returns its result with the number of SYNs that the kernel of this network
 /// namespace repeated meanwhile.
 pub(crate) fn repeated_syns<T>(connect: impl FnOnce() -> T) -> (T, u64) {
-    let repeated = || -> u64 {
-        let table = fs::read_to_string("/proc/net/netstat").unwrap();
-        let mut rows = table.lines().map(|line| line.split(' '));
-        let mut columns = rows.next().unwrap().zip(rows.next().unwrap());
-        columns.find(|(name, _)| *name == "TCPSynRetrans").unwrap().1.parse().unwrap()
-    };
+    let repeated = || rialto_lab::network::tcp_counter("TCPSynRetrans").unwrap();
     let before = repeated();
     (connect(), repeated() - before)
 }
@@ -136,7 +131,12 @@ pub(crate) fn now() -> Nanos {
 
 /// Polls, echoes on all connections, and closes those that the peer has closed.
 pub(crate) fn echo(stack: &mut impl Transport) {
-    stack.poll(now());
+    echo_at(stack, now());
+}
+
+/// Like [`echo`], with the caller's clock.
+pub(crate) fn echo_at(stack: &mut impl Transport, now: Nanos) {
+    stack.poll(now);
     while let Some(event) = stack.next_event() {
         match event {
             NetEvent::Readable(id) | NetEvent::Writable(id) => send_back(stack, id),

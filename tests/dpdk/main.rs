@@ -6,6 +6,8 @@ mod cluster;
 #[cfg(feature = "dpdk")]
 mod lab;
 #[cfg(feature = "dpdk")]
+mod loss;
+#[cfg(feature = "dpdk")]
 mod memif;
 #[cfg(feature = "dpdk")]
 mod network;

@@ -12,6 +12,7 @@
 mod children;
 pub mod cluster;
 pub mod files;
+mod loss;
 pub mod nodes;
 pub mod site;
 
@@ -26,6 +27,7 @@ use std::{env, thread};
 
 pub(crate) use children::tail;
 pub use children::{Children, ProcessId, Said};
+pub use loss::{lose_segments, tcp_counter};
 pub use rialto_admin::error::LabError;
 use rialto_client::Credentials;
 use rialto_config::secrets::PortSecrets;

@@ -68,7 +68,7 @@ counter_set! {
         linger_expired,
         /// Segments retransmitted.
         repeated,
-        /// Last segments retransmitted before the engine's timeout.
+        /// Retransmissions before the engine's timeout, because an ACK was overdue.
         tail_probes,
         /// Resets sent for segments without a connection.
         rst_sent,
