@@ -104,6 +104,9 @@ enum Bench {
     /// Run the broker of the wire bench.
     #[command(hide = true)]
     WireClient(wire::ClientArgs),
+    /// Run the broker of the wire bench with --loss.
+    #[command(hide = true)]
+    LossClient(wire::LossClientArgs),
     /// Run a program on this host for the bench of another host.
     #[command(hide = true)]
     Remote,
@@ -156,6 +159,7 @@ fn run(bench: &Bench) -> Result<(), BenchError> {
         Bench::Describe(args) => wire::describe(args),
         Bench::StoreReader(args) => store::run_reader(args),
         Bench::WireClient(args) => wire::run_client(args),
+        Bench::LossClient(args) => wire::run_loss_client(args),
         Bench::Training(args) => training::run(args),
         Bench::RateClient(args) => wire::run_rate_client(args),
         #[cfg(feature = "dpdk")]

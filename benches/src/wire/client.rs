@@ -189,7 +189,7 @@ fn measure<W: Wire>(
     let mut alive_at = Instant::now();
     let (others, login_ns) = login_at_once(args.first + 1..=last, connect, &credentials)?;
     sessions.extend(others);
-    let greedy = args.greedy.then(|| Session::login(connect(None)?, credentials(last + 1)?));
+    let greedy = args.greedy.then(|| Session::login(connect(None)?, credentials(last + 1)?, 0));
     let mut greedy = greedy.transpose()?.map(Greedy::new);
     let mut echoes = Vec::new();
     for port in args.echo_port.into_iter().flat_map(|first| first..first + args.echoes) {
@@ -265,7 +265,7 @@ fn login_at_once<W: Wire>(
     }
     let start = Instant::now();
     for (session, credentials) in &mut sessions {
-        session.asks(*credentials)?;
+        session.asks(*credentials, 0)?;
     }
     let mut logged_in = Vec::with_capacity(sessions.len());
     for (mut session, _) in sessions {
@@ -294,9 +294,18 @@ pub(super) fn login_when_open<W: Wire>(
     connect: &mut impl FnMut(Option<u16>) -> Result<W, BenchError>,
     credentials: Credentials,
 ) -> Result<Session<W>, BenchError> {
+    login_from(connect, credentials, 0)
+}
+
+/// Repeats a login that asks for the stream from `sequence` on, until it is accepted.
+pub(super) fn login_from<W: Wire>(
+    connect: &mut impl FnMut(Option<u16>) -> Result<W, BenchError>,
+    credentials: Credentials,
+    sequence: u64,
+) -> Result<Session<W>, BenchError> {
     let start = Instant::now();
     loop {
-        match Session::login(connect(None)?, credentials) {
+        match Session::login(connect(None)?, credentials, sequence) {
             Err(BenchError::Client(ClientError::Refused(_))) if start.elapsed() < ANSWER_MAX => {
                 std::thread::sleep(PAUSE_OPENING);
             }
@@ -355,18 +364,18 @@ impl<W: Wire> Session<W> {
         Self { wire, received: Vec::new(), last: 0 }
     }
 
-    fn login(wire: W, credentials: Credentials) -> Result<Self, BenchError> {
+    fn login(wire: W, credentials: Credentials, sequence: u64) -> Result<Self, BenchError> {
         let mut session = Self::over(wire);
-        session.asks(credentials)?;
+        session.asks(credentials, sequence)?;
         session.is_let_in()?;
         Ok(session)
     }
 
-    fn asks(&mut self, credentials: Credentials) -> Result<(), BenchError> {
+    fn asks(&mut self, credentials: Credentials, sequence: u64) -> Result<(), BenchError> {
         let Credentials { name, secret } = credentials;
         let session = SessionId::BLANK;
         let heartbeat_timeout_ms = Some(HEARTBEAT_TIMEOUT_MS);
-        let login = LoginRequest { name, secret, session, sequence: 0, heartbeat_timeout_ms };
+        let login = LoginRequest { name, secret, session, sequence, heartbeat_timeout_ms };
         let mut packet = [0; soup::LOGIN_REQUEST_BYTES_MAX];
         let size = login.emit(&mut packet);
         self.wire.send(&packet[..size])

@@ -21,6 +21,8 @@ mod flood_ring;
 mod greedy;
 mod hosts;
 mod inside;
+mod loss;
+mod loss_client;
 mod place;
 mod rate;
 mod rate_client;
@@ -53,6 +55,7 @@ pub(crate) use flood_generator::{Args as FloodGeneratorArgs, run as run_flood_ge
 #[cfg(feature = "dpdk")]
 pub(crate) use flood_ring::{Args as FloodRingArgs, run as run_flood_ring};
 pub(crate) use hosts::{DescribeArgs, describe};
+pub(crate) use loss_client::{Args as LossClientArgs, run as run_loss_client};
 pub(crate) use rate::{Args as RateArgs, run as run_rate};
 pub(crate) use rate_client::{Args as RateClientArgs, run as run_rate_client};
 pub(crate) use remote::serve as run_remote;
@@ -63,6 +66,7 @@ pub(crate) use sessions::{Args as SessionsArgs, run as run_sessions};
 #[command(after_help = "Examples:\n  \
     rialto bench wire\n  \
     rialto bench wire --json --backends dpdk,kernel\n  \
+    rialto bench wire --loss 1\n  \
     rialto bench wire --device net_af_xdp0,iface=rialto0     as root\n  \
     rialto bench wire --remote 'ssh broker rialto' --address 10.9.0.1 --remote-address 10.9.0.2 \
     --card 0000:03:00.0 --report wire.json\n\n\
@@ -90,6 +94,10 @@ pub(crate) struct Args {
     /// Keep the node's packet buffers in huge pages. 64 pages of 2 MiB must be free.
     #[arg(long, conflicts_with = "remote")]
     hugepages: bool,
+    /// Lose this share of the TCP segments in each direction, and measure a busy session and a
+    /// replay instead, over DPDK and over kernel sockets.
+    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=10), conflicts_with = "remote")]
+    loss: Option<u8>,
     /// The cores of the node and of the client.
     #[arg(long, value_name = "NODE,CLIENT", value_parser = cores, default_value = "0,1")]
     cores: Cores,
@@ -144,10 +152,13 @@ impl Link {
 
 /// Runs the bench.
 pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
-    let Args { options, rounds, samples, backends, device, hugepages, cores, hosts } = args;
+    let Args { options, rounds, samples, backends, device, hugepages, loss, cores, hosts } = args;
     let each = (options.at_most(*rounds, 5), options.at_most(*samples, 500));
     let in_lab = Place { hugepages: *hugepages, ..Place::in_lab(device, *cores) };
     hosts.run(options, (in_lab, backends), |place, backends, scratch| {
+        if let Some(percent) = *loss {
+            return loss::run(place, backends, percent, each, scratch);
+        }
         let mut report = Report::new(place.host()?, each, place.cores);
         for &backend in backends {
             eprintln!("bench: {}", backend.name());

@@ -106,6 +106,21 @@ fn orders_are_measured_with_one_session_and_with_many() {
 }
 
 #[test]
+fn a_busy_session_and_a_replay_are_measured_on_a_lossy_wire() {
+    let result = bench(&["--loss", "5"]);
+    for backend in ["dpdk", "kernel"] {
+        let figures = &result[backend];
+        for key in ["order_p90_us", "replay_ms", "broker_retransmitted", "broker_out_of_order"] {
+            assert!(positive(&figures[key]), "{key} in {figures}");
+        }
+        // 5,000 acceptances.
+        assert!(figures["replayed_bytes"].as_u64().unwrap() > 300_000, "{figures}");
+    }
+    let ratios = &result["dpdk_over_kernel"];
+    assert!(ratios["order_p90"].is_f64() && ratios["replay"].is_f64(), "{result}");
+}
+
+#[test]
 fn orders_are_measured_over_af_xdp() {
     let user = fs::metadata("/proc/self").unwrap().uid();
     assert_eq!(user, 0, "net_af_xdp loads a program into the kernel: run this test as root");
