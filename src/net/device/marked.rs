@@ -41,7 +41,7 @@ impl Marking {
         let plain = &mut frame[self.tag_bytes()..];
         let written = write(plain);
         if self.dscp != 0 {
-            change_header(plain, |header| header[1] = self.dscp << 2);
+            set_dscp(plain, self.dscp);
         }
         if self.is_tagged() {
             let control = u16::from(self.priority.unwrap_or(0)) << 13 | self.vlan;
@@ -60,15 +60,15 @@ impl Marking {
     }
 }
 
-/// Changes the header of a frame with an IPv4 packet, and corrects its checksum.
-fn change_header(frame: &mut [u8], change: impl FnOnce(&mut [u8])) {
+/// Sets the DSCP of a frame with an IPv4 packet, and corrects the checksum of its header.
+fn set_dscp(frame: &mut [u8], dscp: u8) {
     let (head, packet) = frame.split_at_mut(EthernetHeader::LEN);
     if head[ADDRESS_BYTES..] != ETHER_TYPE_IPV4.to_be_bytes() {
         return;
     }
     let length = usize::from(packet[0] & 0x0f) * 4;
     let header = &mut packet[..length];
-    change(header);
+    header[1] = dscp << 2;
     header[10..12].fill(0);
     let sum = checksum(sum(0, header));
     header[10..12].copy_from_slice(&sum.to_be_bytes());
@@ -79,12 +79,17 @@ const UNFRAGMENTED_BYTES_MAX: usize = EthernetHeader::LEN + 576;
 
 /// Lets routers fragment a frame's packet: clears "don't fragment", and gives it the next
 /// identification. Unlike path MTU discovery this needs no ICMP, and also serves multicast.
+/// Only IPv4 makes frames long enough for this.
+#[inline]
 fn allow_fragments(frame: &mut [u8], identification: &mut u16) {
     *identification = identification.wrapping_add(1);
-    change_header(frame, |header| {
-        header[4..6].copy_from_slice(&identification.to_be_bytes());
-        header[6] = 0;
-    });
+    let header = &mut frame[EthernetHeader::LEN..][..12];
+    // The checksum is corrected by the difference (RFC 1624).
+    let without = |at: usize| u32::from(!u16::from_be_bytes([header[at], header[at + 1]]));
+    let sum = without(10) + without(4) + without(6) + u32::from(*identification);
+    [header[4], header[5]] = identification.to_be_bytes();
+    [header[6], header[7]] = [0, 0];
+    [header[10], header[11]] = checksum(sum).to_be_bytes();
 }
 
 /// A device whose sent frames are marked. Received frames keep their tags.

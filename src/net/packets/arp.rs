@@ -261,7 +261,7 @@ impl Neighbours {
         }
     }
 
-    /// The entry of a host that was heard, created unless the host is fixed or all entries are used.
+    /// The entry of a host that was heard, created unless it is fixed or all entries are used.
     fn admit(&mut self, host: Ipv4Addr) -> Option<&mut Neighbour> {
         if self.fixed.contains_key(&host) {
             return None;

@@ -35,9 +35,6 @@ impl<D: Device> Stack<D> {
                 // Keep the slot a little longer, so that the reset can be sent. It needs no answer.
                 connection.abort(now.after(LINGER));
             }
-            if connection.recovery.probe_at <= now {
-                self.probe(slot);
-            }
             // Often the timer's cause is gone meanwhile, and there is nothing to send.
             self.look(slot);
         }
@@ -69,6 +66,10 @@ impl<D: Device> Stack<D> {
             self.counters.visits += 1;
             if connection.phase == Phase::Free {
                 continue;
+            }
+            // Not with the timers, because after a stall the ACK is among the frames read since.
+            if connection.recovery.probe_at <= self.clock.now() {
+                self.probe(slot);
             }
             let sent = self.turn(slot, EGRESS_SEGMENTS_PER_TURN_MAX.min(left));
             // A turn without a segment also counts, because it takes time.

@@ -324,7 +324,7 @@ impl<D: Device> Stack<D> {
         let due = due.filter(|_| connection.may_send());
         let due = due.map_or(Nanos::MAX, |at| recovery.real_time(at));
         let timer = due.min(connection.deadline).min(recovery.probe_at);
-        if due <= now || recovery.is_due() {
+        if due <= now || recovery.probe_at <= now || recovery.is_due() {
             self.mark_dirty(slot);
         }
         if timer != Nanos::MAX {

@@ -213,6 +213,10 @@ impl Recovery {
         }
         (detail.duplicates, detail.probes, detail.copies) = (0, 0, 0);
         (detail.due, detail.moved_at) = (None, now);
+        // The gap has closed before anything was retransmitted.
+        if let Some(undo) = detail.undo.take_if(|undo| undo.copies == 0) {
+            detail.congestion = undo.congestion;
+        }
         detail.congestion.take_if(|congestion| congestion.until <= now);
         if let Some(Congestion { window, .. }) = &mut detail.congestion {
             // One segment more for each window that arrives (RFC 5681 3.1).

@@ -86,13 +86,23 @@ fn assert_single_answers_are_sent_once(line: &mut Line) {
 
 #[test]
 fn a_segment_that_was_only_overtaken_is_not_taken_for_a_loss() {
-    let mut line = Line::new(Nanos::from_millis(1));
-    line.order();
-    line.order();
-    let overtaken = line.under_way.pop_front().unwrap();
-    line.under_way.push_back((overtaken.0.after(ROUND_TRIP), overtaken.1, overtaken.2));
-    assert_single_answers_are_sent_once(&mut line);
-    assert_eq!(line.repeated(), 1);
+    for (later, repeated) in [(STEP, 0), (ROUND_TRIP, 1)] {
+        let mut line = Line::new(Nanos::from_millis(1));
+        line.order();
+        line.order();
+        let overtaken = line.under_way.pop_front().unwrap();
+        line.under_way.push_back((overtaken.0.after(later), overtaken.1, overtaken.2));
+        assert_single_answers_are_sent_once(&mut line);
+        assert_eq!(line.repeated(), repeated);
+    }
+}
+
+#[test]
+fn an_ack_that_waited_during_a_stall_prevents_the_probe() {
+    let mut line = Line::new(ROUND_TRIP);
+    line.deliver(2 * MSS);
+    line.bench.answers_at(QUIET, QUIET);
+    assert_eq!((line.repeated(), line.bench.stack.counters.tail_probes), (0, 0));
 }
 
 #[test]
