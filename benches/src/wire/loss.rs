@@ -43,7 +43,8 @@ pub(super) fn run(
     let mut json = json!({ "host": host, "loss_percent": percent });
     let mut lines = vec![
         format!(
-            "{percent} % of segments lost each way; {rounds} rounds of {samples} orders, {RATE} a second\n"
+            "{percent} % of segments lost each way; {rounds} rounds of {samples} orders, \
+             {RATE} a second\n"
         ),
         row("", KEYS.map(|(key, _)| key.replace('_', " "))),
     ];

@@ -96,7 +96,8 @@ pub(crate) struct Args {
     hugepages: bool,
     /// Lose this share of the TCP segments in each direction, and measure a busy session and a
     /// replay instead, over DPDK and over kernel sockets.
-    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=10), conflicts_with = "remote")]
+    #[arg(long, value_name = "PERCENT", conflicts_with = "remote",
+        value_parser = clap::value_parser!(u8).range(0..=10))]
     loss: Option<u8>,
     /// The cores of the node and of the client.
     #[arg(long, value_name = "NODE,CLIENT", value_parser = cores, default_value = "0,1")]
