@@ -2,11 +2,12 @@
 //! of the engine that accesses the logs.
 
 use std::fmt;
+use std::sync::Arc;
 
 use rialto_event_store::{Reader, StoreError, Writer};
 use rialto_protocol::types::command::{CommandHeader, StateHash};
 use rialto_protocol::types::{FrameHeader, FrameSink, Line, Nanos, Position, Record as _};
-use rialto_runtime::agent::{Agent, AgentError, Alarm, Step, Tracer, WorkResult};
+use rialto_runtime::agent::{Agent, AgentError, Alarm, Progress, Step, Tracer, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::info;
 use rialto_runtime::ring::Producer;
@@ -31,6 +32,7 @@ pub struct EngineAgent {
     proposed: Option<StateSample>,
     alarm: Alarm,
     tracer: Tracer,
+    progress: Arc<Progress>,
     published: CounterBlock,
     /// For [`FastPathCounters`].
     fast_path: CounterBlock,
@@ -148,6 +150,7 @@ impl EngineAgent {
             proposed: None,
             alarm: Alarm::default(),
             tracer: Tracer::default(),
+            progress: Arc::default(),
             published,
             fast_path: CounterBlock::none(),
         };
@@ -194,6 +197,13 @@ impl EngineAgent {
     #[must_use]
     pub fn counting_fast_path(self, fast_path: CounterBlock) -> Self {
         Self { fast_path, ..self }
+    }
+
+    /// Tells the gateways which frames are applied.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sharing(self, progress: Arc<Progress>) -> Self {
+        Self { progress, ..self }
     }
 
     /// Reports to `tracer` when the traced order is committed and applied.
@@ -261,6 +271,7 @@ impl Agent for EngineAgent {
             }
             self.engine.apply(frame.header, frame.payload, &mut self.events)?;
             self.events.commit(self.engine.chain().end);
+            self.progress.applied.set(frame.header.index);
             self.tracer.reach(Step::Applied);
             work += 1;
         }

@@ -104,12 +104,24 @@ impl Reader {
     /// which the reader can continue; [`StoreError::Unreadable`] if the frame is missing or
     /// damaged; or an error of the operating system.
     pub fn next_frame(&mut self) -> Result<Option<Frame<'_>>, StoreError> {
+        self.next_frame_if(|_| true)
+    }
+
+    /// As [`Reader::next_frame`], but a frame that is not `wanted` stays the next one.
+    #[doc(hidden)]
+    pub fn next_frame_if(
+        &mut self,
+        wanted: impl FnOnce(&Frame<'_>) -> bool,
+    ) -> Result<Option<Frame<'_>>, StoreError> {
         if self.end >= self.log.committed() {
             return Ok(None);
         }
         let start = self.log.next_start(self.end);
         let segment = hold(&self.log, &mut self.following, start)?;
         let frame = frame_at(&self.log, segment, start)?;
+        if !wanted(&frame) {
+            return Ok(None);
+        }
         if self.log.memory.committed().is_none() {
             self.proven = Some(prove(&self.log, &frame, self.proven)?);
         }

@@ -4,16 +4,19 @@
 //! session. The event log is the only buffer: a session that cannot take its next message now gets
 //! it from the log later. Nothing is sent before the start of this node's term is in the event log.
 
-use rialto_event_store::{Reader, StoreError};
-use rialto_net::{Datagram, Transport};
+use std::sync::Arc;
+
+use rialto_event_store::{Frame, Reader, StoreError};
+use rialto_net::Transport;
 use rialto_protocol::types::event::DayStarted;
 use rialto_protocol::types::{Nanos, PortKind, Position, Standing};
-use rialto_runtime::agent::{Agent, AgentError, Leads, WorkResult};
+use rialto_runtime::agent::{Agent, AgentError, Leads, Progress, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _};
 use rialto_runtime::log::info;
 use rialto_runtime::ring;
 
 use super::core::{Core, Day};
+use super::feed::{Embargo, Relay};
 use super::ports::Ports;
 use super::{GatewayConfig, GatewayCounters};
 
@@ -22,15 +25,16 @@ const FRAMES_PER_CYCLE_MAX: usize = 8;
 /// Event frames read in one duty cycle before the gateway serves, when no session waits for
 /// answers.
 const PAST_FRAMES_PER_CYCLE_MAX: usize = 1_024;
-/// Datagrams of other stages sent in one duty cycle.
-const DATAGRAMS_PER_CYCLE_MAX: usize = 32;
 
 /// The stage between sessions and the logs.
 #[derive(Debug)]
 pub struct Gateway<T: Transport> {
     transport: T,
-    /// Datagrams of other stages that leave through this gateway's device.
-    datagrams: Option<ring::Consumer>,
+    /// The feed, if it leaves through this gateway's device.
+    relay: Option<Relay>,
+    /// `None` if reports do not wait for the feed.
+    embargo: Option<Embargo>,
+    progress: Arc<Progress>,
     tail: Reader,
     core: Core,
     published: CounterBlock,
@@ -54,7 +58,17 @@ impl<T: Transport> Gateway<T> {
     ) -> Self {
         let mut core = Core::new(config, commands, history);
         core.awaits_day = tail.position() > Position::FIRST;
-        Self { transport, datagrams, tail, core, published }
+        let (relay, progress) = (datagrams.map(Relay::new), Arc::default());
+        Self { transport, relay, embargo: None, progress, tail, core, published }
+    }
+
+    /// Makes commands wait for a slow engine, and reports of trades for the feed. The sequencer,
+    /// the engine, the publisher and the gateway that sends the feed must all share `progress`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn following(self, progress: Arc<Progress>) -> Self {
+        let embargo = (self.core.config.serves != PortKind::Admin).then(Embargo::default);
+        Self { embargo, progress, ..self }
     }
 
     /// Continues from a known state instead of reading the event log from its start. `standing`
@@ -99,7 +113,7 @@ impl<T: Transport> Gateway<T> {
     fn publish(&mut self, now: Nanos) {
         self.transport.publish(now);
         if self.published.is_due(now) {
-            self.core.counters.ring_lines = self.core.commands.waiting() as u64;
+            self.core.counters.ring_lines = self.core.commands.ring_lines() as u64;
             self.core.counters.publish(&mut self.published);
         }
     }
@@ -110,26 +124,11 @@ impl<T: Transport> Gateway<T> {
         &self.core.counters
     }
 
-    /// Drops datagrams queued during an earlier leadership: they are outdated.
-    fn drop_datagrams(&mut self) {
-        let Some(ring) = &mut self.datagrams else { return };
-        while ring.peek().is_some() {
-            ring.pop();
-        }
-    }
-
-    fn relay_datagrams(&mut self) -> usize {
-        let Some(ring) = &mut self.datagrams else { return 0 };
-        for sent in 0..DATAGRAMS_PER_CYCLE_MAX {
-            let Some(message) = ring.peek() else { return sent };
-            if let Some((to, payload)) = Datagram::read(message)
-                && !self.transport.queue_datagram(to, payload)
-            {
-                return sent;
-            }
-            ring.pop();
-        }
-        DATAGRAMS_PER_CYCLE_MAX
+    fn relay_feed(&mut self) -> usize {
+        let Self { transport, relay: Some(relay), progress, tail, core, .. } = self else {
+            return 0;
+        };
+        relay.send(transport, progress, tail.position(), core.now)
     }
 }
 
@@ -143,13 +142,18 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
 
     fn do_work(&mut self, now: Nanos) -> WorkResult {
         let (mut work, mut is_all) = (0, false);
-        let frames_max = if self.core.leadership.serves() {
-            FRAMES_PER_CYCLE_MAX
-        } else {
-            PAST_FRAMES_PER_CYCLE_MAX
-        };
+        self.core.now = now;
+        let serves = self.core.leadership.serves();
+        let frames_max = if serves { FRAMES_PER_CYCLE_MAX } else { PAST_FRAMES_PER_CYCLE_MAX };
+        // Other answers leave before the feed, so that they do not wait for its send.
+        let trade_waits = serves && self.embargo.as_ref().is_some_and(|embargo| embargo.holds);
+        let relayed = if trade_waits { self.relay_feed() } else { 0 };
         for _ in 0..frames_max {
-            let Some(frame) = self.tail.next_frame()? else {
+            let embargo = self.embargo.as_mut().filter(|_| serves);
+            let may_pass = |it: &Frame<'_>| {
+                embargo.is_none_or(|embargo| embargo.lets_pass(it, &self.progress))
+            };
+            let Some(frame) = self.tail.next_frame_if(may_pass)? else {
                 is_all = true;
                 break;
             };
@@ -180,12 +184,12 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
             traces.flushed(now, |stamp| self.transport.arrival(stamp));
         }
         work += self.core.catch_up(&mut self.transport, now);
-        work += self.core.report_departures(now);
-        work += self.relay_datagrams();
+        work += relayed + self.relay_feed();
         self.core.run_timers(&mut self.transport, now);
         self.core.send_datagrams(&mut self.transport);
         work += self.transport.flush(now);
         self.publish(now);
+        self.core.commands.advance(&self.progress, self.tail.position(), || self.tail.committed());
         self.core.follow_networks(&mut self.transport);
         // Reading the network comes last, so that a new order reaches the ring, and the next stage,
         // without other work in between.
@@ -199,9 +203,8 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
             traces.received();
         }
         work += received;
-        work += self.core.take_net_events(&mut self.transport, now);
-        work += self.core.take_datagrams(&mut self.transport, now);
-        work += self.core.serve_waiting(&mut self.transport, now);
+        work += self.core.take_arrivals(&mut self.transport, now);
+        work += self.core.read_arrivals(&mut self.transport);
         Ok(work)
     }
 
@@ -209,7 +212,11 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
         for connection in self.core.connections.iter_mut().filter_map(Option::take) {
             connection.link.close(&mut self.transport);
         }
-        self.relay_datagrams();
+        self.relay_feed();
+        if self.relay.is_some() {
+            // Gateways that stop later have no feed to wait for.
+            self.progress.public.set(u64::MAX);
+        }
         self.transport.flush(self.core.now);
         self.publish(Nanos::MAX);
         info!(gateway = self.name(), transport = ?self.transport, "transport closed");
@@ -220,13 +227,14 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
 
 impl<T: Transport + std::fmt::Debug> Leads for Gateway<T> {
     fn lead(&mut self, term: u32) {
-        self.drop_datagrams();
+        self.relay.iter_mut().for_each(Relay::clear);
         self.core.leadership.lead(term);
     }
 
     fn follow(&mut self) {
         self.core.leave_all(&mut self.transport);
         self.transport.shut();
-        self.drop_datagrams();
+        self.relay.iter_mut().for_each(Relay::clear);
+        self.embargo = self.embargo.take().map(|_| Embargo::default());
     }
 }

@@ -8,6 +8,7 @@ use rialto_protocol::types::event::EventHeader;
 use rialto_protocol::types::{Epoch, Nanos, PortId, Position};
 use rialto_protocol::wire::soup::LoginRequest;
 
+use super::arrivals::Input;
 use super::link::Link;
 use super::ports::{CHECKPOINT_INTERVAL, Stream};
 use super::session::Session;
@@ -32,8 +33,7 @@ pub(super) struct ClientConnection {
     pub(super) is_late: bool,
     /// The participant has closed its sending direction.
     pub(super) ended: bool,
-    /// Whether the connection is in the queue of connections with unread input.
-    pub(super) queued: bool,
+    pub(super) input: Input,
     /// When the session reads on in the log.
     pub(super) turn: Turn,
 }
@@ -48,7 +48,7 @@ pub(super) enum LoginState {
     /// No login was accepted yet.
     None,
     /// The login is authorized but cannot be decided yet, because the port was taken over a moment
-    /// ago or the command ring was full. It is tried again at `not_before`.
+    /// ago or earlier messages wait. It is tried again at `not_before`.
     Held { login: LoginRequest, not_before: Nanos },
     /// The `PortUp` command is on its way through the log.
     Sequencing { port: PortId, sequence: u64 },
@@ -117,7 +117,7 @@ impl ClientConnection {
             ending: false,
             is_late: false,
             ended: false,
-            queued: false,
+            input: Input::default(),
             turn: Turn::None,
         }
     }

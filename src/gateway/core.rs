@@ -8,17 +8,17 @@ use std::collections::VecDeque;
 use rialto_event_store::Reader;
 use rialto_net::{ConnectionId, Transport, Wheel};
 use rialto_protocol::types;
-use rialto_protocol::types::command::{CommandHeader, PortDown};
 use rialto_protocol::types::{
-    DownReason, Epoch, Line, Nanos, PortId, RECORD_LINES_MAX, Record, Rules, SessionId, Standing,
+    DownReason, Line, Nanos, RECORD_LINES_MAX, Rules, SessionId, Standing,
 };
 use rialto_runtime::log::info;
 use rialto_runtime::ring;
 
 use super::admission::Admission;
+use super::arrivals::{Arrivals, Item};
 use super::connection::{ClientConnection, LoginState, Turn};
 use super::inbound::Market;
-use super::intake::{Streak, shard_and_slot};
+use super::intake::shard_and_slot;
 use super::leadership::Leadership;
 use super::lines::Lines;
 use super::link::Link;
@@ -28,10 +28,9 @@ use super::peers::Peers;
 use super::ports::Ports;
 use super::session::Due;
 use super::traces::Traces;
+use super::window::Window;
 use super::{GatewayConfig, GatewayCounters};
 
-/// Sessions served in one duty cycle, in each direction.
-pub(super) const TURNS_PER_CYCLE_MAX: usize = 64;
 /// Timers handled in one duty cycle.
 const TIMERS_PER_CYCLE_MAX: usize = 64;
 /// How often a throttled session is checked for room in its limit.
@@ -42,7 +41,7 @@ const UNREAD_LOOK_INTERVAL: Nanos = Nanos::from_millis(50);
 #[derive(Debug)]
 pub(super) struct Core {
     pub(super) config: GatewayConfig,
-    pub(super) commands: ring::Producer,
+    pub(super) commands: Window,
     pub(super) history: Reader,
     pub(super) ports: Ports,
     pub(super) admission: Admission,
@@ -60,21 +59,17 @@ pub(super) struct Core {
     pub(super) connections: Vec<Option<ClientConnection>>,
     /// The participants that send datagrams.
     pub(super) peers: Peers,
-    /// Connections with unread input, each at most once. Tokens of closed connections are skipped.
-    pub(super) waiting: VecDeque<types::Connection>,
-    pub(super) streak: Streak,
+    pub(super) arrivals: Arrivals,
     /// Sessions that read the log to catch up, or that end once they have caught up. Each at most
     /// once; tokens of closed connections are skipped.
     pub(super) lagging: VecDeque<types::Connection>,
-    /// Ended sessions for which no `PortDown` command was written yet.
-    pub(super) departures: VecDeque<(PortId, Epoch, DownReason)>,
     pub(super) leadership: Leadership,
     /// Whether events are skipped until a day starts, because the log begins in the middle of a day
     /// whose definitions were removed.
     pub(super) awaits_day: bool,
     /// The sessions' timers, by slot.
     timers: Wheel,
-    /// The time of the last duty cycle.
+    /// The time of this duty cycle.
     pub(super) now: Nanos,
     pub(super) out: Outgoing,
     pub(super) command: [Line; RECORD_LINES_MAX],
@@ -103,7 +98,7 @@ impl Core {
             asked: Asked::default(),
             leadership: Leadership::new(config.term, config.day),
             config,
-            commands,
+            commands: Window::new(commands),
             history,
             ports: Ports::default(),
             day: None,
@@ -111,10 +106,8 @@ impl Core {
             market: Market::default(),
             connections: std::iter::repeat_with(|| None).take(slots).collect(),
             peers,
-            waiting: VecDeque::new(),
-            streak: Streak::default(),
+            arrivals: Arrivals::new(slots),
             lagging: VecDeque::new(),
-            departures: VecDeque::new(),
             awaits_day: false,
             timers: Wheel::new(slots, Nanos::ZERO),
             now: Nanos::ZERO,
@@ -149,9 +142,9 @@ impl Core {
                 port.slot = None;
             }
         }
-        self.waiting.clear();
+        self.arrivals.clear();
         self.lagging.clear();
-        self.departures.clear();
+        self.commands.clear();
     }
 
     /// Starts to serve.
@@ -212,22 +205,8 @@ impl Core {
         }
         // A participant that only reads an ended day has no session in the log.
         if !epoch.is_none() {
-            self.departures.push_back((port, epoch, reason));
+            self.arrivals.push_departure(Item::Departure { port, epoch, reason }, self.now);
         }
-    }
-
-    pub(super) fn report_departures(&mut self, now: Nanos) -> usize {
-        let mut work = 0;
-        while let Some(&(port, epoch, reason)) = self.departures.front() {
-            let header = CommandHeader::new::<PortDown>(port, epoch, now);
-            let down = PortDown { header, reason: reason.byte(), reserved: [0; 39] };
-            if self.commands.push(down.lines()).is_err() {
-                break;
-            }
-            self.departures.pop_front();
-            work += 1;
-        }
-        work
     }
 
     /// Makes room for a connection in `slot`.
@@ -247,6 +226,9 @@ impl Core {
         if connection.throttle.left_unread() {
             due_at = due_at.min(self.now.after(UNREAD_LOOK_INTERVAL));
         }
+        if let LoginState::Held { not_before, .. } = connection.login {
+            due_at = due_at.min(not_before);
+        }
         if due_at != Nanos::MAX {
             self.timers.arm(slot, due_at);
         }
@@ -254,11 +236,14 @@ impl Core {
 
     /// Runs the timers that are due. Idle sessions cost nothing between their heartbeats.
     pub(super) fn run_timers<T: Transport>(&mut self, transport: &mut T, now: Nanos) {
-        self.now = now;
         for _ in 0..TIMERS_PER_CYCLE_MAX {
             let Some(slot) = self.timers.due(now) else { break };
             self.counters.timers += 1;
             let Some(connection) = &mut self.connections[slot as usize] else { continue };
+            // A participant whose messages wait for the exchange is not silent.
+            if connection.input.places > 0 {
+                connection.session.note_received(now);
+            }
             match connection.session.due(now) {
                 None => {}
                 Some(Due::Heartbeat) => {
@@ -278,7 +263,8 @@ impl Core {
                 }
             }
             let Some(connection) = &self.connections[slot as usize] else { continue };
-            if connection.throttle.may_read_on(now) {
+            let is_login_due = matches!(connection.login, LoginState::Held { not_before, .. } if not_before <= now);
+            if is_login_due || connection.throttle.may_read_on(now) {
                 self.queue(slot);
             }
             self.arm(slot);
@@ -310,14 +296,6 @@ impl Core {
             self.peers.release(slot);
         }
         Some(connection)
-    }
-
-    pub(super) fn queue(&mut self, slot: u32) {
-        let Some(connection) = &mut self.connections[slot as usize] else { return };
-        if !connection.queued {
-            connection.queued = true;
-            self.waiting.push_back(connection.token);
-        }
     }
 
     pub(super) fn lag(&mut self, slot: u32) {

@@ -6,16 +6,17 @@
 
 use std::net::SocketAddrV4;
 
+use rialto_net::Transport;
 use rialto_net::device::RX_BURST_MAX;
-use rialto_net::{DATAGRAM_BYTES_MAX, Transport};
-use rialto_protocol::types::{DownReason, Nanos, PortId, RECORD_LINES_MAX, SessionId};
+use rialto_protocol::types::{Connection, DownReason, Nanos, PortId, SessionId};
 use rialto_protocol::wire::soup;
 use rialto_protocol::wire::ufo::{LoginRequest, RetransmissionRequest, Upstream};
 
+use super::arrivals::{Item, length};
 use super::connection::{ClientConnection, LoginState};
 use super::core::Core;
 use super::inbound;
-use super::intake::{BYTES_PER_TURN_MAX, MESSAGES_PER_TURN_MAX, connection_token};
+use super::intake::connection_token;
 use super::link::Link;
 use super::throttle::Throttle;
 
@@ -25,29 +26,34 @@ const DATAGRAMS_PER_CYCLE_MAX: usize = 2 * RX_BURST_MAX;
 /// Messages sent again for one request.
 const AGAIN_PER_REQUEST_MAX: u32 = 512;
 
-/// A turn must have room for at least one datagram, or a session could get stuck.
-const _: () = assert!(DATAGRAM_BYTES_MAX <= BYTES_PER_TURN_MAX);
-
 impl Core {
-    /// Takes the datagrams that have arrived. Logins are decided at once; datagrams of sessions
-    /// wait for the session's turn.
-    pub(super) fn take_datagrams<T: Transport>(&mut self, transport: &mut T, now: Nanos) -> usize {
+    /// Takes the datagrams that have arrived.
+    pub(super) fn take_datagrams<T: Transport>(&mut self, transport: &mut T) -> usize {
+        (0..DATAGRAMS_PER_CYCLE_MAX).take_while(|_| self.take_datagram(transport)).count()
+    }
+
+    /// Queues the transport's next datagram, or counts why not; `false` if there is none.
+    pub(super) fn take_datagram<T: Transport>(&mut self, transport: &mut T) -> bool {
         if self.peers.slots() == 0 {
-            return 0;
+            return false;
         }
-        for taken in 0..DATAGRAMS_PER_CYCLE_MAX {
-            let Some((from, datagram)) = transport.next_datagram() else { return taken };
-            self.counters.datagrams_in += 1;
-            self.counters.bytes_in += datagram.len() as u64;
-            if let Some(slot) = self.peers.slot_of(from) {
-                self.keep_for_turn(slot, datagram);
-            } else if let Ok((Upstream::Login(login), _)) = Upstream::parse(datagram) {
-                self.log_in(from, login, transport, now);
-            } else {
-                self.counters.datagrams_of_strangers += 1;
+        let Some((from, datagram)) = transport.next_datagram() else { return false };
+        self.counters.datagrams_in += 1;
+        self.counters.bytes_in += datagram.len() as u64;
+        match self.peers.slot_of(from).and_then(|slot| self.connections[slot as usize].as_mut()) {
+            Some(ClientConnection { token, input, login: LoginState::Up { .. }, .. }) => {
+                let is_queued = self.arrivals.push_datagram(*token, input, datagram, self.now);
+                self.counters.datagrams_unread += u64::from(!is_queued);
             }
+            undecided => match Upstream::parse(datagram) {
+                Ok((Upstream::Login(_), _)) if undecided.is_some() => {
+                    self.counters.logins_dropped += 1
+                }
+                Ok((Upstream::Login(login), _)) => self.log_in(from, login, transport, self.now),
+                _ => self.counters.datagrams_of_strangers += 1,
+            },
         }
-        DATAGRAMS_PER_CYCLE_MAX
+        true
     }
 
     /// Sends the packets that hold messages for peers.
@@ -59,22 +65,8 @@ impl Core {
         }
     }
 
-    fn keep_for_turn(&mut self, slot: u32, datagram: &[u8]) {
-        let Some(connection) = &self.connections[slot as usize] else { return };
-        // Datagrams that follow an undecided login are dropped.
-        let LoginState::Up { .. } = connection.login else { return };
-        if datagram.is_empty() {
-            return;
-        }
-        if self.peers.unread(slot).push(datagram) {
-            self.queue(slot);
-        } else {
-            self.counters.datagrams_unread += 1;
-        }
-    }
-
-    /// Decides the login of a peer without a session. A login that cannot be decided now is
-    /// dropped; the peer repeats it.
+    /// Takes the login of a peer without a session. Only a correct secret gets a place in the
+    /// queue; any other is refused at once.
     fn log_in<T: Transport>(
         &mut self,
         from: SocketAddrV4,
@@ -95,92 +87,86 @@ impl Core {
         let mut connection =
             ClientConnection::new(Link::Udp(slot, from), token, from, throttle, now);
         connection.session.note_login();
+        let login = as_in_soup(login);
+        connection.login = LoginState::Held { login, not_before: now };
         self.connections[slot as usize] = Some(connection);
-        self.decide_login(slot, &as_in_soup(login), transport, now);
-        let Some(connection) = &self.connections[slot as usize] else { return };
-        if let LoginState::Sequencing { .. } | LoginState::Up { .. } = connection.login {
+        if self.authorized(&login).is_some() {
+            self.queue(slot);
             self.arm(slot);
         } else {
-            self.counters.logins_dropped += 1;
-            self.take_connection(slot);
+            self.decide_login(slot, &login, transport, now);
         }
     }
 
-    /// Reads the datagrams of a peer's session, as much as one turn allows. A datagram is dropped
-    /// from the first message on that cannot be read.
-    pub(super) fn serve_peer<T: Transport>(
+    /// Reads one message of the queue's first datagram, and returns what is left of that.
+    pub(super) fn read_datagram<T: Transport>(
+        &mut self,
+        of: Connection,
+        bytes: u32,
+        time: Nanos,
+        transport: &mut T,
+    ) -> Option<Item> {
+        let slot = self.slot_of_token(of);
+        self.counters.datagrams_of_strangers += u64::from(slot.is_none());
+        let left = slot.and_then(|slot| self.read_upstream(slot, bytes, time, transport));
+        let left = left.unwrap_or(0);
+        self.arrivals.consume_datagram(bytes - left);
+        let slot = self.slot_of_token(of)?;
+        let input = &mut self.connections[slot as usize].as_mut()?.input;
+        input.consume(bytes - left);
+        input.places -= u32::from(left == 0);
+        (left > 0).then_some(Item::Datagram { of, bytes: left })
+    }
+
+    /// Returns the bytes after the message; `None` if the rest of the datagram is dropped.
+    fn read_upstream<T: Transport>(
         &mut self,
         slot: u32,
+        bytes: u32,
+        time: Nanos,
         transport: &mut T,
-        now: Nanos,
-    ) -> usize {
-        let mut bytes_left = BYTES_PER_TURN_MAX;
-        for taken in 0..MESSAGES_PER_TURN_MAX {
-            let Some(connection) = &mut self.connections[slot as usize] else { return taken };
-            let LoginState::Up { port, epoch } = connection.login else { return taken };
-            let unread = self.peers.unread(slot);
-            let Some(datagram) = unread.first() else { return taken };
-            if !connection.throttle.admits(now) {
-                self.counters.datagrams_throttled += 1;
-                unread.leave(0);
-                continue;
-            }
-            let Ok((message, remainder)) = Upstream::parse(datagram) else {
-                self.counters.datagrams_refused += 1;
-                unread.leave(0);
-                continue;
-            };
-            let (size, left) = (datagram.len() - remainder.len(), remainder.len());
-            if size > bytes_left {
-                break;
-            }
-            if self.commands.room() < RECORD_LINES_MAX {
-                self.counters.ring_full += 1;
-                break;
-            }
-            bytes_left -= size;
-            connection.throttle.spend(1, now);
-            if let Upstream::Login(login) = message {
-                unread.leave(0);
+    ) -> Option<u32> {
+        let (connection, now) = (self.connections[slot as usize].as_mut()?, self.now);
+        let LoginState::Up { port, epoch } = connection.login else { return None };
+        if !connection.throttle.admits(time) {
+            self.counters.datagrams_throttled += 1;
+            return None;
+        }
+        let Ok((message, rest)) = Upstream::parse(self.arrivals.datagram(bytes)) else {
+            self.counters.datagrams_refused += 1;
+            return None;
+        };
+        let left = length(rest.len());
+        connection.throttle.spend(1, time);
+        match message {
+            Upstream::Login(login) => {
                 self.log_in_again(slot, port, login, transport, now);
-                continue;
+                return None;
             }
-            match message {
-                Upstream::Heartbeat => connection.session.note_heartbeat(now),
-                _ => connection.session.note_received(now),
+            Upstream::Logoff => {
+                self.disconnect(slot, DownReason::Logout, transport);
+                return None;
             }
-            match message {
-                Upstream::Login(_) | Upstream::Heartbeat => unread.leave(left),
-                Upstream::Retransmission(request) => {
-                    unread.leave(left);
-                    self.ask_again(slot, port, request, now);
-                }
-                Upstream::Logoff => {
-                    self.disconnect(slot, DownReason::Logout, transport);
-                    return taken;
-                }
-                Upstream::Unsequenced(message) => {
-                    let sender = self.ports.get_mut(port).filter(|_| !connection.ending);
-                    let command = sender.map(|sender| {
-                        let (market, lines) = (&self.market, &mut self.command);
-                        inbound::command(sender, message, (epoch, now), market, lines)
-                    });
-                    let Some(Ok(count)) = command else {
-                        self.counters.datagrams_refused += 1;
-                        unread.leave(0);
-                        continue;
-                    };
-                    unread.leave(left);
-                    if count > 0 {
-                        let pushed = self.commands.push(&self.command[..count]);
-                        pushed.expect("room was checked above");
-                        self.counters.messages_in += 1;
-                    }
-                }
+            Upstream::Heartbeat => connection.session.note_heartbeat(now),
+            Upstream::Retransmission(request) => {
+                connection.session.note_received(now);
+                self.ask_again(slot, port, request, now);
+            }
+            Upstream::Unsequenced(message) => {
+                connection.session.note_received(now);
+                let sender = self.ports.get_mut(port).filter(|_| !connection.ending);
+                let command = sender.map(|sender| {
+                    let (market, lines) = (&self.market, &mut self.command);
+                    inbound::command(sender, message, (epoch, time), market, lines)
+                });
+                let Some(Ok(lines)) = command else {
+                    self.counters.datagrams_refused += 1;
+                    return None;
+                };
+                self.admit(port, lines, time, transport);
             }
         }
-        self.queue(slot);
-        MESSAGES_PER_TURN_MAX
+        Some(left)
     }
 
     /// Handles a login from a peer that has a session. A login for the session's port is accepted

@@ -1,78 +1,79 @@
-//! Takes connections, logins and messages from TCP sessions and writes commands into the ring.
+//! Queues what arrives, and reads the queue in its order: messages become commands in the ring.
 //!
-//! A message is only read if the ring has room for its command. What a participant sends after a
-//! login request stays unread until the login is decided.
+//! Reading stops while the window is closed, so nothing passes the first place. Only a session that
+//! cannot be read for a reason of its own leaves the queue: its login is undecided, or it is over
+//! its rate limit. It joins again at the end.
 
 use std::net::SocketAddrV4;
 
-use rialto_net::{ConnectionId, NetEvent, Transport};
-use rialto_protocol::types::command::{CommandHeader, PortUp};
+use rialto_net::{Arrival, ConnectionId, NetEvent, Transport};
+use rialto_protocol::types::command::{CommandHeader, PortDown};
 use rialto_protocol::types::{
-    self as types, DownReason, Epoch, FRAME_COMMANDS_MAX, Nanos, OwnPort, PortId, PortKind,
-    PortName, PortSecret, RECORD_LINES_MAX, Record, SessionId,
+    self as types, DownReason, FRAME_COMMANDS_MAX, Nanos, PortId, PortKind, Record as _,
 };
 use rialto_protocol::wire::inquiry::Question;
-use rialto_protocol::wire::soup;
-use rialto_protocol::wire::soup::LoginReject;
-use rialto_runtime::log::{debug, info, warn};
-use zerocopy::FromZeros as _;
+use rialto_protocol::wire::soup::LoginRequest;
+use rialto_runtime::log::{debug, warn};
 
-use super::PROBE_SESSION;
-use super::admission::Unheard;
+use super::arrivals::{Item, Place, length};
 use super::connection::{ClientConnection, LoginState};
-use super::core::{Core, TURNS_PER_CYCLE_MAX};
+use super::core::Core;
 use super::inbound;
 use super::link::Link;
-use super::ports::Port;
-use super::refusal::Refusal;
 use super::session::{PACKET_LENGTH_MAX, Received, Request, Violation};
 use super::throttle::{Throttle, Verdict};
 
 /// Network events handled in one duty cycle.
-const NET_EVENTS_PER_CYCLE_MAX: usize = 64;
-/// Messages taken from one session in one turn.
-pub(super) const MESSAGES_PER_TURN_MAX: usize = 16;
-/// Bytes taken from one session in one turn: more than [`MESSAGES_PER_TURN_MAX`] orders, and more
-/// than the longest packet.
-pub(super) const BYTES_PER_TURN_MAX: usize = 4_096;
-/// Turns of a session in one duty cycle if no other session waits: enough to fill a frame, whose
-/// fixed costs in the logs and in replication are then shared by more commands.
-const TURNS_ALONE_MAX: usize = FRAME_COMMANDS_MAX / MESSAGES_PER_TURN_MAX;
-/// A session counts as alone after so many commands without one of another session. Thus a burst
-/// gets no further turns while others trade, even if none of them waits at the moment.
-const STREAK_COMMANDS_MIN: u64 = 256;
+const NET_EVENTS_PER_CYCLE_MAX: usize = 256;
+/// Messages read in one duty cycle. A gateway on the sequencer's thread runs twice in each of its
+/// cycles, and so fills the frames that the sequencer writes at once.
+const MESSAGES_PER_CYCLE_MAX: usize = 2 * FRAME_COMMANDS_MAX;
+/// So many bytes of heartbeats or debug packets count as a message.
+const BYTES_PER_MESSAGE: usize = 64;
 /// Size of the longest packet, with its length field.
 const PACKET_BYTES_MAX: usize = size_of::<u16>() + PACKET_LENGTH_MAX;
-/// Shortest time between two takeovers of a port by other logins, so that two clients that compete
-/// for a port do not fill the log.
-const TAKEOVER_INTERVAL: Nanos = Nanos::from_millis(250);
 
-/// The latest commands that all came from one session.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Streak {
-    of: types::Connection,
-    commands: u64,
-}
-
-impl Streak {
-    fn note(&mut self, of: types::Connection, commands: u64) {
-        if of == self.of {
-            self.commands += commands;
-        } else if commands > 0 {
-            *self = Self { of, commands };
-        }
-    }
+/// What came of reading a message of a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Read {
+    /// The place has more bytes.
+    Partly,
+    /// The place has no further whole packet.
+    All,
+    /// The session has left the queue.
+    Left,
 }
 
 impl Core {
-    pub(super) fn take_net_events<T: Transport>(&mut self, transport: &mut T, now: Nanos) -> usize {
+    /// Queues what the last poll has brought: in the order of the wire if the transport knows it,
+    /// and else connections in the order of their events, then datagrams.
+    pub(super) fn take_arrivals<T: Transport>(&mut self, transport: &mut T, now: Nanos) -> usize {
+        while let Some(arrival) = transport.next_arrival() {
+            match arrival {
+                Arrival::Bytes(id, unread) => {
+                    let Some(slot) = self.current(id) else { continue };
+                    let Some(connection) = &mut self.connections[slot as usize] else { continue };
+                    (connection.input.unread, connection.input.is_exact) = (length(unread), true);
+                    self.place(slot);
+                }
+                Arrival::Datagram => _ = self.take_datagram(transport),
+            }
+        }
+        self.take_net_events(transport, now) + self.take_datagrams(transport)
+    }
+
+    fn take_net_events<T: Transport>(&mut self, transport: &mut T, now: Nanos) -> usize {
         for taken in 0..NET_EVENTS_PER_CYCLE_MAX {
             let Some(event) = transport.next_event() else { return taken };
             match event {
                 NetEvent::Opened { connection, peer } => self.opened(connection, peer, now),
                 NetEvent::Readable(id) => {
-                    if let Some(slot) = self.current(id) {
-                        self.queue(slot);
+                    if let Some(slot) = self.current(id)
+                        && let Some(connection) = &mut self.connections[slot as usize]
+                        && !connection.input.is_exact
+                    {
+                        connection.input.unread = length(transport.received(id).len());
+                        self.place(slot);
                     }
                 }
                 NetEvent::Writable(id) => {
@@ -112,340 +113,223 @@ impl Core {
         }
     }
 
-    /// Gives each waiting session a turn, round-robin. A session that has been the only one to send
-    /// commands for a while gets further turns, as long as it fills them with commands.
-    pub(super) fn serve_waiting<T: Transport>(&mut self, transport: &mut T, now: Nanos) -> usize {
-        let is_alone = self.waiting.len() == 1
-            && self.waiting[0] == self.streak.of
-            && self.streak.commands >= STREAK_COMMANDS_MIN;
-        let turns = if is_alone { TURNS_ALONE_MAX } else { self.waiting.len() };
-        let mut work = 0;
-        for _ in 0..turns.min(TURNS_PER_CYCLE_MAX) {
-            let commands_before = self.counters.messages_in;
-            let Some(token) = self.waiting.pop_front() else { break };
-            let Some(slot) = self.slot_of_token(token) else { continue };
-            let Some(connection) = &mut self.connections[slot as usize] else { continue };
-            connection.queued = false;
-            work += match connection.link {
-                Link::Tcp(id) => self.serve(slot, id, transport, now),
-                Link::Udp(..) => self.serve_peer(slot, transport, now),
-            };
-            let commands = self.counters.messages_in - commands_before;
-            self.streak.note(token, commands);
-            if is_alone && commands < MESSAGES_PER_TURN_MAX as u64 {
-                break;
-            }
+    /// Gives a connection's unread bytes the last place. Before its login is accepted it has one
+    /// place for one packet, so that strangers cannot make the queue long.
+    #[inline]
+    fn place(&mut self, slot: u32) {
+        let Some(connection) = &mut self.connections[slot as usize] else { return };
+        let ClientConnection { token, input, login, .. } = connection;
+        let bytes = match login {
+            LoginState::Up { .. } => input.unread,
+            _ if input.places > 0 => return,
+            _ => input.unread.min(length(PACKET_BYTES_MAX)),
+        };
+        self.arrivals.push_bytes(*token, input, bytes, self.now);
+    }
+
+    /// Lets a session join the queue again, unless it is in it.
+    pub(super) fn queue(&mut self, slot: u32) {
+        if self.connections[slot as usize].as_ref().is_some_and(|it| it.input.places == 0) {
+            self.place(slot);
         }
+    }
+
+    /// Reads the queue from its first place on, as far as the duty cycle and the window allow.
+    pub(super) fn read_arrivals<T: Transport>(&mut self, transport: &mut T) -> usize {
+        let mut work = 0;
+        while !self.arrivals.is_empty()
+            && self.may_read(work)
+            && let Some(Place { time, item }) = self.arrivals.begin()
+        {
+            work += 1;
+            let left = match item {
+                Item::Bytes { of, end } => {
+                    let slot = self.slot_of_token(of);
+                    let read = slot.map(|it| self.read_bytes(it, end, time, &mut work, transport));
+                    (read == Some(Read::Partly)).then_some(item)
+                }
+                Item::Datagram { of, bytes } => self.read_datagram(of, bytes, time, transport),
+                Item::Departure { port, epoch, reason } => {
+                    let header = CommandHeader::new::<PortDown>(port, epoch, time);
+                    let down = PortDown { header, reason: reason.byte(), reserved: [0; 39] };
+                    self.commands.push(down.lines());
+                    None
+                }
+            };
+            self.arrivals.finish(left);
+        }
+        self.counters.ring_full += u64::from(!self.arrivals.is_empty() && !self.commands.is_open());
         work
     }
 
-    /// Reads from one TCP session, as much as one turn allows.
-    fn serve<T: Transport>(
-        &mut self,
-        slot: u32,
-        id: ConnectionId,
-        transport: &mut T,
-        now: Nanos,
-    ) -> usize {
-        let mut bytes_left = BYTES_PER_TURN_MAX;
-        for taken in 0..MESSAGES_PER_TURN_MAX {
-            // With fewer bytes left, the end of a whole packet could be cut off, and the packet
-            // would look incomplete.
-            if bytes_left < PACKET_BYTES_MAX {
-                break;
-            }
-            let Some(connection) = &mut self.connections[slot as usize] else { return taken };
-            if let LoginState::Sequencing { .. } = connection.login {
-                return taken; // later packets stay unread until the login is decided
-            }
-            if let LoginState::Held { login, not_before } = connection.login {
-                if now >= not_before {
-                    self.decide_login(slot, &login, transport, now);
-                } else {
-                    self.queue(slot);
-                }
-                return taken;
-            }
-            match connection.throttle.verdict(now) {
-                Verdict::Read => {}
-                // The session's timer resumes reading.
-                Verdict::Leave { first } => {
-                    self.counters.throttled += u64::from(first);
-                    self.arm(slot);
-                    return taken;
-                }
-                Verdict::Disconnect => {
-                    if self.lines.about(connection).has_room(now) {
-                        warn!(peer = %connection.peer, "disconnected: over its message rate limit");
-                    }
-                    self.counters.floods += 1;
-                    // Reset, because an orderly close would first have to read everything that the
-                    // participant has sent.
-                    transport.abort(id);
-                    self.depart(slot, DownReason::Violation);
-                    return taken;
-                }
-            }
-            if self.commands.room() < RECORD_LINES_MAX {
-                self.counters.ring_full += 1;
-                self.queue(slot);
-                return taken;
-            }
-            let bytes = transport.received(id);
-            let bytes = &bytes[..bytes.len().min(bytes_left)];
-            let Received { consumed, packets, request } =
-                match connection.session.receive(now, bytes) {
-                    Ok(received) => received,
-                    Err(violation) => {
-                        self.violated(slot, violation, transport);
-                        return taken;
-                    }
-                };
-            connection.throttle.spend(packets, now);
-            bytes_left -= consumed;
-            self.counters.bytes_in += consumed as u64;
-            match request {
-                None if consumed == 0 => {
-                    connection.throttle.has_read_all();
-                    if connection.ended {
-                        self.disconnect(slot, DownReason::Lost, transport);
-                    }
-                    return taken;
-                }
-                None => transport.consume(id, consumed),
-                Some(Request::Login(login)) => {
-                    transport.consume(id, consumed);
-                    self.decide_login(slot, &login, transport, now);
-                }
-                Some(Request::Logout) => {
-                    self.disconnect(slot, DownReason::Logout, transport);
-                    return taken;
-                }
-                Some(Request::Question(text)) => {
-                    let question = Question::parse(text);
-                    transport.consume(id, consumed);
-                    if let Some(question) = question {
-                        self.answer(slot, question, transport);
-                    }
-                }
-                Some(Request::Message(message)) => {
-                    let LoginState::Up { port, epoch } = connection.login else { return taken };
-                    // The trading day has ended, so orders are ignored.
-                    if epoch.is_none() {
-                        transport.consume(id, consumed);
-                        continue;
-                    }
-                    let Some(sender) = self.ports.get_mut(port) else { return taken };
-                    let (market, lines) = (&self.market, &mut self.command);
-                    match inbound::command(sender, message, (epoch, now), market, lines) {
-                        Ok(0) => {}
-                        Ok(count) => {
-                            if let Some(traces) = &mut self.traces {
-                                traces.parsed(port, transport.first_stamp(), now);
-                            }
-                            if self.config.serves == PortKind::Admin {
-                                self.asked.note(port, &self.command[..count]);
-                            }
-                            let pushed = self.commands.push(&self.command[..count]);
-                            pushed.expect("room was checked above");
-                            self.counters.messages_in += 1;
-                        }
-                        Err(violation) => {
-                            self.violated(slot, violation, transport);
-                            return taken;
-                        }
-                    }
-                    transport.consume(id, consumed);
-                }
-            }
-        }
-        self.queue(slot);
-        MESSAGES_PER_TURN_MAX
+    #[inline]
+    fn may_read(&self, work: usize) -> bool {
+        work < MESSAGES_PER_CYCLE_MAX && self.commands.is_open()
     }
 
-    pub(super) fn decide_login<T: Transport>(
+    /// Reads a connection's bytes before the offset `end`, which arrived at `time`.
+    fn read_bytes<T: Transport>(
         &mut self,
         slot: u32,
-        login: &soup::LoginRequest,
+        end: u32,
+        time: Nanos,
+        work: &mut usize,
         transport: &mut T,
-        now: Nanos,
-    ) {
-        let Some(connection) = &self.connections[slot as usize] else { return };
-        let serves = self.config.serves;
-        let source = *connection.peer.ip();
-        // Over UDP, wrong secrets neither count nor are logged: with forged source addresses
-        // anybody could lock out other participants or fill the node's log.
-        let connected = matches!(connection.link, Link::Tcp(_));
-        let unheard = self.admission.hear(login.name, source, now).err();
-        // Operators log in from this machine, where one of them could lock out all others.
-        if let Some(unheard) = unheard.filter(|_| serves != PortKind::Admin) {
-            let refusal = match unheard {
-                Unheard::BackOff(wait) => {
-                    self.counters.logins_backed_off += 1;
-                    Refusal::TooManyFailures(wait)
-                }
-                Unheard::Elsewhere => {
-                    self.counters.logins_elsewhere += 1;
-                    Refusal::Elsewhere
-                }
-            };
-            return self.refuse_login(slot, login.name, refusal, transport);
-        }
-        let known = self.authorized(login);
-        let Some(port) = known.and_then(|id| self.ports.get(id)) else {
-            if connected {
-                self.admission.refused(login.name, source, now);
+    ) -> Read {
+        let read = loop {
+            match self.read_message(slot, end, time, work, transport) {
+                Read::Partly if self.may_read(*work) => *work += 1,
+                Read::Partly => return Read::Partly,
+                read => break read,
             }
-            return self.refuse_login(slot, login.name, Refusal::NotAuthorized, transport);
         };
-        self.admission.accepted(login.name, source);
-        if Some(login.session) == SessionId::new(PROBE_SESSION) {
-            if let Some(connection) = self.take_connection(slot) {
-                connection.link.reject(Refusal::NoDay(None), transport);
+        let Some(connection) = &mut self.connections[slot as usize] else { return read };
+        let input = &mut connection.input;
+        input.places -= 1;
+        let (Read::All, 0, Link::Tcp(id)) = (read, input.places, connection.link) else {
+            return read;
+        };
+        if !input.is_exact {
+            input.unread = length(transport.received(id).len());
+        }
+        if input.unread > input.before(end) {
+            self.place(slot);
+        } else if connection.ended {
+            self.disconnect(slot, DownReason::Lost, transport);
+        } else {
+            connection.throttle.has_read_all();
+        }
+        read
+    }
+
+    #[inline]
+    fn read_message<T: Transport>(
+        &mut self,
+        slot: u32,
+        end: u32,
+        time: Nanos,
+        work: &mut usize,
+        transport: &mut T,
+    ) -> Read {
+        let now = self.now;
+        let Some(connection) = &mut self.connections[slot as usize] else { return Read::Left };
+        let id = match (connection.login, connection.link) {
+            (LoginState::Up { .. } | LoginState::None, Link::Tcp(id)) => id,
+            (LoginState::Held { login, not_before }, _) if now >= not_before => {
+                return self.read_login(slot, &login, time, transport);
             }
+            _ => return Read::Left,
+        };
+        // By the time of arrival, so that a wait in the queue makes no burst of a steady session.
+        match connection.throttle.verdict(time) {
+            Verdict::Read => {}
+            // The session's timer lets it join again.
+            Verdict::Leave { first } => {
+                self.counters.throttled += u64::from(first);
+                self.arm(slot);
+                return Read::Left;
+            }
+            Verdict::Disconnect => {
+                if self.lines.about(connection).has_room(now) {
+                    warn!(peer = %connection.peer, "disconnected: over its message rate limit");
+                }
+                self.counters.floods += 1;
+                // Reset, because an orderly close would first have to read everything that the
+                // participant has sent.
+                transport.abort(id);
+                self.depart(slot, DownReason::Violation);
+                return Read::Left;
+            }
+        }
+        let (bytes, placed) = (transport.received(id), connection.input.before(end) as usize);
+        let bytes = &bytes[..bytes.len().min(placed).min(PACKET_BYTES_MAX)];
+        let Received { consumed, packets, request } = match connection.session.receive(now, bytes) {
+            Ok(Received { consumed: 0, .. }) => return Read::All,
+            Ok(received) => received,
+            Err(violation) => return self.violated(slot, violation, transport),
+        };
+        connection.throttle.spend(packets, time);
+        connection.input.consume(length(consumed));
+        self.counters.bytes_in += consumed as u64;
+        if packets > 1 || request.is_none() {
+            *work += consumed / BYTES_PER_MESSAGE;
+        }
+        match request {
+            None => {}
+            Some(Request::Login(login)) => {
+                transport.consume(id, consumed);
+                return self.read_login(slot, &login, time, transport);
+            }
+            Some(Request::Logout) => {
+                self.disconnect(slot, DownReason::Logout, transport);
+                return Read::Left;
+            }
+            Some(Request::Question(text)) => {
+                if let Some(question) = Question::parse(text) {
+                    self.answer(slot, question, transport);
+                }
+            }
+            // Without an epoch the trading day has ended, and orders are ignored.
+            Some(Request::Message(message)) => {
+                if let LoginState::Up { port, epoch } = connection.login
+                    && !epoch.is_none()
+                    && let Some(sender) = self.ports.get_mut(port)
+                {
+                    let (market, lines) = (&self.market, &mut self.command);
+                    match inbound::command(sender, message, (epoch, time), market, lines) {
+                        Ok(lines) => self.admit(port, lines, time, transport),
+                        Err(violation) => return self.violated(slot, violation, transport),
+                    }
+                }
+            }
+        }
+        transport.consume(id, consumed);
+        if consumed == placed { Read::All } else { Read::Partly }
+    }
+
+    /// What follows a login stays unread until that is accepted.
+    fn read_login<T: Transport>(
+        &mut self,
+        slot: u32,
+        login: &LoginRequest,
+        time: Nanos,
+        transport: &mut T,
+    ) -> Read {
+        self.decide_login(slot, login, transport, time);
+        match self.connections[slot as usize].as_ref().map(|connection| connection.login) {
+            Some(LoginState::Up { .. }) => Read::Partly,
+            _ => Read::Left,
+        }
+    }
+
+    /// Hands the first `lines` of `self.command` to the sequencer; none for an ignored message.
+    #[inline]
+    pub(super) fn admit<T: Transport>(
+        &mut self,
+        port: PortId,
+        lines: usize,
+        time: Nanos,
+        transport: &T,
+    ) {
+        if lines == 0 {
             return;
         }
-        let id = port.id;
-        if connected && serves != PortKind::Admin && self.has_missed(id, login) {
-            return self.read_ended_day(slot, (id, true), login.sequence, transport, now);
+        if let Some(traces) = &mut self.traces {
+            traces.parsed(port, transport.first_stamp(), time, self.now);
         }
-        let next = self.ports.stream_of(port).last_sequence() + 1;
-        let is_for_parked =
-            login.session == SessionId::PARKED && self.market.rules.has_conditions();
-        let open =
-            self.day.is_some_and(|day| day.open || is_for_parked) || serves == PortKind::Admin;
-        let session = self.day.map(|day| day.session);
-        let asked =
-            Some(login.session).filter(|&asked| asked != SessionId::BLANK && !is_for_parked);
-        let refusal = if login.sequence > u64::from(next) {
-            self.counters.sequence_alarms += 1;
-            Some(Refusal::NotReached(next))
-        } else if asked.is_some() && asked != Some(session.unwrap_or_default()) {
-            session
-                .map_or(Some(Refusal::NoDay(None)), |session| Some(Refusal::OtherSession(session)))
-        } else if !open && asked.is_none() {
-            Some(Refusal::NoDay(session))
-        } else if serves == PortKind::Admin && self.is_taken(port) {
-            Some(Refusal::InUse)
-        } else {
-            None
-        };
-        if let Some(refusal) = refusal {
-            return self.refuse_login(slot, login.name, refusal, transport);
+        if self.config.serves == PortKind::Admin {
+            self.asked.note(port, &self.command[..lines]);
         }
-        if !open {
-            return self.read_ended_day(slot, (id, false), login.sequence, transport, now);
-        }
-        let Some(port) = self.ports.get(id) else { return };
-        let Some(connection) = &mut self.connections[slot as usize] else { return };
-        let not_before = port.up_at.after(TAKEOVER_INTERVAL);
-        if !port.epoch.is_none() && now < not_before {
-            connection.login = LoginState::Held { login: *login, not_before };
-            return self.queue(slot);
-        }
-        let up = PortUp {
-            header: CommandHeader::new::<PortUp>(port.id, Epoch::NONE, now),
-            connection: connection.token,
-            source_address: connection.peer.ip().octets(),
-            source_port: connection.peer.port(),
-            transport: connection.link.transport_code(),
-            ..PortUp::new_zeroed()
-        };
-        if self.commands.push(up.for_parked(is_for_parked).lines()).is_ok() {
-            connection.login = LoginState::Sequencing { port: port.id, sequence: login.sequence };
-        } else {
-            connection.login = LoginState::Held { login: *login, not_before: now };
-            self.queue(slot);
-        }
+        self.commands.push(&self.command[..lines]);
+        self.counters.messages_in += 1;
     }
 
-    /// Whether a login asks for messages that the day before has. One that has them all is refused,
-    /// which is how clients learn of the new day.
-    fn has_missed(&self, port: PortId, login: &soup::LoginRequest) -> bool {
-        let before = self.day_before.as_ref().filter(|(day, _)| day.session == login.session);
-        let stream = before.and_then(|(_, ports)| Some(ports.stream_of(ports.get(port)?)));
-        stream.is_some_and(|it| (1..=it.last_sequence().into()).contains(&login.sequence))
-    }
-
-    /// Whether a command uses this operator's port of the venue. A login must not end its session,
-    /// as it does that of other ports: there are several, and the next command takes another.
-    fn is_taken(&self, port: &Port) -> bool {
-        let logs_in = |connection: &ClientConnection| match connection.login {
-            LoginState::Sequencing { port: id, .. } => id == port.id,
-            _ => false,
-        };
-        OwnPort::named(port.name) == Some(OwnPort::Operator)
-            && (!port.epoch.is_none() || self.connections.iter().flatten().any(logs_in))
-    }
-
-    /// The port for which a login asks, if this gateway serves it and the secret is correct.
-    pub(super) fn authorized(&self, login: &soup::LoginRequest) -> Option<PortId> {
-        let is_served = |port: &&Port| match self.config.serves {
-            PortKind::OrderEntry => port.kind != PortKind::Admin,
-            other => port.kind == other,
-        };
-        let port = self.ports.named(login.name).filter(is_served)?;
-        let secret = PortSecret::from_wire(login.secret);
-        self.config.cluster_key.verify(login.name, &secret, &port.verifier).then_some(port.id)
-    }
-
-    /// Lets a participant read the stream of the trading day that has ended. There is no session in
-    /// the log for this, so orders cannot be entered.
-    fn read_ended_day<T: Transport>(
+    fn violated<T: Transport>(
         &mut self,
         slot: u32,
-        (port, is_late): (PortId, bool),
-        sequence: u64,
+        violation: Violation,
         transport: &mut T,
-        now: Nanos,
-    ) {
-        let before = self.day_before.as_mut().filter(|_| is_late);
-        let ports = before.map_or(&mut self.ports, |(_, ports)| ports);
-        let Some(stream) = ports.stream_mut(port) else { return };
-        let Some(connection) = &mut self.connections[slot as usize] else { return };
-        let next = match u32::try_from(sequence) {
-            Ok(0) | Err(_) => stream.last_sequence() + 1,
-            Ok(asked) => asked,
-        };
-        connection.login = LoginState::Up { port, epoch: Epoch::NONE };
-        connection.outbound.start(next, stream);
-        (connection.ending, connection.is_late) = (true, is_late);
-        self.welcome(slot, port, next, transport, now);
-    }
-
-    /// Refuses a login and logs the reason.
-    pub(super) fn refuse_login<T: Transport>(
-        &mut self,
-        slot: u32,
-        name: PortName,
-        refusal: Refusal,
-        transport: &mut T,
-    ) {
-        let Some(connection) = self.take_connection(slot) else { return };
-        self.counters.logins_rejected += 1;
-        let peer = connection.peer;
-        let (lines, now) = match refusal.letter() {
-            _ if matches!(refusal, Refusal::NoDay(_)) => {
-                (&mut self.lines.nights, Nanos(self.now.0 / 60))
-            }
-            LoginReject::NotAuthorized => (&mut self.lines.strangers, self.now),
-            LoginReject::SessionNotAvailable => (&mut self.lines.sessions, self.now),
-        };
-        // The source address of a datagram can be forged, so over UDP a refusal is only logged if
-        // the secret was correct.
-        let is_written = refusal.letter() == LoginReject::SessionNotAvailable
-            || matches!(connection.link, Link::Tcp(_));
-        if is_written && lines.has_room(now) {
-            if let Refusal::NotReached(_) = refusal {
-                warn!(%peer, %name, "login refused: {refusal}");
-            } else {
-                info!(%peer, %name, "login refused: {refusal}");
-            }
-        }
-        connection.link.reject(refusal, transport);
-    }
-
-    fn violated<T: Transport>(&mut self, slot: u32, violation: Violation, transport: &mut T) {
+    ) -> Read {
         if let Some(connection) = &self.connections[slot as usize]
             && self.lines.about(connection).has_room(self.now)
         {
@@ -453,6 +337,7 @@ impl Core {
         }
         self.counters.violations += 1;
         self.disconnect(slot, DownReason::Violation, transport);
+        Read::Left
     }
 }
 

@@ -14,6 +14,7 @@
 //! | TCP connection over kernel sockets | [`KernelConfig::bytes_per_connection`][kernel] |
 //! | session | [`SESSION_BYTES_MAX`], 42 KiB, of which 32 KiB only once it had to catch up |
 //! | session over UDP | 10 KiB more, in place of a connection |
+//! | gateway | 4 MiB for its queue of arrivals |
 //! | OUCH 4.2 port | [`TOKENS_BYTES_MAX`], 8 MiB, for its tokens |
 //!
 //! Connections and peers get their memory at the start, so connection attempts allocate nothing. An
@@ -26,15 +27,18 @@
 
 mod admission;
 mod agent;
+mod arrivals;
 mod connection;
 mod core;
 mod datagrams;
+mod feed;
 mod inbound;
 mod inquiries;
 mod intake;
 mod leadership;
 mod lines;
 mod link;
+mod logins;
 mod operators;
 mod outbound;
 mod peers;
@@ -45,7 +49,7 @@ mod tail;
 mod throttle;
 mod tokens;
 mod traces;
-mod unread;
+mod window;
 
 pub use agent::Gateway;
 #[doc(hidden)]
@@ -154,7 +158,7 @@ counter_set! {
         throttled,
         /// Sessions ended because they exceeded their message rate for too long.
         floods,
-        /// Turns that ended early because the command ring was full.
+        /// Duty cycles in which messages had to wait because too many commands were unanswered.
         ring_full,
         /// Lines in the command ring now. A command has one line or several.
         ring_lines,

@@ -1,5 +1,4 @@
-//! Participants that send datagrams (UFO): the slot of each address, what they sent, and what is to
-//! be sent to them.
+//! Participants that send datagrams (UFO): the slot of each address, and what is to be sent to it.
 //!
 //! All memory is allocated at the start. The caller checks a peer's login.
 
@@ -10,8 +9,8 @@ use rialto_net::{RateLimit, Transport};
 use rialto_protocol::types::Nanos;
 use rialto_protocol::wire::ufo::PacketBuilder;
 
+use super::arrivals::OWN_DATAGRAM_BYTES;
 use super::connection::{ClientConnection, Outbound};
-use super::unread::Unread;
 
 /// Logins of peers without a session that are checked, per second and at once. Each check costs a
 /// keyed hash.
@@ -39,8 +38,6 @@ pub(super) struct Peers {
 struct Peer {
     address: SocketAddrV4,
     generation: u32,
-    /// Datagrams received and not yet read.
-    unread: Unread,
     /// Messages that leave in one datagram, at the end of the duty cycle at the latest.
     packet: PacketBuilder,
     /// Whether the slot is in the queue `unsent`.
@@ -51,7 +48,9 @@ struct Peer {
 }
 
 /// The limit for a session over UDP that the documentation states.
-const _: () = assert!(size_of::<Peer>() + size_of::<Option<ClientConnection>>() < 10 * 1024);
+const _: () = assert!(
+    size_of::<Peer>() + size_of::<Option<ClientConnection>>() + OWN_DATAGRAM_BYTES < 10 * 1024
+);
 
 /// Messages that a peer asked to get again.
 #[derive(Debug)]
@@ -80,7 +79,6 @@ impl Peers {
         let peer = |_| Peer {
             address: SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0),
             generation: 0,
-            unread: Unread::nothing(),
             packet: PacketBuilder::new(),
             is_unsent: false,
             again: Again::nothing(),
@@ -116,21 +114,15 @@ impl Peers {
         Some((slot, peer.generation))
     }
 
-    /// Frees a slot, and forgets what was not read or sent.
+    /// Frees a slot, and forgets what was not sent.
     pub(super) fn release(&mut self, slot: u32) {
         let Some(peer) = self.by_slot.get_mut(slot as usize) else { return };
         self.by_address.remove(&peer.address);
         peer.generation = peer.generation.wrapping_add(1);
-        peer.unread.clear();
         peer.packet.clear();
         peer.again = Again::nothing();
         peer.ended_at = None;
         self.free.push(slot);
-    }
-
-    /// Datagrams received from a peer and not yet read.
-    pub(super) fn unread(&mut self, slot: u32) -> &mut Unread {
-        &mut self.by_slot[slot as usize].unread
     }
 
     /// Messages that a peer asked to get again.

@@ -14,12 +14,15 @@ use rialto_protocol::types::{
 use rialto_runtime::agent::{AgentError, WorkResult};
 use rialto_runtime::log::{debug, error, info};
 
+use super::arrivals::Item;
 use super::connection::{ClientConnection, LoginState, Next, Outbound, Turn};
-use super::core::{Core, Day, TURNS_PER_CYCLE_MAX};
+use super::core::{Core, Day};
 use super::intake::shard_and_slot;
 use super::link::Link;
 use super::refusal::Refusal;
 
+/// Sessions that read from the log in one duty cycle.
+const TURNS_PER_CYCLE_MAX: usize = 64;
 /// Messages that one session reads from the log in one turn.
 const CATCH_UP_PER_TURN_MAX: usize = 64;
 /// How long a peer over UDP hears that its stream is complete, before its session is closed.
@@ -149,7 +152,8 @@ impl Core {
         }) else {
             // The participant disconnected while its login was being written to the log.
             if self.leadership.serves() {
-                self.departures.push_back((up.header.port, up.epoch, DownReason::Lost));
+                let (port, epoch, reason) = (up.header.port, up.epoch, DownReason::Lost);
+                self.arrivals.push_departure(Item::Departure { port, epoch, reason }, now);
             }
             return;
         };

@@ -6,13 +6,14 @@
 
 use std::collections::VecDeque;
 use std::net::SocketAddrV4;
+use std::sync::Arc;
 
 use rialto_event_store::{CHECKED_AGAIN_BYTES, Frame, Reader, StoreError};
 use rialto_net::Datagram;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{Nanos, Position, Standing};
 use rialto_protocol::wire::{itch, mold};
-use rialto_runtime::agent::{Agent, AgentError, Leads, ReadyFlag, WorkResult};
+use rialto_runtime::agent::{Agent, AgentError, Leads, Progress, ReadyFlag, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::info;
 use rialto_runtime::ring::Producer;
@@ -80,6 +81,7 @@ pub struct MarketData {
     feed: Feed,
     published: CounterBlock,
     alarm: CapAlarm,
+    progress: Arc<Progress>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -137,6 +139,7 @@ impl MarketData {
             feed,
             published,
             alarm: CapAlarm::new(CounterBlock::none()),
+            progress: Arc::default(),
         }
     }
 
@@ -154,6 +157,13 @@ impl MarketData {
     pub fn with_cap_counters(mut self, published: CounterBlock) -> Self {
         self.alarm = CapAlarm::new(published);
         self
+    }
+
+    /// Tells the gateways which events have their datagrams.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sharing(self, progress: Arc<Progress>) -> Self {
+        Self { progress, ..self }
     }
 
     /// Makes it publish the last day in every term, as the second line of the feed does.
@@ -261,6 +271,9 @@ impl Agent for MarketData {
         if let Stage::Publishing { .. } = self.stage {
             self.feed.send_packet(now);
             self.feed.keep_alive(now);
+            if self.progress.encoded.get() != self.events.position().0 {
+                self.progress.encoded.set(self.events.position().0);
+            }
         }
         self.publish(now);
         Ok(work)

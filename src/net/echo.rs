@@ -13,7 +13,7 @@ use std::{fmt, io};
 use rialto_protocol::types::Nanos;
 
 use super::inbox::Inbox;
-use super::{ConnectionId, DATAGRAM_BYTES_MAX, NetEvent, Transport};
+use super::{Arrival, ConnectionId, DATAGRAM_BYTES_MAX, NetEvent, Transport};
 
 /// Wraps a transport and echoes what comes from `ports`.
 pub struct WithEcho<T> {
@@ -153,6 +153,10 @@ impl<T: Transport> Transport for WithEcho<T> {
 
     fn next_event(&mut self) -> Option<NetEvent> {
         self.events.pop_front()
+    }
+
+    fn next_arrival(&mut self) -> Option<Arrival> {
+        self.transport.next_arrival()
     }
 
     fn received(&mut self, connection: ConnectionId) -> &[u8] {

@@ -100,6 +100,16 @@ pub enum NetEvent {
     Closed(ConnectionId),
 }
 
+/// What one frame has brought for the user of a transport.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum Arrival {
+    /// Bytes of a connection, which had so many unconsumed ones with them.
+    Bytes(ConnectionId, usize),
+    /// The datagram that [`Transport::next_datagram`] returns next.
+    Datagram,
+}
+
 /// TCP connections and UDP datagrams for one gateway.
 pub trait Transport: Send {
     /// Starts to accept connections, if the transport does not yet.
@@ -126,6 +136,13 @@ pub trait Transport: Send {
     /// arrival, but not again for bytes left unread. After a refused [`Transport::send`],
     /// `Writable` or `Closed` always follows.
     fn next_event(&mut self) -> Option<NetEvent>;
+
+    /// The next arrival of the last poll, in the order of the wire; `None` also if the transport
+    /// does not know that order. Events and datagrams are reported all the same.
+    #[doc(hidden)]
+    fn next_arrival(&mut self) -> Option<Arrival> {
+        None
+    }
 
     /// Received bytes that were not consumed, in one piece from the oldest on: all of them, or at
     /// least 2 KiB. After consuming them, call again for more. Empty if the id is invalid.

@@ -2,6 +2,7 @@
 //! their transports share the address.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
+use std::sync::Arc;
 
 use rialto_config as config;
 use rialto_config::{Backend, Config, OrderEntry, Service, Stage};
@@ -17,7 +18,7 @@ use rialto_net::tls::{Identity, Tls, TlsCounters};
 use rialto_net::{Capture, DpdkDevice, Stack, StackConfig, StackCounters};
 use rialto_net::{KernelConfig, KernelCounters, KernelTransport, Transport};
 use rialto_protocol::types::Nanos;
-use rialto_runtime::agent::{Agent, AgentError, Leads, WorkResult};
+use rialto_runtime::agent::{Agent, AgentError, Leads, Progress, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
 use rialto_runtime::ring::{Consumer, Producer};
 
@@ -38,6 +39,7 @@ pub(super) struct Front<'a> {
     pub(super) datagrams: Option<Consumer>,
     pub(super) events: Reader,
     pub(super) entry_point: &'a EntryPoint,
+    pub(super) progress: &'a Arc<Progress>,
     pub(super) published: CounterBlock,
     /// In a cluster: the node's role, and the stall after which the stage gives it up.
     pub(super) role: Option<(Role, Nanos)>,
@@ -274,11 +276,13 @@ impl Front<'_> {
         self,
         transport: T,
     ) -> Result<Box<dyn Agent>, NodeError> {
-        let Self { config, commands, datagrams, mut events, entry_point, published, role } = self;
+        let Self { config, commands, datagrams, mut events, entry_point, published, role, .. } =
+            self;
         let history = events.clone();
         entry_point.day.map(|day| events.seek(day)).transpose()?;
         let gateway =
             Gateway::new(config, transport, commands, datagrams, events, history, published)
+                .following(Arc::clone(self.progress))
                 .with_day_before();
         let gateway = match &entry_point.standing {
             Some(standing) if entry_point.is_day_over => {

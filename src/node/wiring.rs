@@ -1,5 +1,7 @@
 //! Connects the stages of the pipeline with rings and log readers.
 
+use std::sync::Arc;
+
 use rialto_config::{Admin, Config, Service, Stage};
 use rialto_engine::Engine;
 use rialto_engine::order_manager::Instrument;
@@ -9,7 +11,7 @@ use rialto_market_data::{CapCounters, FeedCounters, MarketData, MarketDataConfig
 use rialto_net::{DATAGRAM_LINES_MAX, KernelConfig, KernelCounters, KernelTransport};
 use rialto_protocol::types::{Nanos, PortKind, Price, RECORD_LINES_MAX, Rules, SessionId};
 use rialto_protocol::wire::itch::Listing;
-use rialto_runtime::agent::{Agent, Alarm, ReadyFlag, SystemClock, Tracer};
+use rialto_runtime::agent::{Agent, Alarm, Progress, ReadyFlag, SystemClock, Tracer};
 use rialto_runtime::counters::{CounterFile, CounterSet as _};
 use rialto_runtime::log::warn;
 use rialto_runtime::ring::{Consumer, Producer, ring};
@@ -136,14 +138,13 @@ pub(super) fn wire(
     } = booted;
     let (proposals, proposed) = ring(PROPOSAL_RING_LINES, RECORD_LINES_MAX);
     inputs.extend([operators, proposed]);
-    let tracer = Tracer::new();
-    let alarm = Alarm::default();
+    let (tracer, alarm, progress) = (Tracer::new(), Alarm::default(), &Arc::default());
     let Ordering { agent: sequencer, term, day, role } =
-        ordering(order, durability, (inputs, hashes), (&tracer, &alarm), &mut counters);
+        ordering(order, durability, (inputs, hashes), (&tracer, &alarm, progress), &mut counters);
 
-    let (admin_ready, feed_ready) = (ReadyFlag::default(), ReadyFlag::default());
-    let mut ready = vec![admin_ready.clone(), feed_ready.clone()];
-    let gateway = |serves, shard, ready: &ReadyFlag| GatewayConfig {
+    let feed_ready = ReadyFlag::default();
+    let mut ready = vec![feed_ready.clone()];
+    let gateway = |serves, shard| GatewayConfig {
         serves,
         shard,
         term,
@@ -159,66 +160,39 @@ pub(super) fn wire(
             Some(_) if shard < shards => entry.connections_max,
             _ => 0,
         },
-        ready: ready.clone(),
+        ready: ReadyFlag::default(),
     };
     warn_of_unfit_settings(engine.engine(), service);
     let entry_point = &entry_point;
-    let shard_names: Vec<_> = (0..shards).map(|shard| shard_name(entry, shard)).collect();
     let (times_in, times) = ring(TRACE_RING_LINES, 1);
     let latency = Latency::new(times, &mut counters);
-    let mut followed = Some(Traces::new(tracer.clone(), times_in));
-    let mut datagrams = Some(datagrams);
-    let fronts = (0..).zip(orders_in).map(|(shard, commands)| {
-        let serves = ReadyFlag::default();
-        ready.push(serves.clone());
-        let config = GatewayConfig {
-            traces: followed.take(),
-            ..gateway(PortKind::OrderEntry, shard, &serves)
-        };
-        Front {
-            config,
-            commands,
-            datagrams: datagrams.take(),
-            events: events.clone(),
-            entry_point,
-            published: counters.block(&shard_names[usize::from(shard)], GatewayCounters::NAMES),
-            role: role.clone(),
-        }
-    });
-    let fronts: Vec<_> = fronts.collect();
-    let mut further = |commands, shard, name, role| {
-        let serves = ReadyFlag::default();
-        ready.push(serves.clone());
-        Front {
-            config: gateway(PortKind::OrderEntry, shard, &serves),
-            commands,
-            datagrams: None,
-            events: events.clone(),
-            entry_point,
-            published: counters.block(name, GatewayCounters::NAMES),
-            role,
-        }
+    let mut front = |config: GatewayConfig, commands, name: &str, role| {
+        ready.push(config.ready.clone());
+        let (events, published) = (events.clone(), counters.block(name, GatewayCounters::NAMES));
+        Front { config, commands, datagrams: None, events, entry_point, progress, published, role }
     };
+    let brokers = |shard| gateway(PortKind::OrderEntry, shard);
+    let fronts = (0..).zip(orders_in).map(|(shard, commands)| {
+        front(brokers(shard), commands, &shard_name(entry, shard), role.clone())
+    });
+    let mut fronts: Vec<_> = fronts.collect();
+    fronts[0].config.traces = Some(Traces::new(tracer.clone(), times_in));
+    fronts[0].datagrams = Some(datagrams);
     let tls_name = Stage::OrderEntryTls.name();
-    let tls_front = tls_in.map(|commands| further(commands, TLS_SHARD, tls_name, role.clone()));
+    let tls_front = tls_in.map(|to| front(brokers(TLS_SHARD), to, tls_name, role.clone()));
     // Late messages to operators and subscribers do no harm. So only order entry, which has the
     // service address, gives up the leadership after a stall.
     let role = role.map(|(role, _)| (role, Nanos::MAX));
-    let own_front = local_in.map(|to| further(to, LOCAL_SHARD, "order_entry_local", role.clone()));
-    let back = Front {
-        config: gateway(PortKind::Admin, ADMIN_SHARD, &admin_ready),
-        commands: operators_in,
-        datagrams: None,
-        events: events.clone(),
-        entry_point,
-        published: counters.block(Stage::Admin.name(), GatewayCounters::NAMES),
-        role: role.clone(),
-    };
+    let own_front =
+        local_in.map(|to| front(brokers(LOCAL_SHARD), to, "order_entry_local", role.clone()));
+    let operators = gateway(PortKind::Admin, ADMIN_SHARD);
+    let back = front(operators, operators_in, Stage::Admin.name(), role.clone());
     let operators_transport = operators_transport(&service.admin, &mut counters, role.is_some())?;
     let feed = MarketDataConfig { group: service.feed.group, term, ready: feed_ready };
     let published = counters.block(Stage::MarketData.name(), FeedCounters::NAMES);
     let market_data = MarketData::new(feed, events, datagrams_in, published)
         .with_cap_counters(counters.block(Stage::MarketData.name(), CapCounters::NAMES))
+        .sharing(Arc::clone(progress))
         .with_price_decimals(service.feed.price_decimals);
     let market_data = entry_point.place(market_data)?;
     let (order_entry, devices) =
@@ -233,9 +207,10 @@ pub(super) fn wire(
     if let (Some(front), Some(local)) = (own_front, local) {
         admin = order_entry_local((config, entry), local, front, &mut counters, admin)?;
     }
+    let engine = engine.proposing(hashes_in).waking(alarm).sharing(Arc::clone(progress));
     stages.extend([
         (Stage::Sequencer, sequencer),
-        (Stage::Engine, Box::new(engine.proposing(hashes_in).waking(alarm).traced(tracer)) as _),
+        (Stage::Engine, Box::new(engine.traced(tracer)) as _),
         (Stage::MarketData, led(market_data, role)),
         (Stage::Admin, admin),
     ]);
@@ -250,7 +225,7 @@ pub(super) fn wire_observer(booted: Booted) -> Stages {
     let (proposals, proposed) = ring(PROPOSAL_RING_LINES, RECORD_LINES_MAX);
     let (_, times) = ring(TRACE_RING_LINES, 1);
     let inputs = (vec![proposed], hashes);
-    let watched = (&Tracer::default(), &Alarm::default());
+    let watched = (&Tracer::default(), &Alarm::default(), &Arc::default());
     let Ordering { agent: replica, .. } =
         ordering(order, durability, inputs, watched, &mut counters);
     Stages {
@@ -283,7 +258,7 @@ fn ordering(
     order: Order,
     durability: Durability,
     (mut inputs, hashes): (Vec<Consumer>, Consumer),
-    (tracer, alarm): (&Tracer, &Alarm),
+    (tracer, alarm, progress): (&Tracer, &Alarm, &Arc<Progress>),
     counters: &mut CounterFile,
 ) -> Ordering {
     match order {
@@ -293,7 +268,8 @@ fn ordering(
             inputs.push(hashes);
             let sequencer = Sequencer::new(log, durability, &start, &proposals, inputs, published);
             let sequencer = sequencer.keeping_time(SystemClock::default(), alarm.clone());
-            let agent = Box::new(sequencer.syncing_with(syncer).traced(tracer.clone()));
+            let sequencer = sequencer.syncing_with(syncer).sharing(Arc::clone(progress));
+            let agent = Box::new(sequencer.traced(tracer.clone()));
             Ordering { agent, term: start.term, day, role: None }
         }
         Order::Replicated(parts) => {
@@ -301,7 +277,7 @@ fn ordering(
             let published = (published, counters.block("link", LinkCounters::NAMES));
             let role = Some((parts.role.clone(), parts.stall_max));
             let replica = Replica::new(*parts, inputs, (hashes, alarm.clone()), published);
-            let agent = Box::new(replica.traced(tracer.clone()));
+            let agent = Box::new(replica.sharing(Arc::clone(progress)).traced(tracer.clone()));
             Ordering { agent, term: 0, day: None, role }
         }
     }

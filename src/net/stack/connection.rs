@@ -50,7 +50,7 @@ pub(super) struct StackConnection {
     /// the engine's ring buffer.
     straddling: Buffer,
     /// Bytes in the buffers when events were last reported.
-    unread: usize,
+    pub(super) unread: usize,
     unsent: usize,
 }
 

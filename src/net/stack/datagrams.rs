@@ -6,6 +6,7 @@
 use std::net::SocketAddrV4;
 
 use super::{Stack, Unsent};
+use crate::Arrival;
 use crate::device::Device;
 use crate::ethernet::{ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
 use crate::ipv4::{Ipv4Header, PROTOCOL_UDP};
@@ -30,6 +31,7 @@ impl<D: Device> Stack<D> {
         let from = SocketAddrV4::new(ip.source, udp.source_port);
         let to = SocketAddrV4::new(ip.destination, udp.destination_port);
         if self.inbox.push_addressed(from, to, payload) {
+            self.arrivals.push_back(Arrival::Datagram);
             self.counters.datagrams_received += 1;
         } else {
             self.counters.datagrams_lost += 1;

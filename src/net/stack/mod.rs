@@ -66,7 +66,7 @@ use super::limits::source_limit::SourceLimit;
 use super::limits::sources::Sources;
 use super::steering::Steering;
 use super::wheel::Wheel;
-use super::{ConnectionId, NetEvent, RateLimit, Transport};
+use super::{Arrival, ConnectionId, NetEvent, RateLimit, Transport};
 
 /// Time for a peer to finish its handshake. Shorter than the second after which an unanswered peer
 /// repeats its request.
@@ -145,6 +145,8 @@ pub struct Stack<D> {
     is_shut: bool,
     events: EventQueue,
     inbox: Inbox,
+    /// What the frames of the last poll have brought: from the device, and from other shards.
+    arrivals: VecDeque<Arrival>,
     /// Distributes frames among the shards that share the device's address, if there are several.
     steering: Option<Box<Steering>>,
     counters: Counters,
@@ -213,6 +215,7 @@ impl<D: Device> Stack<D> {
             is_shut: config.shut,
             events: EventQueue::new(slots, RX_BURST_MAX),
             inbox: Inbox::new(config.receive_port.map_or(0, |_| DATAGRAMS_WAITING_MAX)),
+            arrivals: VecDeque::with_capacity(2 * RX_BURST_MAX),
             steering: None,
             counters: Counters::default(),
             published,
@@ -308,8 +311,11 @@ impl<D: Device> Stack<D> {
         self.counters.visits += 1;
         let now = self.clock.now();
         let connection = &mut self.connections[slot as usize];
-        let before = connection.phase;
+        let (before, unread) = (connection.phase, connection.unread);
         let alive = connection.look(slot, &mut self.events, now);
+        if connection.unread > unread {
+            self.arrivals.push_back(Arrival::Bytes(connection.id(slot), connection.unread));
+        }
         if before == Phase::HalfOpen && connection.phase == Phase::Open {
             self.counters.opened += 1;
             self.note_neighbour(slot);
@@ -382,10 +388,10 @@ impl<D: Device> Stack<D> {
     }
 
     fn flush_device(&mut self) {
-        self.counters.tx_frames += self.device.flush() as u64;
         if let Some(port) = self.feed.as_mut().and_then(|feed| feed.port.as_mut()) {
             self.counters.tx_frames += port.flush() as u64;
         }
+        self.counters.tx_frames += self.device.flush() as u64;
     }
 }
 
@@ -437,6 +443,7 @@ impl<D: Device> Transport for Stack<D> {
 
     fn poll(&mut self, now: Nanos) -> usize {
         self.clock.advance(now);
+        self.arrivals.clear();
         let of_feed = if self.feed.is_some() { self.poll_feed_port() } else { 0 };
         if self.is_shut {
             return of_feed + self.ignore();
@@ -451,6 +458,10 @@ impl<D: Device> Transport for Stack<D> {
 
     fn next_event(&mut self) -> Option<NetEvent> {
         self.events.pop()
+    }
+
+    fn next_arrival(&mut self) -> Option<Arrival> {
+        self.arrivals.pop_front()
     }
 
     fn received(&mut self, connection: ConnectionId) -> &[u8] {

@@ -6,6 +6,7 @@ mod simulated;
 
 use std::collections::VecDeque;
 use std::fmt;
+use std::sync::Arc;
 
 use rialto_consensus::{CommandLog, Control, FrameLog, Moment, Node, Sample};
 use rialto_control_plane::requests::Queue;
@@ -13,7 +14,7 @@ use rialto_engine::VERSION_MAX;
 use rialto_protocol::types::command::{CommandHeader, StateHash, TermStart};
 use rialto_protocol::types::{FrameHeader, Line, Nanos, Record as _};
 use rialto_runtime::agent::{
-    Agent, AgentError, Alarm, SystemClock, Tracer, WorkResult, real_time, steady_time,
+    Agent, AgentError, Alarm, Progress, SystemClock, Tracer, WorkResult, real_time, steady_time,
 };
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, PUBLISH_INTERVAL, counter_set};
 use rialto_runtime::log::{info, warn};
@@ -80,6 +81,7 @@ pub struct Replica<L: FrameLog, C> {
     term: u32,
     message: Vec<u8>,
     tracer: Tracer,
+    progress: Arc<Progress>,
     counters: ReplicaCounters,
     published: CounterBlock,
     publish_at: Nanos,
@@ -172,11 +174,17 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             term: 0,
             message: Vec::new(),
             tracer: Tracer::default(),
+            progress: Arc::default(),
             counters: ReplicaCounters::default(),
             published,
             publish_at: Nanos::ZERO,
             moved,
         }
+    }
+
+    /// Tells the gateways which frames are proposed.
+    pub(crate) fn sharing(self, progress: Arc<Progress>) -> Self {
+        Self { progress, ..self }
     }
 
     /// Reports to `tracer` when the traced order is proposed.
@@ -391,6 +399,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         let proposed = node.propose_lines(now, count, self.intake.batch(), link)?;
         // `may_propose` was true before the batch was gathered, and nothing has changed since.
         let (index, _) = proposed.expect("may_propose was checked");
+        self.progress.sequenced.set(index);
         self.tracer.sequenced(index);
         self.counters.proposed += 1;
         Ok(())

@@ -9,11 +9,15 @@
 
 mod intake;
 
+use std::sync::Arc;
+
 pub use intake::Intake;
 use rialto_event_store::{Durability, Syncer, Writer};
 use rialto_protocol::types::command::TermStart;
 use rialto_protocol::types::{Cause, FRAME_BYTES_MAX, FrameKind, Line, Nanos, Record};
-use rialto_runtime::agent::{Agent, AgentError, Alarm, LogClock, SystemClock, Tracer, WorkResult};
+use rialto_runtime::agent::{
+    Agent, AgentError, Alarm, LogClock, Progress, SystemClock, Tracer, WorkResult,
+};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::ring::Consumer;
 
@@ -43,6 +47,7 @@ pub struct Sequencer {
     system: Option<SystemClock>,
     alarm: Alarm,
     tracer: Tracer,
+    progress: Arc<Progress>,
     counters: SequencerCounters,
     published: CounterBlock,
 }
@@ -95,9 +100,17 @@ impl Sequencer {
             system: None,
             alarm: Alarm::default(),
             tracer: Tracer::default(),
+            progress: Arc::default(),
             counters: SequencerCounters { term: start.term.into(), ..SequencerCounters::default() },
             published,
         }
+    }
+
+    /// Tells the gateways which frames are appended.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sharing(self, progress: Arc<Progress>) -> Self {
+        Self { progress, ..self }
     }
 
     /// Reports to `tracer` when the traced order passes the sequencer.
@@ -144,6 +157,7 @@ impl Sequencer {
         let count = u16::try_from(count).expect("at most FRAME_COMMANDS_MAX");
         let batch = self.intake.batch();
         let header = self.log.seal(FrameKind::Normal, cause, count, batch)?;
+        self.progress.sequenced.set(cause.index);
         self.counters.commands += u64::from(count);
         self.counters.frames += 1;
         self.counters.bytes += header.frame_bytes();

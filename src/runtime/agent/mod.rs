@@ -8,6 +8,7 @@ mod clock;
 mod cores;
 mod duty;
 mod log_clock;
+mod progress;
 mod runner;
 mod tracer;
 mod watch;
@@ -27,6 +28,8 @@ pub use cores::cores;
 pub use duty::{Duties, Duty};
 #[doc(hidden)]
 pub use log_clock::LogClock;
+#[doc(hidden)]
+pub use progress::Progress;
 use rialto_protocol::types::Nanos;
 #[doc(hidden)]
 pub use runner::run;

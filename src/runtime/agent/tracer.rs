@@ -114,6 +114,13 @@ impl Tracer {
         at.is_some_and(|(shared, _)| shared.index.load(Ordering::Relaxed) == index)
     }
 
+    /// Whether the traced order's events, if it has any, are the next thing to pass.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_applied(&self) -> bool {
+        self.is_at(Step::Applied as u8).is_some()
+    }
+
     /// Notes that the order has reached `step`, if its last step was the one before.
     pub fn reach(&self, step: Step) {
         let before = (step as u8).wrapping_sub(1);

@@ -4,8 +4,9 @@
 
 use std::fmt::Debug;
 use std::path::Path;
+use std::sync::Arc;
 
-use rialto::agent::ReadyFlag;
+use rialto::agent::{Progress, ReadyFlag};
 use rialto::config::market::Market;
 use rialto::config::secrets::{PortSecrets, load_or_create_cluster_key};
 use rialto::counters::{CounterFile, CounterSet as _};
@@ -36,6 +37,7 @@ pub(crate) struct Core {
     pub(crate) sequencer: Sequencer,
     pub(crate) engine: EngineAgent,
     pub(crate) events: Reader,
+    progress: Arc<Progress>,
     counters: CounterFile,
     pub(crate) now: Nanos,
     pub(super) secrets: PortSecrets,
@@ -88,8 +90,21 @@ impl Core {
         let inputs = vec![requests];
         let sequencer =
             Sequencer::new(command_log, Durability::Memory, &start, &proposals, inputs, published);
-        let (now, scratch) = (OPENING, None);
-        Ok(Self { commands, sequencer, engine, events, counters, now, secrets, key, scratch })
+        let (now, scratch, progress) = (OPENING, None, Arc::default());
+        let sequencer = sequencer.sharing(Arc::clone(&progress));
+        let engine = engine.sharing(Arc::clone(&progress));
+        Ok(Self {
+            commands,
+            sequencer,
+            engine,
+            events,
+            progress,
+            counters,
+            now,
+            secrets,
+            key,
+            scratch,
+        })
     }
 
     /// Order entry without limits, traces and UFO.
@@ -124,7 +139,8 @@ impl Core {
         let published = self.counters.block("order_entry", GatewayCounters::NAMES);
         let gateway =
             Gateway::new(config, transport, commands, Some(datagrams), tail, history, published);
-        (gateway, market_data)
+        let progress = || Arc::clone(&self.progress);
+        (gateway.following(progress()), market_data.sharing(progress()))
     }
 }
 

@@ -1,0 +1,237 @@
+//! The queue of arrivals: all that participants have sent and the gateway has not read, in the
+//! order in which it came.
+//!
+//! Bytes of TCP stay in their connection, and a place in the queue says how far the stream had come.
+//! So a message is read at the place of its last byte, and nothing sent before it reserves a better
+//! one. Datagrams are copied, because the transport cannot keep them.
+
+use std::collections::VecDeque;
+
+use rialto_protocol::types::{Connection, DownReason, Epoch, Nanos, PortId};
+
+/// Places for all sessions. Beyond them a session still gets one, so that none starves.
+const PLACES_MAX: usize = 65_536;
+/// Places that any session may take while they are free.
+const SHARED_PLACES: usize = PLACES_MAX / 4;
+/// Places of one session beyond that: more than a TCP window of cancels, each in its own segment.
+const OWN_PLACES: u32 = 2_048;
+/// Bytes of datagrams that any session may take while they are free: some 10,000 orders.
+const SHARED_DATAGRAM_BYTES: usize = 512 * 1024;
+/// Bytes of datagrams for which a session has room, whatever the others send.
+pub(super) const OWN_DATAGRAM_BYTES: usize = 8 * 1024;
+
+/// A place in the queue.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Place {
+    /// The time of arrival.
+    pub(super) time: Nanos,
+    pub(super) item: Item,
+}
+
+/// What waits at a place. Its connection may be gone by its turn.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Item {
+    /// A connection's bytes before the offset `end`, or its undecided login.
+    Bytes { of: Connection, end: u32 },
+    /// The unread `bytes` of a datagram.
+    Datagram { of: Connection, bytes: u32 },
+    /// The end of a session. It may cancel orders, so it passes no earlier message either.
+    Departure { port: PortId, epoch: Epoch, reason: DownReason },
+}
+
+/// One session's share of the queue. Offsets count all bytes that it has sent, and wrap.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Input {
+    /// The offset of the first unread byte.
+    read: u32,
+    /// Bytes from there on that are known to have arrived.
+    pub(super) unread: u32,
+    pub(super) places: u32,
+    /// Whether the transport reports each arrival, so that it has no bytes besides `unread`.
+    pub(super) is_exact: bool,
+}
+
+impl Input {
+    /// Unread bytes before the offset `end`.
+    pub(super) fn before(&self, end: u32) -> u32 {
+        end.wrapping_sub(self.read).cast_signed().max(0).cast_unsigned()
+    }
+
+    pub(super) const fn consume(&mut self, bytes: u32) {
+        self.read = self.read.wrapping_add(bytes);
+        self.unread = self.unread.saturating_sub(bytes);
+    }
+}
+
+/// The places, oldest first.
+#[derive(Debug)]
+pub(super) struct Arrivals {
+    places: VecDeque<Place>,
+    /// The unread bytes of all datagrams, in the order of their places.
+    datagrams: VecDeque<u8>,
+    /// The time of the place that is being read.
+    reading: Option<Nanos>,
+}
+
+impl Arrivals {
+    /// Allocates all that the queue needs, with room for so many sessions over UDP.
+    pub(super) fn new(peers: usize) -> Self {
+        let bytes = peers.min(1) * SHARED_DATAGRAM_BYTES + peers * OWN_DATAGRAM_BYTES;
+        let places = VecDeque::with_capacity(PLACES_MAX + rialto_net::stack::CONNECTIONS_MAX);
+        Self { places, datagrams: VecDeque::with_capacity(bytes), reading: None }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.places.is_empty()
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.places.clear();
+        self.datagrams.clear();
+    }
+
+    fn has_place_for(&self, input: &Input) -> bool {
+        let most = if input.places < OWN_PLACES { PLACES_MAX } else { SHARED_PLACES };
+        input.places == 0 || self.places.len() < most
+    }
+
+    /// Gives the first `bytes` unread bytes of a connection the last place. If the session has too
+    /// many, they wait for a later one.
+    #[inline]
+    pub(super) fn push_bytes(
+        &mut self,
+        of: Connection,
+        input: &mut Input,
+        bytes: u32,
+        time: Nanos,
+    ) {
+        if self.has_place_for(input) {
+            input.places += 1;
+            let end = input.read.wrapping_add(bytes);
+            self.places.push_back(Place { time, item: Item::Bytes { of, end } });
+        }
+    }
+
+    /// Gives a datagram the last place; `false` if there is no room for it.
+    pub(super) fn push_datagram(
+        &mut self,
+        of: Connection,
+        input: &mut Input,
+        datagram: &[u8],
+        time: Nanos,
+    ) -> bool {
+        let is_own = input.unread as usize + datagram.len() <= OWN_DATAGRAM_BYTES;
+        let most = if is_own { self.datagrams.capacity() } else { SHARED_DATAGRAM_BYTES };
+        let fits = self.datagrams.len() + datagram.len() <= most && self.has_place_for(input);
+        if fits {
+            let bytes = length(datagram.len());
+            input.places += 1;
+            input.unread += bytes;
+            self.datagrams.extend(datagram);
+            self.places.push_back(Place { time, item: Item::Datagram { of, bytes } });
+        }
+        fits
+    }
+
+    /// Queues the end of a session: at the place of the message that ended it, or else last.
+    pub(super) fn push_departure(&mut self, item: Item, now: Nanos) {
+        match self.reading {
+            Some(time) => self.places.push_front(Place { time, item }),
+            None => self.places.push_back(Place { time: now, item }),
+        }
+    }
+
+    /// Takes the first place. [`Arrivals::finish`] must follow.
+    #[inline]
+    pub(super) fn begin(&mut self) -> Option<Place> {
+        let place = self.places.pop_front()?;
+        self.reading = Some(place.time);
+        Some(place)
+    }
+
+    /// Ends the reading of a place. What is `left` of it stays first.
+    #[inline]
+    pub(super) fn finish(&mut self, left: Option<Item>) {
+        if let Some((time, item)) = self.reading.take().zip(left) {
+            self.places.push_front(Place { time, item });
+        } else if self.places.is_empty() {
+            // Starts again at the front of the memory, which is in the cache.
+            self.clear();
+        }
+    }
+
+    /// The first `bytes` bytes of the datagrams.
+    pub(super) fn datagram(&mut self, bytes: u32) -> &[u8] {
+        if self.datagrams.as_slices().0.len() < bytes as usize {
+            // Only when the queue was never empty during a whole lap of its memory.
+            self.datagrams.make_contiguous();
+        }
+        &self.datagrams.as_slices().0[..bytes as usize]
+    }
+
+    /// Removes the first `bytes` bytes of the datagrams.
+    pub(super) fn consume_datagram(&mut self, bytes: u32) {
+        self.datagrams.drain(..bytes as usize);
+    }
+}
+
+/// The length of something in a buffer.
+#[inline]
+pub(super) fn length(bytes: usize) -> u32 {
+    u32::try_from(bytes).unwrap_or(u32::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const OF: Connection = Connection(1);
+
+    #[test]
+    fn sessions_that_send_single_bytes_leave_every_other_session_a_place() {
+        let mut arrivals = Arrivals::new(0);
+        let capacity = arrivals.places.capacity();
+        let mut places = |count| {
+            let mut input = Input::default();
+            for bytes in 1..=count {
+                arrivals.push_bytes(OF, &mut input, bytes, Nanos::ZERO);
+            }
+            input.places as usize
+        };
+        assert_eq!(places(100_000), SHARED_PLACES);
+        for _ in 0..24 {
+            assert_eq!(places(3_000), OWN_PLACES as usize);
+        }
+        assert_eq!((places(3_000), places(1)), (1, 1));
+        assert_eq!(arrivals.places.capacity(), capacity);
+    }
+
+    #[test]
+    fn datagrams_stay_whole_in_a_full_queue_and_a_flood_leaves_others_their_room() {
+        let mut arrivals = Arrivals::new(2);
+        let [mut flood, mut other] = [Input::default(); 2];
+        let datagram = |number: u32| number.to_be_bytes().repeat(251);
+        let mut next = 0;
+        for first in 0..2_000 {
+            while arrivals.push_datagram(OF, &mut flood, &datagram(next), Nanos::ZERO) {
+                next += 1;
+            }
+            assert_eq!((next - first) as usize, SHARED_DATAGRAM_BYTES / 1_004);
+            let Item::Datagram { bytes, .. } = arrivals.begin().unwrap().item else { panic!() };
+            assert_eq!(arrivals.datagram(bytes), datagram(first));
+            arrivals.consume_datagram(bytes);
+            flood.consume(bytes);
+            arrivals.finish(None);
+        }
+        while arrivals.push_datagram(OF, &mut other, &datagram(0), Nanos::ZERO) {}
+        assert_eq!(other.places, 8);
+    }
+
+    #[test]
+    fn offsets_wrap() {
+        let mut input = Input { read: u32::MAX - 9, unread: 50, ..Input::default() };
+        assert_eq!(input.before(40), 50);
+        input.consume(30);
+        assert_eq!((input.before(40), input.before(u32::MAX)), (20, 0));
+    }
+}

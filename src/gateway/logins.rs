@@ -1,0 +1,209 @@
+//! Decides logins, over TCP and UDP alike.
+
+use rialto_net::Transport;
+use rialto_protocol::types::command::{CommandHeader, PortUp};
+use rialto_protocol::types::{
+    Epoch, Nanos, OwnPort, PortId, PortKind, PortName, PortSecret, Record as _, SessionId,
+};
+use rialto_protocol::wire::soup::{self, LoginReject};
+use rialto_runtime::log::{info, warn};
+use zerocopy::FromZeros as _;
+
+use super::PROBE_SESSION;
+use super::admission::Unheard;
+use super::connection::{ClientConnection, LoginState};
+use super::core::Core;
+use super::link::Link;
+use super::ports::Port;
+use super::refusal::Refusal;
+
+/// Shortest time between two takeovers of a port by other logins, so that two clients that compete
+/// for a port do not fill the log.
+const TAKEOVER_INTERVAL: Nanos = Nanos::from_millis(250);
+
+impl Core {
+    /// Refuses a login, holds it, or sequences it. For a correct secret the window must be open.
+    pub(super) fn decide_login<T: Transport>(
+        &mut self,
+        slot: u32,
+        login: &soup::LoginRequest,
+        transport: &mut T,
+        arrived: Nanos,
+    ) {
+        let now = self.now;
+        let Some(connection) = &self.connections[slot as usize] else { return };
+        let serves = self.config.serves;
+        let source = *connection.peer.ip();
+        // Over UDP, wrong secrets neither count nor are logged: with forged source addresses
+        // anybody could lock out other participants or fill the node's log.
+        let connected = matches!(connection.link, Link::Tcp(_));
+        let unheard = self.admission.hear(login.name, source, now).err();
+        // Operators log in from this machine, where one of them could lock out all others.
+        if let Some(unheard) = unheard.filter(|_| serves != PortKind::Admin) {
+            let refusal = match unheard {
+                Unheard::BackOff(wait) => {
+                    self.counters.logins_backed_off += 1;
+                    Refusal::TooManyFailures(wait)
+                }
+                Unheard::Elsewhere => {
+                    self.counters.logins_elsewhere += 1;
+                    Refusal::Elsewhere
+                }
+            };
+            return self.refuse_login(slot, login.name, refusal, transport);
+        }
+        let known = self.authorized(login);
+        let Some(port) = known.and_then(|id| self.ports.get(id)) else {
+            if connected {
+                self.admission.refused(login.name, source, now);
+            }
+            return self.refuse_login(slot, login.name, Refusal::NotAuthorized, transport);
+        };
+        self.admission.accepted(login.name, source);
+        if Some(login.session) == SessionId::new(PROBE_SESSION) {
+            if let Some(connection) = self.take_connection(slot) {
+                connection.link.reject(Refusal::NoDay(None), transport);
+            }
+            return;
+        }
+        let id = port.id;
+        if connected && serves != PortKind::Admin && self.has_missed(id, login) {
+            return self.read_ended_day(slot, (id, true), login.sequence, transport, now);
+        }
+        let next = self.ports.stream_of(port).last_sequence() + 1;
+        let is_for_parked =
+            login.session == SessionId::PARKED && self.market.rules.has_conditions();
+        let open =
+            self.day.is_some_and(|day| day.open || is_for_parked) || serves == PortKind::Admin;
+        let session = self.day.map(|day| day.session);
+        let asked =
+            Some(login.session).filter(|&asked| asked != SessionId::BLANK && !is_for_parked);
+        let refusal = if login.sequence > u64::from(next) {
+            self.counters.sequence_alarms += 1;
+            Some(Refusal::NotReached(next))
+        } else if asked.is_some() && asked != Some(session.unwrap_or_default()) {
+            session
+                .map_or(Some(Refusal::NoDay(None)), |session| Some(Refusal::OtherSession(session)))
+        } else if !open && asked.is_none() {
+            Some(Refusal::NoDay(session))
+        } else if serves == PortKind::Admin && self.is_taken(port) {
+            Some(Refusal::InUse)
+        } else {
+            None
+        };
+        if let Some(refusal) = refusal {
+            return self.refuse_login(slot, login.name, refusal, transport);
+        }
+        if !open {
+            return self.read_ended_day(slot, (id, false), login.sequence, transport, now);
+        }
+        let Some(port) = self.ports.get(id) else { return };
+        let Some(connection) = &mut self.connections[slot as usize] else { return };
+        let not_before = port.up_at.after(TAKEOVER_INTERVAL);
+        if !port.epoch.is_none() && now < not_before {
+            connection.login = LoginState::Held { login: *login, not_before };
+            if !connected {
+                // The peer repeats it.
+                self.counters.logins_dropped += 1;
+                self.take_connection(slot);
+            }
+            return self.arm(slot);
+        }
+        let up = PortUp {
+            header: CommandHeader::new::<PortUp>(port.id, Epoch::NONE, arrived),
+            connection: connection.token,
+            source_address: connection.peer.ip().octets(),
+            source_port: connection.peer.port(),
+            transport: connection.link.transport_code(),
+            ..PortUp::new_zeroed()
+        };
+        self.commands.push(up.for_parked(is_for_parked).lines());
+        connection.login = LoginState::Sequencing { port: port.id, sequence: login.sequence };
+    }
+
+    /// Whether a login asks for messages that the day before has. One that has them all is refused,
+    /// which is how clients learn of the new day.
+    fn has_missed(&self, port: PortId, login: &soup::LoginRequest) -> bool {
+        let before = self.day_before.as_ref().filter(|(day, _)| day.session == login.session);
+        let stream = before.and_then(|(_, ports)| Some(ports.stream_of(ports.get(port)?)));
+        stream.is_some_and(|it| (1..=it.last_sequence().into()).contains(&login.sequence))
+    }
+
+    /// Whether a command uses this operator's port of the venue. A login must not end its session,
+    /// as it does that of other ports: there are several, and the next command takes another.
+    fn is_taken(&self, port: &Port) -> bool {
+        let logs_in = |connection: &ClientConnection| match connection.login {
+            LoginState::Sequencing { port: id, .. } => id == port.id,
+            _ => false,
+        };
+        OwnPort::named(port.name) == Some(OwnPort::Operator)
+            && (!port.epoch.is_none() || self.connections.iter().flatten().any(logs_in))
+    }
+
+    /// The port for which a login asks, if this gateway serves it and the secret is correct.
+    pub(super) fn authorized(&self, login: &soup::LoginRequest) -> Option<PortId> {
+        let is_served = |port: &&Port| match self.config.serves {
+            PortKind::OrderEntry => port.kind != PortKind::Admin,
+            other => port.kind == other,
+        };
+        let port = self.ports.named(login.name).filter(is_served)?;
+        let secret = PortSecret::from_wire(login.secret);
+        self.config.cluster_key.verify(login.name, &secret, &port.verifier).then_some(port.id)
+    }
+
+    /// Lets a participant read the stream of the trading day that has ended. There is no session in
+    /// the log for this, so orders cannot be entered.
+    fn read_ended_day<T: Transport>(
+        &mut self,
+        slot: u32,
+        (port, is_late): (PortId, bool),
+        sequence: u64,
+        transport: &mut T,
+        now: Nanos,
+    ) {
+        let before = self.day_before.as_mut().filter(|_| is_late);
+        let ports = before.map_or(&mut self.ports, |(_, ports)| ports);
+        let Some(stream) = ports.stream_mut(port) else { return };
+        let Some(connection) = &mut self.connections[slot as usize] else { return };
+        let next = match u32::try_from(sequence) {
+            Ok(0) | Err(_) => stream.last_sequence() + 1,
+            Ok(asked) => asked,
+        };
+        connection.login = LoginState::Up { port, epoch: Epoch::NONE };
+        connection.outbound.start(next, stream);
+        (connection.ending, connection.is_late) = (true, is_late);
+        self.welcome(slot, port, next, transport, now);
+    }
+
+    /// Refuses a login and logs the reason.
+    pub(super) fn refuse_login<T: Transport>(
+        &mut self,
+        slot: u32,
+        name: PortName,
+        refusal: Refusal,
+        transport: &mut T,
+    ) {
+        let Some(connection) = self.take_connection(slot) else { return };
+        self.counters.logins_rejected += 1;
+        let peer = connection.peer;
+        let (lines, now) = match refusal.letter() {
+            _ if matches!(refusal, Refusal::NoDay(_)) => {
+                (&mut self.lines.nights, Nanos(self.now.0 / 60))
+            }
+            LoginReject::NotAuthorized => (&mut self.lines.strangers, self.now),
+            LoginReject::SessionNotAvailable => (&mut self.lines.sessions, self.now),
+        };
+        // The source address of a datagram can be forged, so over UDP a refusal is only logged if
+        // the secret was correct.
+        let is_written = refusal.letter() == LoginReject::SessionNotAvailable
+            || matches!(connection.link, Link::Tcp(_));
+        if is_written && lines.has_room(now) {
+            if let Refusal::NotReached(_) = refusal {
+                warn!(%peer, %name, "login refused: {refusal}");
+            } else {
+                info!(%peer, %name, "login refused: {refusal}");
+            }
+        }
+        connection.link.reject(refusal, transport);
+    }
+}

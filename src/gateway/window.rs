@@ -1,0 +1,94 @@
+//! Ties a gateway's input to its output: it admits commands only while few of them are unanswered.
+//!
+//! The logs take any amount, so the ring alone would not push back on brokers when the engine or
+//! the gateway itself is the slowest stage. Answers cannot be counted, because some commands have
+//! none. So the last command of each batch is followed through the stages.
+
+use std::collections::VecDeque;
+
+use rialto_protocol::types::{Line, Position, RECORD_LINES_MAX};
+use rialto_runtime::agent::Progress;
+use rialto_runtime::ring::Producer;
+
+/// Commands that a gateway has admitted and not answered, besides one frame that the sequencer may
+/// be writing. At 215,000 a second this covers a commit that takes 9 ms.
+const UNANSWERED_MAX: usize = 2_048;
+const BATCH_COMMANDS: usize = 128;
+const BATCHES_MAX: usize = UNANSWERED_MAX / BATCH_COMMANDS;
+
+/// The gateway's end of the command ring.
+#[derive(Debug)]
+pub(super) struct Window {
+    ring: Producer,
+    /// All lines and commands that were pushed.
+    lines: usize,
+    commands: usize,
+    /// The unanswered batches, oldest first.
+    batches: VecDeque<Awaits>,
+}
+
+/// What a batch waits for.
+#[derive(Clone, Copy, Debug)]
+enum Awaits {
+    /// The sequencer, to take so many lines in all.
+    Sequencer(usize),
+    /// The engine, to apply the frame with this index.
+    Engine(u64),
+    /// The gateway, to read the event log up to here.
+    Gateway(Position),
+}
+
+impl Window {
+    pub(super) fn new(ring: Producer) -> Self {
+        Self { ring, lines: 0, commands: 0, batches: VecDeque::with_capacity(BATCHES_MAX) }
+    }
+
+    /// Whether any command may be pushed now.
+    #[inline]
+    pub(super) fn is_open(&self) -> bool {
+        self.batches.len() < BATCHES_MAX && self.ring.room() >= RECORD_LINES_MAX
+    }
+
+    /// Hands a command to the sequencer. The window must be open.
+    #[inline]
+    pub(super) fn push(&mut self, command: &[Line]) {
+        self.ring.push(command).expect("the window is open");
+        self.lines += command.len();
+        self.commands += 1;
+        if self.commands.is_multiple_of(BATCH_COMMANDS) {
+            self.batches.push_back(Awaits::Sequencer(self.lines));
+        }
+    }
+
+    /// Forgets the batches that are answered. The gateway has `read` the event log up to there.
+    #[inline]
+    pub(super) fn advance(
+        &mut self,
+        progress: &Progress,
+        read: Position,
+        end: impl Fn() -> Position,
+    ) {
+        for batch in &mut self.batches {
+            if matches!(*batch, Awaits::Sequencer(lines) if lines + self.ring.waiting() <= self.lines)
+            {
+                *batch = Awaits::Engine(progress.sequenced.get());
+            }
+            if matches!(*batch, Awaits::Engine(index) if index <= progress.applied.get()) {
+                *batch = Awaits::Gateway(end());
+            }
+        }
+        while matches!(self.batches.front(), Some(&Awaits::Gateway(end)) if end <= read) {
+            self.batches.pop_front();
+        }
+    }
+
+    /// Forgets all batches: a node that no longer leads may never apply them.
+    pub(super) fn clear(&mut self) {
+        self.batches.clear();
+    }
+
+    /// Lines that the sequencer has not taken yet.
+    pub(super) fn ring_lines(&self) -> usize {
+        self.ring.waiting()
+    }
+}

@@ -1,0 +1,37 @@
+//! How far the stages of a node have come, for the gateways that must wait for them.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// The marks of all stages. Each has one writer.
+#[derive(Debug, Default)]
+#[doc(hidden)]
+pub struct Progress {
+    /// The index of the last frame that the sequencer has appended.
+    pub sequenced: Mark,
+    /// The index of the last frame whose events are in the event log.
+    pub applied: Mark,
+    /// The position in the event log up to which the feed's datagrams are in their ring.
+    pub encoded: Mark,
+    /// The position in the event log up to which trades may be reported to their owners.
+    pub public: Mark,
+}
+
+/// A number that threads share, in a cache line of its own.
+#[derive(Debug, Default)]
+#[repr(align(64))]
+pub struct Mark(AtomicU64);
+
+impl Mark {
+    /// Sets the mark. A thread that sees it also sees all that was written before.
+    #[inline]
+    pub fn set(&self, value: u64) {
+        self.0.store(value, Ordering::Release);
+    }
+
+    /// The mark now.
+    #[inline]
+    #[must_use]
+    pub fn get(&self) -> u64 {
+        self.0.load(Ordering::Acquire)
+    }
+}
