@@ -244,6 +244,12 @@ impl UfoClient {
             Downstream::Sequenced { sequence, messages } => {
                 let count = messages.left();
                 self.known = self.known.max(sequence + u32::from(count));
+                // A heartbeat or the answer's last datagram: what is still missing was lost.
+                if sequence > self.next
+                    && (count == 0 || sequence + u32::from(count) == self.asked.0)
+                {
+                    self.asked.0 = self.next;
+                }
                 (self.unread_sequence, self.unread_count) = (sequence, count);
                 self.unread = size - messages.bytes()..size;
             }

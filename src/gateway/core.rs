@@ -229,6 +229,9 @@ impl Core {
         if let LoginState::Held { not_before, .. } = connection.login {
             due_at = due_at.min(not_before);
         }
+        if let Some(probe) = self.peers.probe(slot) {
+            due_at = due_at.min(probe.due_at());
+        }
         if due_at != Nanos::MAX {
             self.timers.arm(slot, due_at);
         }
@@ -244,7 +247,9 @@ impl Core {
             if connection.input.places > 0 {
                 connection.session.note_received(now);
             }
-            match connection.session.due(now) {
+            let probes = self.peers.probe(slot).is_some_and(|probe| probe.take(now))
+                && matches!(connection.login, LoginState::Up { .. });
+            match connection.session.due(now).or(probes.then_some(Due::Heartbeat)) {
                 None => {}
                 Some(Due::Heartbeat) => {
                     let next = connection.outbound.next;

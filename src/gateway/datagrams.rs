@@ -59,7 +59,8 @@ impl Core {
     /// Sends the packets that hold messages for peers.
     pub(super) fn send_datagrams<T: Transport>(&mut self, transport: &mut T) {
         for _ in 0..self.peers.unsent() {
-            if let Some(slot) = self.peers.send_next(transport) {
+            if let Some(slot) = self.peers.send_next(transport, self.now) {
+                self.arm(slot);
                 self.unpark(slot);
             }
         }

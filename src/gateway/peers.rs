@@ -5,7 +5,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::net::{Ipv4Addr, SocketAddrV4};
 
-use rialto_net::{RateLimit, Transport};
+use rialto_net::{RateLimit, TailProbe, Transport};
 use rialto_protocol::types::Nanos;
 use rialto_protocol::wire::ufo::PacketBuilder;
 
@@ -43,6 +43,7 @@ struct Peer {
     /// Whether the slot is in the queue `unsent`.
     is_unsent: bool,
     again: Again,
+    probe: TailProbe,
     /// When the peer was first told that its stream is complete.
     ended_at: Option<Nanos>,
 }
@@ -82,6 +83,7 @@ impl Peers {
             packet: PacketBuilder::new(),
             is_unsent: false,
             again: Again::nothing(),
+            probe: TailProbe::NONE,
             ended_at: None,
         };
         let count = slots as usize;
@@ -121,6 +123,7 @@ impl Peers {
         peer.generation = peer.generation.wrapping_add(1);
         peer.packet.clear();
         peer.again = Again::nothing();
+        peer.probe = TailProbe::NONE;
         peer.ended_at = None;
         self.free.push(slot);
     }
@@ -128,6 +131,11 @@ impl Peers {
     /// Messages that a peer asked to get again.
     pub(super) fn again(&mut self, slot: u32) -> Option<&mut Again> {
         self.by_slot.get_mut(slot as usize).map(|peer| &mut peer.again)
+    }
+
+    /// The early heartbeats of a slot, if it is a peer's.
+    pub(super) fn probe(&mut self, slot: u32) -> Option<&mut TailProbe> {
+        self.by_slot.get_mut(slot as usize).map(|peer| &mut peer.probe)
     }
 
     /// When the peer was first told that its stream is complete; `now`, if it is told only now.
@@ -179,11 +187,13 @@ impl Peers {
 
     /// Sends the packet of the next slot in the queue and returns the slot. If the transport cannot
     /// take it now, the slot goes to the end of the queue and `None` is returned.
-    pub(super) fn send_next<T: Transport>(&mut self, transport: &mut T) -> Option<u32> {
+    pub(super) fn send_next<T: Transport>(&mut self, transport: &mut T, now: Nanos) -> Option<u32> {
         let slot = self.unsent.pop_front()?;
         let sent = self.send_packet(slot, transport);
         self.by_slot[slot as usize].is_unsent = !sent;
-        if !sent {
+        if sent {
+            self.by_slot[slot as usize].probe = TailProbe::after(now);
+        } else {
             self.unsent.push_back(slot);
         }
         sent.then_some(slot)

@@ -9,7 +9,7 @@ use std::net::SocketAddrV4;
 use std::sync::Arc;
 
 use rialto_event_store::{CHECKED_AGAIN_BYTES, Frame, Reader, StoreError};
-use rialto_net::Datagram;
+use rialto_net::{Datagram, TailProbe};
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{Nanos, Position, Standing};
 use rialto_protocol::wire::{itch, mold};
@@ -24,7 +24,7 @@ use super::messages::Messages;
 /// Number of feed messages repeated after a start: more than the ring and the device can hold
 /// together.
 pub const REPEAT_MAX: u64 = 32 * 1024;
-/// A heartbeat, or the end of the session, is sent after this much silence.
+/// A heartbeat, or the end of the session, is sent after this much silence at the latest.
 pub const HEARTBEAT_INTERVAL: Nanos = Nanos::SECOND;
 /// How often the end of a session is announced.
 const END_OF_SESSION_TIMES: u32 = 30;
@@ -104,6 +104,7 @@ struct Feed {
     packet: Option<mold::PacketBuilder>,
     datagram: Datagram,
     sent_at: Nanos,
+    probe: TailProbe,
     counters: FeedCounters,
 }
 
@@ -125,6 +126,7 @@ impl MarketData {
             packet: None,
             datagram: Datagram::new(),
             sent_at: Nanos::ZERO,
+            probe: TailProbe::NONE,
             counters: FeedCounters::default(),
         };
         Self {
@@ -392,11 +394,11 @@ impl Feed {
         self.out.push(message).expect("FRAME_ROOM was free before the frame");
         packet.clear();
         self.counters.datagrams += 1;
-        self.sent_at = now;
+        (self.sent_at, self.probe) = (now, TailProbe::after(now));
     }
 
     fn keep_alive(&mut self, now: Nanos) {
-        if now.since(self.sent_at) < HEARTBEAT_INTERVAL {
+        if !self.probe.take(now) && now.since(self.sent_at) < HEARTBEAT_INTERVAL {
             return;
         }
         let Some(day) = self.messages.day() else { return };

@@ -25,6 +25,7 @@ pub mod kernel;
 mod limits;
 mod packets;
 pub mod stack;
+mod tail_probe;
 #[cfg(feature = "tls")]
 pub mod tls;
 mod wheel;
@@ -65,6 +66,8 @@ use rialto_protocol::types::Nanos;
 pub use stack::{
     ClientConnection, ClientHost, Counters as StackCounters, Stack, StackConfig, StackError,
 };
+#[doc(hidden)]
+pub use tail_probe::TailProbe;
 #[doc(hidden)]
 pub use wheel::Wheel;
 
