@@ -14,7 +14,7 @@ const PLACES_MAX: usize = 65_536;
 /// Places that any session may take while they are free.
 const SHARED_PLACES: usize = PLACES_MAX / 4;
 /// Places of one session beyond that: more than a TCP window of cancels, each in its own segment.
-const OWN_PLACES: u32 = 2_048;
+const OWN_PLACES: u16 = 2_048;
 /// Bytes of datagrams that any session may take while they are free: some 10,000 orders.
 const SHARED_DATAGRAM_BYTES: usize = 512 * 1024;
 /// Bytes of datagrams for which a session has room, whatever the others send.
@@ -46,7 +46,7 @@ pub(super) struct Input {
     read: u32,
     /// Bytes from there on that are known to have arrived.
     pub(super) unread: u32,
-    pub(super) places: u32,
+    pub(super) places: u16,
     /// Whether the transport reports each arrival, so that it has no bytes besides `unread`.
     pub(super) is_exact: bool,
 }

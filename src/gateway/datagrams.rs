@@ -115,7 +115,7 @@ impl Core {
         let slot = self.slot_of_token(of)?;
         let input = &mut self.connections[slot as usize].as_mut()?.input;
         input.consume(bytes - left);
-        input.places -= u32::from(left == 0);
+        input.places -= u16::from(left == 0);
         (left > 0).then_some(Item::Datagram { of, bytes: left })
     }
 

@@ -98,3 +98,40 @@ impl Embargo {
         !self.holds
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use rialto_net::{DATAGRAM_LINES_MAX, Device as _, MemoryDevice, Stack, StackConfig};
+    use rialto_runtime::counters::CounterBlock;
+    use rialto_runtime::ring::ring;
+
+    use super::*;
+
+    #[test]
+    fn reports_do_not_wait_for_a_broken_feed_until_it_has_caught_up() {
+        let (near, mut far) = MemoryDevice::pair(1);
+        let config = StackConfig::new([10, 9, 0, 1].into(), 24, 9_001);
+        let mut stack = Stack::new(config, near, CounterBlock::none()).unwrap();
+        let (mut publisher, datagrams) = ring(64, DATAGRAM_LINES_MAX);
+        let (mut relay, progress) = (Relay::new(datagrams), Progress::default());
+        let mut encode = |position| {
+            let group = "239.9.9.9:9100".parse().unwrap();
+            publisher.push(Datagram::new().fill(group, b"trade")).unwrap();
+            progress.encoded.set(position);
+        };
+        let mut public = |reported, millis| {
+            relay.send(&mut stack, &progress, Position(reported), Nanos::from_millis(millis));
+            progress.public.get()
+        };
+        encode(100);
+        assert_eq!(public(0, 0), 100);
+        // The wire is full from here on.
+        encode(200);
+        assert_eq!([public(100, 1), public(100, 100), public(100, 101)], [100, 100, u64::MAX]);
+        far.receive();
+        assert_eq!(public(300, 200), u64::MAX);
+        far.receive();
+        encode(300);
+        assert_eq!(public(300, 201), 300);
+    }
+}

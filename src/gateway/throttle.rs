@@ -16,11 +16,11 @@ pub(super) const OVER_TIME_MAX: Nanos = Nanos::from_secs(30);
 #[derive(Debug)]
 pub(super) struct Throttle {
     limit: Option<RateLimit>,
-    /// Since when the session has had unread input because of the limit.
-    over_since: Option<Nanos>,
+    /// Since when input has been unread because of the limit; [`Nanos::MAX`] = none is.
+    over_since: Nanos,
 }
 
-/// What to do with a session in its turn.
+/// What to do with a session at the first place of the queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     /// Read from it.
@@ -35,16 +35,16 @@ impl Throttle {
     /// Allows so many packets per second; `None` = no limit.
     pub(super) fn new(packets_per_second_max: Option<u32>) -> Self {
         let limit = packets_per_second_max.map(u64::from);
-        Self { limit: limit.map(|rate| RateLimit::new(rate, rate)), over_since: None }
+        Self { limit: limit.map(|rate| RateLimit::new(rate, rate)), over_since: Nanos::MAX }
     }
 
     pub(super) fn verdict(&mut self, now: Nanos) -> Verdict {
         if self.has_room(now) {
             return Verdict::Read;
         }
-        let first = self.over_since.is_none();
-        let since = *self.over_since.get_or_insert(now);
-        if now.since(since) >= OVER_TIME_MAX {
+        let first = !self.left_unread();
+        self.over_since = self.over_since.min(now);
+        if now.since(self.over_since) >= OVER_TIME_MAX {
             Verdict::Disconnect
         } else {
             Verdict::Leave { first }
@@ -67,12 +67,12 @@ impl Throttle {
 
     /// Notes that all input was read.
     pub(super) fn has_read_all(&mut self) {
-        self.over_since = None;
+        self.over_since = Nanos::MAX;
     }
 
     /// Whether the session was left unread because of its limit.
     pub(super) fn left_unread(&self) -> bool {
-        self.over_since.is_some()
+        self.over_since != Nanos::MAX
     }
 
     /// Whether the session was left unread and can be read again.
