@@ -18,6 +18,8 @@ pub(super) struct Datagrams {
     receiving: Option<UdpSocket>,
     /// Whether the receiving socket may have datagrams.
     pub(super) may_receive: bool,
+    /// The kernel's count of drops at the receiving socket, as far as the counters have it.
+    dropped: u32,
     /// One byte longer than the longest allowed datagram, to recognize longer ones.
     buffer: [u8; DATAGRAM_BYTES_MAX + 1],
     /// The receivers of the multicast datagrams that wait for one `sendmmsg`, and their payloads.
@@ -34,6 +36,8 @@ pub(super) enum Unheard {
     Flood,
 }
 
+/// Room in the kernel for the bursts of all brokers. It grants at most `net.core.rmem_max`.
+const RECEIVE_BUFFER_BYTES: usize = 8 << 20;
 /// Datagrams that one call drops at most while it looks for one to return.
 const DROPPED_AT_ONCE_MAX: usize = 32;
 
@@ -48,7 +52,15 @@ impl Datagrams {
         let buffer = [0; DATAGRAM_BYTES_MAX + 1];
         let queued = Vec::with_capacity(BATCH_MAX);
         let payloads = Vec::with_capacity(BATCH_MAX * DATAGRAM_BYTES_MAX);
-        Ok(Self { sending, receiving: None, may_receive: false, buffer, queued, payloads })
+        Ok(Self {
+            sending,
+            receiving: None,
+            may_receive: false,
+            dropped: 0,
+            buffer,
+            queued,
+            payloads,
+        })
     }
 
     /// Opens the receiving socket at `address`, which `shards` transports share. Unicast is sent
@@ -61,10 +73,19 @@ impl Datagrams {
         let socket = Socket::new(Domain::IPV4, Type::DGRAM, Some(Protocol::UDP))?;
         socket.set_nonblocking(true)?;
         socket.set_reuse_port(shards > 1)?;
+        socket.set_recv_buffer_size(RECEIVE_BUFFER_BYTES)?;
         socket.bind(&address.into())?;
         choose_among(&socket, shards)?;
-        self.may_receive = true;
+        (self.may_receive, self.dropped) = (true, 0);
         Ok(self.receiving.insert(socket.into()))
+    }
+
+    /// Counts the datagrams for which the kernel had no room.
+    pub(super) fn count_drops(&mut self, counters: &mut KernelCounters) {
+        if let Some(Ok(dropped)) = self.receiving.as_ref().map(datagrams::dropped) {
+            counters.datagrams_lost += u64::from(dropped.wrapping_sub(self.dropped));
+            self.dropped = dropped;
+        }
     }
 
     /// Closes the receiving socket.

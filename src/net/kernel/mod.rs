@@ -71,7 +71,7 @@ counter_set! {
         datagram_errors,
         /// Datagrams received and passed to the user.
         datagrams_received,
-        /// Datagrams dropped because they were too long.
+        /// Datagrams dropped because they were too long, or the kernel had no room for them.
         datagrams_lost,
         /// Failures to add, renew or remove the address that moves between hosts.
         address_errors,
@@ -430,6 +430,7 @@ impl Transport for KernelTransport {
 
     fn shut(&mut self) {
         (self.listener, self.listens_at) = (None, None);
+        self.datagrams.count_drops(&mut self.counters);
         self.datagrams.stop_receiving();
         for slot in 0..self.connections.len() {
             // Connections that are being opened or closed are reset too.
@@ -526,6 +527,7 @@ impl Transport for KernelTransport {
 
     fn publish(&mut self, now: Nanos) {
         if self.published.is_due(now) {
+            self.datagrams.count_drops(&mut self.counters);
             self.counters.connections = self.connection_count() as u64;
             self.counters.publish(&mut self.published);
         }

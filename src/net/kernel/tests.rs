@@ -292,6 +292,23 @@ fn datagrams_after_dropped_ones_are_received() {
 }
 
 #[test]
+fn datagrams_that_overflow_the_socket_are_counted() {
+    let (mut world, at) = receiving();
+    let socket = socket2::SockRef::from(world.transport.datagrams.receiving().unwrap());
+    socket.set_recv_buffer_size(8_192).unwrap();
+    let broker = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+    for _ in 0..100 {
+        broker.send_to(&[7; 1_000], at).unwrap();
+    }
+    taken(&mut world);
+    while world.transport.next_datagram().is_some() {}
+    world.transport.shut();
+    let KernelCounters { datagrams_received, datagrams_lost, .. } = world.transport.counters;
+    assert!(datagrams_lost > 0);
+    assert_eq!(datagrams_received + datagrams_lost, 100);
+}
+
+#[test]
 fn the_error_names_a_datagram_port_that_is_in_use() {
     let taken = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let address = taken.local_addr().unwrap();

@@ -137,6 +137,23 @@ pub fn segment_at(socket: &UdpSocket, bytes: u16) -> io::Result<()> {
     if result < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
 }
 
+/// How many datagrams the kernel has dropped for `socket`, mostly for lack of room. It wraps.
+///
+/// # Errors
+/// An error of the operating system.
+#[doc(hidden)]
+pub fn dropped(socket: &UdpSocket) -> io::Result<u32> {
+    const DROPS: usize = libc::SK_MEMINFO_DROPS as usize;
+    let (mut values, mut size) = ([0_u32; DROPS + 1], c_size_of::<[u32; DROPS + 1]>());
+    let (socket, pointer) = (socket.as_raw_fd(), values.as_mut_ptr().cast());
+    // SAFETY: the descriptor is open, since it is borrowed. The kernel writes at most `size` bytes
+    // to `values`, which has that size. Both are valid during the call.
+    let result = unsafe {
+        libc::getsockopt(socket, libc::SOL_SOCKET, libc::SO_MEMINFO, pointer, &raw mut size)
+    };
+    if result < 0 { Err(io::Error::last_os_error()) } else { Ok(values[DROPS]) }
+}
+
 /// One header for each address and buffer. The headers hold pointers to both.
 fn headers(
     addresses: &mut [libc::sockaddr_in; BATCH_MAX],
