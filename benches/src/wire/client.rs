@@ -20,6 +20,7 @@ use rialto_runtime::quantile::quantiles;
 use serde::{Deserialize, Serialize};
 
 use super::greedy::{BesideGreedy, Greedy};
+use super::races::{self, Races};
 #[cfg(feature = "dpdk")]
 use super::ways::{DpdkWire, open};
 use super::ways::{KernelDatagrams, KernelWire, Wire};
@@ -58,7 +59,7 @@ pub(crate) struct Args {
     /// Number of echoed connections, from that port on. They are used in turns.
     #[arg(long, default_value_t = 1)]
     echoes: u16,
-    /// Also measure orders next to a greedy session, which uses the port after the last one.
+    /// Also measure orders next to a greedy session, and races. They use three more ports.
     #[arg(long)]
     greedy: bool,
     /// Let the orders rest instead of canceling them.
@@ -82,6 +83,7 @@ pub(super) struct Measured {
     pub(super) rounds: Vec<Round>,
     /// Times of echoes, datagrams and orders from when they were due.
     pub(super) from_due: Distributions,
+    pub(super) races: Option<Races>,
 }
 
 /// The results of a round.
@@ -249,7 +251,11 @@ fn measure<W: Wire>(
     let names = ["echo", "datagram_echo", "order"].map(str::to_owned).into_iter();
     let from_due = names.zip(samplers.map(|sampler| sampler.from_due));
     let from_due = from_due.filter(|(_, times)| !times.is_empty()).collect();
-    Ok(Measured { login_ns, rounds, from_due })
+    let races = greedy.map(|mut greedy| {
+        let mut racer = |port| Session::login(connect(None)?, credentials(port)?).map(Greedy::new);
+        races::run(&mut [racer(last + 2)?, racer(last + 3)?], &mut greedy, args.samples)
+    });
+    Ok(Measured { login_ns, rounds, from_due, races: races.transpose()? })
 }
 
 /// Connects all sessions, then sends all their login requests. Returns the time until all are

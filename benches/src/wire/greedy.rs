@@ -1,5 +1,4 @@
-//! A session that always sends more than it may in one turn, and the head-of-line blocking
-//! that it causes for the orders of others.
+//! A session that sends bursts, and the head-of-line blocking that it causes for later orders.
 
 use std::time::{Duration, Instant};
 
@@ -29,8 +28,10 @@ pub(super) struct BesideGreedy {
 
 /// The greedy session.
 pub(super) struct Greedy<W> {
-    session: Session<W>,
+    pub(super) session: Session<W>,
     last: u32,
+    /// The number and the order reference of the last accepted order.
+    accepted: (u32, u64),
     /// Bytes that did not fit into the connection's buffer yet.
     unsent: Vec<u8>,
     /// Time of each burst, from its first byte to its last answer.
@@ -39,7 +40,7 @@ pub(super) struct Greedy<W> {
 
 impl<W: Wire> Greedy<W> {
     pub(super) fn new(session: Session<W>) -> Self {
-        Self { session, last: 0, unsent: Vec::new(), times: Vec::new() }
+        Self { session, last: 0, accepted: (0, 0), unsent: Vec::new(), times: Vec::new() }
     }
 
     /// Lets another session enter an order directly after a burst, and returns the time of that
@@ -49,9 +50,9 @@ impl<W: Wire> Greedy<W> {
         order: &mut impl FnMut() -> Result<Duration, BenchError>,
     ) -> Result<Duration, BenchError> {
         let start = Instant::now();
-        self.burst()?;
+        self.send(BURST_ORDERS)?;
         let order = order()?;
-        self.is_answered(start)?;
+        self.place()?;
         self.times.push(nanos_since(start));
         Ok(order)
     }
@@ -62,8 +63,8 @@ impl<W: Wire> Greedy<W> {
     }
 
     /// Sends a burst of immediate orders, which do not trade and do not rest.
-    fn burst(&mut self) -> Result<(), BenchError> {
-        for _ in 0..BURST_ORDERS {
+    pub(super) fn send(&mut self, orders: u32) -> Result<(), BenchError> {
+        for _ in 0..orders {
             self.last += 1;
             let number = UserRefNum(self.last);
             append_order(&mut self.unsent, number, Side::Buy, TimeInForce::ImmediateOrCancel);
@@ -79,24 +80,24 @@ impl<W: Wire> Greedy<W> {
         Ok(())
     }
 
-    /// Waits until the last order is accepted. The acceptance also says that the order does not
-    /// rest, so no cancel follows.
-    fn is_answered(&mut self, start: Instant) -> Result<(), BenchError> {
-        let mut answered = 0;
-        while answered < self.last {
+    /// Waits until the last order is accepted, and returns its order reference, which rises along
+    /// the log. The acceptance also says that the order does not rest, so no cancel follows.
+    pub(super) fn place(&mut self) -> Result<u64, BenchError> {
+        let start = Instant::now();
+        while self.accepted.0 < self.last {
             self.push()?;
             self.session.fill()?;
-            answered = answered.max(self.take()?);
+            self.take()?;
             if start.elapsed() > ANSWER_MAX {
                 return Err(silence("answer to a burst"));
             }
         }
-        Ok(())
+        Ok(self.accepted.1)
     }
 
-    /// Handles all received packets, and returns the number of the last accepted order.
-    fn take(&mut self) -> Result<u32, BenchError> {
-        let (mut taken, mut last) = (0, 0);
+    /// Handles all received packets.
+    fn take(&mut self) -> Result<(), BenchError> {
+        let mut taken = 0;
         let received = &mut self.session.received;
         while let Some((packet, size)) =
             soup::parse(&received[taken..], usize::from(u16::MAX)).map_err(ClientError::from)?
@@ -104,12 +105,14 @@ impl<W: Wire> Greedy<W> {
             taken += size;
             let Packet::SequencedData(message) = packet else { continue };
             match Outbound::parse(message) {
-                Ok(Outbound::Accepted(accepted, _)) => last = accepted.user_ref_num.get(),
+                Ok(Outbound::Accepted(accepted, _)) => {
+                    self.accepted = (accepted.user_ref_num.get(), accepted.order_ref.get());
+                }
                 Ok(Outbound::SystemEvent(_)) => {}
                 other => return Err(BenchError::Answer(format!("{other:?}"))),
             }
         }
         received.drain(..taken);
-        Ok(last)
+        Ok(())
     }
 }

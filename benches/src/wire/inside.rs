@@ -35,12 +35,11 @@ const START_MAX: Duration = Duration::from_mins(1);
 pub(super) const END_MAX: Duration = Duration::from_mins(1);
 /// The longest average time of a sample.
 const SAMPLE_MAX: Duration = Duration::from_millis(20);
-/// One more port, for the greedy session.
-const GREEDY: u32 = 1;
+/// More ports, for the greedy session and two that race.
+const GREEDY: u32 = 3;
 /// Number of administrative ports. Every market has one.
 const OPERATORS: u32 = 1;
-/// High enough to be no limit: only the fair turns of the sessions should hold the greedy session
-/// back.
+/// High enough to be no limit: a throttled session would leave the queue of arrivals.
 const MESSAGES_PER_SECOND: u32 = 1_000_000;
 /// Number of orders for the breakdown.
 const BREAKDOWN_ORDERS: u32 = 2_000;

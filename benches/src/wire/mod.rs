@@ -24,6 +24,7 @@ mod inside;
 mod loss;
 mod loss_client;
 mod place;
+mod races;
 mod rate;
 mod rate_client;
 mod remote;

@@ -278,7 +278,7 @@ mod tests {
         let backend = Backend::new(
             "dpdk",
             None,
-            &Measured { login_ns: 0, rounds, from_due: Vec::new() },
+            &Measured { login_ns: 0, rounds, from_due: Vec::new(), races: None },
             None,
         );
         assert_eq!(backend.echo, Micros { p50_us: 9.0, p99_us: 18.0 });

@@ -3,7 +3,7 @@
 //!
 //! The sessions enter orders in turns, so that the session of an order is in no cache. Each round
 //! also measures echoes over as many connections, up to [`ECHOES_MAX`], and orders that are each
-//! sent directly after a burst of another session. The latter shows the effect of fair turns.
+//! sent directly after a burst of another session. Races of two sessions come last.
 #![expect(clippy::float_arithmetic, reason = "ratios in the result")]
 
 use rialto_lab::network;
@@ -11,6 +11,7 @@ use serde_json::{Map, Value, json};
 
 use super::breakdown::gateway;
 use super::inside::{ECHOES_MAX, Run};
+use super::races::Races;
 use super::report::Backend;
 use super::{Cores, Link, Place, cores, in_lab};
 use crate::error::BenchError;
@@ -64,6 +65,7 @@ struct Measurement {
     cpu_ns_per_order: Option<u64>,
     login_ns: u64,
     times: Backend,
+    races: Option<Races>,
 }
 
 /// Runs the bench.
@@ -91,7 +93,13 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
         let cpu_ns_per_order = steps.as_ref().map(gateway);
         let times = Backend::new(backend.name(), None, &measured, steps);
         let login_ns = measured.login_ns;
-        all.push(Measurement { sessions, cpu_ns_per_order, login_ns, times });
+        all.push(Measurement {
+            sessions,
+            cpu_ns_per_order,
+            login_ns,
+            times,
+            races: measured.races,
+        });
     }
     if kernel {
         network::take_address()?;
@@ -117,6 +125,7 @@ fn json_of(host: &Host, args: &Args, (rounds, samples): (u32, u32), all: &[Measu
         let mut entry = json!(figures.times);
         entry["cpu_ns_per_order"] = json!(figures.cpu_ns_per_order);
         entry["login_ms"] = json!(figures.login_ns / 1_000_000);
+        entry["overtaking"] = json!(figures.races);
         entry["cpu_ratio"] = json!(cpu_ratio(figures, &all[0]));
         entry["echoed_connections"] = json!(figures.sessions.min(ECHOES_MAX.into()));
         object.insert(figures.sessions.to_string(), entry);
@@ -164,6 +173,18 @@ fn table_of(args: &Args, each: (u32, u32), all: &[Measurement]) -> String {
             figures.login_ns / 1_000_000
         ));
     }
+    lines.push(
+        "\nsessions   node   orders that overtook an earlier one   lead that wins 99 %".into(),
+    );
+    for (sessions, races) in all.iter().filter_map(|it| Some((it.sessions, it.races?))) {
+        for (node, races) in [("idle", races.idle), ("loaded", races.loaded)] {
+            let lead = races.lead_us.map_or_else(|| "over 1 ms".into(), |us| format!("{us} us"));
+            lines.push(format!(
+                "{sessions:>8} {node:>6} {:>35.1} % {lead:>21}",
+                races.share * 100.0
+            ));
+        }
+    }
     lines.join("\n") + "\n"
 }
 
@@ -177,11 +198,13 @@ mod tests {
             login_ns: 0,
             rounds: Vec::new(),
             from_due: Vec::new(),
+            races: None,
         };
         let figures = |sessions, cpu_ns_per_order| Measurement {
             sessions,
             cpu_ns_per_order,
             login_ns: 0,
+            races: None,
             times: Backend::new("dpdk", None, &measured, None),
         };
         let [one, many] = [figures(1, Some(2_000)), figures(1_000, Some(3_001))];

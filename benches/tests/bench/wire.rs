@@ -90,6 +90,10 @@ fn orders_are_measured_with_one_session_and_with_many() {
         assert_latencies(figures);
         assert!(positive(&figures["cpu_ns_per_order"]), "{figures}");
         assert!(figures["login_ms"].is_u64(), "{figures}");
+        for node in ["idle", "loaded"] {
+            let races = &figures["overtaking"][node];
+            assert!(races["share"].is_f64() && races["lead_us"].is_u64(), "{races}");
+        }
         let beside = &figures["beside_greedy"];
         for key in ["ratio_p50", "ratio_p99", "burst_us"] {
             assert!(positive(&beside[key]), "{key} in {beside}");
