@@ -226,10 +226,14 @@ fn heartbeats_fill_silence_and_the_end_of_session_is_repeated() {
     world.day();
     let (mut feed, mut ring) = world.feed(1);
     let after = |millis| START.after(Nanos::from_millis(millis));
-    for millis in (0..=2_900).step_by(100) {
+    feed.do_work(START).unwrap();
+    assert_eq!(sent(&mut ring), ["1-2"]);
+    // The first two reveal a lost last datagram.
+    for millis in 1..=2_900 {
         feed.do_work(after(millis)).unwrap();
+        let count = usize::from([10, 100, 1_100, 2_100].contains(&millis));
+        assert_eq!(sent(&mut ring), ["heartbeat 3"][..count], "after {millis} ms");
     }
-    assert_eq!(sent(&mut ring), ["1-2", "heartbeat 3", "heartbeat 3"]);
     world.day_end();
     for millis in (3_000..=100_000).step_by(100) {
         feed.do_work(after(millis)).unwrap();

@@ -192,48 +192,42 @@ fn session_over_its_limit_is_throttled_and_others_do_not_wait() {
     assert_eq!((world.counters().floods, world.counters().violations), (0, 0));
 }
 
-/// Messages that a gateway reads of one session before the next one has its turn. A session has two
-/// turns in a cycle.
-const MESSAGES_PER_TURN: u64 = 16;
+/// Messages that the two duty cycles of a cycle read.
+const MESSAGES_PER_CYCLE: usize = 256;
 
 #[test]
-fn flooding_session_gets_its_turns_and_others_are_served_in_every_cycle() {
-    const ROUNDS: u32 = 200;
-    const ORDERS_PER_DATAGRAM: u32 = 25;
+fn flooding_session_loses_only_its_own_datagrams_and_delays_others_within_the_bound() {
+    /// Cycles in which the 512 KiB that a flood can take are read.
+    const DELAY_MAX: usize = 512 * 1_024 / 50 / MESSAGES_PER_CYCLE + 3;
+    const ROUNDS: usize = 60;
     let mut world = World::new(None);
     world.logs_in(ALFA, "ALFA01");
     world.logs_in(BETA, "BETA01");
-    let (mut noise, mut taken) = (0, 0);
-    for round in 1..=ROUNDS {
-        for _ in 0..10 {
-            let orders: Vec<_> =
-                (1..=ORDERS_PER_DATAGRAM).map(|n| enter(noise + n, Side::Buy)).collect();
-            let orders: Vec<_> = orders.iter().map(|order| Upstream::Unsequenced(order)).collect();
-            world.sends(BETA, &orders);
-            noise += ORDERS_PER_DATAGRAM;
+    // Duplicates: they are sequenced, and get no answer.
+    let noise = enter(1, Side::Buy);
+    let mut heard = 0;
+    for round in 1..=ROUNDS + DELAY_MAX {
+        if round <= ROUNDS {
+            for _ in 0..40 {
+                world.sends(BETA, &[Upstream::Unsequenced(&noise); 25]);
+            }
+            let order = enter(u32::try_from(round).unwrap(), Side::Buy);
+            world.sends(ALFA, &[Upstream::Unsequenced(&order)]);
         }
-        // This order comes after all of those.
-        world.sends(ALFA, &[Upstream::Unsequenced(&enter(round, Side::Buy))]);
-        let before = world.counters().messages_in;
         world.cycle();
-        let messages = world.counters().messages_in - before;
-        assert!(messages <= 2 * MESSAGES_PER_TURN + 1, "{messages} in cycle {round}");
-        taken += messages;
-        assert_eq!(world.heard_by(ALFA).messages, 1, "in cycle {round}");
+        heard += world.heard_by(ALFA).messages;
+        assert!(heard + DELAY_MAX >= round, "{heard} answers in cycle {round}");
     }
     let counters = *world.counters();
-    assert!(taken > u64::from(ROUNDS) * 2 * MESSAGES_PER_TURN, "the noise was faint: {taken}");
     assert!(counters.datagrams_unread > 1_000, "{counters:?}");
+    assert_eq!(counters.messages_in + 25 * counters.datagrams_unread, 1_001 * ROUNDS as u64);
     assert_eq!((counters.datagrams_refused, counters.ring_full), (0, 0), "{counters:?}");
-    // The waiting messages are read, and later ones are served as before.
-    world.cycles(CYCLES_MAX);
-    world.heard_by(BETA);
-    world.is_served(BETA, noise + 1);
+    world.is_served(BETA, 2);
 }
 
 #[test]
-fn messages_beyond_a_turn_wait_in_order_without_loss() {
-    const DATAGRAMS: u32 = 5;
+fn messages_beyond_a_duty_cycle_wait_in_order_without_loss() {
+    const DATAGRAMS: u32 = 15;
     const ORDERS_PER_DATAGRAM: u32 = 25;
     let mut world = World::new(None);
     world.logs_in(ALFA, "ALFA01");
@@ -257,27 +251,21 @@ fn messages_beyond_a_turn_wait_in_order_without_loss() {
 }
 
 #[test]
-fn heartbeats_and_invalid_messages_are_read_in_turns_too() {
+fn heartbeats_and_invalid_messages_do_not_make_a_duty_cycle_long() {
     let mut world = World::new(None);
     world.logs_in(ALFA, "ALFA01");
     let noise = [Upstream::Heartbeat; 300];
     let order = enter(1, Side::Buy);
     world.sends(ALFA, &noise);
     world.sends(ALFA, &[Upstream::Unsequenced(&order)]);
-    // A session has two turns in a cycle, and the order comes in the cycle after the heartbeats.
-    for _ in 0..noise.len() as u64 / (2 * MESSAGES_PER_TURN) {
-        world.cycle();
-    }
+    world.cycles(noise.len() / MESSAGES_PER_CYCLE);
     assert_eq!(world.counters().messages_in, 0);
     world.cycle();
     assert_eq!(world.counters().messages_in, 1);
-    // Long messages count by their bytes: two fit into a turn.
-    let long = [b'?'; 1_469];
+    // An invalid message is dropped with the rest of its datagram, which is not read.
     for _ in 0..5 {
-        world.sends(ALFA, &[Upstream::Unsequenced(&long)]);
+        world.sends(ALFA, &[Upstream::Unsequenced(b"?"); 300]);
     }
-    world.cycle();
-    assert_eq!(world.counters().datagrams_refused, 4);
     world.cycle();
     assert_eq!(world.counters().datagrams_refused, 5);
 }

@@ -19,8 +19,9 @@ use crate::network::{OURS, host, stack, tcp};
 use crate::orders::{enter, packet};
 use crate::uncounted::Uncounted;
 
-/// Messages that a gateway reads of one session before the next one has its turn.
-const MESSAGES_PER_TURN: u64 = 16;
+/// Orders in a TCP window, and those that the two duty cycles of a cycle read.
+const WINDOW_ORDERS: u64 = 330;
+const ORDERS_PER_CYCLE: u64 = 256;
 /// Cycles in which an idle exchange answers an order, with a margin.
 const CYCLES_MAX: usize = 12;
 /// Large enough that no new segment begins while something is counted.
@@ -187,15 +188,15 @@ fn session_that_reads_nothing_costs_nothing_and_misses_no_message() {
 }
 
 #[test]
-fn flooding_session_gets_its_turns_and_others_get_theirs() {
-    const ROUNDS: usize = 200;
+fn flooding_session_delays_others_by_its_window_at_most() {
+    const ROUNDS: usize = 50;
     let mut world = World::new();
     let mut noisy = world.login("BETA01", 40_001);
     let mut honest = world.login("ALFA01", 40_002);
     let mut taken = 0;
     for round in 0..ROUNDS {
         honest.enters(Side::Buy);
-        let (target, mut cycles) = (honest.heard + 1, 0);
+        let (target, mut cycles, earlier) = (honest.heard + 1, 0, taken);
         while honest.heard < target {
             while noisy.unsent.len() < 64 * 1024 {
                 noisy.enters(Side::Buy);
@@ -207,21 +208,21 @@ fn flooding_session_gets_its_turns_and_others_get_theirs() {
             honest.takes(&mut world.host);
             noisy.takes(&mut world.host);
             let messages = world.pipeline.gateway.counters().messages_in - before;
-            // A session has two turns in a cycle.
-            assert!(messages <= 2 * MESSAGES_PER_TURN + 1, "{messages} in a cycle");
+            assert!(messages <= ORDERS_PER_CYCLE, "{messages} in a cycle");
+            assert!(taken - earlier <= WINDOW_ORDERS + ORDERS_PER_CYCLE, "round {round}");
             taken += messages;
             cycles += 1;
             assert!(cycles <= CYCLES_MAX, "round {round} took more than {CYCLES_MAX} cycles");
         }
     }
     let rounds = ROUNDS as u64;
-    assert!(taken > rounds + MESSAGES_PER_TURN * rounds, "the noise was faint: {taken} messages");
+    assert!(taken > 100 * rounds, "the noise was faint: {taken} messages");
 }
 
 #[test]
-fn heartbeats_and_debug_packets_are_read_in_turns_too() {
-    // Bytes in a session's turn, without the last packet, which may begin within it.
-    const BYTES_PER_TURN: u64 = 4_096;
+fn heartbeats_and_debug_packets_do_not_make_a_duty_cycle_long() {
+    // Bytes in a duty cycle, with the last packet, which may begin within it.
+    const BYTES_MAX: u64 = 8_192 + 1_026;
     const ROUNDS: usize = 100;
     let mut world = World::new();
     let mut noisy = world.login("BETA01", 40_001);
@@ -244,14 +245,13 @@ fn heartbeats_and_debug_packets_are_read_in_turns_too() {
                 world.cycle();
                 honest.takes(&mut world.host);
                 let bytes = world.pipeline.gateway.counters().bytes_in - before;
-                // A session has two turns in a cycle, and the honest client sends an order too.
-                assert!(bytes <= 2 * BYTES_PER_TURN + 100, "{bytes} in a cycle");
+                assert!(bytes <= 2 * BYTES_MAX, "{bytes} in a cycle");
                 cycles += 1;
                 assert!(cycles <= CYCLES_MAX, "round {round} took more than {CYCLES_MAX} cycles");
             }
         }
         let bytes = world.pipeline.gateway.counters().bytes_in - start;
-        assert!(bytes > BYTES_PER_TURN * ROUNDS as u64, "the noise was faint: {bytes} bytes");
+        assert!(bytes > 4_096 * ROUNDS as u64, "the noise was faint: {bytes} bytes");
     }
     assert_eq!(world.pipeline.gateway.counters().violations, 0);
 }

@@ -6,6 +6,7 @@ mod agents;
 #[path = "../../src/services/reporter/src/bench/commands.rs"]
 mod commands;
 mod datagrams;
+mod fairness;
 mod hostile;
 mod network;
 mod orders;

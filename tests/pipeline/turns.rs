@@ -1,6 +1,5 @@
-//! Checks which sessions have a turn in a duty cycle of the gateway, and how long each turn is. The
-//! transport accepts and delivers everything at once, so that only the gateway's turns limit a
-//! session.
+//! Checks what a duty cycle of the gateway does for which session. The transport accepts and
+//! delivers everything at once, and does not know the order of the wire, like kernel sockets.
 
 use std::collections::VecDeque;
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -8,18 +7,18 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use rialto::agent::Agent;
 use rialto::net::{ConnectionId, NetEvent, Transport};
-use rialto::types::{FRAME_COMMANDS_MAX, Nanos, Side, TimeInForce};
+use rialto::types::{Nanos, Side, TimeInForce};
 use rialto::wire::soup::{self, Packet};
 
 use crate::agents::{Pipeline, port_name, ports};
 use crate::orders;
 
-/// Sessions that have a turn in a duty cycle, in each direction.
+/// Sessions that have a turn to replay in a duty cycle.
 const TURNS: usize = 64;
 /// Replayed messages in a turn.
 const REPLAYED_PER_TURN: usize = 64;
-/// Bytes that are read in a turn.
-const BYTES_PER_TURN: usize = 4_096;
+/// Bytes of a connection that the transport shows at once: 200 orders.
+const SHOWN_BYTES: usize = 10_000;
 /// More sessions than have a turn in one duty cycle.
 const MANY: usize = 100;
 /// Slots that other connections take over, spread over the queue of turns.
@@ -83,7 +82,7 @@ impl Transport for Boundless {
         self.shown.clear();
         if let Some(line) = lock(&self.wire).line(connection) {
             let unread = &line.sent[line.read..];
-            self.shown.extend_from_slice(&unread[..unread.len().min(BYTES_PER_TURN)]);
+            self.shown.extend_from_slice(&unread[..unread.len().min(SHOWN_BYTES)]);
         }
         &self.shown
     }
@@ -323,81 +322,42 @@ fn reused_slot_does_not_inherit_turns_of_a_waiting_replay() {
 }
 
 #[test]
-fn session_fills_a_frame_while_it_trades_alone_and_has_one_turn_beside_another() {
-    const MESSAGES_PER_TURN: usize = 16;
-    /// Orders in a row after which a session counts as alone.
-    const STREAK: usize = 256;
+fn a_burst_delays_a_later_order_only_by_what_the_transport_had_of_it() {
     let mut world = World::with_ports(2);
     for slot in 0..2 {
         world.connects(slot, &port_name(slot), 0);
     }
     world.until(|lines| lines[..2].iter().all(|line| line.is_accepted));
-    // The orders that each session has had read, after each of the two duty cycles of a cycle.
-    let read_in_a_cycle = |world: &mut World| {
-        let read = |lines: &[Line]| [0, 1].map(|slot| lines[slot].read);
-        let (mut before, mut orders) = (read(&lock(&world.wire).lines), Vec::new());
-        world.cycle(&mut |lines| {
-            orders.push([0, 1].map(|slot| (read(lines)[slot] - before[slot]) / order(1).len()));
-            before = read(lines);
-        });
-        orders
-    };
-    let one_turn = [[MESSAGES_PER_TURN, 0]; 2];
-    let becomes_alone = |world: &mut World| {
-        for _ in 0..STREAK / (2 * MESSAGES_PER_TURN) {
-            assert_eq!(read_in_a_cycle(world), one_turn);
-        }
-        assert_eq!(read_in_a_cycle(world), [[FRAME_COMMANDS_MAX, 0]; 2]);
-    };
     world.sends(0, &(1..=1_000).flat_map(order).collect::<Vec<_>>());
-    becomes_alone(&mut world);
-
-    world.sends(1, &(1..=MESSAGES_PER_TURN + 1).flat_map(order).collect::<Vec<_>>());
-    assert_eq!(read_in_a_cycle(&mut world), [[MESSAGES_PER_TURN; 2], [MESSAGES_PER_TURN, 1]]);
-    becomes_alone(&mut world);
-    world.until(|lines| lines[0].heard == 1_000 && lines[1].heard == MESSAGES_PER_TURN + 1);
+    world.sends(1, &order(1));
+    let (login, mut orders) = (lock(&world.wire).lines[0].read, Vec::new());
+    world.cycle(&mut |lines| {
+        orders.push([0, 1].map(|slot| (lines[slot].read - login) / order(1).len()));
+    });
+    assert_eq!(orders, [[128, 0], [255, 1]]);
+    world.until(|lines| lines[0].heard == 1_000 && lines[1].heard == 1);
 }
 
 #[test]
-fn reused_slot_does_not_inherit_turns_of_a_flooding_session() {
-    const ROUNDS: usize = 20;
-    let heartbeats = [0, 1, b'R'].repeat(BYTES_PER_TURN);
+fn reused_slot_does_not_inherit_the_place_of_a_flooding_session() {
     let mut world = World::with_ports(MANY + REUSED.len());
-    let read = |lines: &[Line]| lines[..MANY].iter().map(|line| line.read).collect::<Vec<_>>();
-    // The sessions always have more unread bytes than a turn takes.
-    let goes_on = |world: &mut World| {
-        for slot in 0..MANY {
-            let unread = |line: &Line| line.sent.len() - line.read;
-            if unread(&lock(&world.wire).lines[slot]) < 2 * BYTES_PER_TURN {
-                world.sends(slot, &heartbeats);
-            }
-        }
-    };
     for slot in 0..MANY {
         world.connects(slot, &port_name(slot), 0);
     }
-    for _ in 0..ROUNDS {
-        goes_on(&mut world);
-        world.cycle(&mut |_| ());
+    world.until(|lines| lines[..MANY].iter().all(|line| line.is_accepted));
+    for slot in 0..MANY {
+        world.sends(slot, &soup::CLIENT_HEARTBEAT.repeat(SHOWN_BYTES / 3));
     }
+    world.cycle(&mut |_| ());
     for (slot, port) in REUSED.into_iter().zip(MANY..) {
         world.breaks(slot);
         world.connects(slot, &port_name(port), 0);
     }
-    for _ in 0..ROUNDS {
-        goes_on(&mut world);
-        world.cycle(&mut |_| ());
-    }
-    assert!(lock(&world.wire).lines[..MANY].iter().all(|line| line.is_accepted));
-
-    let mut shares = Shares::since(read(&lock(&world.wire).lines), BYTES_PER_TURN);
-    for _ in 0..ROUNDS {
-        goes_on(&mut world);
-        world.cycle(&mut |lines| {
-            shares.note(read(lines));
-            shares.must_be_equal();
-        });
-    }
+    world.until(|lines| {
+        let last_waits = lines[MANY - 1].read < lines[MANY - 1].sent.len();
+        assert!(!last_waits || REUSED.iter().all(|&slot| lines[slot].read == 0));
+        lines[..MANY].iter().all(|line| line.is_accepted)
+    });
     let counters = world.pipeline.gateway.counters();
     assert_eq!((counters.ring_full, counters.violations), (0, 0), "{counters:?}");
 }

@@ -36,6 +36,7 @@ pub(crate) struct Core {
     pub(crate) commands: Producer,
     pub(crate) sequencer: Sequencer,
     pub(crate) engine: EngineAgent,
+    pub(crate) command_log: Reader,
     pub(crate) events: Reader,
     progress: Arc<Progress>,
     counters: CounterFile,
@@ -63,7 +64,7 @@ impl Core {
         };
         let (command_log, _) = log("commands", LogKind::Commands)?;
         let (event_log, _) = log("events", LogKind::Events)?;
-        let events = event_log.reader();
+        let (log, events) = (command_log.reader(), event_log.reader());
 
         let limits = capacity.limits(segment_bytes);
         let engine = Engine::new(&limits, IndexSeed::new([seed; IndexSeed::BYTES]));
@@ -97,6 +98,7 @@ impl Core {
             commands,
             sequencer,
             engine,
+            command_log: log,
             events,
             progress,
             counters,
