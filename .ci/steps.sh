@@ -9,19 +9,25 @@ ALL=(--workspace --features aeron --locked)
 
 times=()
 
+# CPU seconds of the script's child processes that have ended.
+cpu_seconds() {
+    awk -v hertz="$(getconf CLK_TCK)" '{ print int(($16 + $17) / hertz) }' "/proc/$$/stat"
+}
+
 # step NAME COMMAND...: runs the command and notes how long it took.
 step() {
-    local name=$1 start=$SECONDS
+    local name=$1 start=$SECONDS cpu
+    cpu=$(cpu_seconds)
     shift
     echo "== $name"
     # Stays if the command fails, which ends the script.
     times+=("FAILED  $name")
     "$@"
-    times[-1]=$(printf '%4d s  %s' $((SECONDS - start)) "$name")
+    times[-1]=$(printf '%4d s %5d s of CPU  %s' $((SECONDS - start)) $(($(cpu_seconds) - cpu)) "$name")
 }
 
 print_times() {
-    printf '%s\n' "${times[@]}" "$(printf '%4d s  in all' "$SECONDS")"
+    printf '%s\n' "${times[@]}" "$(printf '%4d s %5d s of CPU  in all' "$SECONDS" "$(cpu_seconds)")"
 }
 trap print_times EXIT
 

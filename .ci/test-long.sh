@@ -12,6 +12,7 @@ echo "RIALTO_SEED=$RIALTO_SEED"
 
 # The tests that make their inputs from RIALTO_SEED, which is always the same in `make test`.
 SEEDED='binary(=fuzz) | binary(=event_store) | package(=rialto-net) | package(=rialto-lab)'
+SEEDED+=' | package(=rialto-site) | test(/^(lived_in|fairness)::/)'
 # Those that proptest gives new inputs in every run.
 PROPERTIES='package(=rialto-engine) | package(=rialto-protocol) | package(=rialto-gateway)'
 
@@ -22,6 +23,7 @@ part() {
         tests)
             # Built first, so that the tests of mixed clusters do not time out waiting for it.
             tests/released/program.sh
+            tests/released/program.sh cd49a822
             cargo nextest run "${ALL[@]}" --profile long --filterset 'test(long::)'
             ;;
         seeds)

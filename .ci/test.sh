@@ -13,6 +13,7 @@ lint
 step "build" cargo nextest run "${ALL[@]}" --no-run
 step "set-up of third-party programs" wait "$third_parties"
 trap print_times EXIT
+step "types of the ccxt example" ty check --python .python examples/ccxt
 step "examples in the documentation" cargo test "${ALL[@]}" --doc --quiet
 step "public surface" tests/surface/check.py
 step "tests" cargo nextest run "${ALL[@]}"

@@ -15,7 +15,7 @@ DNF_PACKAGES="git make gcc pkgconf-pkg-config clang-devel dpdk-devel iproute eth
 RUN_COMMANDS="ip:iproute2 ethtool:ethtool"
 BENCH_COMMANDS="wrk:wrk"
 CHECK_COMMANDS="git:git shellcheck:shellcheck"
-TEST_COMMANDS="tshark:tshark node:nodejs npm:npm chromium:chromium
+TEST_COMMANDS="tshark:tshark node:nodejs npm:npm chromium-headless-shell:chromium-headless-shell
 systemd-analyze:systemd valgrind:valgrind openssl:openssl curl:curl strace:strace"
 GUEST_COMMANDS="modprobe:kmod mkfs.ext4:e2fsprogs udevadm:udev"
 # Where linters and commands of cargo are put that the system lacks.
@@ -179,9 +179,10 @@ install_python_packages() {
     wanted=$(for file in $PYTHON_PACKAGES; do cat "$(dirname "$0")/../$file"; done)
     [ "$wanted" != "$(cat "$PYTHON/installed" 2>/dev/null)" ] || return 0
     say "installing Python packages in $PYTHON"
+    compiler=$(realpath "$TESTS/../src/services/fix/tests/quickfix/unity-build.sh")
     {
         python3 -m venv --clear "$PYTHON" &&
-            printf '%s\n' "$wanted" | CXXFLAGS="-O0 -g0" "$PYTHON/bin/pip" install --quiet \
+            printf '%s\n' "$wanted" | CXX=$compiler CXXFLAGS="-O0 -g0" "$PYTHON/bin/pip" install --quiet \
                 --disable-pip-version-check --no-deps --require-hashes --only-binary :all: \
                 --no-binary quickfix --requirement /dev/stdin
     } >&2 || stop "the Python packages of the tests could not be installed, see above"

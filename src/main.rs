@@ -111,8 +111,9 @@ fn main() -> ExitCode {
     let arguments =
         Arguments::from_arg_matches(&rialto.get_matches()).unwrap_or_else(|error| error.exit());
     // The log is written by a thread of its own, so that a stage never waits for a terminal or a
-    // pipe. Lines that do not fit into its queue are dropped.
-    let (log, _flush_at_exit) = tracing_appender::non_blocking(stderr());
+    // pipe. Lines that do not fit into its queue, which every start initialises, are dropped.
+    let queue = tracing_appender::non_blocking::NonBlockingBuilder::default();
+    let (log, _flush_at_exit) = queue.buffered_lines_limit(16_384).finish(stderr());
     // A simulation has faults on purpose, and its nodes would log each.
     let is_sim = matches!(arguments.command, Command::Sim(_));
     let levels = if is_sim { "info,rialto::agent::log_clock=off,rialto::node=off" } else { "info" };

@@ -177,7 +177,9 @@ impl Values {
             Self::Integers(values) => {
                 for piece in values.chunks(1_024) {
                     bytes.clear();
-                    bytes.extend(piece.iter().flat_map(|value| value.to_le_bytes()));
+                    for value in piece {
+                        bytes.extend_from_slice(&value.to_le_bytes());
+                    }
                     hash.update(&bytes);
                 }
             }
@@ -185,7 +187,7 @@ impl Values {
                 for piece in values.chunks(1_024) {
                     bytes.clear();
                     for value in piece {
-                        bytes.extend((value.len() as u64).to_le_bytes());
+                        bytes.extend_from_slice(&(value.len() as u64).to_le_bytes());
                         bytes.extend_from_slice(value.data());
                     }
                     hash.update(&bytes);

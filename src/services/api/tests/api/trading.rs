@@ -140,7 +140,7 @@ fn signs_in(site: &Site) {
     let invited = site.reader.post("/v1/session", &json!({}));
     let path = invited.json["path"].as_str().unwrap();
     let cookie = site.anybody().get(path).headers["set-cookie"].clone();
-    browser.headers[0].1 = cookie.split(';').next().unwrap().to_owned();
+    cookie.split(';').next().unwrap().clone_into(&mut browser.headers[0].1);
     assert_eq!(browser.get("/v1/account").status, 200);
     assert_eq!(browser.post("/v1/order", &order).problem(), (403, "KEY_MAY_NOT_TRADE"));
 }
