@@ -47,7 +47,7 @@ impl Core {
             }
             undecided => match Upstream::parse(datagram) {
                 Ok((Upstream::Login(_), _)) if undecided.is_some() => {
-                    self.counters.logins_dropped += 1
+                    self.counters.logins_dropped += 1;
                 }
                 Ok((Upstream::Login(login), _)) => self.log_in(from, login, transport, self.now),
                 _ => self.counters.datagrams_of_strangers += 1,

@@ -142,6 +142,6 @@ fn a_replay_arrives_through_a_router_with_a_slow_and_narrow_line() {
         assert!((1..REPLAY_SEGMENTS as u64 / 3).contains(&counters.repeated), "{counters:?}");
     };
     both_ends(&["ip", "netns", "exec", "far"], server, || {
-        assert_receives(&ask_for_replay(), REPLAY_BYTES)
+        assert_receives(&ask_for_replay(), REPLAY_BYTES);
     });
 }

@@ -252,7 +252,8 @@ fn measure<W: Wire>(
     let from_due = names.zip(samplers.map(|sampler| sampler.from_due));
     let from_due = from_due.filter(|(_, times)| !times.is_empty()).collect();
     let races = greedy.map(|mut greedy| {
-        let mut racer = |port| Session::login(connect(None)?, credentials(port)?).map(Greedy::new);
+        let mut racer =
+            |port| Session::login(connect(None)?, credentials(port)?, 0).map(Greedy::new);
         races::run(&mut [racer(last + 2)?, racer(last + 3)?], &mut greedy, args.samples)
     });
     Ok(Measured { login_ns, rounds, from_due, races: races.transpose()? })

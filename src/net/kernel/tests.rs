@@ -294,7 +294,7 @@ fn datagrams_after_dropped_ones_are_received() {
 #[test]
 fn datagrams_that_overflow_the_socket_are_counted() {
     let (mut world, at) = receiving();
-    let socket = socket2::SockRef::from(world.transport.datagrams.receiving().unwrap());
+    let socket = SockRef::from(world.transport.datagrams.receiving().unwrap());
     socket.set_recv_buffer_size(8_192).unwrap();
     let broker = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     for _ in 0..100 {
