@@ -1,7 +1,7 @@
 //! The queue of arrivals: all that participants have sent and the gateway has not read, in the
 //! order in which it came.
 //!
-//! Bytes of TCP stay in their connection, and a place in the queue says how far the stream had come.
+//! Bytes of TCP stay in their connection, and a place says how far the stream had come.
 //! So a message is read at the place of its last byte, and nothing sent before it reserves a better
 //! one. Datagrams are copied, because the transport cannot keep them.
 

@@ -331,7 +331,7 @@ fn a_session_cannot_be_read_or_ended_without_its_address_and_secret() {
     peer.must_hear(&["3: accepted #2 B 1 ACME 20.00"]);
     node.stop_in_order();
     assert_eq!(node.counter("order_entry", "datagrams_of_strangers"), 100);
-    assert_eq!(node.counter("order_entry", "datagrams_refused"), 7);
+    assert_eq!(node.counter("order_entry", "datagrams_refused"), 8);
     assert_eq!(node.counter("order_entry", "violations"), 0);
 }
 

@@ -4,8 +4,8 @@
 mod tap;
 mod world;
 
-use rialto::types::command::{NewOrder, PortDown};
-use rialto::types::{FRAME_COMMANDS_MAX, Nanos, Record as _, Side};
+use rialto::types::command::Command;
+use rialto::types::{FRAME_COMMANDS_MAX, Nanos, Side};
 use rialto::wire::soup::CLIENT_HEARTBEAT;
 use rialto_site::Random;
 
@@ -22,10 +22,12 @@ impl World {
         let (mut log, mut orders) = (self.pipeline.core.command_log.clone(), Vec::new());
         while let Some(frame) = log.next_frame().unwrap() {
             for lines in frame.records().map(|record| record.unwrap().lines) {
-                orders.extend(
-                    NewOrder::view(lines).map(|it| (it.user_ref_num.0, it.header.receive_time)),
-                );
-                orders.extend(PortDown::view(lines).map(|it| (DEPARTURE, it.header.receive_time)));
+                let command = Command::parse(lines);
+                if let Ok(Command::NewOrder(it)) = command {
+                    orders.push((it.user_ref_num.0, it.header.receive_time));
+                } else if let Ok(Command::PortDown(it)) = command {
+                    orders.push((DEPARTURE, it.header.receive_time));
+                }
             }
         }
         orders
