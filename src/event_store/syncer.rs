@@ -36,6 +36,7 @@ impl Syncer {
                 if done.send(files.sync(&range)).is_err() {
                     return;
                 }
+                rialto_runtime::agent::wake::others();
             }
         };
         let thread = thread::Builder::new()

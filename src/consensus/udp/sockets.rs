@@ -4,6 +4,7 @@
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, SocketAddrV4, UdpSocket};
 
+use rialto_runtime::agent::wake;
 use rialto_runtime::log::warn;
 use rialto_runtime::sys::datagrams::{self, BATCH_MAX, PAYLOAD_BYTES_MAX, Received};
 use socket2::{Domain, SockFilter, SockRef, Socket, Type};
@@ -144,6 +145,7 @@ impl Wire for Sockets {
         let mut is_more = false;
         // The group comes first, because a payload is sent before the append that needs it.
         for socket in self.group.iter().chain([&self.own]) {
+            wake::on(socket);
             // An error means that nothing waits, or concerns a datagram that was sent earlier.
             is_more |= inbox.receive(socket).is_ok_and(|count| count == BATCH_MAX);
         }

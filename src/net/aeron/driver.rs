@@ -205,6 +205,7 @@ impl Driver {
     /// # Errors
     /// [`AeronError::Stopped`].
     pub fn step(&self) -> Result<usize, AeronError> {
+        rialto_runtime::agent::wake::by_polling();
         let stopped = |source| AeronError::Stopped { said: said(&source) };
         #[cfg(feature = "dpdk")]
         self.port.iter().for_each(Bindings::receive);

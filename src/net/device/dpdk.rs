@@ -220,6 +220,7 @@ impl Device for DpdkDevice {
             self.eal.register_thread();
             self.registered = true;
         }
+        rialto_runtime::agent::wake::by_polling();
         self.port.receive()
     }
 

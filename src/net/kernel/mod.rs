@@ -25,7 +25,7 @@ use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpListener};
 use std::sync::Arc;
 
 use rialto_protocol::types::Nanos;
-use rialto_runtime::agent::Watch;
+use rialto_runtime::agent::{Watch, wake};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::warn;
 use rialto_runtime::sys::epoll::Epoll;
@@ -460,7 +460,8 @@ impl Transport for KernelTransport {
         if self.events.is_full() {
             return 0;
         }
-        if self.clock.now() >= self.looks_at {
+        if self.clock.now() >= self.looks_at || wake::is_last_look() {
+            wake::on(self.epoll.file());
             self.looks_at = self.clock.now().after(self.look_interval);
             self.learn();
             if self.listens_at.is_some_and(|due| due <= self.clock.now()) && self.open().is_err() {

@@ -50,7 +50,7 @@ impl Services {
                 warn!(core, "cannot pin the thread of the Aeron line to recovery.aeron.core");
             }
             let line = AeronLine::new(publication, decimals, events, published)?;
-            let mut agents = Composite::new(vec![Box::new(line)]);
+            let mut agents = Composite::new(vec![Box::new(line)]).woken();
             let ended = run(&mut agents, idle, stop).and(agents.on_close());
             ended.map_err(|error| error.to_string().into())
         })?;

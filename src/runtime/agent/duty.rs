@@ -6,7 +6,7 @@
 //! if the thread has several.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
 use rialto_protocol::types::Nanos;
 
@@ -31,6 +31,7 @@ pub struct Duty(Arc<Shared>);
 #[derive(Debug)]
 #[repr(align(128))]
 struct Shared {
+    thread: AtomicU32,
     /// All cycles, idle ones included.
     all: AtomicU64,
     busy: AtomicU64,
@@ -57,12 +58,24 @@ impl Duty {
     /// The numbers of a thread with this many agents.
     pub(super) fn new(agents: usize) -> Self {
         Self(Arc::new(Shared {
+            thread: AtomicU32::new(0),
             all: AtomicU64::new(0),
             busy: AtomicU64::new(0),
             longest: AtomicU64::new(0),
             cycles: Default::default(),
             agents: (0..agents).map(|_| AtomicU64::new(0)).collect(),
         }))
+    }
+
+    pub(super) fn runs_here(&self) {
+        self.0.thread.store(crate::sys::scheduling::thread_id(), Ordering::Relaxed);
+    }
+
+    /// The id of the thread, once it runs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn thread(&self) -> Option<u32> {
+        Some(self.0.thread.load(Ordering::Relaxed)).filter(|id| *id != 0)
     }
 
     /// Adds a cycle. Only the thread itself may call this.

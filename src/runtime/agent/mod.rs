@@ -7,10 +7,13 @@ mod alarm;
 mod clock;
 mod cores;
 mod duty;
+mod idle;
 mod log_clock;
 mod progress;
 mod runner;
 mod tracer;
+#[doc(hidden)]
+pub mod wake;
 mod watch;
 
 use std::error::Error;
@@ -26,6 +29,7 @@ pub use clock::steady_time;
 #[doc(hidden)]
 pub use cores::cores;
 pub use duty::{Duties, Duty};
+pub use idle::Idle;
 #[doc(hidden)]
 pub use log_clock::LogClock;
 #[doc(hidden)]
@@ -33,7 +37,7 @@ pub use progress::Progress;
 use rialto_protocol::types::Nanos;
 #[doc(hidden)]
 pub use runner::run;
-pub use runner::{AgentThread, Composite, Idle, ReadyFlag, StopFlag, pin};
+pub use runner::{AgentThread, Composite, ReadyFlag, StopFlag, pin};
 pub use tracer::{STAGES, Step, Tracer};
 pub use watch::{Publisher, Watch};
 

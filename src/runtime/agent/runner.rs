@@ -4,14 +4,18 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
 
 use rialto_protocol::types::Nanos;
 
 use super::clock::steady_time;
 use super::cores::cores;
-use super::{Agent, AgentError, Duty, WorkResult};
+use super::idle::{Idle, Idler};
+use super::{Agent, AgentError, Duty, WorkResult, wake};
 use crate::log::{error, info, warn};
+
+/// Most duty cycles after the stop flag is set. They end earlier with the first cycle without work,
+/// but clients may never stop sending.
+const LAST_CYCLES_MAX: u32 = 10_000;
 
 /// The agents of one thread, run in pipeline order.
 pub struct Composite {
@@ -21,6 +25,7 @@ pub struct Composite {
     duty: Duty,
     /// The number of duty cycles so far.
     cycle: u64,
+    is_woken: bool,
 }
 
 impl Composite {
@@ -29,7 +34,14 @@ impl Composite {
     pub fn new(agents: Vec<Box<dyn Agent>>) -> Self {
         let visits = (0..agents.len()).collect();
         let duty = Duty::new(agents.len());
-        Self { agents, visits, duty, cycle: 0 }
+        Self { agents, visits, duty, cycle: 0, is_woken: false }
+    }
+
+    /// Declares that all sources of the agents' work [wake] the thread, which then need not poll.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn woken(self) -> Self {
+        Self { is_woken: true, ..self }
     }
 
     /// How long the duty cycles take. The numbers change while the agents run on their thread.
@@ -101,62 +113,6 @@ impl Agent for Composite {
     }
 }
 
-/// What a thread does after a duty cycle without work.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Idle {
-    /// Starts the next cycle at once. Only for isolated cores, because it leaves no time to other
-    /// threads.
-    Spin,
-    /// Spins briefly, then yields, then sleeps for `sleep` at a time. The longer there is no work,
-    /// the longer it sleeps: up to a 32nd of the time without work, but at most 5 ms.
-    BackOff {
-        /// Duration of a sleep.
-        sleep: Duration,
-    },
-}
-
-/// What a thread does between two duty cycles.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Pause {
-    Spin,
-    Yield,
-    Sleep(Duration),
-}
-
-/// Most duty cycles after the stop flag is set. They end earlier with the first cycle without work,
-/// but clients may never stop sending.
-const LAST_CYCLES_MAX: u32 = 10_000;
-const SPINS: u32 = 64;
-const YIELDS: u32 = 16;
-/// A sleep may take this part of the time without work, so that occasional messages are hardly
-/// delayed.
-const SLEEP_DIVISOR: u32 = 32;
-/// The longest sleep, unless a longer one is configured. A thread with work once a second runs some
-/// 400 cycles in between, which takes about 1 % of a core.
-const SLEEP_MAX: Duration = Duration::from_millis(5);
-
-impl Idle {
-    /// The pause after `idle_cycles` cycles without work, the first of which was `idle` ago.
-    fn pause(self, idle_cycles: u32, idle: Duration) -> Pause {
-        match self {
-            Self::Spin => Pause::Spin,
-            Self::BackOff { .. } if idle_cycles < SPINS => Pause::Spin,
-            Self::BackOff { .. } if idle_cycles < SPINS + YIELDS => Pause::Yield,
-            Self::BackOff { sleep } => Pause::Sleep(sleep.max(SLEEP_MAX.min(idle / SLEEP_DIVISOR))),
-        }
-    }
-}
-
-impl Pause {
-    fn take(self) {
-        match self {
-            Self::Spin => std::hint::spin_loop(),
-            Self::Yield => thread::yield_now(),
-            Self::Sleep(time) => thread::sleep(time),
-        }
-    }
-}
-
 /// Makes all threads that share it stop after their current duty cycle.
 #[derive(Clone, Debug, Default)]
 pub struct StopFlag(Arc<AtomicBool>);
@@ -165,6 +121,7 @@ impl StopFlag {
     /// Sets the flag.
     pub fn stop(&self) {
         self.0.store(true, Ordering::Release);
+        wake::others();
     }
 
     /// Whether the flag is set.
@@ -271,7 +228,8 @@ pub fn pin(core: usize) -> bool {
 /// The error with which an agent stopped.
 pub fn run(agents: &mut Composite, idle: Idle, stop: &StopFlag) -> Result<(), AgentError> {
     let duty = agents.duty();
-    let (mut idle_cycles, mut worked_at) = (0_u32, steady_time());
+    duty.runs_here();
+    let mut idler = Idler::new(idle, agents.is_woken);
     // When the last cycle began, and whether it did work; none after a pause.
     let mut last = None;
     while !stop.is_set() {
@@ -279,16 +237,8 @@ pub fn run(agents: &mut Composite, idle: Idle, stop: &StopFlag) -> Result<(), Ag
         if let Some((begun, worked)) = last {
             duty.note(now.since(begun), worked);
         }
-        if agents.do_work(now)? > 0 {
-            (idle_cycles, worked_at) = (0, now);
-            last = Some((now, true));
-        } else {
-            let without_work = Duration::from_nanos(now.since(worked_at).0);
-            let pause = idle.pause(idle_cycles, without_work);
-            pause.take();
-            idle_cycles = idle_cycles.saturating_add(1);
-            last = (pause == Pause::Spin).then_some((now, false));
-        }
+        let worked = idler.cycle(now, || Ok(agents.do_work(now)? > 0 || stop.is_set()))?;
+        last = worked.map(|worked| (now, worked));
     }
     agents.before_last_cycles()?;
     for _ in 0..LAST_CYCLES_MAX {
@@ -316,34 +266,6 @@ mod tests {
             self.1.lock().unwrap().push(self.0);
             Ok(1)
         }
-    }
-
-    /// Number of duty cycles of a thread without work during `time`, if each takes 10 us.
-    fn cycles(sleep: Duration, time: Duration) -> u32 {
-        let (mut count, mut idle) = (0, Duration::ZERO);
-        while idle < time {
-            idle += Duration::from_micros(10);
-            if let Pause::Sleep(time) = (Idle::BackOff { sleep }).pause(count, idle) {
-                idle += time;
-            }
-            count += 1;
-        }
-        count
-    }
-
-    #[test]
-    fn sleeps_get_longer_with_the_time_without_work() {
-        let (sleep, second) = (Duration::from_micros(50), Duration::from_secs(1));
-        // A market without orders has work once a second.
-        let idle = cycles(sleep, second);
-        assert!(idle < 500, "{idle} duty cycles in an idle second");
-        let after =
-            |millis| (Idle::BackOff { sleep }).pause(u32::MAX, Duration::from_millis(millis));
-        assert_eq!(after(1), Pause::Sleep(sleep));
-        assert_eq!(after(32), Pause::Sleep(Duration::from_millis(1)));
-        assert_eq!(after(60_000), Pause::Sleep(SLEEP_MAX));
-        let long = Idle::BackOff { sleep: second };
-        assert_eq!(long.pause(u32::MAX, second), Pause::Sleep(second), "as configured");
     }
 
     #[test]

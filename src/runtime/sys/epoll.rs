@@ -52,6 +52,13 @@ impl Epoll {
         Ok(Self(unsafe { OwnedFd::from_raw_fd(fd) }))
     }
 
+    /// A file that can be read while there are changes.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn file(&self) -> &OwnedFd {
+        &self.0
+    }
+
     /// Watches `socket` until it is closed. `token` identifies it in [`Epoll::poll`].
     ///
     /// # Errors

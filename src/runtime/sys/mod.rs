@@ -22,5 +22,7 @@ pub mod memory;
 pub mod prefault;
 pub mod process;
 pub mod reuse_port;
+#[doc(hidden)]
+pub mod scheduling;
 pub mod wait;
 pub mod words;

@@ -1,7 +1,8 @@
 //! Waits for a socket with a precise timeout. A socket's own timeout is rounded to the kernel's
 //! clock ticks.
 
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
+use std::fs::File;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd as _, RawFd};
 use std::time::Duration;
 use std::{io, ptr};
 
@@ -39,12 +40,54 @@ fn ready<const N: usize>(
     events: libc::c_short,
     timeout: Duration,
 ) -> io::Result<()> {
-    let mut polled = sockets.map(|it| libc::pollfd { fd: it.as_raw_fd(), events, revents: 0 });
+    poll(&mut sockets.map(|it| libc::pollfd { fd: it.as_raw_fd(), events, revents: 0 }), timeout)
+}
+
+/// Files to wait for. One that is closed meanwhile only ends the wait.
+#[derive(Debug, Default)]
+pub(crate) struct Files {
+    numbers: [RawFd; 16],
+    count: usize,
+}
+
+impl Files {
+    /// `false` if there is no room.
+    pub(crate) fn add(&mut self, file: impl AsFd) -> bool {
+        let number = file.as_fd().as_raw_fd();
+        if !self.numbers[..self.count].contains(&number) {
+            let Some(place) = self.numbers.get_mut(self.count) else { return false };
+            *place = number;
+            self.count += 1;
+        }
+        true
+    }
+
+    /// Waits until any file can be read, at most `timeout`. Returns whether the first one can.
+    pub(crate) fn wait(&self, timeout: Duration) -> bool {
+        let mut polled =
+            self.numbers.map(|fd| libc::pollfd { fd, events: libc::POLLIN, revents: 0 });
+        poll(&mut polled[..self.count], timeout).is_ok() && polled[0].revents != 0
+    }
+}
+
+/// An eventfd that does not block.
+pub(crate) fn event_file() -> io::Result<File> {
+    // SAFETY: takes only numbers.
+    match unsafe { libc::eventfd(0, libc::EFD_CLOEXEC | libc::EFD_NONBLOCK) } {
+        -1 => Err(io::Error::last_os_error()),
+        // SAFETY: the descriptor is new, so it has no other owner.
+        own => Ok(unsafe { File::from_raw_fd(own) }),
+    }
+}
+
+fn poll(polled: &mut [libc::pollfd], timeout: Duration) -> io::Result<()> {
     let seconds = libc::time_t::try_from(timeout.as_secs()).unwrap_or(libc::time_t::MAX);
     let limit = libc::timespec { tv_sec: seconds, tv_nsec: timeout.subsec_nanos().into() };
-    // SAFETY: N descriptors, open since they are borrowed, and a time limit; both are valid
-    // during the call. There is no signal mask.
-    let count = unsafe { libc::ppoll(polled.as_mut_ptr(), N as _, &raw const limit, ptr::null()) };
+    // SAFETY: the slice and the time limit are valid during the call, which changes no file.
+    // There is no signal mask.
+    let count = unsafe {
+        libc::ppoll(polled.as_mut_ptr(), polled.len() as _, &raw const limit, ptr::null())
+    };
     if count < 0 {
         let error = io::Error::last_os_error();
         if error.kind() != io::ErrorKind::Interrupted {

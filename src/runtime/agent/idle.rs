@@ -1,0 +1,165 @@
+//! What a thread does between its duty cycles.
+
+use std::thread;
+use std::time::Duration;
+
+use rialto_protocol::types::Nanos;
+
+use super::wake::Sleeper;
+use super::{AgentError, steady_time};
+use crate::sys::scheduling::prefer_short_slices;
+
+/// What a thread does after a duty cycle without work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Idle {
+    /// Starts the next cycle at once. Only for isolated cores, because it leaves no time to other
+    /// threads.
+    Spin,
+    /// Yields briefly, and then sleeps for `sleep` at a time. The longer there is no work,
+    /// the longer it sleeps: up to a 32nd of the time without work, but at most 5 ms. An event ends
+    /// the sleep of a node's thread.
+    BackOff {
+        /// Duration of a sleep.
+        sleep: Duration,
+    },
+}
+
+/// What a thread does between two duty cycles.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Pause {
+    Spin,
+    Yield,
+    Sleep(Duration),
+}
+
+/// Cycles without work after which a thread that polls begins to sleep.
+const YIELDS: u32 = 64;
+/// A sleep may take this part of the time without work, so that occasional messages are hardly
+/// delayed.
+const SLEEP_DIVISOR: u32 = 32;
+/// The longest sleep, unless a longer one is configured. A thread with work once a second runs some
+/// 400 cycles in between, which takes about 1 % of a core.
+const SLEEP_MAX: Duration = Duration::from_millis(5);
+/// A thread that events wake sleeps this long at a time, so its agents' timers are so precise.
+const TIMER_MIN: Duration = Duration::from_millis(1);
+const TIMER_MAX: Duration = Duration::from_millis(10);
+/// Waking up takes tens of microseconds. So after this many short gaps in its work in a row, such
+/// a thread expects another, and yields through it.
+const SHORT_GAPS: u32 = 16;
+const SHORT_GAP: Nanos = Nanos(300_000);
+
+impl Idle {
+    /// The pause after `idle_cycles` cycles without work, the first of which was `idle` ago.
+    fn pause(self, idle_cycles: u32, idle: Duration) -> Pause {
+        match self {
+            Self::Spin => Pause::Spin,
+            Self::BackOff { .. } if idle_cycles < YIELDS => Pause::Yield,
+            Self::BackOff { sleep } => Pause::Sleep(sleep.max(SLEEP_MAX.min(idle / SLEEP_DIVISOR))),
+        }
+    }
+}
+
+/// Runs the duty cycles of a thread, with their pauses.
+#[derive(Debug)]
+pub(super) struct Idler {
+    idle: Idle,
+    /// `None` if no event wakes the thread.
+    sleeper: Option<Sleeper>,
+    idle_cycles: u32,
+    idle_since: Nanos,
+    /// How many of the last gaps were short.
+    short_gaps: u32,
+}
+
+impl Idler {
+    pub(super) fn new(idle: Idle, is_woken: bool) -> Self {
+        let sleeper = (is_woken && idle != Idle::Spin).then(Sleeper::new).flatten();
+        if sleeper.is_some() {
+            prefer_short_slices();
+        }
+        Self { idle, sleeper, idle_cycles: 0, idle_since: steady_time(), short_gaps: 0 }
+    }
+
+    /// The pause after a cycle that begins `now` and finds no work.
+    fn pause(&self, now: Nanos) -> Pause {
+        let idle = Duration::from_nanos(now.since(self.idle_since).0);
+        match (self.idle, &self.sleeper) {
+            // Under load nearly all cycles follow work, and need not prepare a sleep.
+            _ if self.idle_cycles == 0 => Pause::Spin,
+            (Idle::BackOff { sleep }, Some(Sleeper { polls: false, .. })) => {
+                if self.short_gaps >= SHORT_GAPS && now.since(self.idle_since) < SHORT_GAP {
+                    Pause::Yield
+                } else {
+                    Pause::Sleep(sleep.max((idle / 2).clamp(TIMER_MIN, TIMER_MAX)))
+                }
+            }
+            _ => self.idle.pause(self.idle_cycles, idle),
+        }
+    }
+
+    /// Runs a cycle, and pauses if that did no work. Returns whether it did, or `None` if the
+    /// thread has left its core since.
+    #[inline]
+    pub(super) fn cycle(
+        &mut self,
+        now: Nanos,
+        cycle: impl FnOnce() -> Result<bool, AgentError>,
+    ) -> Result<Option<bool>, AgentError> {
+        if self.idle_cycles == 0 {
+            self.idle_since = now;
+        }
+        let pause = self.pause(now);
+        let worked = match (pause, &mut self.sleeper) {
+            (Pause::Sleep(_), Some(sleeper)) => sleeper.last_look(cycle)?,
+            _ => cycle()?,
+        };
+        if worked {
+            let gaps = self.short_gaps.saturating_add((self.idle_cycles > 0).into());
+            self.short_gaps = if now.since(self.idle_since) < SHORT_GAP { gaps } else { 0 };
+            self.idle_cycles = 0;
+            self.sleeper.iter().for_each(Sleeper::has_worked);
+            return Ok(Some(true));
+        }
+        self.idle_cycles = self.idle_cycles.saturating_add(1);
+        match (pause, &self.sleeper) {
+            (Pause::Spin, _) => std::hint::spin_loop(),
+            (Pause::Yield, _) => thread::yield_now(),
+            (Pause::Sleep(time), None) => thread::sleep(time),
+            (Pause::Sleep(time), Some(sleeper)) => sleeper.sleep(time),
+        }
+        Ok((pause == Pause::Spin).then_some(false))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Number of duty cycles of a thread without work during `time`, if each takes 10 us.
+    fn cycles(sleep: Duration, time: Duration) -> u32 {
+        let (mut count, mut idle) = (0, Duration::ZERO);
+        while idle < time {
+            idle += Duration::from_micros(10);
+            if let Pause::Sleep(time) = (Idle::BackOff { sleep }).pause(count, idle) {
+                idle += time;
+            }
+            count += 1;
+        }
+        count
+    }
+
+    #[test]
+    fn sleeps_get_longer_with_the_time_without_work() {
+        let (sleep, second) = (Duration::from_micros(50), Duration::from_secs(1));
+        // A market without orders has work once a second.
+        let idle = cycles(sleep, second);
+        assert!(idle < 500, "{idle} duty cycles in an idle second");
+        let after =
+            |millis| (Idle::BackOff { sleep }).pause(u32::MAX, Duration::from_millis(millis));
+        assert_eq!(after(1), Pause::Sleep(sleep));
+        assert_eq!(after(32), Pause::Sleep(Duration::from_millis(1)));
+        assert_eq!(after(60_000), Pause::Sleep(SLEEP_MAX));
+        let long = Idle::BackOff { sleep: second };
+        assert_eq!(long.pause(u32::MAX, second), Pause::Sleep(second), "as configured");
+    }
+}

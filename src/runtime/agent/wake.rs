@@ -1,0 +1,231 @@
+//! Lets an idle thread sleep until an event, instead of for a time.
+//!
+//! Before it sleeps, a thread runs a *last look*: a duty cycle in which each source of work says
+//! what should wake the thread, as a future registers its waker. Outside a last look that does
+//! nothing. Rings and logs say nothing, because a thread that has worked wakes all others.
+//!
+//! No wake-up is lost: a sleeper sets its flag before the last look, a waker reads the flag after
+//! its work, and both have a fence in between. So one of them sees what the other wrote.
+
+use std::cell::{Cell, RefCell};
+use std::fs::File;
+use std::io::{Read as _, Write as _};
+use std::os::fd::AsFd;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering, fence};
+use std::time::Duration;
+
+use rialto_protocol::types::Nanos;
+
+use super::steady_time;
+use crate::sys::wait::{Files, event_file};
+
+/// The bells of this process, without gaps. Further threads poll.
+static BELLS: [OnceLock<Bell>; 32] = [const { OnceLock::new() }; 32];
+
+thread_local! {
+    static IS_LAST_LOOK: Cell<bool> = const { Cell::new(false) };
+    static WANTED: RefCell<Wanted> = RefCell::default();
+}
+
+/// What the sources have said in the last look.
+#[derive(Debug, Default)]
+struct Wanted {
+    files: Files,
+    deadline: Option<Nanos>,
+    polls: bool,
+}
+
+/// Whether the thread sleeps after this duty cycle, unless it finds work.
+#[inline]
+#[must_use]
+pub fn is_last_look() -> bool {
+    IS_LAST_LOOK.get()
+}
+
+#[inline]
+fn want(change: impl FnOnce(&mut Wanted)) {
+    if is_last_look() {
+        WANTED.with_borrow_mut(change);
+    }
+}
+
+/// Wakes this thread when `file` can be read.
+#[inline]
+pub fn on(file: impl AsFd) {
+    want(|wanted| wanted.polls |= !wanted.files.add(file));
+}
+
+/// Wakes this thread at a steady time. Only timers below a millisecond need it.
+#[inline]
+pub fn at(time: Nanos) {
+    want(|wanted| wanted.deadline = Some(wanted.deadline.map_or(time, |other| other.min(time))));
+}
+
+/// Makes this thread poll, for a source that cannot signal its events.
+#[inline]
+pub fn by_polling() {
+    want(|wanted| wanted.polls = true);
+}
+
+/// Wakes the sleeping threads, which then see all that this one has written. It makes a system
+/// call only for a thread that sleeps.
+pub fn others() {
+    fence(Ordering::SeqCst);
+    for bell in BELLS.iter().map_while(OnceLock::get) {
+        if bell.sleeps.load(Ordering::Relaxed) && bell.sleeps.swap(false, Ordering::Relaxed) {
+            let _cannot_overflow = (&bell.file).write(&1_u64.to_ne_bytes());
+        }
+    }
+}
+
+#[derive(Debug)]
+#[repr(align(64))]
+struct Bell {
+    file: File,
+    is_taken: AtomicBool,
+    sleeps: AtomicBool,
+}
+
+/// The calling thread's bell.
+#[derive(Debug)]
+pub(super) struct Sleeper {
+    bell: &'static Bell,
+    /// Whether a source needed polling in the last look.
+    pub(super) polls: bool,
+}
+
+impl Sleeper {
+    pub(super) fn new() -> Option<Self> {
+        BELLS.iter().find_map(|place| {
+            let file = event_file().ok()?;
+            let new = || Bell { file, is_taken: false.into(), sleeps: false.into() };
+            let bell = place.get_or_init(new);
+            let is_free = !bell.is_taken.swap(true, Ordering::Acquire);
+            is_free.then(|| Self { bell, polls: false })
+        })
+    }
+
+    /// Runs `cycle` as a last look.
+    pub(super) fn last_look<T>(&mut self, cycle: impl FnOnce() -> T) -> T {
+        WANTED.take();
+        IS_LAST_LOOK.set(true);
+        on(&self.bell.file);
+        self.bell.sleeps.store(true, Ordering::Relaxed);
+        fence(Ordering::SeqCst);
+        let result = cycle();
+        IS_LAST_LOOK.set(false);
+        self.polls = WANTED.with_borrow(|wanted| wanted.polls);
+        result
+    }
+
+    /// Sleeps after a last look without work.
+    pub(super) fn sleep(&self, most: Duration) {
+        WANTED.with_borrow_mut(|wanted| {
+            let left = wanted.deadline.map(|at| Duration::from_nanos(at.since(steady_time()).0));
+            if wanted.files.wait(left.map_or(most, |left| left.min(most))) {
+                let _only_resets = (&self.bell.file).read(&mut [0; 8]);
+            }
+        });
+    }
+
+    /// Follows a duty cycle with work.
+    pub(super) fn has_worked(&self) {
+        if self.bell.sleeps.load(Ordering::Relaxed) {
+            self.bell.sleeps.store(false, Ordering::Relaxed);
+        }
+        others();
+    }
+}
+
+impl Drop for Sleeper {
+    fn drop(&mut self) {
+        self.has_worked();
+        self.bell.is_taken.store(false, Ordering::Release);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::net::UnixDatagram;
+    use std::sync::atomic::AtomicU64;
+    use std::sync::{Arc, mpsc};
+
+    use super::*;
+    use crate::agent::{Agent, AgentThread, Composite, Idle, StopFlag, WorkResult};
+
+    const THREADS: u64 = 3;
+    const LAPS: u64 = 30;
+
+    /// Passes a token on through memory. The first one takes it from a socket, after a deadline.
+    struct Relay {
+        place: u64,
+        token: Arc<AtomicU64>,
+        socket: Option<UnixDatagram>,
+        due: Option<Nanos>,
+        random: u64,
+        done: mpsc::Sender<u64>,
+    }
+
+    impl Relay {
+        /// Lets the others fall asleep at every point of this thread's cycle.
+        fn dawdle(&mut self) {
+            self.random = self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            let until = steady_time().after(Nanos(self.random >> 48));
+            while steady_time() < until {}
+        }
+    }
+
+    impl Agent for Relay {
+        fn name(&self) -> &'static str {
+            "relay"
+        }
+
+        fn do_work(&mut self, now: Nanos) -> WorkResult {
+            let mut has_token = self.token.load(Ordering::Acquire) % THREADS == self.place;
+            if let Some(socket) = &self.socket {
+                on(socket);
+                if socket.recv(&mut [0]).is_ok() {
+                    self.due = Some(now.after(Nanos(self.random >> 47)));
+                }
+                self.due.into_iter().for_each(at);
+                has_token = self.due.take_if(|due| *due <= now).is_some();
+            }
+            self.dawdle();
+            if has_token {
+                self.done.send(self.token.fetch_add(1, Ordering::Release))?;
+            }
+            Ok(has_token.into())
+        }
+    }
+
+    #[test]
+    fn threads_that_would_sleep_for_an_hour_lose_no_wake_up() {
+        let idle = Idle::BackOff { sleep: Duration::from_hours(1) };
+        for seed in 0..100 {
+            let (outside, socket) = UnixDatagram::pair().unwrap();
+            socket.set_nonblocking(true).unwrap();
+            let (stop, token, mut socket) = (StopFlag::default(), Arc::default(), Some(socket));
+            let (done, passed) = mpsc::channel();
+            let start = |place| {
+                let (token, done, socket) = (Arc::clone(&token), done.clone(), socket.take());
+                let random = seed * THREADS + place;
+                let relay = Relay { place, token, socket, due: None, random, done };
+                let agents = Composite::new(vec![Box::new(relay)]).woken();
+                AgentThread::spawn("relay", None, idle, stop.clone(), agents).unwrap()
+            };
+            let threads: Vec<_> = (0..THREADS).map(start).collect();
+            for lap in 0..LAPS {
+                outside.send(&[0]).unwrap();
+                for _ in 0..THREADS {
+                    let pass = passed.recv_timeout(Duration::from_mins(1));
+                    assert_eq!(pass.map(|pass| pass / THREADS), Ok(lap), "seed {seed}");
+                }
+            }
+            stop.stop();
+            for thread in threads {
+                thread.join().unwrap();
+            }
+        }
+    }
+}
