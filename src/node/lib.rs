@@ -14,6 +14,7 @@ mod boot;
 #[cfg(feature = "dpdk")]
 mod capture;
 mod cluster;
+mod cores;
 mod data_loss;
 mod days;
 #[cfg_attr(not(feature = "dpdk"), path = "no_devices.rs")]
@@ -280,7 +281,7 @@ impl Node {
         let served = booted.counters.block("node", &["ready"]);
         let placement = config.placement();
         let placed_threads = in_order_of_stopping(placement);
-        let mut duties = Threads::new(&placed_threads, &mut booted.counters);
+        let mut duties = Threads::new(config, &placed_threads, &mut booted.counters);
         let synced = booted.counters.block("durable", DurableCounters::NAMES);
         let shadow = shadow.map(|start| {
             let published = booted.counters.block("shadow", CompanionCounters::NAMES);

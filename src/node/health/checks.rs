@@ -31,6 +31,7 @@ const CHECKS: &[(&str, Question, Check)] = &[
     ("cables", Question::Host, cables),
     ("disk", Question::Host, disk),
     ("lag", Question::Host, lag),
+    ("cores", Question::Host, cores),
     ("companions", Question::Host, companions),
     ("certificates", Question::Host, certificates),
     ("snapshot", Question::Host, snapshot),
@@ -42,6 +43,8 @@ const CHECKS: &[(&str, Question, Check)] = &[
 type Check = fn(&Facts) -> Option<Outcome>;
 
 const DAY_S: u64 = 86_400;
+/// A thread that waits for a core for this share of its time shares it.
+const SHARED_CORE_PERCENT: u64 = 10;
 /// Three times the longest sleep of a companion between two attempts.
 const STILL_MAX_S: u64 = 30;
 /// A node checks itself twice a second. After this time its counters say nothing about the present.
@@ -465,6 +468,20 @@ fn lag(facts: &Facts) -> Option<Outcome> {
     let remedy = "wait if it is catching up; otherwise see `rialto top`";
     let text = "this node has not caught up with the log, or a thread hangs";
     facts.is("health.lags").then(|| failed(text, remedy))
+}
+
+fn cores(facts: &Facts) -> Option<Outcome> {
+    let waits = facts.counters.iter().filter_map(|(name, percent)| {
+        Some((*percent, name.strip_prefix("thread.")?.strip_suffix(".waiting_percent")?))
+    });
+    let (percent, thread) = waits.max().filter(|(percent, _)| *percent >= SHARED_CORE_PERCENT)?;
+    let core = facts.get(&format!("thread.{thread}.core"));
+    let text =
+        format!("the thread of {thread} shares core {core}, and waits {percent} % of the time");
+    Some(warning(
+        text,
+        "move other programs off that core, or give the node more cores or CPU quota",
+    ))
 }
 
 fn companions(facts: &Facts) -> Option<Outcome> {

@@ -61,6 +61,8 @@ fn each_fact_changes_the_answer_that_depends_on_it() {
         ("feed.link.devices_down", 1, "true true cables:Warning"),
         ("order_entry.link.crc_errors", 3, "true true cables:Warning"),
         ("health.disk_low", 1, "true true disk:Failed"),
+        ("thread.engine.waiting_percent", 9, "true true"),
+        ("thread.engine.waiting_percent", 10, "true true cores:Warning"),
         ("health.lags", 1, "true true lag:Failed"),
         ("companion.days.still_s", 31, "true true companions:Failed"),
         ("health.companions_failing", 1, "true true companions:Failed"),

@@ -1,0 +1,110 @@
+//! Keeps a core free for each busy thread of agents, by moving the node's other threads and its
+//! companions off it.
+//!
+//! The busy thread is not pinned: the kernel finds the free core, and can still move it when
+//! a foreign program takes that. Where anything is refused, threads stay as they are.
+
+use std::fs::File;
+use std::path::PathBuf;
+
+use rialto_runtime::log::debug;
+use rialto_runtime::sys::scheduling::{CoreSet, family, thread_id};
+
+#[derive(Debug)]
+pub(super) struct Cores {
+    /// The cores that the node was started with.
+    all: CoreSet,
+    /// Has a directory for each core. Its lock keeps the other nodes of the machine from that core.
+    directory: PathBuf,
+    reserved: Vec<(usize, File)>,
+    /// The sets that threads have got from here. One with another set was placed by somebody else.
+    given: Vec<CoreSet>,
+    /// Whether the last pass has moved a thread, whose newest child it may have missed.
+    has_moved: bool,
+}
+
+impl Cores {
+    pub(super) fn new() -> Self {
+        let all = CoreSet::of(thread_id()).unwrap_or_default();
+        let directory = "/sys/devices/system/cpu".into();
+        Self { all, directory, reserved: Vec::new(), given: vec![all], has_moved: false }
+    }
+
+    /// Reserves up to `count` cores, and leaves them to the threads with the ids `agents`.
+    pub(super) fn keep_free(&mut self, count: usize, agents: &[u32]) {
+        let before = self.reserved.len();
+        let rest = self.reserve(count);
+        if !std::mem::take(&mut self.has_moved) && self.reserved.len() == before {
+            return;
+        }
+        debug!(cores = ?rest.cores().collect::<Vec<_>>(), "the cores beside the order path");
+        if !self.given.contains(&rest) {
+            self.given.push(rest);
+        }
+        for thread in family().into_iter().filter(|thread| !agents.contains(thread)) {
+            if CoreSet::of(thread).is_some_and(|has| has != rest && self.given.contains(&has)) {
+                self.has_moved |= rest.give_to(thread).is_ok();
+            }
+        }
+    }
+
+    /// Returns the cores that remain. Only the upper half can be reserved, so some always do.
+    fn reserve(&mut self, count: usize) -> CoreSet {
+        self.reserved.truncate(count);
+        let lock = |core| {
+            let file = File::open(self.directory.join(format!("cpu{core}"))).ok()?;
+            file.try_lock().ok().map(|()| (core, file))
+        };
+        let upper_half = self.all.cores().rev().take(self.all.cores().count() / 2);
+        self.reserved.extend(upper_half.filter_map(lock).take(count - self.reserved.len()));
+        self.reserved.iter().fold(self.all, |rest, (core, _)| rest.without(*core))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::{Command, Stdio};
+
+    use super::*;
+
+    /// Nodes of a machine whose locks no other test takes.
+    fn nodes<const N: usize>() -> (tempfile::TempDir, [Cores; N]) {
+        let machine = tempfile::tempdir().unwrap();
+        for core in Cores::new().all.cores() {
+            std::fs::create_dir(machine.path().join(format!("cpu{core}"))).unwrap();
+        }
+        let nodes = [(); N].map(|()| Cores { directory: machine.path().into(), ..Cores::new() });
+        (machine, nodes)
+    }
+
+    #[test]
+    fn nodes_of_one_machine_reserve_different_cores_and_never_the_last() {
+        let (_machine, [mut first, mut second, mut small]) = nodes();
+        let (all, count) = (first.all, first.all.cores().count());
+        small.all = all.cores().skip(1).fold(all, CoreSet::without);
+        assert_eq!(small.reserve(4), small.all);
+        assert_eq!(first.reserve(1_000).cores().count(), count.div_ceil(2));
+        assert_eq!(second.reserve(1), all);
+        assert_eq!(first.reserve(0), all);
+        assert_eq!(second.reserve(1).cores().count(), (count - 1).max(1));
+    }
+
+    #[test]
+    fn companions_leave_the_core_of_a_busy_thread_and_return_unless_an_operator_has_placed_them() {
+        let (_machine, [mut node]) = nodes();
+        let (all, last) = (node.all, node.all.cores().next_back().unwrap());
+        let rest = if all.cores().count() > 1 { all.without(last) } else { all };
+        let chosen = all.without(last).cores().fold(all, CoreSet::without);
+        let companions =
+            [(); 2].map(|()| Command::new("cat").stdin(Stdio::piped()).spawn().unwrap());
+        chosen.give_to(companions[1].id()).unwrap();
+        for (busy, expected) in [(1, rest), (0, all)] {
+            node.keep_free(busy, &[thread_id()]);
+            let sets = companions.each_ref().map(|it| CoreSet::of(it.id()).unwrap());
+            assert_eq!(sets, [expected, chosen]);
+        }
+        for mut companion in companions {
+            companion.wait().unwrap();
+        }
+    }
+}
