@@ -9,6 +9,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
 
 use rialto_runtime::log::warn;
+use rialto_runtime::sys::log_memory::Pace;
 
 use super::StoreError;
 use super::log::{Log, LogSegment};
@@ -88,10 +89,14 @@ impl Drop for Preparer {
 
 /// Creates segment `number`.
 pub(super) fn prepare(log: &Log, number: u64) -> Result<LogSegment, StoreError> {
+    prepare_at(log, number, Pace::AtOnce)
+}
+
+fn prepare_at(log: &Log, number: u64, pace: Pace) -> Result<LogSegment, StoreError> {
     let header = SegmentHeader::new(log.kind, log.memory.segment_bytes(), number).line();
     let memory = log
         .memory
-        .create_segment(number, header)
+        .create_segment_at(number, header, pace)
         .map_err(StoreError::allocating(&log.segment_path(number), log.memory.segment_bytes()))?;
     Ok(LogSegment { memory, hints: log.index.segment(number) })
 }
@@ -128,7 +133,7 @@ impl Ahead {
             if let Err(error) = retire(&self.log, self.retirement.position(), &mut sync) {
                 warn!(%error, "cannot retire segments");
             }
-            next = prepare(&self.log, number);
+            next = prepare_at(&self.log, number, Pace::InSteps);
         }
     }
 }

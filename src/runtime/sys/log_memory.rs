@@ -21,10 +21,11 @@
 //! before it is mapped. Copy-on-write file systems (btrfs, ZFS) may need new space for any write,
 //! so a full disk kills the process there: do not use them for logs.
 
-use std::fs::{self, File, TryLockError};
+mod creating;
+
+use std::fs::File;
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::FileExt as _;
 use std::panic::AssertUnwindSafe;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -33,6 +34,8 @@ use memmap2::{Advice, MmapOptions, MmapRaw};
 use rialto_protocol::types::{LINE_BYTES, Line, Position};
 use zerocopy::FromBytes;
 
+#[doc(hidden)]
+pub use self::creating::Pace;
 use super::file::{self, DirectoryLock, Presence};
 use super::log_positions::{APPEND_WORD, COMMIT_WORD, Positions, WriterState};
 use super::log_prefault::Prefaulter;
@@ -106,6 +109,12 @@ impl LogMemory {
         self.is_volatile && !is_sparing()
     }
 
+    /// The advice that makes pages writable. A file in memory has no writeback, so a read fault
+    /// does that, for 16 pages at once.
+    const fn populate(&self) -> Advice {
+        if self.is_volatile { Advice::PopulateRead } else { Advice::PopulateWrite }
+    }
+
     /// Prefaults the pages of these positions for writing, as far as the writer has mapped them.
     /// It changes no byte, and a failure only leaves the page faults to the writer.
     pub(super) fn prefault(&self, range: Range<u64>) {
@@ -115,7 +124,7 @@ impl LogMemory {
                 |at: u64| to_usize(at.saturating_sub(segment.start)).min(segment.map.len());
             let (from, to) = (within(range.start), within(range.end));
             if from < to {
-                let _ = segment.map.advise_range(Advice::PopulateWrite, from, to - from);
+                let _ = segment.map.advise_range(self.populate(), from, to - from);
             }
         }
     }
@@ -184,68 +193,6 @@ impl LogMemory {
         Ok(self.register(Segment::new(self, number, file, map, false)))
     }
 
-    /// Creates segment `number` with `header`: its storage is allocated, and its file is durable.
-    /// Reuses the spare file if no process maps it. Called by the thread that prepares segments.
-    /// After an error, no file remains.
-    ///
-    /// # Errors
-    /// An error of the operating system: [`io::ErrorKind::StorageFull`] if there is not enough
-    /// space, [`io::ErrorKind::AlreadyExists`] if the file exists.
-    pub fn create_segment(self: &Arc<Self>, number: u64, header: Line) -> io::Result<Arc<Segment>> {
-        let path = segment_path(&self.directory, number);
-        let spare = self.directory.join(SPARE_FILE);
-        let (made, file) = match open_spare(&spare)? {
-            Some(file) if !path.exists() => (&spare, file),
-            _ => (&path, File::options().read(true).write(true).create_new(true).open(&path)?),
-        };
-        let filled = if made == &spare { self.wipe(&file) } else { Ok(()) }
-            .and_then(|()| file::allocate(&file, self.segment_bytes))
-            .and_then(|()| file.write_all_at(&header.0, 0))
-            .and_then(|()| file.sync_all())
-            .and_then(|()| if made == &spare { fs::rename(&spare, &path) } else { Ok(()) })
-            .and_then(|()| file::sync_directory(&self.directory))
-            .and_then(|()| file.lock_shared())
-            .and_then(|()| self.map_to_write(number, file));
-        if filled.is_err() {
-            // If this fails, an empty segment remains, which the next start removes.
-            let _ = fs::remove_file(made);
-            let _ = fs::remove_file(&path);
-        }
-        filled
-    }
-
-    /// Overwrites the file of a retired segment with zeroes.
-    fn wipe(&self, file: &File) -> io::Result<()> {
-        static ZEROES: [u8; 1 << 16] = [0; 1 << 16];
-
-        file.set_len(self.segment_bytes)?;
-        if file::zero(file, 0..self.segment_bytes)? {
-            return Ok(());
-        }
-        for at in (0..self.segment_bytes).step_by(ZEROES.len()) {
-            file.write_all_at(&ZEROES, at)?;
-        }
-        Ok(())
-    }
-
-    fn map_to_write(self: &Arc<Self>, number: u64, file: File) -> io::Result<Arc<Segment>> {
-        let map = MmapOptions::new().len(to_usize(self.segment_bytes)).map_raw(&file)?;
-        let populated = if self.is_prefaulted_whole() {
-            let _only_for_speed = map.advise(Advice::HugePage);
-            map.advise(Advice::PopulateWrite)
-        } else {
-            // Readahead makes large folios, and a sync writes whole folios.
-            map.advise(Advice::Random)
-        };
-        match populated {
-            // Linux before 5.14 does not support this. Then pages are mapped when they are first
-            // written.
-            Err(error) if error.raw_os_error() == Some(libc::EINVAL) => {}
-            populated => populated?,
-        }
-        Ok(self.register(Segment::new(self, number, file, map, true)))
-    }
-
     fn mapped(&self, number: u64) -> Option<Arc<Segment>> {
         let mapped = self.mapped.lock().unwrap_or_else(PoisonError::into_inner);
         mapped.iter().filter_map(Weak::upgrade).find(|segment| segment.number == number)
@@ -257,24 +204,6 @@ impl LogMemory {
         mapped.retain(|other| other.strong_count() > 0);
         mapped.push(Arc::downgrade(&segment));
         segment
-    }
-}
-
-/// Opens the file at `path` to reuse it, if no process maps it. Otherwise removes its name; the
-/// file disappears when it is no longer mapped.
-fn open_spare(path: &Path) -> io::Result<Option<File>> {
-    let file = match File::options().read(true).write(true).open(path) {
-        Ok(file) => file,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(error),
-    };
-    match file.try_lock() {
-        Ok(()) => Ok(Some(file)),
-        Err(TryLockError::WouldBlock) => {
-            fs::remove_file(path)?;
-            Ok(None)
-        }
-        Err(TryLockError::Error(error)) => Err(error),
     }
 }
 
@@ -420,7 +349,7 @@ impl LogWriter {
         // Recovery has read the blank rest, and so brought it into the cache in large folios.
         let used = self.appended().0.saturating_sub(number * self.log.segment_bytes);
         file::drop_cached_from(&file, used)?;
-        self.log.map_to_write(number, file)
+        self.log.map_to_write(number, file, Pace::AtOnce)
     }
 
     /// Writes `lines` at position `at`. Readers do not see them before [`LogWriter::commit`].

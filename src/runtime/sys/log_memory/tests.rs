@@ -1,5 +1,7 @@
 //! Tests the rules of a log's memory with real files.
 
+use std::fs;
+
 use super::*;
 use crate::sys::log_positions::{POSITIONS_FILE, committed_in_this_boot};
 
