@@ -1,28 +1,28 @@
 //! The thread that makes the command log durable if appends count in memory, and records its
 //! progress in the control file.
 //!
-//! Nothing waits for this thread, so it has the lowest priority.
+//! It keeps the usual priority. It maps files, and a starved thread that holds the process's
+//! `mmap_lock` stops the order thread at its next page fault.
 
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rialto_event_store::{BackgroundSync, Control, ControlError, ControlFile, FailedSyncs};
 use rialto_protocol::types::{Nanos, Position};
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use rialto_runtime::log::warn;
-use rialto_runtime::sys::process::give_way;
 
 use super::NodeError;
 
 /// Interval between syncs of the pages that the sequencer has filled.
 const SYNC_INTERVAL: Duration = Duration::from_millis(5);
-/// One of this many syncs covers the whole log, including the page that is still being filled, and
-/// is recorded. So a record becomes durable after about 100 ms, or later if the disk is slow or
-/// this thread gets no core.
-const RECORD_EVERY: u64 = 20;
+/// The same after a sync that found no such page.
+const IDLE_INTERVAL: Duration = Duration::from_millis(50);
+/// Interval between syncs that cover the whole log, including the page that is still being filled,
+/// and are recorded. So a record becomes durable after about this time, unless the disk is slow.
+const RECORD_INTERVAL: Duration = Duration::from_millis(100);
 
 counter_set! {
     /// Progress of the background sync. All zero if there is none: with logs in memory, or if the
@@ -125,12 +125,11 @@ fn run(
     mut published: CounterBlock,
     stop: &StopFlag,
 ) -> Result<(), NodeError> {
-    if let Err(error) = give_way() {
-        warn!(%error, "cannot lower the priority of the background sync");
-    }
-    for round in 1_u64.. {
+    let (mut record_at, mut synced) = (Instant::now() + RECORD_INTERVAL, None);
+    loop {
         let last = stop.is_set();
-        if last || round.is_multiple_of(RECORD_EVERY) {
+        let durable = if last || Instant::now() >= record_at {
+            record_at = Instant::now() + RECORD_INTERVAL;
             let durable = log.sync_all()?;
             control.update(|state| Control {
                 durable: durable.position,
@@ -141,13 +140,15 @@ fn run(
             published.is_due(Nanos::MAX);
             let (position, sequence) = (durable.position.0, durable.sequence);
             DurableCounters { position, sequence }.publish(&mut published);
+            durable
         } else {
-            log.sync()?;
-        }
+            log.sync()?
+        };
         if last {
-            break;
+            return Ok(());
         }
-        thread::sleep(SYNC_INTERVAL);
+        let is_idle = synced.replace(durable) == Some(durable);
+        let pause = if is_idle { IDLE_INTERVAL } else { SYNC_INTERVAL };
+        thread::sleep(pause.min(record_at.saturating_duration_since(Instant::now())));
     }
-    Ok(())
 }

@@ -2,7 +2,7 @@
 //!
 //! Needed are the frames after the older of the two snapshots, in case the newest one is damaged;
 //! the events of the trading day, which sessions replay; and what the configuration keeps. A
-//! low-priority thread decides this. The logs' writers then reuse or remove released segments when
+//! thread of its own decides this. The logs' writers then reuse or remove released segments when
 //! they next need a segment.
 
 mod archive;
@@ -28,16 +28,14 @@ use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::file::used_percent;
-use rialto_runtime::sys::process::give_way;
 
 use self::days::{Days, Start};
 use super::NodeError;
 use super::durable::SharedControl;
 use super::health::read_status;
 
-/// Interval between two checks of the logs, and between two checks of the stop flag.
+/// Interval between two checks of the logs.
 const INTERVAL: Duration = Duration::from_millis(500);
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// From this use of the disk on, the node waits neither for the reporter nor for brokers.
 const WAITING_DISK_PERCENT: u64 = 80;
@@ -120,6 +118,7 @@ impl Retention {
     /// Stops the thread.
     pub(super) fn stop(self) {
         self.stop.stop();
+        self.thread.thread().unpark();
         self.thread.join().expect("a panic ends the process");
     }
 }
@@ -190,21 +189,13 @@ impl Below {
 
 impl Keeper {
     fn run(mut self, stop: &StopFlag) {
-        if let Err(error) = give_way() {
-            warn!(%error, "cannot lower the priority of retention");
-        }
-        loop {
+        while !stop.is_set() {
             let begun = Instant::now();
             match self.look(stop) {
                 Ok(()) => self.said = None,
                 Err(why) => self.say(why.to_string()),
             }
-            while begun.elapsed() < INTERVAL {
-                if stop.is_set() {
-                    return;
-                }
-                thread::sleep(POLL_INTERVAL);
-            }
+            thread::park_timeout(INTERVAL.saturating_sub(begun.elapsed()));
         }
     }
 
