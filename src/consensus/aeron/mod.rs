@@ -147,6 +147,7 @@ pub struct AeronTransport {
     streak: usize,
     /// Whether all sources were silent when they were last read.
     is_read: bool,
+    has_unsent: bool,
     counters: AeronCounters,
     config: AeronConfig,
     silence: Silence,
@@ -227,6 +228,7 @@ impl AeronTransport {
             turn: 0,
             streak: 0,
             is_read: true,
+            has_unsent: false,
             counters: AeronCounters::default(),
             config: config.clone(),
             silence,
@@ -310,11 +312,19 @@ impl AeronTransport {
     /// # Errors
     /// [`AeronError::Stopped`]: the transport cannot be used any more.
     pub fn do_work(&mut self) -> Result<usize, AeronError> {
+        self.has_unsent = false;
         let work = self.driver.step()? + self.drain()?;
         for error in self.driver.new_errors() {
             warn!(error, "Aeron's media driver reports an error");
         }
         Ok(work)
+    }
+
+    /// Whether messages were queued since [`AeronTransport::do_work`].
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn has_unsent(&self) -> bool {
+        self.has_unsent
     }
 
     /// Steps the driver until the payloads have left, or the network takes no more.
@@ -423,6 +433,7 @@ fn offer(publication: &AeronExclusivePublication, message: &[u8]) -> Result<i64,
 
 impl Transport for AeronTransport {
     fn send(&mut self, host: u32, message: &[u8]) {
+        self.has_unsent = true;
         let stream = if codec::is_bulk(message) { Stream::Repair } else { Stream::Consensus };
         match self.peers.iter().position(|peer| peer.host == host) {
             Some(peer) => self.send_to(peer, stream, message),
@@ -436,6 +447,7 @@ impl Transport for AeronTransport {
     }
 
     fn publish(&mut self, message: &[u8]) {
+        self.has_unsent = true;
         // While the stream holds a payload back, it gets no other payloads. Each would arrive
         // twice, and slow hosts would have to read both copies.
         if self.sending.position() >= self.held_back

@@ -54,6 +54,12 @@ pub trait Link: Transport + Send {
         Ok(0)
     }
 
+    /// The call of [`Link::do_work`] at the end of a duty cycle.
+    #[doc(hidden)]
+    fn end_cycle(&mut self) -> WorkResult {
+        self.do_work()
+    }
+
     /// Puts the next received message into `message`, replacing its contents; returns `false` if
     /// there is none. Never waits.
     fn receive(&mut self, message: &mut Vec<u8>) -> bool;
@@ -119,6 +125,11 @@ impl Link for AeronTransport {
         Self::do_work(self).map_err(AgentError::from)
     }
 
+    fn end_cycle(&mut self) -> WorkResult {
+        // A step of the driver visits every stream, also if it moves nothing.
+        if self.has_unsent() { Link::do_work(self) } else { Ok(0) }
+    }
+
     fn receive(&mut self, message: &mut Vec<u8>) -> bool {
         keep(Self::receive(self), message)
     }
@@ -177,6 +188,10 @@ impl Link for InNetwork {
 
     fn do_work(&mut self) -> WorkResult {
         self.link.do_work()
+    }
+
+    fn end_cycle(&mut self) -> WorkResult {
+        self.link.end_cycle()
     }
 
     fn receive(&mut self, message: &mut Vec<u8>) -> bool {

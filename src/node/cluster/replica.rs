@@ -217,7 +217,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             work += self.propose(moment)?;
         }
         // Sends the messages of this cycle before it ends.
-        work += self.parts.link.do_work()?;
+        work += self.parts.link.end_cycle()?;
         if now >= self.publish_at {
             self.publish(moment);
         }
