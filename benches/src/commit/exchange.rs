@@ -37,6 +37,9 @@ pub(super) struct Plan {
     /// Orders in flight of each session at full load.
     #[arg(long, default_value_t = 256, value_parser = clap::value_parser!(u32).range(1..=256))]
     in_flight: u32,
+    /// Seconds of full load in each round.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=60))]
+    load_seconds: u32,
     /// Search the highest rate that the first backend and transport sustain for so many seconds,
     /// with a subscriber of the feed; 0 = do not search.
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u64).range(0..=3_600))]
@@ -91,8 +94,9 @@ impl Plan {
     ) -> Result<Measured, BenchError> {
         let this = network::rialto_program()?;
         let lacks = lacks_counting();
-        let Self { rate, in_flight, .. } = *self;
-        let effort = Effort { shorten, rate, in_flight, counts_calls: lacks.is_none() };
+        let Self { rate, in_flight, load_seconds, .. } = *self;
+        let effort =
+            Effort { shorten, rate, in_flight, load_seconds, counts_calls: lacks.is_none() };
         let skipped = lacks.map(|why| ("system_calls".to_owned(), why)).into_iter().collect();
         let mut measured = Measured { rate, in_flight, skipped, ..Measured::default() };
         let mut all = self.series();

@@ -16,7 +16,7 @@ use crate::wire::step::Step;
 type Of = fn(&Round) -> Option<f64>;
 
 /// The figures of each setup, with their lines in the text.
-const FIGURES: [(&str, &str, Of); 16] = [
+const FIGURES: [(&str, &str, Of); 17] = [
     ("echo_p50_us", "one in flight: echo p50, us", |of| us(median(&of.echoes))),
     ("order_p50_us", "  order p50, us", |of| us(median(&of.latencies))),
     ("order_p99_us", "  order p99, us", |of| us(quantiles(&of.latencies, [990])[0])),
@@ -29,6 +29,7 @@ const FIGURES: [(&str, &str, Of); 16] = [
     ("orders_per_s", "full load: orders/s", |of| Some(float(of.full_load.per_second()))),
     ("full_load.p50_us", "  p50, us", |of| us(of.full_load.times.at(0.5))),
     ("full_load.p99_us", "  p99, us", |of| us(of.full_load.times.at(0.99))),
+    ("full_load.p999_us", "  p99.9, us", |of| us(of.full_load.times.at(0.999))),
     ("leader_cpu_ns", "  leader's CPU, ns", |of| cpu(of, leader)),
     ("follower_cpu_ns", "  follower's CPU, ns", |of| cpu(of, follower)),
     ("leader_calls", "  leader's system calls", |of| calls(of, 0, leader)),
@@ -36,10 +37,11 @@ const FIGURES: [(&str, &str, Of); 16] = [
 ];
 
 /// Ratios of a figure to the same figure of a lone node, or of the program before.
-const RATIOS: [(&str, &str, &str); 6] = [
+const RATIOS: [(&str, &str, &str); 7] = [
     ("leader_cpu_over_alone", "leader's CPU over a lone node's", "leader_cpu_ns"),
     ("orders_over_before", "over before: full load", "orders_per_s"),
     ("full_load_p99_over_before", "  its p99", "full_load.p99_us"),
+    ("full_load_p999_over_before", "  its p99.9", "full_load.p999_us"),
     ("one_session_over_before", "  one session", "one_session_per_s"),
     ("order_p50_over_before", "  order p50", "order_p50_us"),
     ("leader_cpu_over_before", "  leader's CPU", "leader_cpu_ns"),

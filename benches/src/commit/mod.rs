@@ -9,7 +9,7 @@
 //! follower.
 
 mod broker;
-mod cost;
+pub(crate) mod cost;
 mod echo;
 mod exchange;
 mod exchange_report;
@@ -18,7 +18,7 @@ mod member;
 mod over_udp;
 mod over_wires;
 mod report;
-mod setup;
+pub(crate) mod setup;
 mod sustained;
 
 use std::path::{Path, PathBuf};

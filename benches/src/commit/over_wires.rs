@@ -46,6 +46,7 @@ pub(super) struct Effort {
     pub(super) rate: u64,
     /// Orders in flight of each session at full load.
     pub(super) in_flight: u32,
+    pub(super) load_seconds: u32,
     pub(super) counts_calls: bool,
 }
 
@@ -146,7 +147,7 @@ fn using<T>(
 }
 
 fn round(exchange: &Exchange, effort: Effort, dir: &Path) -> Result<Round, BenchError> {
-    let Effort { shorten, rate, in_flight, counts_calls } = effort;
+    let Effort { shorten, rate, in_flight, load_seconds, counts_calls } = effort;
     let (singles, time) = (ORDERS / shorten, TIME / shorten);
     let processes = exchange.processes();
     let mut brokers = exchange.brokers()?;
@@ -157,7 +158,7 @@ fn round(exchange: &Exchange, effort: Effort, dir: &Path) -> Result<Round, Bench
     // The warm-up does not count.
     trade(full(time / 5))?;
     let before = cpu()?;
-    let full_load = trade(full(time))?;
+    let full_load = trade(full(load_seconds * time))?;
     let cpu_ns = cpu()?.into_iter().zip(before).map(|(now, was)| now.saturating_sub(was)).collect();
     let orders = rate * TIME.as_secs() / u64::from(shorten);
     let open_loop = trade(Load::Open { rate, orders, batch: BATCH, behind_max: None })?;

@@ -19,16 +19,16 @@ use crate::wire::ways::SleepingWire;
 
 /// What carries orders and cluster traffic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
-pub(super) enum Backend {
+pub(crate) enum Backend {
     /// Kernel sockets.
     Kernel,
-    /// Two DPDK ports, each on a veth pair.
+    /// DPDK, each port on a veth pair.
     Dpdk,
 }
 
 /// How a leader reaches its followers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
-pub(super) enum Transport {
+pub(crate) enum Transport {
     /// UDP, a copy for each follower.
     Udp,
     /// UDP with a multicast group.

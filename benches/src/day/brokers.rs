@@ -24,12 +24,12 @@ use crate::harness::distribution::Distribution;
 use crate::harness::nanos_since;
 
 /// Unanswered orders of an OUCH session.
-const IN_FLIGHT_MAX: usize = 256;
+pub(super) const IN_FLIGHT_MAX: usize = 256;
 /// The pause between two rounds of the OUCH sessions, which is part of their times.
 const ROUND: Duration = Duration::from_micros(250);
 /// One order in so many comes over FIX, and over REST.
-const FIX_SHARE: u64 = 200;
-const REST_SHARE: u64 = 2_000;
+pub(super) const FIX_SHARE: u64 = 200;
+pub(super) const REST_SHARE: u64 = 2_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Progress {
@@ -82,7 +82,8 @@ pub(super) fn ouch(
     let (start, mut times) = (Instant::now(), Distribution::default());
     let mut poll = |flows: &mut [Flow]| {
         for flow in flows {
-            progress.orders.fetch_add(flow.poll(&mut times)?, Relaxed);
+            let accepted = flow.poll(|due, _| times.record(nanos_since(due)))?;
+            progress.orders.fetch_add(accepted, Relaxed);
         }
         thread::sleep(ROUND);
         Ok::<_, Failure>(!progress.is_over.load(Relaxed))
@@ -135,7 +136,7 @@ fn with_share(
 }
 
 impl Rest {
-    fn trade(&mut self, number: u64) -> Result<u64, Failure> {
+    pub(super) fn trade(&mut self, number: u64) -> Result<u64, Failure> {
         let (id, start) = (format!("rest-{number}"), Instant::now());
         let order = serde_json::json!({
             "symbol": "ACME", "side": "BUY", "quantity": "1", "price": "24.00", "clientOrderId": id,

@@ -20,8 +20,6 @@ use rialto::wire::soup::Packet;
 
 use super::Failure;
 use super::site::{ACCOUNTS, SYMBOLS, account, symbol};
-use crate::harness::distribution::Distribution;
-use crate::harness::nanos;
 
 /// Places for resting orders. About half are taken: 200 orders a book from all brokers together.
 const PLACES: usize = 5_000;
@@ -37,7 +35,7 @@ struct Resting {
 }
 
 pub(super) struct Flow {
-    connection: SoupClient,
+    pub(super) connection: SoupClient,
     firm: u32,
     random: Rng,
     /// Each symbol as often as it is active.
@@ -66,8 +64,13 @@ impl Flow {
         }
     }
 
-    /// Queues an order or a replace, and the cancels before it.
-    pub(super) fn send(&mut self, due: Instant) -> Result<(), Failure> {
+    /// Queues an order or a replace, and the cancels before it. Returns their number.
+    pub(super) fn send(&mut self, due: Instant) -> Result<u64, Failure> {
+        let before = self.cancels;
+        self.queue_next(due).map(|()| 1 + self.cancels - before)
+    }
+
+    fn queue_next(&mut self, due: Instant) -> Result<(), Failure> {
         loop {
             if self.random.u8(..100) < 6 {
                 return self.enter(None, due);
@@ -143,7 +146,11 @@ impl Flow {
     }
 
     /// Sends what is queued, and takes what has arrived. Returns the number of accepted orders.
-    pub(super) fn poll(&mut self, times: &mut Distribution) -> Result<u64, Failure> {
+    /// `note` gets the time at which each was due, and the reference number of a new one.
+    pub(super) fn poll(
+        &mut self,
+        mut note: impl FnMut(Instant, Option<u64>),
+    ) -> Result<u64, Failure> {
         let mut accepted = 0;
         while let Some(packet) = self.connection.receive(Duration::ZERO)? {
             let Packet::SequencedData(message) = packet else {
@@ -158,7 +165,11 @@ impl Flow {
                     // The replace of an order that was filled meanwhile gets no answer.
                     while let Some((sent, due)) = self.pending.pop_front_if(|it| it.0 <= number) {
                         if sent == number {
-                            times.record(nanos(due.elapsed()));
+                            let order = message.get(36..).and_then(<[u8]>::first_chunk);
+                            note(
+                                due,
+                                order.filter(|_| kind == b'A').copied().map(u64::from_be_bytes),
+                            );
                         }
                     }
                     accepted += 1;

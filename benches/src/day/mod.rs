@@ -2,8 +2,10 @@
 
 mod brokers;
 mod flow;
+mod held;
 mod processes;
 mod report;
+mod schedule;
 mod site;
 
 use std::error::Error;
@@ -19,6 +21,7 @@ use self::brokers::Progress;
 use self::processes::{LOOK, Processes};
 use self::report::Day;
 use self::site::Site;
+use crate::commit::setup::{Backend, Transport};
 use crate::error::BenchError;
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
@@ -37,7 +40,9 @@ const KEPT_GIB: u64 = 2;
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     rialto bench day --orders 20000000 --plot day.svg\n  \
-    rialto bench day --orders 1000000000 --rate 200000 --drop-segments")]
+    rialto bench day --orders 1000000000 --rate 200000 --drop-segments\n  \
+    rialto bench day --hold 5,1000,43000,215000 --plot held.svg\n  \
+    rialto bench day --hold 43000 --backend dpdk --transport aeron")]
 pub(crate) struct Args {
     /// New orders and replaces of the day. Cancels come on top.
     #[arg(long, value_name = "N", default_value_t = 2_000_000)]
@@ -47,6 +52,21 @@ pub(crate) struct Args {
     #[arg(long, value_name = "N", default_value_t = 43_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(100..=10_000_000))]
     rate: u64,
+    /// Instead of a day, hold these rates of requests a second one after the other, and measure the
+    /// latencies of OUCH, feed, FIX and REST.
+    #[arg(long, value_name = "RATES", value_delimiter = ',', conflicts_with_all = ["orders", "rate"])]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    hold: Vec<u64>,
+    /// How long each rate is held.
+    #[arg(long, value_name = "N", default_value_t = 60, requires = "hold")]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    seconds: u64,
+    /// What carries OUCH and the feed at those rates.
+    #[arg(long, value_enum, default_value = "kernel", requires = "hold")]
+    backend: Backend,
+    /// Hold the rates on three hosts, with this transport between them.
+    #[arg(long, value_enum, requires = "hold")]
+    transport: Option<Transport>,
     /// Open orders that each of the ten firms may have. Its window of client order ids has eight
     /// times as many.
     #[arg(long, value_name = "N", default_value_t = 10_000)]
@@ -62,7 +82,8 @@ pub(crate) struct Args {
     /// Measure the programs in this directory, such as those of an earlier release.
     #[arg(long, value_name = "DIR")]
     programs: Option<PathBuf>,
-    /// Write a plot of each program's memory over the day to this SVG file.
+    /// Write a plot of each program's memory over the day, or of the latencies at the held rates,
+    /// to this SVG file.
     #[arg(long, value_name = "FILE", value_parser = report_file)]
     plot: Option<PathBuf>,
     #[command(flatten)]
@@ -70,7 +91,12 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
-    let args = &Args { orders: args.options.at_most(args.orders, 200_000), ..args.clone() };
+    let seconds = args.options.at_most(args.seconds, 2);
+    let orders = match args.hold.iter().sum::<u64>() {
+        0 => args.options.at_most(args.orders, 200_000),
+        rates => rates * seconds * if args.transport.is_some() { 3 } else { 1 },
+    };
+    let args = &Args { orders, seconds, ..args.clone() };
     if is_volatile(&args.disk).map_err(BenchError::file(&args.disk))? {
         return Err(BenchError::NoDisk(args.disk.clone()));
     }
@@ -80,11 +106,18 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     if free < need {
         return Err(BenchError::NoRoom { path: args.disk.clone(), need, free });
     }
+    if args.backend == Backend::Dpdk && args.options.inside.is_none() {
+        return crate::wire::in_lab();
+    }
     let (host, folder) = (Host::look(&[])?, scratch(&args.disk, "day")?);
     let failed = |why: Failure, log: &str| {
         let said = format!("{why}\n{}", site::last_warnings(log));
         BenchError::Program { program: "the day".to_owned(), said: said.trim_end().to_owned() }
     };
+    if !args.hold.is_empty() {
+        let venue = site::start_held(args, folder.path()).map_err(|why| failed(why, ""))?;
+        return held::run(args, &venue, &host).map_err(|why| failed(why, &venue.log_text(1)));
+    }
     let mut site = Site::start(args, folder.path()).map_err(|why| failed(why, ""))?;
     let day = live(args, &mut site).map_err(|why| failed(why, &site.venue.log_text(1)))?;
     if let Some(path) = &args.plot {

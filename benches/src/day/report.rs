@@ -134,6 +134,6 @@ impl Day {
     }
 }
 
-fn line<const N: usize>(name: &str, cells: [String; N]) -> String {
+pub(super) fn line<const N: usize>(name: &str, cells: [String; N]) -> String {
     format!("{name:<11}{}", cells.map(|cell| format!("{cell:>10}")).concat())
 }

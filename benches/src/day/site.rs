@@ -2,14 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::net::Ipv4Addr;
 use std::path::Path;
+use std::process::Command;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use rialto::config::venue::Program;
 use rialto_site::{Running, Venue, VenuePlan, output, signal};
 
-use super::{Args, Failure, KEPT_GIB, LOOK};
+use super::{Args, Backend, Failure, KEPT_GIB, LOOK, Transport};
 use crate::harness::programs::exe;
 use crate::wire::step::Feed;
 
@@ -20,6 +22,19 @@ pub(super) const OUCH_FIRMS: u32 = 8;
 pub(super) const FIX_FIRM: u32 = OUCH_FIRMS;
 pub(super) const REST_FIRM: u32 = FIX_FIRM + 1;
 pub(super) const PATIENCE: Duration = Duration::from_mins(1);
+/// The trading network, with a card for each host that the kernel leaves to DPDK. It begins with
+/// the lab's own interface, so that it changes nothing outside a lab.
+const CARDS: &str = "ip link show rialto0
+    ip link add trading address 02:00:00:00:00:fe type bridge mcast_snooping 0
+    ip addr add 10.9.5.2/24 dev trading
+    ip link set trading up
+    ethtool -K trading tx off tso off gso off
+    for host in 1 2 3; do
+        ip link add cable$host type veth peer name card$host
+        ip link set cable$host master trading up
+        ip link set card$host arp off up
+        echo 0 >/proc/sys/net/ipv4/conf/card$host/forwarding
+    done";
 
 pub(super) struct Site {
     pub(super) subscriber: Running,
@@ -96,22 +111,49 @@ pub(super) fn start_node(venue: &mut Venue) -> Result<(), Failure> {
     Ok(venue.open(1, &["--books-out", &venue.path("node.books")])?)
 }
 
+fn plan(args: &Args, folder: &Path) -> Result<VenuePlan, Failure> {
+    let program = match &args.programs {
+        Some(directory) => std::path::absolute(directory.join("rialto"))?,
+        None => exe().map_err(|error| error.to_string())?.with_file_name("rialto"),
+    };
+    let mut plan = VenuePlan::of_bench(program, std::path::absolute(folder)?)
+        .market(market(args.open_orders)?)
+        .init_arguments(&["--api-firm", &code(REST_FIRM)])
+        .settings("order_entry.messages_per_second_max = 1000000\napi.rate = 0");
+    if args.drop_segments {
+        let kept = format!("retention = {{ keep = 'needed', gib = {KEPT_GIB}, load_test = true }}");
+        plan = plan.only(&[Program::Api, Program::Fix, Program::Metrics]).settings(&kept);
+    }
+    Ok(plan)
+}
+
+/// Starts the venue of `--hold`. With DPDK this process must be in a lab.
+pub(super) fn start_held(args: &Args, folder: &Path) -> Result<Venue, Failure> {
+    let plan = plan(args, folder)?;
+    let mut plan = match args.transport {
+        None => plan,
+        Some(Transport::Udp) => plan.hosts(3),
+        Some(Transport::Multicast) => plan.hosts(3).transport(rialto_site::Transport::Multicast),
+        Some(Transport::Aeron) => plan.hosts(3).transport(rialto_site::Transport::Aeron),
+    };
+    if args.backend == Backend::Dpdk {
+        output(Command::new("sh").args(["-ec", CARDS]))?;
+        plan = plan.backend(rialto_site::Backend::Cards);
+    }
+    Ok(Venue::try_start(&plan)?)
+}
+
+/// The address of the interface at which the feed arrives.
+pub(super) const fn subscribers_address(args: &Args) -> Ipv4Addr {
+    match args.backend {
+        Backend::Kernel => Ipv4Addr::LOCALHOST,
+        Backend::Dpdk => Ipv4Addr::new(10, 9, 5, 2),
+    }
+}
+
 impl Site {
     pub(super) fn start(args: &Args, folder: &Path) -> Result<Self, Failure> {
-        let program = match &args.programs {
-            Some(directory) => std::path::absolute(directory.join("rialto"))?,
-            None => exe().map_err(|error| error.to_string())?.with_file_name("rialto"),
-        };
-        let mut plan = VenuePlan::of_bench(program, std::path::absolute(folder)?)
-            .market(market(args.open_orders)?)
-            .init_arguments(&["--api-firm", &code(REST_FIRM)])
-            .settings("order_entry.messages_per_second_max = 1000000\napi.rate = 0");
-        if args.drop_segments {
-            let kept =
-                format!("retention = {{ keep = 'needed', gib = {KEPT_GIB}, load_test = true }}");
-            plan = plan.only(&[Program::Api, Program::Fix, Program::Metrics]).settings(&kept);
-        }
-        let mut venue = Venue::try_prepare(&plan)?;
+        let mut venue = Venue::try_prepare(&plan(args, folder)?)?;
         let (group, requests) = (venue.feed().to_string(), format!("{}:18101", venue.ip(1)));
         venue.configure(1, &format!("feed.source = '127.0.0.1'\nrecovery.requests = '{requests}'"));
         start_node(&mut venue)?;

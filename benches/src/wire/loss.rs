@@ -1,5 +1,6 @@
 //! `rialto bench wire --loss`: a busy session and its replay on a wire that loses segments, over
 //! DPDK next to kernel sockets. The broker uses the kernel's TCP in both cases.
+#![expect(clippy::float_arithmetic, reason = "ratios in the result")]
 
 use std::path::Path;
 use std::time::Duration;

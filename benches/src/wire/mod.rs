@@ -187,7 +187,7 @@ fn measure(
 }
 
 /// Runs this program again inside a lab, with the same arguments, and returns its result.
-fn in_lab() -> Result<Outcome, BenchError> {
+pub(crate) fn in_lab() -> Result<Outcome, BenchError> {
     network::check(Lab::Wire)?;
     let made = directories()?;
     let scratch = made[1].path();

@@ -9,8 +9,31 @@ fn a_day_that_the_disk_cannot_hold_is_refused_at_once() {
     assert!(!output.status.success() && said.contains("--drop-segments"), "{said}");
 }
 
+/// Holds a low rate for a second. Every request of every client must have its time.
+fn assert_holds(setup: &[&str]) {
+    let disk = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let arguments = ["--hold", "50", "--seconds", "1", "--disk", disk.path().to_str().unwrap()];
+    let (result, _) = figures("day", &[&arguments, setup].concat());
+    let held = &result["50"];
+    assert_eq!(["fix", "rest", "echo"].map(|door| &held[door]["count"]), [1, 1, 50], "{held}");
+    assert!(["ouch", "feed"].iter().all(|door| positive(&held[door]["p9999_ns"])), "{held}");
+    assert!(positive(&held["node"]["running_percent"]) && held["feed_missing"] == 0, "{held}");
+    assert_eq!(std::fs::read_dir(disk.path()).unwrap().count(), 0);
+}
+
+#[test]
+fn a_held_rate_has_the_latencies_of_every_door() {
+    assert_holds(&[]);
+}
+
 mod long {
     use super::*;
+
+    #[test]
+    #[cfg(all(feature = "dpdk", feature = "aeron"))]
+    fn a_rate_is_held_on_three_hosts_with_dpdk_and_aeron() {
+        assert_holds(&["--backend", "dpdk", "--transport", "aeron"]);
+    }
 
     /// The bench fails unless the feed is whole, the books are equal and the day is archived.
     #[test]

@@ -1,6 +1,6 @@
 //! The parameters of a [`Venue`](crate::Venue).
 
-use std::net::SocketAddrV4;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
 
 use rialto_config::venue::Program;
@@ -9,6 +9,8 @@ use crate::{NodeConfig, SMALL_MARKET};
 
 /// Long enough for a busy machine, and short enough for a failover in a test.
 const ELECTION_MS: u32 = 1_000;
+/// Order entry with [`Backend::Cards`].
+pub(crate) const CARDS_ENTRY: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(10, 9, 5, 1), 9_001);
 
 /// The network stack of order entry and feed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -19,6 +21,8 @@ pub enum Backend {
     /// A `net_ring` port, which leads nowhere. All orders come through the local order entry that
     /// such a host opens for API and FIX.
     Dpdk,
+    /// DPDK on the interface `cardN` of host N, in 10.9.5.0/24. The caller makes that network.
+    Cards,
 }
 
 /// The transport of replication.
@@ -27,6 +31,8 @@ pub enum Backend {
 pub enum Transport {
     #[default]
     Udp,
+    /// UDP with a multicast group.
+    Multicast,
     /// With multicast. It needs the feature `aeron`.
     Aeron,
 }
@@ -64,6 +70,11 @@ impl VenuePlan {
     /// runs all commands, which end with the calling thread. Both paths are absolute.
     pub fn of_bench(rialto: PathBuf, directory: PathBuf) -> Self {
         Self { bench: Some(directory), ..Self::new(1).program(rialto) }
+    }
+
+    #[must_use]
+    pub fn hosts(self, hosts: u32) -> Self {
+        Self { hosts, ..self }
     }
 
     #[must_use]
@@ -131,6 +142,13 @@ impl VenuePlan {
         if self.backend == Backend::Dpdk {
             let entry = "order_entry = { backend = 'dpdk', listen = '10.9.0.1:9001' }";
             config = config.with(entry).with("dpdk.device = 'net_ring0'");
+        }
+        if self.backend == Backend::Cards {
+            let entry = format!("listen = '{CARDS_ENTRY}', allow = ['10.9.5.0/24', '127.0.0.0/8']");
+            config = config.with(&format!("order_entry = {{ backend = 'dpdk', {entry} }}"));
+        }
+        if self.transport == Transport::Multicast {
+            config = config.with(&format!("cluster.group = '239.255.73.1:{}'", feed.port()));
         }
         if self.transport == Transport::Aeron {
             let group = format!("cluster.aeron.group = '239.255.73.1:{}'", feed.port());

@@ -16,6 +16,7 @@ use rialto_protocol::types::SessionId;
 use rialto_runtime::counters::CounterReader;
 
 use crate::http::printed_key;
+use crate::plan::CARDS_ENTRY;
 use crate::process::{children, companions, is_running};
 use crate::{
     Backend, Broker, Caller, NodeConfig, Outcome as _, Port, Running, SOON, Scratch, Transport,
@@ -59,14 +60,19 @@ impl Drop for Venue {
 impl Venue {
     /// Sets up and starts all hosts. Returns when all are ready and vote, and host 1 leads.
     pub fn start(plan: &VenuePlan) -> Self {
-        let mut venue = Self::prepare(plan);
+        Self::try_start(plan).unwrap()
+    }
+
+    /// As [`Venue::start`], with an error if the programs refuse the plan.
+    pub fn try_start(plan: &VenuePlan) -> io::Result<Self> {
+        let mut venue = Self::try_prepare(plan)?;
         venue.start_host(1);
         for host in 2..=plan.hosts {
             venue.join_with(host, 1, &venue.directory(1).join(format!("tokens/{host}.token")));
             venue.start_host(host);
         }
         for host in 1..=plan.hosts {
-            venue.await_ready(host);
+            venue.node(host).await_ready()?;
             eventually("all hosts vote", || {
                 plan.hosts == 1 || venue.counter(host, "replica.voters") == Some(plan.hosts.into())
             });
@@ -78,7 +84,7 @@ impl Venue {
             }
             leader == 1
         });
-        venue
+        Ok(venue)
     }
 
     /// Runs `rialto init` for host 1, and starts nothing.
@@ -204,6 +210,10 @@ impl Venue {
         if let Some(own) = self.drivers.as_ref().map(|all| all.file(&host.to_string())) {
             self.configure(host, &format!("cluster.aeron.directory = '{own}'"));
         }
+        if self.plan.backend == Backend::Cards {
+            let device = format!("net_af_packet0,iface=card{host},framecnt=4096");
+            self.configure(host, &format!("dpdk.device = '{device}'"));
+        }
         let node = Running::spawn(&mut command, &self.log(host))?;
         Ok(self.nodes.entry(host).or_insert(node))
     }
@@ -316,7 +326,10 @@ impl Venue {
     /// The address of OUCH, FIX or API that follows the leader.
     pub fn public(&self, at: Endpoint) -> SocketAddr {
         match self.first.as_ref().and_then(Config::venue) {
-            Some(venue) if self.plan.backend == Backend::Dpdk => venue.own(at).into(),
+            _ if (self.plan.backend, at) == (Backend::Cards, Endpoint::OrderEntry) => {
+                CARDS_ENTRY.into()
+            }
+            Some(venue) if self.plan.backend != Backend::Kernel => venue.own(at).into(),
             Some(venue) => venue.public(at).into(),
             None => (self.ip(1), at.port(Some(PORT_BASE))).into(),
         }
