@@ -30,7 +30,7 @@ const WARM_UP: Duration = Duration::from_secs(1);
 /// At higher rates several requests of a session are due together.
 const SENDS_PER_SECOND_MAX: u64 = 5_000;
 /// For the clients with one request in flight, which must not wait for themselves.
-const SINGLES_PER_SECOND_MAX: u64 = 100;
+const SINGLES_PER_SECOND_MAX: u64 = 20;
 /// About the size of an order.
 const ECHO_BYTES: usize = 56;
 
