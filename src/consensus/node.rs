@@ -8,6 +8,7 @@ use std::net::SocketAddrV4;
 use raft::eraftpb::Message;
 use raft::{Config, Progress, RawNode, StateRole};
 use rialto_protocol::types::{FRAME_HEADER_BYTES, Line, Nanos};
+use rialto_runtime::agent::wake;
 
 use super::catch_up::CatchUp;
 use super::channel::{Channels, Dropped};
@@ -266,6 +267,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.announce_commit(now.monotonic, transport);
         self.fetch(now, transport);
         self.catch_up(now, transport);
+        // What is still overdue waits for something else than time.
+        wake::at(Some(self.due()).filter(|due| *due > now.monotonic).unwrap_or(self.next_tick));
         Ok(())
     }
 

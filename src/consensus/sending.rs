@@ -6,7 +6,6 @@
 
 use raft::eraftpb::{Message, MessageType};
 use rialto_protocol::types::{FrameHeader, Line, Nanos};
-use rialto_runtime::agent::wake;
 
 use super::codec::{
     Body, Carried, MESSAGE_ENTRIES_MAX, Packet, Receiver, Seal, entry_of, heartbeat,
@@ -135,7 +134,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Sends the commit notices that are due. An earlier release gets a heartbeat instead.
     pub(super) fn announce_commit(&mut self, now: Nanos, transport: &mut impl Transport) {
         if self.notice_due.take_if(|due| now >= *due).is_none() {
-            return self.notice_due.into_iter().for_each(wake::at);
+            return;
         }
         while let Some((to, commit)) = self.untold() {
             let notice = heartbeat((self.settings.id, to), self.term(), commit);

@@ -25,3 +25,14 @@ fn the_service_address_follows_the_leader_and_a_wiped_founder_joins() {
     assert!(files[0] == files[1] && files[1] == files[2]);
     eventually("the new host has the market", || venue.run(1, &["book", "ACME"]).0);
 }
+
+#[test]
+fn hosts_that_would_sleep_for_a_whole_election_timeout_elect_a_leader_and_trade() {
+    let plan = VenuePlan::new(3).only(&[]).settings("placement.idle_sleep_us = 1000000");
+    let mut venue = Venue::start(&plan);
+    venue.kill(1);
+    assert_ne!(venue.leader(), 1);
+    let mut alfa = venue.broker("ALFA01");
+    alfa.buys(10, "ACME", "25.00");
+    while !alfa.hears().starts_with("accepted") {}
+}
