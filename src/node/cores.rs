@@ -7,7 +7,7 @@
 use std::fs::File;
 use std::path::PathBuf;
 
-use rialto_runtime::log::debug;
+use rialto_runtime::log::info;
 use rialto_runtime::sys::scheduling::{CoreSet, family, thread_id};
 
 #[derive(Debug)]
@@ -37,7 +37,10 @@ impl Cores {
         if !std::mem::take(&mut self.has_moved) && self.reserved.len() == before {
             return;
         }
-        debug!(cores = ?rest.cores().collect::<Vec<_>>(), "the cores beside the order path");
+        if self.reserved.len() != before {
+            let cores: Vec<_> = self.reserved.iter().map(|(core, _)| core).collect();
+            info!(?cores, "cores kept free for busy threads");
+        }
         if !self.given.contains(&rest) {
             self.given.push(rest);
         }
