@@ -13,7 +13,7 @@ echo "RIALTO_SEED=$RIALTO_SEED"
 # The tests that make their inputs from RIALTO_SEED, which is always the same in `make test`.
 SEEDED='binary(=fuzz) | binary(=event_store) | package(=rialto-net) | package(=rialto-lab)'
 SEEDED+=' | package(=rialto-site) | test(/^(lived_in|fairness)::/)'
-# Those that proptest gives new inputs in every run.
+# Those that get their inputs from proptest.
 PROPERTIES='package(=rialto-engine) | package(=rialto-protocol) | package(=rialto-gateway)'
 
 part() {

@@ -3,6 +3,9 @@
 # shellcheck source=.ci/steps.sh
 source "$(dirname "$0")/steps.sh"
 
+# A rare input takes minutes, so new ones are for `make test-long`.
+export PROPTEST_RNG_SEED=1
+
 step "set-up of the tools" hwconfig/setup.sh check aeron
 # It waits for downloads and compiles QuickFIX on one core, so it runs beside the compiler.
 hwconfig/setup.sh test &

@@ -129,6 +129,9 @@ def build() -> tuple[dict[str, str], float]:
         flags += [f"-L{path}" for path in message.get("linked_paths", [])]
         if message["reason"] != "compiler-artifact" or message["profile"]["test"]:
             continue
+        # Only what runs at build time has none.
+        if not message["profile"]["debug_assertions"]:
+            continue
         name, file = message["target"]["name"], message["filenames"][0]
         if message["target"]["kind"] == ["bin"]:
             environment[f"CARGO_BIN_EXE_{name}"] = file
