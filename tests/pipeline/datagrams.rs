@@ -357,28 +357,44 @@ fn spoofed_login_sends_the_victim_a_bounded_stream_for_a_bounded_time() {
 }
 
 #[test]
-fn unreachable_peer_delays_no_others_and_gets_its_messages_later() {
+fn unreachable_peer_delays_no_others() {
     let mut world = World::new(None);
     world.logs_in(ALFA, "ALFA01");
-    // No host answers ARP requests for this address, so nothing can be sent to it.
+    // It is beyond the segment, which has no router.
+    let far = SocketAddrV4::new(Ipv4Addr::new(10, 8, 0, 99), 5_001);
     let login = world.login_of("BETA01");
-    world.sends(VICTIM, &[Upstream::Login(login)]);
+    world.sends(far, &[Upstream::Login(login)]);
     for number in 1..=100 {
         let order = enter(number, Side::Buy);
-        world.sends(VICTIM, &[Upstream::Unsequenced(&order)]);
+        world.sends(far, &[Upstream::Unsequenced(&order)]);
         world.is_served(ALFA, number);
     }
-    assert_eq!(world.heard_by(VICTIM).bytes, 0);
+    assert_eq!(world.heard_by(far).bytes, 0);
     assert!(world.counters().messages_refused > 0, "{:?}", world.counters());
-    world.tells_victim = true;
+}
+
+#[test]
+fn peer_that_answers_no_arp_gets_its_messages_once_the_wire_has_room() {
+    let mut world = World::new(None);
+    world.logs_in(VICTIM, "BETA01");
+    // Single answers nearly fill the wire, and those to a burst exceed it.
+    let orders: Vec<_> = (1..=5_000).flat_map(|it| [enter(it, Side::Buy), cancel(it)]).collect();
+    let messages: Vec<_> = orders.iter().map(|it| Upstream::Unsequenced(it)).collect();
+    for pair in messages[..4_000].chunks(2) {
+        world.sends(VICTIM, pair);
+        world.cycle();
+    }
+    for burst in messages[4_000..].chunks(40) {
+        world.sends(VICTIM, burst);
+    }
+    world.cycles(200);
+    assert!(world.counters().messages_refused > 0, "{:?}", world.counters());
     let mut heard = 0;
     for _ in 0..200 {
-        world.pipeline.wait(Nanos::from_millis(20));
-        world.cycle();
+        world.cycles(CYCLES_MAX);
         heard += world.heard_by(VICTIM).messages;
     }
-    // At least the first order came before the login was decided, and is lost.
-    assert!((90..=100).contains(&heard), "{heard}");
+    assert_eq!(heard, 10_000);
 }
 
 #[test]
