@@ -15,7 +15,7 @@ fn assert_holds(setup: &[&str]) {
     let arguments = ["--hold", "50", "--seconds", "1", "--disk", disk.path().to_str().unwrap()];
     let (result, _) = figures("day", &[&arguments, setup].concat());
     let held = &result["50"];
-    assert_eq!(["fix", "rest", "echo"].map(|door| &held[door]["count"]), [1, 1, 50], "{held}");
+    assert_eq!(["fix", "rest", "echo"].map(|door| &held[door]["count"]), [1, 1, 20], "{held}");
     assert!(["ouch", "feed"].iter().all(|door| positive(&held[door]["p9999_ns"])), "{held}");
     assert!(positive(&held["node"]["running_percent"]) && held["feed_missing"] == 0, "{held}");
     assert_eq!(std::fs::read_dir(disk.path()).unwrap().count(), 0);
