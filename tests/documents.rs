@@ -74,10 +74,10 @@ fn the_readme_is_short_and_has_the_figures_of_the_performance_page() {
     let readme = Page::read("README.md").text;
     assert!(readme.len() <= 6_000, "the README has {} bytes", readme.len());
     let page = Page::read("docs/reference/performance.md").text;
-    for setup in ["alone", "aeron", "multicast"] {
-        let (_, row) = page.split_once(&format!("`commit.exchange.dpdk.{setup}` |")).unwrap();
-        let figures: String = row.split_inclusive('|').take(4).collect();
-        assert!(readme.contains(&figures), "the README's row for {setup} must end with{figures}");
+    for rate in [5, 1_000, 43_000, 215_000] {
+        let (_, row) = page.split_once(&format!("`day-held.{rate}` |")).unwrap();
+        let figures = row.lines().next().unwrap();
+        assert!(readme.contains(figures), "the README's row for {rate}/s must end with{figures}");
     }
 }
 
