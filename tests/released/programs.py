@@ -49,6 +49,12 @@ LEFT_OUT = [
     "test(the_tables_are_those_of_the_program)",
     "test(the_dictionaries_are_those_of_the_program)",
     "test(=replay::every_figure_is_reported_and_no_file_remains)",
+    # These expect sessions to be read in turns, and not in the order of arrival.
+    "test(flooding_session_gets_its_turns) | test(are_read_in_turns_too)",
+    "test(session_fills_a_frame_while_it_trades_alone_and_has_one_turn_beside_another)",
+    # These expect no answers for a peer without ARP, and no count of an empty datagram.
+    "test(unreachable_peer_delays_no_others_and_gets_its_messages_later)",
+    "test(a_session_cannot_be_read_or_ended_without_its_address_and_secret)",
 ]
 # Those that are left out of the releases before version 4 of the rules.
 BEFORE_VERSION_4 = [
