@@ -84,8 +84,7 @@ impl Other {
         }
         let asks = arguments.iter().any(|argument| argument == "--help" || argument == "-h");
         let is_for_people = self.has_table && !options.json;
-        let files = [&options.compare, &options.outcome, &options.report];
-        if asks || is_for_people && files.iter().all(|file| file.is_none()) {
+        if asks || is_for_people && !options.has_files() {
             command.args(arguments);
             return Err(BenchError::file(self.program)(command.exec()));
         }

@@ -60,7 +60,7 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
     let options = &args.options;
     has_venue(SERVER)?;
-    let needs_host = options.json || options.compare.is_some() || options.outcome.is_some();
+    let needs_host = options.json || options.has_files();
     let host = (needs_host && !args.bare).then(|| Host::look(&[0])).transpose()?;
     let report = measure(args).map_err(|error| BenchError::Program {
         program: "the bench".to_owned(),

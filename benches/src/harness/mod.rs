@@ -50,6 +50,11 @@ pub(crate) struct Common {
 }
 
 impl Common {
+    /// Whether the result is compared with a file, or written to one.
+    pub(crate) const fn has_files(&self) -> bool {
+        self.compare.is_some() || self.outcome.is_some() || self.report.is_some()
+    }
+
     /// The value of an option that makes the bench longer; at most `quick` for a quick run.
     pub(crate) fn at_most<T: Ord>(&self, value: T, quick: T) -> T {
         if self.quick { value.min(quick) } else { value }
