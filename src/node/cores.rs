@@ -17,7 +17,7 @@ pub(super) struct Cores {
     /// Has a directory for each core. Its lock keeps the other nodes of the machine from that core.
     directory: PathBuf,
     reserved: Vec<(usize, File)>,
-    /// The sets that threads have got from here. One with another set was placed by somebody else.
+    /// The affinity masks that this node has set. A thread with another one is left alone.
     given: Vec<CoreSet>,
     /// Whether the last pass has moved a thread, whose newest child it may have missed.
     has_moved: bool,

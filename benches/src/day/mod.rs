@@ -54,14 +54,15 @@ pub(crate) struct Args {
     rate: u64,
     /// Instead of a day, hold these rates of requests a second one after the other, and measure the
     /// latencies of OUCH, feed, FIX and REST.
-    #[arg(long, value_name = "RATES", value_delimiter = ',', conflicts_with_all = ["orders", "rate"])]
+    #[arg(long, value_name = "RATES", value_delimiter = ',')]
+    #[arg(conflicts_with_all = ["orders", "rate"])]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     hold: Vec<u64>,
     /// How long each rate is held.
     #[arg(long, value_name = "N", default_value_t = 60, requires = "hold")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
-    /// What carries OUCH and the feed at those rates.
+    /// The network stack of OUCH and the feed at those rates.
     #[arg(long, value_enum, default_value = "kernel", requires = "hold")]
     backend: Backend,
     /// Hold the rates on three hosts, with this transport between them.

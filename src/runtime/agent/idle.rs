@@ -1,4 +1,4 @@
-//! What a thread does between its duty cycles.
+//! The idle strategies: a thread without work spins, yields or sleeps.
 
 use std::thread;
 use std::time::Duration;

@@ -28,7 +28,7 @@ thread_local! {
     static WANTED: RefCell<Wanted> = RefCell::default();
 }
 
-/// What the sources have said in the last look.
+/// The files and the deadline that sources have registered in the last look.
 #[derive(Debug, Default)]
 struct Wanted {
     files: Files,
@@ -56,7 +56,7 @@ pub fn on(file: impl AsFd) {
     want(|wanted| wanted.polls |= !wanted.files.add(file));
 }
 
-/// Wakes this thread at a steady time. Only timers below a millisecond need it.
+/// Wakes this thread at a steady time. Other timers are late by up to one sleep.
 #[inline]
 pub fn at(time: Nanos) {
     want(|wanted| wanted.deadline = Some(wanted.deadline.map_or(time, |other| other.min(time))));
