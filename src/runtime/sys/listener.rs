@@ -3,7 +3,7 @@
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 
-use socket2::SockRef;
+use socket2::{Domain, SockRef, Socket, Type};
 
 /// The kernel lowers it to `net.core.somaxconn`. Beyond the standard library's 128, a client's SYN
 /// is dropped and repeated only after a second.
@@ -20,6 +20,17 @@ pub fn listen(address: impl Into<SocketAddr>) -> io::Result<TcpListener> {
     Ok(listener)
 }
 
+/// Checks that [`listen`] could take `address`, without letting a client connect.
+///
+/// # Errors
+/// As [`listen`].
+#[doc(hidden)]
+pub fn check_free(address: SocketAddr) -> io::Result<()> {
+    let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
+    socket.set_reuse_address(true)?;
+    socket.bind(&address.into())
+}
+
 #[cfg(test)]
 mod tests {
     use std::net::{Ipv4Addr, TcpStream};
@@ -34,5 +45,6 @@ mod tests {
         let connect = |_| TcpStream::connect_timeout(&address, Duration::from_mins(1)).unwrap();
         let clients: Vec<_> = (0..300).map(connect).collect();
         assert_eq!(listener.accept().unwrap().1, clients[0].local_addr().unwrap());
+        assert_eq!(check_free(address).unwrap_err().kind(), io::ErrorKind::AddrInUse);
     }
 }

@@ -15,7 +15,7 @@ use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_control_plane::registry::GRANT_VARIABLE;
 use rialto_control_plane::{ControlPlane, signals};
-use rialto_runtime::sys::listener::listen;
+use rialto_runtime::sys::listener::{check_free, listen};
 use rialto_runtime::sys::process::{execute_again, raise_file_limit};
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
@@ -146,13 +146,11 @@ async fn serve(
     // Bind before the log is read, so that an address in use is reported at once.
     let address = venue.map_or(DEFAULT_LISTEN, |venue| venue.listen(Endpoint::Fix));
     let address = args.listen.unwrap_or(address.into());
-    let bind = || {
-        listen(address)
-            .and_then(TcpListener::from_std)
-            .map_err(|source| Failure::Listen { address, source })
-    };
+    let refused = |source| Failure::Listen { address, source };
+    let bind = || listen(address).and_then(TcpListener::from_std).map_err(refused);
+    check_free(address).map_err(refused)?;
     // A venue's broker has other addresses to try, and must not wait in this one's backlog.
-    let socket = Some(bind()?).filter(|_| venue.is_none());
+    let socket = venue.is_none().then(bind).transpose()?;
     let mut counter_files = Files::create(&options.state, config.node().id).map_err(in_state)?;
     // Preload the dictionaries; otherwise the first invalid message would wait for them.
     thread::Builder::new().name("dictionaries".to_owned()).spawn(dictionaries)?;
