@@ -2,7 +2,8 @@
 //!
 //! A full segment has a digest, a file with copies of these rare events, so that a program which
 //! starts in the afternoon need not read the morning. A digest that is missing, damaged or of
-//! another history is ignored, and the segment is read instead.
+//! another history is ignored, and the segment is read instead. A program that follows the log
+//! skips the frames since the last rare event, which the writer names in the positions file.
 
 use std::fs;
 use std::ops::Range;
@@ -81,6 +82,7 @@ impl Reader {
         end: Position,
         see: &mut dyn FnMut(LogRecord<'_>),
     ) -> Result<Option<u64>, StoreError> {
+        let routine = self.log.memory.routine();
         let (end, mut last) = (end.min(self.committed()), None);
         while self.next_start() < end {
             let (start, segment_end) = (self.next_start(), self.next_segment());
@@ -98,6 +100,9 @@ impl Reader {
             {
                 frame.rare_events().for_each(&mut *see);
                 last = Some(frame.header.first_sequence + u64::from(frame.header.count) - 1);
+                if routine.end < end && routine.contains(&self.end) {
+                    self.end = routine.end;
+                }
             }
         }
         Ok(last)
@@ -138,6 +143,14 @@ impl Reader {
             let starts = frame.rare_events().filter(|it| it.lines[0].0[0] == DayStarted::KIND);
             Some((*frame.header, *DayStarted::view(starts.last()?.lines)?))
         })
+    }
+
+    /// The frame in which the first session of the last date begins.
+    #[must_use]
+    pub fn last_date(&self) -> Option<FrameHeader> {
+        let mut days = self.days_back().peekable();
+        let date = days.peek()?.1.date;
+        days.take_while(|(_, day)| day.date == date).last().map(|(frame, _)| frame)
     }
 
     /// The first frame in this range in which a day begins.
@@ -309,6 +322,19 @@ mod tests {
             assert_eq!(reader.first_day(after..next.start).unwrap(), None);
             assert_eq!(reader.first_day(after..reader.committed()).unwrap(), Some(next.start));
         }
+    }
+
+    #[test]
+    fn the_order_flow_since_the_last_rare_event_is_not_read() {
+        let directory = tempfile::tempdir().unwrap();
+        let (log, days) = write(directory.path(), 54);
+        finds(&log, &days);
+        fs::remove_file(directory.path().join("00000002.digest")).unwrap();
+        fs::remove_file(directory.path().join("00000001.digest")).unwrap();
+        fs::remove_file(directory.path().join("00000002.seg")).unwrap();
+        let (mut other, mut seen) = (Reader::open(directory.path()).unwrap(), Vec::new());
+        let last = other.read_rare(other.committed(), &mut |event| seen.push(event.sequence));
+        assert_eq!((last.unwrap(), seen), (Some(50_000), vec![27_000]));
     }
 
     #[test]

@@ -24,7 +24,7 @@ use super::{Damage, LogKind, StoreError, WriterState};
 pub struct Reader {
     pub(super) log: Arc<Log>,
     /// The end of the last frame that was returned.
-    end: Position,
+    pub(super) end: Position,
     /// The segment of the last frame that was returned in order.
     following: Option<LogSegment>,
     /// The segment of the last frame that was looked up.

@@ -21,7 +21,7 @@ use super::preparer::{Preparer, prepare};
 use super::recovery::{Landmark, Recovered, keep_after, recover};
 use super::retirement::{Retirement, discard_left};
 use super::segment::is_segment_size;
-use super::{LogKind, Reader, StoreError};
+use super::{Frame, LogKind, Reader, StoreError};
 
 /// Options for opening a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -238,6 +238,13 @@ impl Writer {
         self.chain = chain;
         self.room = Position::default();
         self.memory.append(self.chain.end);
+        if self.log.kind == LogKind::Events {
+            let lines = header.payload_bytes as usize / LINE_BYTES;
+            let payload = self.written(&self.segment, start.plus(FRAME_HEADER_BYTES as u64), lines);
+            let is_routine = |payload| Frame { header, payload }.rare_events().next().is_none();
+            let is_routine = payload.is_some_and(is_routine);
+            self.memory.note_frame(start..self.chain.end, is_routine);
+        }
         self.segment.hints.note(start);
         self.memory.prefetch(&self.segment.memory, self.chain.end, LINES_EXPECTED);
     }

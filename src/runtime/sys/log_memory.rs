@@ -30,14 +30,14 @@ use std::panic::AssertUnwindSafe;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-use memmap2::{Advice, MmapOptions, MmapRaw};
+use memmap2::{Advice, MmapOptions, MmapRaw, UncheckedAdvice};
 use rialto_protocol::types::{LINE_BYTES, Line, Position};
 use zerocopy::FromBytes;
 
 #[doc(hidden)]
 pub use self::creating::Pace;
 use super::file::{self, DirectoryLock, Presence};
-use super::log_positions::{APPEND_WORD, COMMIT_WORD, Positions, WriterState};
+use super::log_positions::{APPEND_WORD, COMMIT_WORD, Positions, ROUTINE_WORDS, WriterState};
 use super::log_prefault::Prefaulter;
 use super::memory::{is_sparing, prefetch_at};
 
@@ -118,13 +118,29 @@ impl LogMemory {
     /// Prefaults the pages of these positions for writing, as far as the writer has mapped them.
     /// It changes no byte, and a failure only leaves the page faults to the writer.
     pub(super) fn prefault(&self, range: Range<u64>) {
+        self.advise(range, |map, at, bytes| map.advise_range(self.populate(), at, bytes));
+    }
+
+    /// Takes written pages out of the page tables, all at once. Writeback would protect them one by
+    /// one, and interrupt the writer's core for each.
+    pub(super) fn release(&self, range: Range<u64>) {
+        if !self.is_volatile {
+            // SAFETY: the mapping is shared, so the pages stay in the file's cache with their bytes,
+            // dirty as before, and the next access maps them again.
+            self.advise(range, |map, at, bytes| unsafe {
+                map.unchecked_advise_range(UncheckedAdvice::DontNeed, at, bytes)
+            });
+        }
+    }
+
+    fn advise(&self, range: Range<u64>, advise: impl Fn(&MmapRaw, usize, usize) -> io::Result<()>) {
         let numbers = range.start / self.segment_bytes..range.end.div_ceil(self.segment_bytes);
         for segment in numbers.filter_map(|number| self.mapped(number)) {
             let within =
                 |at: u64| to_usize(at.saturating_sub(segment.start)).min(segment.map.len());
             let (from, to) = (within(range.start), within(range.end));
             if from < to {
-                let _ = segment.map.advise_range(self.populate(), from, to - from);
+                let _only_for_speed = advise(&segment.map, from, to - from);
             }
         }
     }
@@ -157,6 +173,16 @@ impl LogMemory {
             Bound::Live(positions) => Some(Position(positions.load(APPEND_WORD))),
             Bound::Frozen(_) => None,
         }
+    }
+
+    /// The newest positions at which, by the writer's word, there is nothing but order flow.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn routine(&self) -> Range<Position> {
+        let Bound::Live(positions) = &self.bound else { return Range::default() };
+        // Both only rise, and the writer stores the start first. So a race shortens the range.
+        let end = Position(positions.load(ROUTINE_WORDS[1]));
+        Position(positions.load(ROUTINE_WORDS[0]))..end
     }
 
     /// The state of the log's writer. A frozen log has none.
@@ -446,6 +472,16 @@ impl LogWriter {
     /// committed.
     pub fn append(&mut self, to: Position) {
         self.positions().store(APPEND_WORD, to.0);
+    }
+
+    /// Extends [`LogMemory::routine`] up to a new frame, or begins it anew after that.
+    #[doc(hidden)]
+    pub fn note_frame(&mut self, frame: Range<Position>, is_routine: bool) {
+        if is_routine {
+            self.positions().store(ROUTINE_WORDS[1], frame.start.0);
+        } else {
+            self.positions().store(ROUTINE_WORDS[0], frame.end.0);
+        }
     }
 
     /// Makes everything before `to` visible to readers.

@@ -55,6 +55,8 @@ const BOOT_WORDS: [usize; 2] = [2, 3];
 // In separate cache lines, so that an append does not disturb processes that wait for a commit.
 pub(super) const APPEND_WORD: usize = 8;
 pub(super) const COMMIT_WORD: usize = 16;
+/// The start and the end of [`LogMemory::routine`](super::log_memory::LogMemory::routine).
+pub(super) const ROUTINE_WORDS: [usize; 2] = [9, 10];
 const CLOSED_WORD: usize = 24;
 /// 1 if the file was marked: see [`cache_mark`].
 const MARKED_WORD: usize = 25;
@@ -106,6 +108,8 @@ impl Positions {
         let committed = Position(positions.load(COMMIT_WORD));
         assert!(committed <= end, "the log ends at {end}, before its commit position {committed}");
         positions.store(APPEND_WORD, end.0);
+        positions.store(ROUTINE_WORDS[1], 0);
+        positions.store(ROUTINE_WORDS[0], end.0);
         // Set after the presence: a reader that finds neither presence nor this flag has found a
         // writer that died.
         positions.store(CLOSED_WORD, 0);

@@ -20,6 +20,9 @@ const PAGE_BYTES: u64 = 4096;
 const LEAD_ROUNDS: u64 = 16;
 const LEAD_MIN: u64 = 1 << 20;
 const LEAD_MAX: u64 = 8 << 20;
+/// Pages are released in steps of this size, at least one step behind the commit position, where
+/// the node's own readers have passed.
+const RELEASE_BYTES: u64 = 1 << 20;
 
 #[derive(Debug)]
 pub(super) struct Prefaulter(Option<(Sender<()>, JoinHandle<()>)>);
@@ -44,6 +47,7 @@ impl Drop for Prefaulter {
 fn run(log: &LogMemory, stopped: &Receiver<()>) {
     let appended = || log.appended().map_or(0, |position| position.0);
     let (mut last, mut ready, mut round) = (appended(), 0, ROUND);
+    let mut released = last;
     while stopped.recv_timeout(round) == Err(RecvTimeoutError::Timeout) {
         let end = appended();
         let grown = end.saturating_sub(std::mem::replace(&mut last, end));
@@ -54,6 +58,11 @@ fn run(log: &LogMemory, stopped: &Receiver<()>) {
             log.prefault(end.next_multiple_of(PAGE_BYTES)..end + lead.min(2 * grown));
             log.prefault(ready.max(end)..end + lead);
             ready = ready.max(end + lead);
+        }
+        let steps = log.committed().map_or(0, |position| position.0 / RELEASE_BYTES);
+        let passed = steps.saturating_sub(1) * RELEASE_BYTES;
+        if passed > released {
+            log.release(std::mem::replace(&mut released, passed)..passed);
         }
     }
 }
