@@ -1,12 +1,11 @@
 //! Follows the event log: keeps the market view current and generates the brokers' reports.
 //!
-//! The first task to get a reply from the exchange polls the log itself, so that a report waits for
+//! A task that gets a message from the exchange polls the log itself, so that a report waits for
 //! no other thread. A timer is the fallback.
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use rialto_event_store::{Cursor, LogTail, Reader, StoreError, TailState};
@@ -66,11 +65,6 @@ impl<T: Into<Failure>> From<T> for Stop {
 #[derive(Debug)]
 pub(crate) struct LogFollower {
     state: Mutex<State>,
-    /// Set when the log may have new events.
-    needs_poll: AtomicBool,
-    /// Held by the task that polls the log. Other tasks need not wait for it: they set
-    /// `needs_poll`, and the holder polls again.
-    poller: Mutex<()>,
     tail: Mutex<LogTail>,
     stalled_since: Mutex<Option<Instant>>,
     cursor_file: Arc<CursorFile>,
@@ -167,10 +161,7 @@ fn catch_up(
     next: &Follower,
 ) -> Result<(), ViewError> {
     // A bust can name an order of any session of the date.
-    let mut days = log.days_back().peekable();
-    let date = days.peek().map(|(_, day)| day.date);
-    let first_session = days.take_while(|(_, day)| Some(day.date) == date).last();
-    let before_date = first_session.map(|(frame, _)| frame.first_sequence - 1);
+    let before_date = log.last_date().map(|frame| frame.first_sequence - 1);
     let needed = reports.oldest_reported().into_iter().chain(before_date).min();
     let Some(last_reported) = needed else { return Ok(()) };
     let first = next.events().clone().next_frame()?.map(|frame| frame.header.first_sequence);
@@ -247,9 +238,8 @@ impl LogFollower {
         }
         served().try_for_each(|session| session.recall_answers())?;
         let (state, failure) = (Mutex::new(state), Mutex::new(None));
-        let (needs_poll, poller) = (AtomicBool::new(false), Mutex::new(()));
         let (tail, stalled_since) = (Mutex::new(tail), Mutex::new(None));
-        Ok(Self { state, needs_poll, poller, tail, stalled_since, cursor_file, sessions, failure })
+        Ok(Self { state, tail, stalled_since, cursor_file, sessions, failure })
     }
 
     /// Locks the current market state. No events are applied while the caller holds the guard.
@@ -275,26 +265,20 @@ impl LogFollower {
         })
     }
 
-    /// Applies all new events, or makes the task that is already polling do so.
+    /// Applies the events that are committed by now. Later ones are left to the next call, so that
+    /// a busy market keeps no task from its own work.
     pub(crate) fn follow(&self) {
-        self.needs_poll.store(true, Ordering::SeqCst);
-        while self.needs_poll.load(Ordering::SeqCst) {
-            let _poller = match self.poller.try_lock() {
-                Err(TryLockError::WouldBlock) => return,
-                Err(TryLockError::Poisoned(poller)) => poller.into_inner(),
-                Ok(poller) => poller,
-            };
-            self.needs_poll.store(false, Ordering::SeqCst);
-            loop {
-                // The state lock is released between batches, for the request handlers.
-                match self.read().follow() {
-                    Ok(0) => break,
-                    Ok(_) => {}
-                    Err(error) => {
-                        lock(&self.failure).get_or_insert(error);
-                        break;
-                    }
-                }
+        let mut end = None;
+        loop {
+            // The lock is released between batches, for the request handlers.
+            let mut state = self.read();
+            let log = state.follower.events();
+            if log.position() >= *end.get_or_insert_with(|| log.committed()) {
+                return;
+            }
+            if let Err(error) = state.follow() {
+                lock(&self.failure).get_or_insert(error);
+                return;
             }
         }
     }
