@@ -13,7 +13,7 @@ use rialto_protocol::types::{AccountId, InstrumentId, Nanos, OrderRef};
 use rialto_reporter::{Location, Past, Record, ReportError, Reports};
 use rialto_runtime::sync::lock;
 use tokio::sync::Semaphore;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::error::ApiError;
 use crate::market::{Market, State};
@@ -26,6 +26,7 @@ const PERMIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often and how long a query waits for a log that ends before the database. The reporter may
 /// follow another node, which is a moment ahead.
 const CATCH_UP: (usize, Duration) = (20, Duration::from_millis(50));
+const TRACE_PAUSE_MAX: Duration = Duration::from_secs(10);
 const OTHER_HISTORY: &str = "the history database has events that the exchange's log lacks, as \
     after a restore; the operator must fill a new database";
 
@@ -283,6 +284,23 @@ pub(crate) async fn order<T: Send + 'static>(
     };
     let found = history.page(RowKind::Orders, past, convert).await?;
     Ok(found.into_iter().next().map(|(_, order)| order))
+}
+
+/// Tells the ledger which orders the carried ones have replaced before this server's first day.
+pub(crate) async fn trace_carried_orders(market: &Market, history: &History) {
+    let untraced: Vec<_> = market.read().ledger.untraced().collect();
+    let replaces = |row: &Record<'_>| OrderRef(row.integer("replaces").cast_unsigned());
+    for (account, carried) in untraced {
+        let mut pause = CATCH_UP.1;
+        let predecessor = loop {
+            match order(market, Some(history), account, carried.0, replaces).await {
+                Ok(predecessor) => break predecessor.unwrap_or_default(),
+                Err(_) => sleep(pause).await,
+            }
+            pause = TRACE_PAUSE_MAX.min(2 * pause);
+        };
+        market.trace(carried, predecessor);
+    }
 }
 
 impl<T> HistoryPage<T> {

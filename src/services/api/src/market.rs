@@ -13,13 +13,13 @@ use rialto_broker::ledger::{Answer, Change, Ledger, Scope};
 use rialto_broker::session::{ANSWER_MAX, is_barrier};
 use rialto_control_plane::ControlPlane;
 use rialto_event_store::checkpoint::Checkpoint;
-use rialto_event_store::{LogTail, Reader, TailState};
+use rialto_event_store::{LogRecord, LogTail, Reader, TailState};
 use rialto_market_data::views::{
     Candle, CandleError, Follower, Instrument, MarketView, Resolution, TradeSettings, Trades,
     ViewError,
 };
-use rialto_protocol::types::event::LogEvent;
-use rialto_protocol::types::{InstrumentId, Nanos, PortName, Symbol};
+use rialto_protocol::types::event::{EventHeader, LogEvent};
+use rialto_protocol::types::{InstrumentId, Nanos, OrderRef, PortName, Symbol};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sync::lock;
 use tokio::time::{sleep, timeout};
@@ -101,6 +101,29 @@ pub(crate) fn not_live() -> ApiError {
 }
 
 impl Source {
+    /// A ledger with the date's sessions before the one of `next`, whose trades can be busted.
+    fn ledger_before(&self, log: &mut Reader, next: &Follower) -> Result<Ledger, ViewError> {
+        let mut ledger = Ledger::new(self.port, self.tracks_accounts)
+            .spilling(self.candles.clone(), Scope::Account);
+        let end = next.events().position();
+        let Some(first) = log.last_date().filter(|_| self.tracks_accounts) else {
+            return Ok(ledger);
+        };
+        log.seek(first.start)?;
+        while let Some(frame) = log.next_frame_if(|frame| frame.header.start < end)? {
+            for LogRecord { lines, sequence, .. } in frame.records().flatten() {
+                if let Some((event, header)) =
+                    LogEvent::parse(lines).ok().zip(EventHeader::view(lines))
+                {
+                    ledger.apply_logged(&event, header, sequence, frame.header.time);
+                }
+            }
+            drop((ledger.take_answers(), ledger.take_changes()));
+            ledger.spill(|_| false);
+        }
+        Ok(ledger)
+    }
+
     /// Replays the log to its end.
     fn replay(&self, tail: &LogTail) -> Result<State, ViewError> {
         let settings = TradeSettings {
@@ -111,11 +134,13 @@ impl Source {
         let tracked = format!("{:?}", (self.port, self.tracks_accounts));
         let file = Checkpoint::new(self.candles.join("checkpoint"), tracked);
         let (follower, saved) = Follower::resume(tail.events(), Some(settings), file, |_| None)?;
-        let (ledger, tape, limits, logged_term, time_zone) = saved.unwrap_or_else(|| {
-            let ledger = Ledger::new(self.port, self.tracks_accounts)
-                .spilling(self.candles.clone(), Scope::Account);
+        let (ledger, tape, limits, logged_term, time_zone) = if let Some(saved) = saved {
+            saved
+        } else {
+            let ledger =
+                tail.events().despite_retention(|log| self.ledger_before(log, &follower))?;
             (ledger, Tape::default(), Limits::of_port(self.port), None, String::new())
-        });
+        };
         ledger.remove_leftovers();
         // This server's own predecessor has used the port too.
         let term =
@@ -271,6 +296,11 @@ impl Market {
     /// Takes the read lock. The follower is blocked while the caller holds it.
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, State> {
         self.state.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// See [`Ledger::trace`].
+    pub(crate) fn trace(&self, order: OrderRef, predecessor: OrderRef) {
+        self.state.write().unwrap_or_else(PoisonError::into_inner).ledger.trace(order, predecessor);
     }
 
     /// Like [`Market::read`], but fails while the state may be out of date.

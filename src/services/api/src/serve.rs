@@ -22,7 +22,7 @@ use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
 use crate::app::App;
 use crate::connections::Connections;
-use crate::history::History;
+use crate::history::{History, trace_carried_orders};
 use crate::host_allowlist::HostAllowlist;
 use crate::hub::{Counters, Ending, Hub};
 use crate::key_store::failure;
@@ -132,6 +132,12 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         let app = Arc::clone(&app);
         runtime.spawn(port.hold(address, move || login.credentials(app.leads())));
     }
+    let traced = Arc::clone(&app);
+    runtime.spawn(async move {
+        if let Some(history) = &traced.history {
+            trace_carried_orders(&traced.market, history).await;
+        }
+    });
     // Wait for the horizon, so that no request that is signed after `ready` is refused.
     thread::sleep(Duration::from_millis(horizon.saturating_sub(millis(real_time()))));
     let leadership = Leadership::new(plane);

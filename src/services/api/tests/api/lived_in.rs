@@ -45,6 +45,13 @@ fn every_query_agrees_with_the_history() {
                 let status = caller.get("/v1/status").json;
                 json!([status["session"], status["feedSequence"], status["ended"]]) == right
             });
+            // The server asks the reporter in the background.
+            let open = facts.client_orders(*account).filter(|[_, last]| last.leaves > 0);
+            for [order, _] in open.filter(|[it, _]| it.replaces != 0) {
+                eventually("the server knows the order's predecessor", || {
+                    !caller.get(&format!("/v1/order/{}", order.number)).json["replaces"].is_null()
+                });
+            }
             let paths = document["paths"].as_object().unwrap().iter();
             for (path, _) in paths.filter(|(_, methods)| methods["get"].is_object()) {
                 eprintln!("{path} for account {account} after {command:?}");
@@ -207,37 +214,7 @@ impl Query<'_> {
         let columns = "orderId clientOrderId time instrumentId price stopPrice triggered \
                        executedQuantity averagePrice remainingQuantity status replaces replacedBy";
         let right = self.facts.client_orders(self.account).filter(|[_, last]| is_wanted(last));
-        let right: Vec<_> = right.collect();
-        assert_eq!(found.len(), right.len());
-        for (found, order) in found.chunks(1).zip(right) {
-            let (row, unknown) = (row(order), self.unknown_to_the_ledger(order));
-            let cells = columns.split(' ').zip(row.as_array().unwrap());
-            let (columns, row): (Vec<_>, Vec<_>) =
-                cells.filter(|it| !unknown.contains(&it.0)).unzip();
-            same_rows(found, &columns.join(" "), [json!(row)]);
-        }
-    }
-
-    /// The fields that the server gets wrong. Its ledger begins each session empty, and a carry
-    /// names only the order's last number. So the ledger lacks the order that a carried one
-    /// replaced, and misses busts and corrections of the fills under earlier numbers.
-    fn unknown_to_the_ledger(&self, [it, last]: [&Order; 2]) -> Vec<&'static str> {
-        let (facts, today, mut fields) = (self.facts, self.today(), Vec::new());
-        if last.day < today {
-            return fields;
-        }
-        if it.day < today && it.replaces != 0 {
-            fields.push("replaces");
-        }
-        let amends_today = facts.movements.iter().any(|it| (it.day, it.kind) == (today, "busted"));
-        let forgotten = facts.chain(last).filter(|it| it.day < today).skip(1);
-        if forgotten
-            .flat_map(|it| &it.fills)
-            .any(|&at| !facts.fills[at].amended.is_empty() && amends_today)
-        {
-            fields.extend(["executedQuantity", "averagePrice", "status"]);
-        }
-        fields
+        same_rows(found, columns, right.map(row));
     }
 
     fn orders(&self) {

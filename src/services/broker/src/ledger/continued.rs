@@ -1,13 +1,82 @@
 //! Orders that the exchange enters again, at their stop price or on another day. Clients know them
 //! by their first reference, so the ledger does too.
 
+use foldhash::HashMap;
 use rialto_protocol::types::event::{Accepted, OrderIdentified, Replaced};
-use rialto_protocol::types::{CancelReason, Nanos, OrderRef, OrderState, Price, Quantity, Rules};
+use rialto_protocol::types::{
+    AccountId, CancelReason, Nanos, OrderRef, OrderState, Price, Quantity, Rules,
+};
+use serde::{Deserialize, Serialize};
 use zerocopy::FromZeros as _;
 
-use super::{Details, Entry, Ledger, Order, Status};
+use super::{Details, Entry, Ledger, Order, Scope, Status};
+
+/// The past of carried orders, which their events do not repeat.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Carried {
+    /// The order that each has replaced, if any. An order is missing if the ledger began after it.
+    predecessors: HashMap<OrderRef, OrderRef>,
+    /// The orders that can be carried and have traded on this date, by the reference of the fill.
+    pub(super) traded: HashMap<OrderRef, Traded>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct Traded {
+    /// The first reference.
+    pub(super) order: OrderRef,
+    /// This session's first order of its replace chain.
+    chain: OrderRef,
+}
 
 impl Ledger {
+    /// The carried orders whose predecessors are unknown, because the ledger began after them.
+    #[doc(hidden)]
+    pub fn untraced(&self) -> impl Iterator<Item = (AccountId, OrderRef)> {
+        let orders = self.all_open_orders().map(|order| (order.account, order.reference));
+        orders.filter(|(_, order)| !self.is_traced(*order))
+    }
+
+    /// Names the order that a carried one has replaced, or none.
+    #[doc(hidden)]
+    pub fn trace(&mut self, order: OrderRef, predecessor: OrderRef) {
+        self.carried.predecessors.insert(order, predecessor);
+        self.orders.entry(order).and_modify(|entry| entry.details.predecessor = predecessor);
+    }
+
+    fn is_traced(&self, order: OrderRef) -> bool {
+        order.0 > self.day.0 || self.carried.predecessors.contains_key(&order)
+    }
+
+    /// What the next session needs. Trades can be busted only on their own date.
+    pub(super) fn carried_into(&self, date: u32) -> Carried {
+        let open = self.all_open_orders().map(|order| order.reference);
+        let predecessor = |order| Some((order, self.details(order)?.predecessor));
+        let traded = self.carried.traded.iter().filter(|_| date == self.date);
+        let last_of = |chain| *self.chains.get(&chain).unwrap_or(&chain);
+        Carried {
+            predecessors: open.filter(|it| self.is_traced(*it)).filter_map(predecessor).collect(),
+            traded: traded
+                .map(|(named, it)| (*named, Traded { chain: last_of(it.chain), ..*it }))
+                .collect(),
+        }
+    }
+
+    /// With [`Scope::Port`] the ledger keeps all orders of the date, and needs no note.
+    pub(super) fn note_traded(&mut self, named: OrderRef) {
+        let order = self.first_of(named);
+        if self.spill.scope == Scope::Account
+            && let Some(entry) = self.orders.get(&order)
+            && entry.details.conditions.last_date != 0
+        {
+            self.carried.traded.insert(named, Traded { order, chain: entry.first });
+        }
+    }
+
+    /// The carried order whose totals include the fills of an earlier session's order.
+    pub(super) fn heir_of(&self, named: OrderRef) -> Option<OrderRef> {
+        self.carried.traded.get(&named).filter(|_| named.0 < self.day.0).map(|it| it.chain)
+    }
+
     /// The rules in force.
     #[doc(hidden)]
     #[must_use]
@@ -38,6 +107,9 @@ impl Ledger {
                 original.replaced_by(event, &header, first.0, time),
                 Details::replacing(&original, event),
             );
+            if let Some(&predecessor) = self.carried.predecessors.get(&first) {
+                self.trace(first, predecessor);
+            }
             // A bust can name it by its reference of the morning.
             self.continued.insert(event.original, first);
         }
@@ -55,7 +127,8 @@ impl Ledger {
 
     pub(super) fn identify(&mut self, event: &OrderIdentified) {
         let (first, history) = (self.first_of(event.order), event.history());
-        let Some(Entry { order, details, .. }) = self.orders.get_mut(&first) else { return };
+        let Some(entry) = self.orders.get_mut(&first) else { return };
+        let Entry { order, details, .. } = &mut **entry;
         order.client_id = event.client_order_id;
         if !order.client_id.is_none() {
             self.by_client_id.insert(self.spill.scope.id_of(order), first);

@@ -14,6 +14,7 @@ mod store;
 mod tests;
 
 pub use account::{Account, Fill};
+use continued::Carried;
 use foldhash::HashMap;
 use holds::{Hold, Tariff};
 pub use order::{Details, Order, Status};
@@ -44,7 +45,8 @@ pub struct Ledger {
     currencies: HashMap<CurrencyId, Currency>,
     accounts: HashMap<AccountId, Account>,
     tariff: Tariff,
-    orders: HashMap<OrderRef, Entry>,
+    /// Boxed, so that a new order gets the memory of one that has just closed.
+    orders: HashMap<OrderRef, Box<Entry>>,
     /// The sequence and time of the day's first event.
     day: (u64, Nanos),
     date: u32,
@@ -54,6 +56,7 @@ pub struct Ledger {
     chains: HashMap<OrderRef, OrderRef>,
     /// The first reference of triggered and carried orders, by their later ones.
     continued: HashMap<OrderRef, OrderRef>,
+    carried: Carried,
     rules: Rules,
     /// The busted and corrected fills, by sequence. The engine limits their number.
     amended: HashMap<u64, Fill>,
@@ -236,7 +239,7 @@ impl Ledger {
                 self.amend(e.account, told!(e, order, sequence, time), |fill| {
                     fill.is_busted = true;
                 });
-                self.amend_orders(order, |order| {
+                self.amend_orders(self.heir_of(e.order).unwrap_or(order), |order| {
                     order.busted += e.quantity.0;
                     order.value = order.value.saturating_sub(value(e.price, e.quantity));
                 });
@@ -247,13 +250,17 @@ impl Ledger {
                 self.amend(e.account, told!(e, order, sequence, time), |fill| {
                     (fill.price, fill.fee) = (e.price, e.fee);
                 });
-                self.amend_orders(order, |order| {
+                self.amend_orders(self.heir_of(e.order).unwrap_or(order), |order| {
                     let others = order.value.saturating_sub(value(e.old_price, e.quantity));
                     order.value = others + value(e.price, e.quantity);
                 });
             }
             events_of_version_4!() => {}
         }
+        self.end_event(header);
+    }
+
+    fn end_event(&mut self, header: &EventHeader) {
         self.is_within_command = header.flags & EventHeader::LAST == 0;
         if !self.is_within_command {
             self.answers.append(&mut self.held_back);
@@ -362,6 +369,7 @@ impl Ledger {
         // Responses of the day before that were not taken yet are still owed.
         let (answers, spill) = (self.take_answers(), self.spill.next_day());
         *self = Self {
+            carried: self.carried_into(date),
             day,
             date,
             spill,
@@ -442,7 +450,7 @@ impl Ledger {
         if first != last {
             self.chains.insert(first, last);
         }
-        self.orders.insert(last, Entry { order, details, hold, first, latest: last });
+        self.orders.insert(last, Box::new(Entry { order, details, hold, first, latest: last }));
     }
 
     fn execute(&mut self, event: &Executed, instrument: InstrumentId, sequence: u64, time: Nanos) {
@@ -474,6 +482,11 @@ impl Ledger {
         self.spill.note_fill(event.account);
         self.changes.push(Change::Fill(event.account, index));
         self.changes.push(Change::Balances(event.account));
+        self.note_traded(event.order);
+        self.fill_order(event);
+    }
+
+    fn fill_order(&mut self, event: &Executed) {
         self.reduce(event.order, event.leaves, Status::Filled, |entry| {
             entry.order.executed += event.quantity.0;
             entry.order.value += value(event.price, event.quantity);
@@ -548,9 +561,9 @@ impl Ledger {
                 && let Some(spilled) = self.spill.order(next)
             {
                 // It stays in memory: a checkpoint relies on the stored row as it is.
-                self.orders.insert(next, spilled);
+                self.orders.insert(next, Box::new(spilled));
             }
-            let Some(Entry { order, .. }) = self.orders.get_mut(&next) else { break };
+            let Some(order) = self.orders.get_mut(&next).map(|it| &mut it.order) else { break };
             change(order);
             self.changes.push(Change::Order(order.account, next));
             next = order.successor;

@@ -5,6 +5,7 @@ use std::error::Error;
 use std::ops::Range;
 use std::path::PathBuf;
 
+use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{
     AccountId, ClientOrderId, InstrumentId, MatchNumber, Nanos, OrderRef, PortId, Side,
 };
@@ -125,6 +126,11 @@ impl Spill {
     }
 }
 
+/// A bust reaches an open order through the orders that it has replaced.
+fn is_link(order: &Order) -> bool {
+    order.end == Some(Status::Replaced) && order.executed > 0
+}
+
 #[doc(hidden)]
 impl Ledger {
     /// Lets [`Ledger::spill`] write to a file in `directory`.
@@ -164,7 +170,7 @@ impl Ledger {
         &mut self,
         mut wanted: impl FnMut(PortId) -> bool,
     ) -> Result<(), Box<dyn Error>> {
-        let Self { spill, accounts, orders, by_client_id, chains, continued, .. } = self;
+        let Self { spill, accounts, orders, .. } = self;
         let mut traded = spill.traded.clone();
         traded.sort_unstable();
         traded.dedup();
@@ -174,9 +180,7 @@ impl Ledger {
             .filter(|(_, fill)| orders.get(&fill.order).is_none_or(|it| wanted(it.order.port)))
             .collect();
         fills.sort_unstable_by_key(|(_, fill)| fill.sequence);
-        // A bust reaches an open order through the orders that it has replaced.
-        let is_link = |order: &Order| order.end == Some(Status::Replaced) && order.executed > 0;
-        let closed = spill.closed.iter().filter_map(|order| orders.get(order));
+        let closed = spill.closed.iter().filter_map(|order| Some(&**orders.get(order)?));
         let closed: Vec<_> =
             closed.filter(|it| is_link(&it.order) || wanted(it.order.port)).collect();
         spill.write(&closed, &fills)?;
@@ -185,21 +189,44 @@ impl Ledger {
         for account in traded {
             accounts.entry(account).and_modify(super::Account::forget_fills);
         }
-        for Entry { order, first, latest, .. } in
-            spill.closed.drain(..).filter_map(|it| orders.remove(&it))
-        {
-            let id = spill.scope.id_of(&order);
-            if latest != order.reference {
-                continued.remove(&latest);
-            }
-            if !id.1.is_none() && by_client_id.get(&id) == Some(&order.reference) {
-                by_client_id.remove(&id);
-            }
-            if first != order.reference && chains.get(&first) == Some(&order.reference) {
-                chains.remove(&first);
-            }
+        for order in std::mem::take(&mut spill.closed) {
+            self.forget(order);
         }
         Ok(())
+    }
+
+    /// As [`Ledger::apply_logged`] for a port that is not wanted: its fills are not kept, and its
+    /// closed orders are dropped at once, while they are in the CPU's cache.
+    pub fn skim(&mut self, event: &LogEvent<'_>, header: &EventHeader, sequence: u64, time: Nanos) {
+        let (closed, changes) = (self.spill.closed.len(), self.changes.len());
+        if let LogEvent::Executed(fill) = event {
+            self.fill_order(fill);
+            self.end_event(header);
+        } else {
+            self.apply_logged(event, header, sequence, time);
+        }
+        self.changes.truncate(changes);
+        for at in (closed..self.spill.closed.len()).rev() {
+            if self.orders.get(&self.spill.closed[at]).is_none_or(|it| !is_link(&it.order)) {
+                let order = self.spill.closed.swap_remove(at);
+                self.forget(order);
+            }
+        }
+    }
+
+    /// Removes a closed order from memory.
+    fn forget(&mut self, reference: OrderRef) {
+        let Some(entry) = self.orders.remove(&reference) else { return };
+        let id = self.spill.scope.id_of(&entry.order);
+        if entry.latest != reference {
+            self.continued.remove(&entry.latest);
+        }
+        if !id.1.is_none() && self.by_client_id.get(&id) == Some(&reference) {
+            self.by_client_id.remove(&id);
+        }
+        if entry.first != reference && self.chains.get(&entry.first) == Some(&reference) {
+            self.chains.remove(&entry.first);
+        }
     }
 
     /// Also finds what another ledger of the same day has spilled.
@@ -208,7 +235,7 @@ impl Ledger {
     }
 
     fn entry(&self, order: OrderRef) -> Option<Entry> {
-        self.orders.get(&order).cloned().or_else(|| self.spill.order(order))
+        self.orders.get(&order).map(|it| Entry::clone(it)).or_else(|| self.spill.order(order))
     }
 
     /// Any order of the day.
@@ -264,8 +291,9 @@ impl Ledger {
         let spilled = self.spill.stores.iter().flat_map(|store| store.rows_from(number.0, 2));
         let is_it =
             |fill: &Fill| fill.match_number == number && fill.is_buy == (side == Side::Buy.byte());
-        let first = self.first_of(order);
-        if self.entry(first).is_some() {
+        let traded = self.carried.traded.get(&order);
+        let first = traded.map_or_else(|| self.first_of(order), |it| it.order);
+        if traded.is_some() || self.entry(first).is_some() {
             return first;
         }
         in_memory.chain(spilled).find(is_it).map_or(order, |fill| fill.order)
@@ -282,7 +310,8 @@ impl Ledger {
         let is_selected = |it: &Entry| {
             it.order.account == selection.account && selection.has(it, it.order.instrument)
         };
-        let in_memory = |order| self.orders.get(&order).filter(|it| is_selected(it)).cloned();
+        let in_memory =
+            |order| self.orders.get(&order).map(Box::as_ref).filter(|it| is_selected(it)).cloned();
         let open = account.open_after(OrderRef(selection.after)).filter_map(in_memory);
         let mut found: Vec<_> = open.take(selection.limit).collect();
         if !only_open {

@@ -48,6 +48,24 @@ impl ReportBuilder {
             || self.firms.get(&port).is_some_and(|firm| self.drop_copies_of(*firm).next().is_some())
     }
 
+    /// The fast path for the order flow of a port that a backfill would read anyway: it keeps only
+    /// the open orders current. Returns whether it has taken the event.
+    pub(super) fn skim(&mut self, event: &LogEvent<'_>, header: &EventHeader) -> bool {
+        use LogEvent::{Accepted, Canceled, Executed, OrderIdentified, Replaced};
+        let is_reported = matches!(event, Accepted(_) | Replaced(_) | Executed(_) | Canceled(_));
+        let is_taken = (is_reported || matches!(event, OrderIdentified(_)))
+            && self.mass_cancel.is_none()
+            && self.backfill.missing.contains(&header.port)
+            && !self.is_attended(header.port);
+        if is_taken {
+            self.ledger.skim(event, header, self.sequence, self.time);
+            if let Some(session) = self.order_entry_session(header.port).filter(|_| is_reported) {
+                session.session_state().leave_out(self.sequence);
+            }
+        }
+        is_taken
+    }
+
     /// Frees the memory of the events that were applied.
     pub(crate) fn end_batch(&mut self) {
         let mut ledger = std::mem::take(&mut self.ledger);

@@ -176,9 +176,22 @@ impl ReportBuilder {
             return;
         }
         (self.sequence, self.time) = (sequence, time);
+        if !self.skim(event, header) {
+            self.report(event, header);
+        }
+        self.is_within_command = header.flags & EventHeader::LAST == 0;
+        if !self.is_within_command {
+            self.flush_drafts();
+            self.mass_cancel = None;
+            self.answer_queries();
+        }
+    }
+
+    /// Drafts the reports of the current event.
+    fn report(&mut self, event: &LogEvent<'_>, header: &EventHeader) {
+        let at @ (sequence, time) = (self.sequence, self.time);
         let answered = self.reach(event, header, time);
         self.ledger.apply_logged(event, header, sequence, time);
-        let at = (sequence, time);
         match event {
             LogEvent::TermStarted(e) => {
                 self.leader = Some(e.node);
@@ -226,12 +239,6 @@ impl ReportBuilder {
             LogEvent::FillBusted(e) => self.bust(e, header, at),
             LogEvent::FillCorrected(e) => self.correct(e, header, at),
             events_of_version_4!() => {}
-        }
-        self.is_within_command = header.flags & EventHeader::LAST == 0;
-        if !self.is_within_command {
-            self.flush_drafts();
-            self.mass_cancel = None;
-            self.answer_queries();
         }
     }
 
