@@ -82,7 +82,7 @@ pub(super) fn ouch(
     let (start, mut times) = (Instant::now(), Distribution::default());
     let mut poll = |flows: &mut [Flow]| {
         for flow in flows {
-            let accepted = flow.poll(|due, _| times.record(nanos_since(due)))?;
+            let accepted = flow.poll(|_, time, _| times.record(time))?;
             progress.orders.fetch_add(accepted, Relaxed);
         }
         thread::sleep(ROUND);

@@ -20,6 +20,7 @@ use rialto::wire::soup::Packet;
 
 use super::Failure;
 use super::site::{ACCOUNTS, SYMBOLS, account, symbol};
+use crate::harness::nanos;
 
 /// Places for resting orders. About half are taken: 200 orders a book from all brokers together.
 const PLACES: usize = 5_000;
@@ -45,6 +46,7 @@ pub(super) struct Flow {
     last_number: u32,
     /// The unanswered orders, with the times at which they were due.
     pub(super) pending: VecDeque<(u32, Instant)>,
+    answered: Vec<(Instant, Option<u64>)>,
     pub(super) cancels: u64,
 }
 
@@ -60,6 +62,7 @@ impl Flow {
             place_of: HashMap::default(),
             last_number: 0,
             pending: VecDeque::new(),
+            answered: Vec::new(),
             cancels: 0,
         }
     }
@@ -146,10 +149,11 @@ impl Flow {
     }
 
     /// Sends what is queued, and takes what has arrived. Returns the number of accepted orders.
-    /// `note` gets the time at which each was due, and the reference number of a new one.
+    /// `note` gets the time at which each was due, the nanoseconds since, and the reference number
+    /// of a new one.
     pub(super) fn poll(
         &mut self,
-        mut note: impl FnMut(Instant, Option<u64>),
+        mut note: impl FnMut(Instant, u64, Option<u64>),
     ) -> Result<u64, Failure> {
         let mut accepted = 0;
         while let Some(packet) = self.connection.receive(Duration::ZERO)? {
@@ -166,10 +170,8 @@ impl Flow {
                     while let Some((sent, due)) = self.pending.pop_front_if(|it| it.0 <= number) {
                         if sent == number {
                             let order = message.get(36..).and_then(<[u8]>::first_chunk);
-                            note(
-                                due,
-                                order.filter(|_| kind == b'A').copied().map(u64::from_be_bytes),
-                            );
+                            let order = order.filter(|_| kind == b'A').copied();
+                            self.answered.push((due, order.map(u64::from_be_bytes)));
                         }
                     }
                     accepted += 1;
@@ -192,6 +194,9 @@ impl Flow {
                 _ => {}
             }
         }
+        // The clock is read once, after the last answer, so no time is too short.
+        let now = Instant::now();
+        self.answered.drain(..).for_each(|(due, order)| note(due, nanos(now - due), order));
         Ok(accepted)
     }
 }

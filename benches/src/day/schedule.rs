@@ -28,7 +28,7 @@ use crate::harness::{nanos, nanos_since};
 
 const WARM_UP: Duration = Duration::from_secs(1);
 /// At higher rates several requests of a session are due together.
-const SENDS_PER_SECOND_MAX: u64 = 5_000;
+const SENDS_PER_SECOND_MAX: u64 = 2_000;
 /// For the clients with one request in flight, which must not wait for themselves.
 const SINGLES_PER_SECOND_MAX: u64 = 20;
 /// About the size of an order.
@@ -146,9 +146,9 @@ impl Schedule {
         let (epoll, sends) = (Epoll::new()?, self.rate.min(SENDS_PER_SECOND_MAX));
         (0..).zip(&*flows).try_for_each(|(at, flow)| epoll.add(flow.connection.as_fd(), at))?;
         let (mut times, mut followed) = (Distribution::default(), Sightings::new());
-        let mut note = |due: Instant, order: Option<u64>| {
+        let mut note = |due: Instant, time: u64, order: Option<u64>| {
             if (self.counts_from..self.end).contains(&due) {
-                times.record(nanos_since(due));
+                times.record(time);
                 followed.extend(order.filter(|it| self.follows(*it)).map(|order| (order, due)));
             }
         };
