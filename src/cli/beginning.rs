@@ -113,7 +113,8 @@ impl<'a> Beginning<'a> {
             rialto_node::forget_lone_founding(config)?;
         }
         let is_empty = is_blank_log(&config.logs().commands())?;
-        let founds = is_empty && founding.exists();
+        let founds =
+            founding.exists() && (is_empty || (config.cluster().is_some() && !has_begun(config)?));
         if is_empty && !founds && config.cluster().is_none() {
             let why = format!(
                 "{}: the log of this venue is gone. Bring the directory back, or move the venue's \
@@ -166,7 +167,7 @@ impl<'a> Beginning<'a> {
     /// Logs how the market file differs from the market of the log. Also hands over the secrets of
     /// a first start that was killed before it could.
     pub(super) fn compare(&self, engine: &Engine) {
-        if self.is_empty {
+        if self.is_empty || self.founds {
             return;
         }
         let defined = Defined::of(engine);

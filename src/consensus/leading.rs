@@ -231,11 +231,28 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         Some(changes)
     }
 
-    /// The change that promotes a learner on a voting host, once the learner has reported that it
-    /// is not an observer.
+    /// While this is set, an only voter stays so, and no other node can take the lead from it.
+    #[doc(hidden)]
+    pub fn hold_promotions(&mut self, holds: bool) {
+        sabotage!(PromoteBeforeMarket);
+        self.holds_promotions = holds && self.saved.members.voters == [self.settings.id];
+    }
+
+    /// The learners that would vote by now, if promotions were not held.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn held_promotions(&self) -> usize {
+        if self.holds_promotions { self.ready_to_vote().count() } else { 0 }
+    }
+
     fn promotion(&self) -> Option<Vec<Change>> {
-        let members = &self.saved.members;
-        let ready = members.learners.iter().find(|learner| {
+        let learner = self.ready_to_vote().next().filter(|_| !self.holds_promotions);
+        learner.map(|learner| vec![Change::Voter(*learner)])
+    }
+
+    /// The learners on voting hosts that have caught up, and reported that they are no observers.
+    fn ready_to_vote(&self) -> impl Iterator<Item = &NodeId> {
+        self.saved.members.learners.iter().filter(|learner| {
             let progress = self.progress(**learner);
             let said = self.statuses.get(&learner.host).filter(|said| said.0 == **learner);
             self.settings.voters.contains(&learner.host)
@@ -244,9 +261,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                     progress.state == ProgressState::Replicate
                         && progress.matched + PROMOTION_LAG_MAX >= self.committed
                 })
-        });
-        ready.map(|learner| vec![Change::Voter(*learner)])
+        })
     }
+
     /// A voter that is configured as a learner: it voted only because it had the longest log when
     /// the quorum was lost. It becomes a learner again once all configured voters vote.
     fn demotion(&self) -> Option<NodeId> {

@@ -74,6 +74,8 @@ pub struct Node<L: FrameLog, C> {
     /// Nodes that asked to join, and whose history is not known yet.
     pub(super) examined: BTreeMap<u32, NodeId>,
     pub(super) strangers: Strangers,
+    /// Whether no learner may become the second voter yet.
+    pub(super) holds_promotions: bool,
     /// Hosts that an operator wants to admit.
     pub(super) expected: BTreeMap<u32, Place>,
     /// Removed hosts that were listed, and whether as voters. The log may admit them again.
@@ -197,6 +199,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             joining: BTreeMap::new(),
             examined: BTreeMap::new(),
             strangers: Strangers::default(),
+            holds_promotions: false,
             expected: BTreeMap::new(),
             dismissed: BTreeMap::new(),
             newcomers: Vec::new(),

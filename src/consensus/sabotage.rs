@@ -18,6 +18,8 @@ pub enum Flaw {
     TrustOwnClock,
     /// A voter whose hello was lost passes for one of an earlier release, which reports no clock.
     SkipLostHello,
+    /// A second voter is admitted before the log has the market.
+    PromoteBeforeMarket,
 }
 
 thread_local! {

@@ -81,7 +81,7 @@ pub(crate) fn boot(
     let marks = snapshots.newest_first()?.into_iter().flat_map(|path| Snapshots::mark(&path));
     let found = Found {
         host: config.node().id,
-        founds: start.market.is_some(),
+        founds: start.market.is_some() && log_is_empty,
         durability: logs.durability,
         image: image.as_ref().map(|image| (&image.members, image.members_index)),
         snapshots: &marks.map(|mark| mark.commands).collect::<Vec<_>>(),
@@ -185,7 +185,8 @@ fn check_past(config: &Config, known: Option<&Control>, start: &Start) -> Result
     if known.is_some_and(|known| known.incarnation == 0) {
         return Err(NodeError::WasAlone { directory: directory() });
     }
-    if start.market.is_some() {
+    // A venue's founder brings its market until the log has it.
+    if start.market.is_some() && config.venue().is_none() {
         return Err(NodeError::MarketNotWanted { directory: directory() });
     }
     Ok(())

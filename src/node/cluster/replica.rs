@@ -79,6 +79,8 @@ pub struct Replica<L: FrameLog, C> {
     asked_versions: Nanos,
     /// The term that this node leads; 0 = it follows.
     term: u32,
+    /// Whether it leads only to write its first commands, after which the others get their votes.
+    is_founding: bool,
     message: Vec<u8>,
     tracer: Tracer,
     progress: Arc<Progress>,
@@ -172,6 +174,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             pending: VecDeque::new(),
             asked_versions: Nanos::ZERO,
             term: 0,
+            is_founding: false,
             message: Vec::new(),
             tracer: Tracer::default(),
             progress: Arc::default(),
@@ -201,7 +204,12 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         self.parts.heap.make();
         let mut work = self.parts.link.do_work()?;
         work += self.listen(moment)?;
+        // The market, and the session after a loss, are known to this process alone.
+        let has_first = self.lacks_market()
+            || !self.parts.again.is_empty()
+            || (self.is_founding && self.intake.has_first());
         let ReplicaParts { node, link, .. } = &mut self.parts;
+        node.hold_promotions(has_first);
         node.do_work(moment, link)?;
         for (host, address) in node.newcomers() {
             if let Err(error) = link.reach(host, address) {
@@ -283,13 +291,16 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         node.stand(now).hears.filter(|_| !waits).map(|leader| leader.host)
     }
 
+    /// Whether this node has a market for a log that has none.
+    fn lacks_market(&self) -> bool {
+        !self.parts.market.is_empty() && self.parts.node.log().chain().next_sequence == 1
+    }
+
     /// Until it has written the market, a founder asks all hosts which version they support.
     fn ask_for_versions(&mut self, now: Nanos) {
-        let ReplicaParts { node, link, market, .. } = &mut self.parts;
-        let founds = !market.is_empty() && node.log().chain().next_sequence == 1;
-        if founds && now.since(self.asked_versions) >= SURVEY_INTERVAL {
+        if self.lacks_market() && now.since(self.asked_versions) >= SURVEY_INTERVAL {
             self.asked_versions = now;
-            node.survey(link);
+            self.parts.node.survey(&mut self.parts.link);
         }
     }
 
@@ -312,9 +323,10 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             self.term = 0;
             role.set(0);
         }
-        let may_lead = node.is_serving()
-            && node.members().voters.len() >= node.voters_needed()
-            && !node.has_wrong_clock();
+        let lacking = node.voters_needed().saturating_sub(node.members().voters.len());
+        self.is_founding = lacking > 0 && (self.is_founding || self.term == 0);
+        let may_lead =
+            node.is_serving() && node.held_promotions() >= lacking && !node.has_wrong_clock();
         if self.term == 0 && may_lead && address.may_take(now.monotonic) {
             info!(term, id = %node.id(), "leads");
             self.term = term;
@@ -326,7 +338,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         }
         let ReplicaParts { node, role, .. } = &self.parts;
         let follows = || !node.is_leader() && node.stand(now.monotonic).hears.is_some();
-        if !role.has_joined() && (self.term != 0 || follows()) {
+        if !role.has_joined() && ((self.term != 0 && !self.is_founding) || follows()) {
             role.join();
         }
         if self.term == 0 {
@@ -375,7 +387,9 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             if !self.parts.node.may_propose() {
                 return Ok(work);
             }
-            let count = self.intake.gather();
+            // No order is acknowledged that a quorum does not have.
+            let waits = self.is_founding && !self.intake.has_first();
+            let count = if waits { 0 } else { self.intake.gather() };
             if count == 0 {
                 break;
             }

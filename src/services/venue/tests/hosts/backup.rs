@@ -244,6 +244,23 @@ fn a_founder_that_is_restarted_before_its_quorum_still_founds() {
 }
 
 #[test]
+fn a_founder_that_is_restarted_between_the_second_and_third_of_five_hosts_still_founds() {
+    let mut venue = Venue::prepare(&VenuePlan::new(5).only(&[]));
+    let join = |venue: &mut Venue, host| {
+        eventually("it leads", || venue.counter(1, "replica.elected") == Some(1));
+        venue.join(host);
+        venue.start_host(host);
+    };
+    venue.start_host(1);
+    join(&mut venue, 2);
+    eventually("it has the log", || venue.counter(2, "replica.learners") == Some(1));
+    venue.kill(1);
+    venue.start_host(1);
+    join(&mut venue, 3);
+    trade(&venue, "25.03");
+}
+
+#[test]
 fn a_node_without_a_venue_whose_first_commands_were_retired_is_restored_from_a_snapshot() {
     let retention = "keep = 'needed'";
     let setup = Setup { segment_mib: 1, snapshot_every: 500, retention, ..Setup::default() };
