@@ -67,7 +67,7 @@ pub struct Node<L: FrameLog, C> {
     pub(super) committed: u64,
     /// When a leader announces its commit index, unless a frame does so before.
     pub(super) notice_due: Option<Nanos>,
-    /// The highest known incarnation of each host.
+    /// The highest incarnation of each host that has been a member.
     pub(super) incarnations: BTreeMap<u32, u32>,
     /// Nodes that asked to join, by host.
     pub(super) joining: BTreeMap<u32, NodeId>,

@@ -60,8 +60,14 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let (number, entries) = (ready.number(), ready.take_entries());
         entries.iter().try_for_each(|entry| self.store(entry, now))?;
         self.unpersisted.push_back(Unpersisted { number, index: self.log().chain().index });
-        self.waiting.extend(ready.take_persisted_messages().into_iter().map(|it| (number, it)));
         let (mut messages, committed) = (ready.take_messages(), ready.take_committed_entries());
+        for message in ready.take_persisted_messages() {
+            if needs_disk(&message) {
+                self.waiting.push_back((number, message));
+            } else {
+                self.send_raft(message, transport);
+            }
+        }
         self.raft.advance_append_async(ready);
 
         for entry in &entries {
@@ -301,6 +307,13 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             Change::Voter(_) | Change::Remove(_) | Change::Found(_) => {}
         }
     }
+}
+
+/// The answer to a heartbeat promises only the term, which is saved at once. If it waited, a pause
+/// of the followers' disks would depose the leader.
+fn needs_disk(message: &Message) -> bool {
+    sabotage!(HeartbeatsWaitForDisk, true);
+    message.get_msg_type() != MessageType::MsgHeartbeatResponse
 }
 
 /// Whether `later` acknowledges all that `earlier` is the response to, so that it alone is sent.

@@ -86,8 +86,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         Ok(())
     }
 
-    /// Whether an authentic message is for this node, of the sender's latest incarnation, and no
-    /// replay.
+    /// Whether an authentic message is for this node, of no incarnation that a committed change has
+    /// replaced, and no replay.
     fn admit(
         &mut self,
         now: Moment,
@@ -118,13 +118,21 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             self.send_sealed(from.host, Some(from), Body::Fetch(hello), seal, transport);
         }
         if is_fresh {
-            if highest < from.incarnation {
-                self.heard_of.retain(|node, _| node.host != from.host);
-                self.incarnations.insert(from.host, from.incarnation);
-            }
-            self.heard_of.insert(from, now.monotonic);
+            self.hear_of(now, from);
         }
         Ok(is_fresh)
+    }
+
+    /// A host is the incarnation that spoke last: a spare may have given way to the member again.
+    fn hear_of(&mut self, now: Moment, node: NodeId) {
+        if self.heard_of.insert(node, now.monotonic).is_none() {
+            self.heard_of.retain(|other, _| other.host != node.host || *other == node);
+            self.joining.remove(&node.host);
+            sabotage!(
+                TrustAnyIncarnation,
+                self.incarnations.extend([(node.host, node.incarnation)])
+            );
+        }
     }
 
     /// A wiped host takes its incarnation from the clock, so after a wrong clock the cluster may

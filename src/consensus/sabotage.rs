@@ -20,6 +20,12 @@ pub enum Flaw {
     SkipLostHello,
     /// A second voter is admitted before the log has the market.
     PromoteBeforeMarket,
+    /// A message of a higher incarnation silences the member, whether or not it is ever admitted.
+    TrustAnyIncarnation,
+    /// The answer to a heartbeat waits for the disk.
+    HeartbeatsWaitForDisk,
+    /// Each of several equal logs counts as the longest.
+    EqualLogsAllRecover,
 }
 
 thread_local! {

@@ -1,6 +1,7 @@
 //! The status that nodes send each other: the end of the log, the leader, and the supported version
 //! of the rules. Also decides with these whether a lost quorum can be given up.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Members, NodeId};
@@ -60,7 +61,7 @@ pub enum NotGivenUp {
         /// Numbers of these hosts.
         hosts: Vec<u32>,
     },
-    /// Another node has a longer log.
+    /// Another node has a longer log, or an equal one and a lower number.
     #[error(
         "host {host} has the longest log, up to frame {index} of term {term}: run the command on \
          that host, so that no more is lost than necessary"
@@ -107,10 +108,15 @@ pub(super) fn judge(
     if !silent.is_empty() {
         return Err(NotGivenUp::Silent { hosts: silent });
     }
-    let end_of = |host: u32| statuses.get(&host).map(|said| said.1.last);
-    let longest = statuses.keys().copied().max_by_key(|host| (end_of(*host), *host == own.host));
-    if let Some(host) = longest.filter(|host| *host != own.host) {
-        let (term, index) = end_of(host).unwrap_or_default();
+    // All hosts must choose the same one, because the command may run on all at once.
+    let rank = |(node, stand): &&(NodeId, Stand)| {
+        sabotage!(EqualLogsAllRecover, (stand.last, *node == own, Reverse(node.host)));
+        (stand.last, !stand.observes, Reverse(node.host))
+    };
+    if let Some((node, stand)) =
+        statuses.values().max_by_key(rank).filter(|it| it.0.host != own.host)
+    {
+        let (host, (term, index)) = (node.host, stand.last);
         return Err(NotGivenUp::Longer { host, index, term });
     }
     Ok(statuses.values().map(|said| said.0).collect())
