@@ -3,12 +3,16 @@
 //! Reports carry the sender's clock. A node whose own is far from that of most voters stamps frames
 //! by theirs, and is unfit to lead. It may still win an election and hand over, because it may have
 //! the longest log. Against clocks that are all wrong there is the [`JumpLimit`].
+//!
+//! Of two clocks the slower one is trusted, so log time can fall behind. It steps forward once most
+//! voters agree.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::LogClock;
+use rialto_runtime::log::warn;
 
 use super::health::ANSWER_AGE_MAX;
 use super::log::{Control, FrameLog};
@@ -17,6 +21,8 @@ use super::{Moment, NodeId};
 
 /// Clocks that differ by more than this disagree. It is far above any delay of a report.
 const OFFSET_MAX: Nanos = Nanos::from_secs(10);
+/// Log time steps to a clock that was set only after this time, because a step cannot be undone.
+const SETTLING: Nanos = Nanos::from_secs(600);
 /// An operator's confirmation holds for times this close to the confirmed one.
 const CONFIRMED_SPAN: Nanos = Nanos::from_secs(86_400);
 
@@ -46,7 +52,22 @@ pub(super) struct Clocks {
     readings: BTreeMap<u32, Moment>,
     /// The reading that replaces this host's clock, while that is wrong.
     trusted: Option<Moment>,
+    /// The last reading of each clock, this host's too, and when it has settled after it was set.
+    settled: BTreeMap<u32, (Moment, Nanos)>,
     pub(super) limit: JumpLimit,
+}
+
+impl Clocks {
+    fn watch(&mut self, host: u32, reading: Moment) {
+        let (last, settled) = self.settled.entry(host).or_insert((reading, Nanos::ZERO));
+        if !agree(shown(std::mem::replace(last, reading), reading.monotonic), reading.wall) {
+            *settled = reading.monotonic.after(SETTLING);
+        }
+    }
+}
+
+const fn agree(a: Nanos, b: Nanos) -> bool {
+    a.0.abs_diff(b.0) <= OFFSET_MAX.0
 }
 
 /// What the clock of `reading` shows at the monotonic time `now`.
@@ -61,7 +82,6 @@ fn better_clock(
     others: impl Iterator<Item = Nanos> + Clone,
     log_end: Nanos,
 ) -> Option<Nanos> {
-    let agree = |a: Nanos, b: Nanos| a.0.abs_diff(b.0) <= OFFSET_MAX.0;
     let all = others.chain([own]);
     let votes = |clock| all.clone().filter(|other| agree(clock, *other)).count();
     let best = all.clone().max_by_key(|it| (votes(*it), Reverse(it.0.abs_diff(log_end.0))));
@@ -110,11 +130,14 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     #[doc(hidden)]
     #[must_use]
     pub fn refuses_jump(&self, now: Moment) -> bool {
+        self.clocks.log.is_none() && !self.allows_jump(now)
+    }
+
+    fn allows_jump(&self, now: Moment) -> bool {
         let (limit, last) = (self.clocks.limit, self.log().chain().time);
         let allows =
             |confirmed| JumpLimit { confirmed, ..limit }.allows(last, self.trusted_time(now));
-        self.clocks.log.is_none()
-            && !self.health.confirmations().chain([limit.confirmed]).any(allows)
+        self.health.confirmations().chain([limit.confirmed]).any(allows)
     }
 
     /// A node without log time takes it from a clock when it wins, so it must know the voter's.
@@ -137,6 +160,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Records that the clock of `host` shows `wall` now.
     pub(super) fn note_clock(&mut self, now: Moment, host: u32, wall: Nanos) {
         self.clocks.readings.insert(host, Moment { wall, ..now });
+        self.clocks.watch(host, Moment { wall, ..now });
         self.compare_clocks(now);
     }
 
@@ -146,6 +170,27 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let others = voters.map(|reading| shown(*reading, now.monotonic));
         let better = better_clock(now.wall, others, self.log().chain().time);
         self.clocks.trusted = better.map(|wall| Moment { wall, ..now });
+        self.clocks.watch(self.settings.id.host, now);
+        self.step_forward(now);
+    }
+
+    /// Sets a leader's log time to the settled clocks of most voters, if it is far behind them.
+    fn step_forward(&mut self, now: Moment) {
+        sabotage!(NeverStepForward);
+        let (wall, voters) = (self.trusted_time(now), &self.settings.voters);
+        let clocks = voters.iter().filter_map(|host| self.clocks.settled.get(host));
+        let agreeing = clocks.filter(|(reading, settled)| {
+            now.monotonic >= *settled
+                && now.monotonic.since(reading.monotonic) < ANSWER_AGE_MAX
+                && agree(shown(*reading, now.monotonic), wall)
+        });
+        if agreeing.count() > voters.len() / 2 && self.is_leader() && self.allows_jump(now) {
+            let behind = wall.since(self.log_time(now));
+            if behind > OFFSET_MAX {
+                warn!(seconds = behind.second(), "log time steps forward to most voters' clocks");
+                self.clocks.log = Some(LogClock::new(now.monotonic, wall, wall));
+            }
+        }
     }
 
     /// Milliseconds by which the clock of each host that reports it is ahead of this host's.

@@ -26,6 +26,8 @@ pub enum Flaw {
     HeartbeatsWaitForDisk,
     /// Each of several equal logs counts as the longest.
     EqualLogsAllRecover,
+    /// Log time that is behind all clocks is only slewed.
+    NeverStepForward,
 }
 
 thread_local! {

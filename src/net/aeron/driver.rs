@@ -38,8 +38,8 @@ const STATUS_INTERVAL: Duration = Duration::from_millis(20);
 /// one request serves several of them.
 const NAK_BACKOFF: Duration = Duration::from_micros(500);
 /// Liveness timeout between driver and client. They run in one thread here, which can be stopped
-/// for any time.
-const NEVER: Duration = Duration::from_hours(24);
+/// for any time. Aeron measures it by the wall clock, which may be set from 1970 to today.
+const NEVER: Duration = Duration::from_hours(80 * 365 * 24);
 /// Types of the counters with the position up to which a publication has sent, and the position up
 /// to which it may send: `snd-pos` and `snd-lmt`.
 const SENDER_POSITION: i32 = 2;

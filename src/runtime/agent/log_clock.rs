@@ -95,7 +95,7 @@ impl LogClock {
             warn!(
                 %by, %until,
                 "log time is behind the system's clock, and runs 10 % faster until they agree; \
-                 a restart sets it at once"
+                 a restart of a lone node sets it at once"
             );
         }
     }
