@@ -2,6 +2,9 @@
 //! that the leader no longer has. It asks the other nodes for an image in turn, the leader last;
 //! then requests the parts, one window at a time; and asks another node if no parts arrive. Until
 //! the image is complete the node stays as it is, which looks like a delay to Raft.
+//!
+//! Requests are paced by what arrives. A transport that repairs losses itself delivers every part
+//! that was asked for, so a hasty repeat only lengthens its queue.
 
 use rialto_protocol::types::Nanos;
 
@@ -10,9 +13,11 @@ use super::{NodeId, Offer};
 
 /// Number of parts that are requested at a time.
 pub(super) const WINDOW_PARTS: u64 = 16;
-/// Unanswered requests after which another node is asked.
-const ATTEMPTS_MAX: u32 = 8;
-/// How often the timeout can double.
+/// Timeouts without a part after which another node is asked.
+const SILENT_TIMEOUTS_MAX: u64 = 512;
+/// A part is late after so many of the longest recent gaps between two parts.
+const LATE_GAPS: u64 = 4;
+/// How often the timeout can double in the search for an image.
 const DOUBLINGS_MAX: u32 = 4;
 
 /// The image that is needed, and the progress of its transfer.
@@ -48,6 +53,18 @@ struct Source {
     first: u64,
     /// Bit `i` is set until part `first + i` has arrived.
     missing: u64,
+    /// When the offer or the last part arrived, and when parts were last requested.
+    heard: Nanos,
+    asked: Nanos,
+    /// The longest recent wait for a part.
+    gap: Nanos,
+}
+
+impl Source {
+    fn timeout(&self, patience: Patience) -> Nanos {
+        let least = patience.timeout.0;
+        Nanos((LATE_GAPS * self.gap.0).clamp(least, least * SILENT_TIMEOUTS_MAX / 8))
+    }
 }
 
 /// The next request to send.
@@ -99,7 +116,8 @@ impl CatchUp {
         if !is_of_use || self.from.is_some() {
             return false;
         }
-        self.from = Some(Source { node, offer, first: 0, missing: window(&offer, 0) });
+        let (missing, gap) = (window(&offer, 0), Nanos::ZERO);
+        self.from = Some(Source { node, offer, first: 0, missing, heard: now, asked: now, gap });
         (self.attempt, self.due) = (0, now);
         true
     }
@@ -117,18 +135,25 @@ impl CatchUp {
     /// Handles a received part.
     pub(super) fn comes(&mut self, now: Nanos, node: NodeId, image: u64, part: u64) -> Came {
         let Some(from) = &mut self.from else { return Came::Unasked };
+        if (from.node, from.offer.image) != (node, image) {
+            return Came::Unasked;
+        }
+        // A repeated part, too, shows that the queue moves.
+        from.gap = now.since(from.heard.max(from.asked)).max(Nanos(from.gap.0 / 8 * 7));
+        from.heard = now;
+        if self.due > now {
+            self.due = now.after(from.timeout(self.patience));
+        }
+        self.attempt = 0;
         let bit = part.checked_sub(from.first).filter(|bit| *bit < WINDOW_PARTS);
         let Some(bit) = bit.filter(|bit| from.missing >> bit & 1 == 1) else {
             return Came::Unasked;
         };
-        if (from.node, from.offer.image) != (node, image) {
-            return Came::Unasked;
-        }
         from.missing &= !(1 << bit);
         if from.missing == 0 {
             from.first += WINDOW_PARTS;
             from.missing = window(&from.offer, from.first);
-            (self.attempt, self.due) = (0, now);
+            self.due = now;
         }
         if from.missing == 0 { Came::Last } else { Came::Wanted }
     }
@@ -139,20 +164,22 @@ impl CatchUp {
         if now < self.due {
             return None;
         }
-        if self.attempt >= ATTEMPTS_MAX {
-            (self.from, self.attempt) = (None, 0);
-        }
-        let doublings = self.attempt.min(DOUBLINGS_MAX);
-        self.due = now.after(Nanos(self.patience.timeout.0 << doublings));
-        self.attempt += 1;
-        let Some(Source { node, offer, first, missing }) = self.from else {
+        let silence = Nanos(SILENT_TIMEOUTS_MAX * self.patience.timeout.0);
+        self.from.take_if(|from| now.since(from.heard) >= silence);
+        let attempt = self.attempt;
+        self.attempt = attempt.saturating_add(1);
+        let Some(from) = &mut self.from else {
             self.sought += 1;
             // Wait longer for a distant host, but keep asking: a host without an image never
             // answers.
-            self.attempt = self.attempt.min(DOUBLINGS_MAX);
+            self.due = now.after(Nanos(self.patience.timeout.0 << attempt.min(DOUBLINGS_MAX)));
             return Some(Ask::Seek { whom: self.sought - 1, index: need.index });
         };
-        Some(Ask::Get { node, image: offer.image, part: first, wanted: missing })
+        let timeout = Nanos(from.timeout(self.patience).0 << attempt);
+        (from.asked, self.due) = (now, now.after(timeout).min(from.heard.after(silence)));
+        // A silent node is asked for one part only: it may answer all these requests at once.
+        let wanted = if attempt == 0 { from.missing } else { 1 << from.missing.trailing_zeros() };
+        Some(Ask::Get { node: from.node, image: from.offer.image, part: from.first, wanted })
     }
 
     /// Latest time of the next poll.
@@ -225,8 +252,8 @@ mod tests {
         {
             assert_eq!(catch_up.comes(Nanos(1), node, image, part), Came::Unasked);
         }
-        assert_eq!(catch_up.poll(Nanos(99)), None);
-        assert_eq!(catch_up.poll(Nanos(100)), get(0, 1 << 7));
+        assert_eq!(catch_up.poll(Nanos(100)), None);
+        assert_eq!(catch_up.poll(Nanos(101)), get(0, 1 << 7));
         assert_eq!(catch_up.comes(Nanos(101), NODE, 9, 7), Came::Wanted);
         assert_eq!(catch_up.poll(Nanos(101)), get(16, 0b11), "at once");
         assert_eq!(catch_up.comes(Nanos(102), NODE, 9, 17), Came::Wanted);
@@ -234,11 +261,34 @@ mod tests {
     }
 
     #[test]
+    fn a_slow_reliable_link_that_pauses_carries_few_parts_twice() {
+        let (mut catch_up, mut queue, mut sent) = (needing(), Vec::new(), 0);
+        assert!(catch_up.offered(Nanos(0), NODE, offer(200)));
+        for now in (10..).step_by(10) {
+            match catch_up.poll(Nanos(now)) {
+                Some(Ask::Get { part, wanted, .. }) => {
+                    queue.extend(
+                        (part..part + WINDOW_PARTS).filter(|it| wanted >> (it - part) & 1 == 1),
+                    );
+                }
+                other => assert_eq!(other, None, "the image is dropped"),
+            }
+            if now % 500 == 0 && !(20_000..50_000).contains(&now) && sent < queue.len() {
+                sent += 1;
+                if catch_up.comes(Nanos(now), NODE, 9, queue[sent - 1]) == Came::Last {
+                    break;
+                }
+            }
+        }
+        assert!(queue.len() < 230, "{} parts were requested", queue.len());
+    }
+
+    #[test]
     fn another_node_is_asked_if_parts_stop_arriving() {
         let mut catch_up = needing();
         assert!(catch_up.offered(Nanos(0), NODE, offer(3)));
         let mut now = Nanos(0);
-        for _ in 0..ATTEMPTS_MAX {
+        while now.0 < SILENT_TIMEOUTS_MAX * PATIENCE.timeout.0 {
             assert!(matches!(catch_up.poll(now), Some(Ask::Get { .. })));
             now = catch_up.due().unwrap();
         }

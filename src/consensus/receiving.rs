@@ -55,7 +55,12 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             return Ok(());
         }
         let Incoming { from, to, contents, .. } = incoming;
-        self.paths.note_length(from.host, message.len());
+        // Aeron carries all other messages in small packets, however long they are.
+        if let Contents::Body(Body::Frame { .. } | Body::Part { .. }) | Contents::Carried(_) =
+            contents
+        {
+            self.paths.note_length(from.host, message.len());
+        }
         match contents {
             Contents::Body(Body::Raft(_) | Body::Frame { .. })
             | Contents::Carried(_)
