@@ -32,6 +32,11 @@ pub(super) fn connection(config: &Config) -> Option<Finding> {
     let remedy = "order_entry.allow and the access file must let this host in: FIX and API enter \
                   their orders from it";
     let (level, text, remedy) = match try_entry(config, address) {
+        Ok(()) if address != entry.listen && entry.backend == Backend::Dpdk => {
+            let untried =
+                format!("the DPDK port at {} can only be tried from outside", entry.listen);
+            (Level::Ok, format!("order entry at {address} lets this host in; {untried}"), None)
+        }
         Ok(()) => (Level::Ok, format!("order entry at {address} lets this host in"), None),
         Err(why) => (Level::Failed, format!("order entry at {address}: {why}"), Some(remedy)),
     };

@@ -324,6 +324,17 @@ impl Venue {
         }
     }
 
+    /// Where a kernel socket finds that the venue serves. It may have no way to a DPDK port, but
+    /// FIX and API have the service address.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn probes(&self) -> Vec<SocketAddrV4> {
+        let entry = self.public(Endpoint::OrderEntry);
+        let others = [Endpoint::Fix, Endpoint::Api].map(|at| self.public(at)).into_iter();
+        let others = others.filter(|at| Some(*at.ip()) == self.address && at.ip() != entry.ip());
+        others.chain([entry]).collect()
+    }
+
     /// The certificates and private keys that the node's file names. Each host needs them.
     #[must_use]
     pub fn files(&self) -> Vec<&Path> {

@@ -11,7 +11,6 @@ use std::time::Duration;
 use std::{io, thread};
 
 use rialto_config::Config;
-use rialto_config::venue::Endpoint;
 use rialto_protocol::types::Nanos;
 
 /// The address is on a network of this host.
@@ -27,7 +26,7 @@ const FRESH: Nanos = Nanos::from_secs(2);
 /// The guard of a service address.
 #[derive(Debug, Default)]
 pub(crate) struct AddressCheck {
-    address: Option<SocketAddr>,
+    addresses: Vec<SocketAddr>,
     /// Shared with a thread that connects until nothing answers, or this is dropped.
     has_answered: Arc<AtomicBool>,
     /// Since when the address has answered while this cluster's leader served nobody.
@@ -43,21 +42,26 @@ pub(crate) struct AddressCheck {
 impl AddressCheck {
     pub(super) fn start(config: &Config) -> io::Result<Self> {
         let venue = config.venue().filter(|it| it.address.is_some() && config.service().is_some());
-        let address = venue.map(|venue| SocketAddr::from(venue.public(Endpoint::OrderEntry)));
-        let mut check = Self { address, ..Self::default() };
+        let addresses = venue.iter().flat_map(|it| it.probes()).map(SocketAddr::from).collect();
+        let mut check = Self { addresses, ..Self::default() };
         check.ask()?;
         // On loopback a paused leader answers for ever, and nobody can take an address in use.
-        check.address = address.filter(|address| !address.ip().is_loopback());
+        check.addresses.retain(|address| !address.ip().is_loopback());
         Ok(check)
     }
 
     fn ask(&mut self) -> io::Result<()> {
-        let Some(address) = self.address else { return Ok(()) };
+        if self.addresses.is_empty() {
+            return Ok(());
+        }
+        let addresses = self.addresses.clone();
         self.has_answered = Arc::default();
         let is_taken = Arc::clone(&self.has_answered);
         thread::Builder::new().name("address-check".to_owned()).spawn(move || {
             while Arc::strong_count(&is_taken) > 1
-                && TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).is_ok()
+                && addresses
+                    .iter()
+                    .any(|at| TcpStream::connect_timeout(at, CONNECT_TIMEOUT).is_ok())
             {
                 is_taken.store(true, Ordering::Relaxed);
                 thread::sleep(INTERVAL);
@@ -121,7 +125,8 @@ mod tests {
         for (served, elected, expected) in
             [(&[1, 9][..], 12, true), (&[1, 9], 19, false), (&[1, 60], 61, false)]
         {
-            let mut check = AddressCheck { address: stranger.local_addr().ok(), ..<_>::default() };
+            let mut check =
+                AddressCheck { addresses: vec![stranger.local_addr().unwrap()], ..<_>::default() };
             for at in served {
                 check.note_served(Nanos::from_secs(*at));
             }

@@ -1,12 +1,13 @@
 //! Refuses a restore beside a venue that still runs: two of them would trade the same accounts.
 
+use std::io::ErrorKind;
 use std::net::{SocketAddrV4, TcpStream};
 use std::path::Path;
 use std::time::Duration;
 
 use rialto_config::Config;
 use rialto_config::secrets::load_cluster_key;
-use rialto_config::venue::{Endpoint, Host};
+use rialto_config::venue::{Host, Venue};
 use rialto_node::answering_host;
 
 use crate::Failure;
@@ -27,8 +28,8 @@ pub(super) fn check_lost(config: &Config) -> Result<(), Failure> {
 
 /// Fails if a program takes orders at the address of `config`.
 pub(super) fn check_address(config: &Config) -> Result<(), Failure> {
-    let entry = config.venue().map(|venue| venue.public(Endpoint::OrderEntry));
-    entry.map_or(Ok(()), |address| check_silent("order entry", address))
+    let mut probes = config.venue().into_iter().flat_map(Venue::probes);
+    probes.try_for_each(|address| check_silent("order entry", address))
 }
 
 /// Fails if the venue of these files still answers. If `new` has other hosts, it tries the links,
@@ -54,7 +55,12 @@ pub(super) fn check_former(
 }
 
 fn check_silent(what: &str, address: SocketAddrV4) -> Result<(), Failure> {
-    if TcpStream::connect_timeout(&address.into(), CONNECT_TIMEOUT).is_err() {
+    if let Err(error) = TcpStream::connect_timeout(&address.into(), CONNECT_TIMEOUT) {
+        if error.kind() == ErrorKind::NetworkUnreachable {
+            println!(
+                "This host has no route to {what} at {address}: make sure that it is stopped."
+            );
+        }
         return Ok(());
     }
     Err(format!(

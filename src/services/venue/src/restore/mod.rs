@@ -13,7 +13,7 @@ use std::{fs, io};
 
 use clap::ArgGroup;
 use rialto_admin::units::show_moment;
-use rialto_config::{Config, locate};
+use rialto_config::{Backend, Config, locate};
 use rialto_control_plane::init::{Place, Plan};
 use rialto_control_plane::membership::token;
 use rialto_event_store::ControlFile;
@@ -225,6 +225,12 @@ fn tell(config: &Config, restored: &Restored, start: &str) {
     println!("All orders are canceled, and the market is halted.{}", day.unwrap_or_default());
     if let Some(service) = config.service() {
         println!("Order entry is at {}.", service.order_entry.listen);
+        if service.order_entry.backend == Backend::Dpdk {
+            println!(
+                "That is the DPDK port's address, which a restore does not move. At another site, \
+                 change\n[order_entry] and [dpdk] in node.toml before the other hosts join."
+            );
+        }
         let allow: Vec<_> = service.order_entry.allow.iter().map(ToString::to_string).collect();
         println!(
             "Brokers may connect from {} (order_entry.allow).\nAll others are shut out, and so are \
