@@ -19,6 +19,9 @@ use crate::Passed;
 /// Name of the manifest's file.
 pub const MANIFEST: &str = "manifest.json";
 
+/// The directory at the top of a file system that only root may enter.
+pub const LOST: &str = "lost+found";
+
 /// The name of the reporter's file, in the directory of the logs.
 pub const REPORTED_FILE: &str = "reported";
 
@@ -114,8 +117,8 @@ pub fn manifests(archive: &Path) -> Result<Vec<(PathBuf, Vec<u8>)>, Unreadable> 
     let mut found = Vec::new();
     for entry in fs::read_dir(archive).map_err(failed)? {
         let entry = entry.map_err(failed)?;
-        if entry.file_name().to_string_lossy().starts_with('.') {
-            // An unfinished day, which gets its final name last.
+        if entry.file_name().to_string_lossy().starts_with('.') || entry.file_name() == LOST {
+            // An unfinished day gets its final name last.
             continue;
         }
         let path = entry.path().join(MANIFEST);

@@ -100,15 +100,18 @@ fn is_of(part: &Part, log: &mut Reader) -> Result<bool, StoreError> {
 
 /// The manifest of the last archived day in `directory`.
 fn newest(directory: &Path) -> Result<Option<(PathBuf, Summary)>, ArchiveSignError> {
-    let files = match manifests(directory) {
+    let mut files = match manifests(directory) {
         Ok(files) => files,
         Err((_, error)) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err((path, source)) => return Err(ArchiveSignError::Io { path, source }),
     };
     let mut days = Vec::new();
-    for (path, file) in files {
+    files.sort();
+    for (path, file) in files.into_iter().rev() {
         match Sealed::<Summary>::parse(&file).and_then(|sealed| sealed.checked(&file)) {
             Ok(summary) => days.push((path, summary)),
+            // Names rise with the days, and a later day proves that this one was archived.
+            Err(_) if !days.is_empty() => {}
             Err(what) => return Err(ArchiveSignError::Manifest { path, what }),
         }
     }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, thread};
 
+use rialto_event_store::manifest::LOST;
 use rialto_event_store::{Cursor, LogWalk, Place, Reader, WalkStart};
 use rialto_protocol::types::event::LogEvent;
 use rialto_runtime::sys::file::{DirectoryLock, create_directory, sync_directory};
@@ -231,7 +232,7 @@ fn first_day_end(
 /// Prefix of the directory of an incomplete archive.
 const PARTIAL: &str = ".partial-";
 /// The directory of [`archive_next`], which writes without the lock.
-const OPEN: &str = ".open";
+pub(crate) const OPEN: &str = ".open";
 const LOCK_RETRY: Duration = Duration::from_millis(100);
 
 /// Completes an archive: writes the manifest, and renames the directory.
@@ -257,8 +258,10 @@ fn remove_unfinished(directory: &Path) -> Result<(), ArchiveError> {
 /// The newest archive in `directory`.
 fn newest(directory: &Path) -> Result<Option<(PathBuf, Manifest)>, ArchiveError> {
     let mut newest: Option<(PathBuf, Manifest)> = None;
-    for path in entries(directory)?.into_iter().filter(|path| !path.ends_with(OPEN)) {
-        let Some(manifest) = Manifest::read(&path)? else { continue };
+    for path in entries(directory)?.into_iter().rev().filter(|path| !path.ends_with(OPEN)) {
+        // Names rise with the days. The damage of an older one is for `verify` to report.
+        let read = Manifest::read(&path).or_else(|why| newest.as_ref().map(|_| None).ok_or(why));
+        let Some(manifest) = read? else { continue };
         let is_newer = newest.as_ref().is_none_or(|(_, other)| {
             (manifest.events.last_sequence, &manifest.session)
                 > (other.events.last_sequence, &other.session)
@@ -276,7 +279,7 @@ pub(crate) fn entries(directory: &Path) -> Result<Vec<PathBuf>, ArchiveError> {
     let mut paths = Vec::new();
     for entry in listed {
         let path = entry.map_err(ArchiveError::io("list", directory))?.path();
-        if path.is_dir() {
+        if path.is_dir() && !path.ends_with(LOST) {
             paths.push(path);
         }
     }
