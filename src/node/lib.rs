@@ -277,7 +277,8 @@ impl Node {
         let mut health = Health::new(config, (fitness, day_open), &mut booted.counters)?;
         let upkeep = UpkeepCounters::new(config, &mut health, &mut booted.counters);
         let ties = (Reload::new(&mut booted, &upkeep), Addresses::open(config)?);
-        let supervisor = Supervisor::new(config, &mut booted.counters);
+        let mut supervisor = Supervisor::new(config, &mut booted.counters);
+        supervisor.hanging.extend(upkeep.services.hanging());
         let served = booted.counters.block("node", &["ready"]);
         let placement = config.placement();
         let placed_threads = in_order_of_stopping(placement);

@@ -94,6 +94,12 @@ impl Venue {
         all.into_iter().filter_map(|(key, text)| Some((key, ServerUrl::parse(text?).transpose()?)))
     }
 
+    /// The files of `sslrootcert`.
+    #[doc(hidden)]
+    pub fn root_certificates(&self) -> impl Iterator<Item = PathBuf> {
+        self.servers().filter_map(|(_, url)| url.ok()?.root_certificate)
+    }
+
     /// Checks the URLs without a connection. A node trades without its databases, so its start does
     /// not depend on this.
     ///

@@ -13,6 +13,7 @@ mod venue;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use rialto_config::Config;
 use rialto_config::venue::Program;
@@ -20,6 +21,7 @@ use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
 use rialto_runtime::log::warn;
 
+use self::process::Signs;
 pub use self::process::{Companion, CompanionCounters, StartCompanion, WatchCounters};
 use self::venue::{Starter, line};
 
@@ -35,6 +37,8 @@ pub struct Supervisor {
     /// Only a venue has one.
     starter: Option<Arc<Starter>>,
     running: Vec<(Program, Companion)>,
+    /// For each server, a flag that the node sets while its probes get no answer.
+    pub hanging: Vec<(Program, Arc<AtomicBool>)>,
 }
 
 impl Supervisor {
@@ -52,14 +56,20 @@ impl Supervisor {
             let names = [CompanionCounters::NAMES, WatchCounters::NAMES];
             (program, names.map(|names| file.block(&name, names)))
         });
-        Self { counters: counters.collect(), unconfined, starter: None, running: Vec::new() }
+        Self {
+            counters: counters.collect(),
+            unconfined,
+            starter: None,
+            running: Vec::new(),
+            hanging: Vec::new(),
+        }
     }
 
     /// Starts the programs of `config`, which was read from `path`.
     pub fn start(&mut self, config: &Config, path: &Path) {
         if config.venue().is_none() {
             for program in separate::programs(config, path) {
-                self.supervise(program.kind, Box::new(move || program.start()));
+                self.supervise(config, program.kind, Box::new(move || program.start()));
             }
             return;
         }
@@ -69,12 +79,7 @@ impl Supervisor {
         };
         for program in starter.programs() {
             let starter = Arc::clone(&starter);
-            self.supervise(program, Box::new(move || starter.start(program)));
-        }
-        for (program, companion) in &self.running {
-            if matches!(program, Program::Fix | Program::Api | Program::Desk) {
-                companion.set_probed();
-            }
+            self.supervise(config, program, Box::new(move || starter.start(program)));
         }
         if !self.running.is_empty() && !confined::has_landlock() {
             warn!(
@@ -87,12 +92,15 @@ impl Supervisor {
         self.starter = Some(starter);
     }
 
-    fn supervise(&mut self, program: Program, start: StartCompanion) {
+    fn supervise(&mut self, config: &Config, program: Program, start: StartCompanion) {
         let (name, ..) = line(program);
         let at = self.counters.iter().position(|(known, _)| *known == program);
         let none = || [(); 2].map(|()| CounterBlock::none());
         let counters = at.map_or_else(none, |at| self.counters.swap_remove(at).1);
-        match Companion::watched(name, start, counters) {
+        let hangs = self.hanging.iter().find(|it| it.0 == program).map(|it| Arc::clone(&it.1));
+        let files = config.venue().map(|venue| rights::database_files(program, venue));
+        let signs = Signs { hangs, files: files.unwrap_or_default() };
+        match Companion::watched(name, start, counters, signs) {
             Ok(companion) => self.running.push((program, companion)),
             Err(error) => warn!(%error, "cannot start the {name}"),
         }

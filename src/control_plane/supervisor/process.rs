@@ -5,7 +5,9 @@
 
 use std::io;
 use std::os::fd::AsFd as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -36,6 +38,8 @@ const FAILING_AFTER: u32 = 3;
 const RECOVERED_AFTER: Duration = Duration::from_secs(3);
 /// A process that is paused for this long counts as failing too.
 const PAUSED_SECONDS: u32 = 10;
+/// A process that has hung for this long is killed. By then a cluster has moved the lead.
+const HUNG_SECONDS: u32 = 30;
 /// SIGHUP waits until the process has run this long.
 const HANG_UP_AFTER: Duration = Duration::from_secs(1);
 /// How long the process may take to stop in order. It loses nothing if it is killed instead.
@@ -72,7 +76,22 @@ struct Flags {
     stop: StopFlag,
     failing: Arc<AtomicBool>,
     hangs_up: Arc<AtomicBool>,
-    is_probed: Arc<AtomicBool>,
+    signs: Signs,
+}
+
+/// What tells that a process must start again, besides its end.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Signs {
+    /// Set while a server leaves the node's probes unanswered.
+    pub(super) hangs: Option<Arc<AtomicBool>>,
+    /// Landlock knows a file by its inode, so the process cannot read a replacement of these.
+    pub(super) files: Vec<PathBuf>,
+}
+
+impl Signs {
+    fn inodes(&self) -> Vec<Option<u64>> {
+        self.files.iter().map(|file| Some(file.metadata().ok()?.ino())).collect()
+    }
 }
 
 impl Companion {
@@ -85,7 +104,7 @@ impl Companion {
         start: StartCompanion,
         published: CounterBlock,
     ) -> io::Result<Self> {
-        Self::watched(name, start, [published, CounterBlock::none()])
+        Self::watched(name, start, [published, CounterBlock::none()], Signs::default())
     }
 
     /// As [`Companion::start`]. The second block gets the [`WatchCounters`].
@@ -93,8 +112,9 @@ impl Companion {
         name: &'static str,
         start: StartCompanion,
         published: [CounterBlock; 2],
+        signs: Signs,
     ) -> io::Result<Self> {
-        let flags = Flags::default();
+        let flags = Flags { signs, ..Flags::default() };
         let shared = flags.clone();
         let thread = thread::Builder::new()
             .name(name.chars().take(THREAD_NAME_MAX).collect())
@@ -106,11 +126,6 @@ impl Companion {
     #[must_use]
     pub fn failing(&self) -> Arc<AtomicBool> {
         Arc::clone(&self.flags.failing)
-    }
-
-    /// Leaves it to the node's probes to notice that this server is paused.
-    pub(super) fn set_probed(&self) {
-        self.flags.is_probed.store(true, Ordering::Relaxed);
     }
 
     /// Makes the thread send SIGHUP to the process.
@@ -178,26 +193,35 @@ fn supervise(
     }
 }
 
-/// Waits until the process ends, and returns its exit status. `None` if the node stops.
+/// Waits until the process ends, or must start again, and returns why. `None` if the node stops.
 fn watch(
     name: &str,
     mut child: Child,
     flags: &Flags,
     tell: &mut impl FnMut(bool, u64),
 ) -> io::Result<Option<String>> {
-    let Flags { stop, hangs_up, is_probed, .. } = flags;
+    let Flags { stop, hangs_up, signs, .. } = flags;
     info!(pid = child.id(), "started the {name}");
     let begun = Instant::now();
     let (mut check_at, mut activity) = (RECOVERED_AFTER, Activity::default());
-    while !stop.is_set() {
+    let (inodes, mut hung, mut why) = (signs.inodes(), 0, None);
+    while !stop.is_set() && why.is_none() {
         if begun.elapsed() >= check_at {
             check_at = begun.elapsed() + Duration::from_secs(1);
             activity.look(child.id());
-            let paused = if is_probed.load(Ordering::Relaxed) { 0 } else { activity.paused };
+            let paused = if signs.hangs.is_some() { 0 } else { activity.paused };
             if paused == PAUSED_SECONDS {
-                warn!(companion = name, "a companion hangs: kill it, and it restarts");
+                warn!(companion = name, "a companion hangs, and is restarted if that lasts");
             }
             tell(paused >= PAUSED_SECONDS, activity.still);
+            let is_mute = signs.hangs.as_ref().is_some_and(|it| it.load(Ordering::Relaxed));
+            let hangs = (is_mute || paused >= PAUSED_SECONDS) && !activity.is_busy;
+            hung = if hangs { hung + 1 } else { 0 };
+            if hung >= HUNG_SECONDS {
+                why = Some("it hangs".to_owned());
+            } else if signs.inodes() != inodes {
+                why = Some("a file that it needs to reach its database was replaced".to_owned());
+            }
         }
         // A process that has just been started has not set the signal aside yet.
         if begun.elapsed() >= HANG_UP_AFTER && hangs_up.swap(false, Ordering::Relaxed) {
@@ -218,7 +242,7 @@ fn watch(
         }
         thread::sleep(POLL_INTERVAL);
     }
-    Ok(None)
+    Ok(why.filter(|_| !stop.is_set()))
 }
 
 /// The state of a process's main thread, from `/proc`.
@@ -229,6 +253,8 @@ struct Activity {
     paused: u32,
     /// Looks in a row since which it has slept. Waiting for a core does not count.
     still: u64,
+    /// Whether it computes or reads, as a server does that replays the log, or is being debugged.
+    is_busy: bool,
 }
 
 impl Activity {
@@ -238,6 +264,7 @@ impl Activity {
         let state = field("State:").unwrap_or("R");
         let switches = field("voluntary_ctxt_switches:").unwrap_or_default();
         self.paused = if state.starts_with(['T', 't']) { self.paused + 1 } else { 0 };
+        self.is_busy = state.starts_with(['R', 'D', 't']);
         let has_run = state.starts_with('R') || switches != self.switches;
         self.still = if has_run { 0 } else { self.still + 1 };
         switches.clone_into(&mut self.switches);

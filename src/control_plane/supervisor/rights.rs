@@ -55,6 +55,18 @@ fn file_of(database: &str) -> Option<&Path> {
     (!database.contains("://")).then(|| Path::new(database))
 }
 
+/// The single files by which a companion finds and trusts a database server.
+pub(super) fn database_files(program: Program, venue: &Venue) -> Vec<PathBuf> {
+    let connects = matches!(program, Program::Api | Program::Desk | Program::Reporter);
+    if !connects || venue.servers().next().is_none() {
+        return Vec::new();
+    }
+    let names = ["/etc/hosts", "/etc/resolv.conf", "/etc/nsswitch.conf"].map(PathBuf::from);
+    // The files of systemd's resolver are covered with their directory.
+    let names = names.into_iter().filter(|file| !real(file).starts_with("/run/systemd/resolve"));
+    names.chain(venue.root_certificates()).collect()
+}
+
 impl Rights {
     /// Also makes the directories that get a rule: Landlock needs them to exist. `path` is the
     /// node's file, and `programs` the directory of the companions.
@@ -80,7 +92,7 @@ impl Rights {
         rights.folder(logs, false)?;
         rights.folder(&venue.archive, matches!(program, Program::Days | Program::Link))?;
         rights.folder(&venue.state(program), true)?;
-        rights.read.extend(venue.servers().filter_map(|(_, url)| url.ok()?.root_certificate));
+        rights.read.extend(venue.root_certificates());
         let reports = file_of(&venue.reporter.database);
         let applications = venue.applications.as_deref().and_then(file_of);
         match program {

@@ -61,8 +61,8 @@ impl Services {
     }
 
     /// For each server, a flag that is set while it hangs.
-    pub(super) fn hanging(&self) -> impl Iterator<Item = Arc<AtomicBool>> {
-        self.probes.iter().map(|probe| Arc::clone(&probe.hangs))
+    pub(crate) fn hanging(&self) -> impl Iterator<Item = (Program, Arc<AtomicBool>)> {
+        self.probes.iter().map(|probe| (probe.program, Arc::clone(&probe.hangs)))
     }
 
     /// One round.
@@ -104,7 +104,10 @@ impl Probe {
         self.rounds = if self.is_answered() { 0 } else { self.rounds.saturating_add(1) };
         let hangs = self.rounds >= PROBE_EVERY + HUNG_ROUNDS;
         if hangs && !self.hangs.load(Ordering::Relaxed) {
-            warn!(companion = self.program.name(), "a companion hangs: kill it, and it restarts");
+            warn!(
+                companion = self.program.name(),
+                "a companion hangs, and is restarted if that lasts"
+            );
         }
         self.hangs.store(hangs, Ordering::Relaxed);
     }

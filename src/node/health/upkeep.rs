@@ -35,7 +35,7 @@ pub(crate) struct UpkeepCounters {
     archive: Option<(PathBuf, CounterBlock)>,
     /// With the files that API server and FIX gateway would read if they were restarted.
     certificates: Option<(Vec<PathBuf>, CounterBlock)>,
-    services: Services,
+    pub(crate) services: Services,
     pub(crate) renewed: RenewedCertificate,
 }
 
@@ -69,7 +69,7 @@ impl UpkeepCounters {
         let services = venue
             .map(|venue| Services::new(venue, config.cluster().is_some(), counters))
             .unwrap_or_default();
-        health.companions.extend(services.hanging());
+        health.companions.extend(services.hanging().map(|(_, hangs)| hangs));
         let mut block = |names| counters.block("health", names);
         let every = config.snapshots().every_commands;
         let snapshots = Snapshots::new(&config.snapshots().directory);

@@ -94,3 +94,31 @@ fn the_doctor_logs_in_without_a_trace_and_notices_a_paused_calendar() {
     says("in order? yes");
     assert_eq!(venue.counter(1, "order_entry.logins_rejected").unwrap(), rejected.unwrap());
 }
+
+#[test]
+fn a_companion_starts_again_when_the_certificate_of_its_database_is_replaced() {
+    let mut venue = Venue::prepare(&VenuePlan::new(1).only(&[Program::Api]));
+    let [root, new] = ["root.pem", "new.pem"].map(|name| venue.folder.file(name));
+    for file in [&root, &new] {
+        std::fs::write(file, include_str!("../../../../../tests/tls/certificate.pem")).unwrap();
+    }
+    let url = format!("postgres://me@{}:19099/past?sslrootcert={root}", venue.ip(1));
+    venue.configure(1, &format!("reporter.database = '{url}'"));
+    venue.open(1, &[]).unwrap();
+    eventually("it serves", || venue.log_text(1).contains("ready http"));
+    std::fs::rename(new, root).unwrap();
+    eventually("it serves again", || venue.log_text(1).matches("ready http").count() == 2);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_companion_that_hangs_is_restarted() {
+        let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Api]));
+        eventually("it serves", || venue.log_text(1).contains("ready http"));
+        signal(venue.companion(1, Program::Api), "STOP");
+        eventually("it is noticed", || venue.log_text(1).contains("a companion hangs"));
+        eventually("it serves again", || venue.log_text(1).matches("ready http").count() == 2);
+    }
+}
