@@ -72,6 +72,9 @@ fn files(started: &Config, path: &Path) -> io::Result<Files> {
     for path in config.venue().iter().flat_map(|venue| venue.files()) {
         files.named.insert(path.to_owned(), read(path)?);
     }
+    for path in config.venue().iter().flat_map(|venue| venue.root_certificates()) {
+        files.named.extend(if_there(read(&path))?.map(|text| (path, text)));
+    }
     Ok(files)
 }
 

@@ -322,7 +322,13 @@ fn postgres_text(error: &postgres::Error) -> String {
     let Some(database) = error.as_db_error() else {
         let cause = std::error::Error::source(error).map(|cause| format!(": {cause}"));
         let cause = cause.unwrap_or_default();
-        return format!("{error}{cause}; check that the server runs, and its address");
+        let remedy = if cause.contains("certificate") {
+            "the server's certificate needs its host in subjectAltName, basicConstraints CA:FALSE, \
+             and itself or its authority in the file of sslrootcert"
+        } else {
+            "check that the server runs, and its address"
+        };
+        return format!("{error}{cause}; {remedy}");
     };
     let remedy = match *database.code() {
         SqlState::INVALID_PASSWORD | SqlState::INVALID_AUTHORIZATION_SPECIFICATION => {

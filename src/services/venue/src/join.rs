@@ -152,7 +152,9 @@ fn install(place: &Place, host: u32, files: &Files) -> Result<(), Failure> {
         let access = config.service().and_then(|it| it.order_entry.access_file.as_deref());
         texts.extend(access.zip(files.access.as_ref()));
         // A certificate that is there already may be this host's own.
-        let named = config.venue().into_iter().flat_map(Venue::files).filter(|path| !path.exists());
+        let roots: Vec<_> = config.venue().into_iter().flat_map(Venue::root_certificates).collect();
+        let named = config.venue().into_iter().flat_map(Venue::files);
+        let named = named.chain(roots.iter().map(AsRef::as_ref)).filter(|path| !path.exists());
         texts.extend(named.filter_map(|path| Some((path, files.named.get(path)?))));
         for (path, text) in texts {
             write_private(path, text.as_bytes())?;

@@ -132,6 +132,8 @@ fn keys_of(config: &Config) -> Result<Vec<u8>, Failure> {
     let key_file = &config.control().cluster_key_file;
     load_cluster_key(key_file)?;
     let files = config.venue().map(Venue::files).unwrap_or_default().into_iter();
+    let roots: Vec<_> = config.venue().into_iter().flat_map(Venue::root_certificates).collect();
+    let files = files.chain(roots.iter().filter(|path| path.exists()).map(AsRef::as_ref));
     let files = files.map(|path| Ok((path.to_owned(), text(path)?)));
     let keys = Keys { cluster_key: text(key_file)?, files: files.collect::<Result<_, Failure>>()? };
     Ok(serde_json::to_vec_pretty(&keys)?)

@@ -114,7 +114,9 @@ impl Backup<'_> {
 
     /// Writes the cluster key, and the missing certificates that this configuration names.
     pub(super) fn unpack_keys(&self, config: &Config, made: &mut Made) -> Result<(), Failure> {
-        let named = config.venue().map(Venue::files).unwrap_or_default();
+        let roots: Vec<_> = config.venue().into_iter().flat_map(Venue::root_certificates).collect();
+        let mut named = config.venue().map(Venue::files).unwrap_or_default();
+        named.extend(roots.iter().map(PathBuf::as_path));
         let secrets = named.into_iter().filter_map(|path| Some((path, self.keys.files.get(path)?)));
         let key = (config.control().cluster_key_file.as_path(), &self.keys.cluster_key);
         for (path, text) in secrets.chain([key]).filter(|(path, _)| !path.exists()) {
