@@ -113,6 +113,7 @@ pub(super) fn run_to_end(
     beginning: Option<&Beginning<'_>>,
 ) -> Result<(), CliError> {
     files::keep_private(config);
+    let _given_back_at_the_end = files::Borrowed::of(config);
     if !config.prefaults() {
         memory::spare();
     }

@@ -4,6 +4,7 @@ use std::fs::{self, OpenOptions, Permissions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, lchown};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use rialto_config::Config;
 use rialto_config::venue::Program;
@@ -79,6 +80,36 @@ pub fn keep_private(config: &Config) {
             && let Err(error) = fs::set_permissions(&folder, Permissions::from_mode(mode & !0o007))
         {
             warn!(%error, folder = %folder.display(), "other users can enter it: run chmod o-rwx");
+        }
+    }
+}
+
+/// While this lives, root works in a venue that belongs to the user of its service. Dropping it
+/// gives that user the files that root has made, which would lock the service out.
+#[derive(Debug)]
+pub struct Borrowed(Command);
+
+impl Borrowed {
+    /// `None` unless this process is root's, and the control directory another user's.
+    #[must_use]
+    pub fn of(config: &Config) -> Option<Self> {
+        let control = &config.control().directory;
+        let (own, owner) = (fs::metadata("/proc/self").ok()?, fs::metadata(control).ok()?);
+        let mut chown = Command::new("chown");
+        chown.args(["-hR", "--from=+0", &format!("+{}:+{}", owner.uid(), owner.gid()), "--"]);
+        let venue = config.venue().into_iter().flat_map(|it| [&it.directory, &it.archive]);
+        let folders = [control, &config.logs().directory, &config.snapshots().directory];
+        // The service can write its settings, so they must not give it a directory of root's.
+        let is_owners = |path: &PathBuf| fs::metadata(path).is_ok_and(|it| it.uid() == owner.uid());
+        chown.args(venue.chain(folders).flat_map(fs::canonicalize).filter(is_owners));
+        (own.uid() == 0 && owner.uid() != 0).then(|| Self(chown))
+    }
+}
+
+impl Drop for Borrowed {
+    fn drop(&mut self) {
+        if !self.0.status().is_ok_and(|status| status.success()) {
+            warn!(command = ?self.0, "files of root may lock the service out: repeat this command");
         }
     }
 }

@@ -14,6 +14,7 @@ use std::{fs, io};
 use clap::ArgGroup;
 use rialto_admin::units::show_moment;
 use rialto_config::{Backend, Config, locate};
+use rialto_control_plane::files::Borrowed;
 use rialto_control_plane::init::{Place, Plan};
 use rialto_control_plane::membership::token;
 use rialto_event_store::ControlFile;
@@ -169,6 +170,7 @@ fn from_backup(args: &Args, directory: &Path) -> Result<(), Failure> {
 
 fn from_log(args: &Args, file: &Path) -> Result<(), Failure> {
     let config = Config::load_serving(file)?;
+    let _given_back_at_the_end = Borrowed::of(&config);
     // Fails while the node runs.
     drop(ControlFile::open(&config.control().directory.join("control"))?);
     let place = Place::of(file, &config);
