@@ -1,19 +1,16 @@
-//! Reconciles and supervises each day that has ended, in a thread of its own. In a cluster the
-//! leader does so, and another host only if the leader reports no success in time.
+//! Reconciles and supervises each day that has ended, in a thread of its own. Every host does so:
+//! each has a database of its own.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
-use std::time::{Duration, Instant};
 
 use rialto_config::venue::{Program, Venue};
-use rialto_control_plane::Role;
 use rialto_reporter::{
     DueDay, Filter, Location, Reconciled, ReportError, Reports, Supervision, due_days,
     reconcile_due_with_archive,
 };
-use rialto_runtime::counters::CounterReader;
 use rialto_runtime::sys::process::give_way;
 
 use super::{now, say};
@@ -34,10 +31,6 @@ pub(crate) struct Auditor {
 
 /// Differences of a day that are logged.
 const SAID_MAX: u64 = 20;
-/// How long a follower waits for the leader's result: this, and more for each event of the day.
-const LEADERS_TURN: Duration = Duration::from_secs(20);
-const EVENT_MICROS: u64 = 20;
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Auditor {
     pub(crate) fn new(
@@ -79,20 +72,8 @@ impl Auditor {
                     say(&format!("cannot reconcile: {error}"));
                     Vec::new()
                 });
-                // A host that catches up on several days reconciles the earlier ones itself.
-                let newest = days.last().map(DueDay::number);
                 for day in days {
                     let end = ("reconciled_event", day.events().1);
-                    if let Some(venue) = venue.as_ref().filter(|_| Some(day.number()) == newest)
-                        && is_reconciled_elsewhere(&logs, &day)
-                        && day.record(&database, now(), Reconciled::default()).is_ok()
-                    {
-                        say("another host has reconciled the day");
-                        let status = [("reconciled_s", now().second()), end];
-                        let _ = venue.write_status(Program::Reporter, &status);
-                        let _ = tell.send(day.number());
-                        continue;
-                    }
                     // A comparison that panics has failed too, and the node must learn that.
                     let attempt = || compare(&logs, archive.as_deref(), &database, &day);
                     let compared = catch_unwind(AssertUnwindSafe(attempt));
@@ -128,22 +109,6 @@ impl Auditor {
         }
         None
     }
-}
-
-/// Waits, while this host follows, for another to reconcile the day without a difference.
-fn is_reconciled_elsewhere(logs: &Path, day: &DueDay) -> bool {
-    let (before, last) = day.events();
-    let late =
-        Instant::now() + LEADERS_TURN + Duration::from_micros((last - before) * EVENT_MICROS);
-    let Ok(node) = CounterReader::open(logs) else { return false };
-    let counter = |wanted: &str| node.counters().find(|(name, _)| *name == wanted).map(|it| it.1);
-    while counter("replica.reconciled_event") != Some(last) {
-        if Role::of(counter).leads() || Instant::now() > late {
-            return false;
-        }
-        thread::sleep(POLL_INTERVAL);
-    }
-    true
 }
 
 /// Counts and logs the alerts of a day's date.
