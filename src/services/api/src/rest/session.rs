@@ -61,7 +61,13 @@ pub(crate) async fn sign_out(
     if let Some(session) = cookie(&headers).map(str::to_owned) {
         store(&app, move |sessions| sessions.sign_out(&session)).await?;
     }
-    Ok((StatusCode::NO_CONTENT, [(SET_COOKIE, set_cookie(None, app.is_secure))]))
+    Ok((StatusCode::NO_CONTENT, [(SET_COOKIE, set_cookie(None, is_secure(&app, &headers)))]))
+}
+
+/// Whether the client uses HTTPS, perhaps up to a proxy. One that lies only loses its own cookie.
+fn is_secure(app: &App, headers: &HeaderMap) -> bool {
+    let says = |name| headers.get(name).is_some_and(|it| it.as_bytes().starts_with(b"https"));
+    app.is_secure || says("origin") || says("x-forwarded-proto")
 }
 
 #[derive(Debug, Deserialize)]
@@ -90,7 +96,8 @@ pub(crate) async fn sign_in(
     }
     match redeem(&app, &token, &headers).await {
         Ok(session) => {
-            let cookie = session.map(|it| (SET_COOKIE, set_cookie(Some(&it), app.is_secure)));
+            let cookie =
+                session.map(|it| (SET_COOKIE, set_cookie(Some(&it), is_secure(&app, &headers))));
             (AppendHeaders(cookie), Redirect::to("/")).into_response()
         }
         Err(error) if is_browser => {
