@@ -21,6 +21,7 @@
 #include <rte_mbuf.h>
 #include <rte_mbuf_dyn.h>
 #include <rte_mempool.h>
+#include <rte_timer.h>
 #include <rte_version.h>
 
 #include "shim.h"
@@ -537,6 +538,10 @@ int rialto_port_link(uint16_t port, int asks_kernel, uint32_t *mbps)
 	struct ifreq request;
 	int result = rte_eth_link_get_nowait(port, &link);
 
+	/* ENA's watchdog, which asks for a reset, is a timer of the lcore that started the port.
+	 * Without such a driver the timer library is not set up, and the call does nothing. */
+	if (rte_lcore_id() != LCORE_ID_ANY)
+		rte_timer_manage();
 	*mbps = 0;
 	if (result < 0)
 		return result;
