@@ -1,10 +1,11 @@
 //! The engine's agent: reads committed command frames and writes event frames. It is the only part
 //! of the engine that accesses the logs.
 
+use std::cell::Cell;
 use std::fmt;
 use std::sync::Arc;
 
-use rialto_event_store::{Reader, StoreError, Writer};
+use rialto_event_store::{Frame, Reader, StoreError, Writer};
 use rialto_protocol::types::command::{CommandHeader, StateHash};
 use rialto_protocol::types::{FrameHeader, FrameSink, Line, Nanos, Position, Record as _};
 use rialto_runtime::agent::{Agent, AgentError, Alarm, Progress, Step, Tracer, WorkResult};
@@ -16,6 +17,22 @@ use super::{ApplyError, CommandError, Engine, StateSample};
 
 /// The most command frames that one duty cycle applies.
 const FRAMES_PER_CYCLE_MAX: usize = 8;
+
+thread_local! {
+    /// The first sequence and the number of the commands that this thread is applying.
+    static APPLYING: Cell<Option<(u64, u16)>> = const { Cell::new(None) };
+}
+
+fn apply<S: FrameSink>(
+    engine: &mut Engine,
+    frame: &Frame<'_>,
+    out: &mut S,
+) -> Result<(), ApplyError<S::Error>> {
+    APPLYING.set(Some((frame.header.first_sequence, frame.header.count)));
+    let applied = engine.apply(frame.header, frame.payload, out);
+    APPLYING.set(None);
+    applied
+}
 
 /// Called once with the engine when the node stops.
 pub type OnClose = Box<dyn FnOnce(&Engine) + Send>;
@@ -113,6 +130,14 @@ pub struct Replayed {
 }
 
 impl EngineAgent {
+    /// For a panic hook: the first sequence and the number of the commands in the frame that this
+    /// thread is applying. No participant has had an answer to any of them from this engine.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn applying() -> Option<(u64, u16)> {
+        APPLYING.get()
+    }
+
     /// Maps the pages of the tables that only orders with ids, channels or a long life use.
     #[doc(hidden)]
     pub fn prefault(&mut self) {
@@ -157,7 +182,7 @@ impl EngineAgent {
         let mut replayed = Replayed::default();
         let mut sink = Compare { existing, events: &mut agent.events, replayed: &mut replayed };
         while let Some(frame) = agent.commands.next_frame()? {
-            agent.engine.apply(frame.header, frame.payload, &mut sink)?;
+            apply(&mut agent.engine, &frame, &mut sink)?;
             sink.replayed.frames += 1;
             sink.replayed.commands += u64::from(frame.header.count);
             progress(frame.end());
@@ -269,7 +294,7 @@ impl Agent for EngineAgent {
             if self.tracer.is_in(Step::Sequenced, frame.header.index) {
                 self.tracer.reach(Step::Committed);
             }
-            self.engine.apply(frame.header, frame.payload, &mut self.events)?;
+            apply(&mut self.engine, &frame, &mut self.events)?;
             self.events.commit(self.engine.chain().end);
             self.progress.applied.set(frame.header.index);
             self.tracer.reach(Step::Applied);

@@ -357,7 +357,7 @@ pub fn has_begun(config: &Config) -> Result<bool, NodeError> {
 
 /// Whether the log has the start of a trading day. The market's commands come before it, so they
 /// are complete.
-fn holds_a_day(commands: &mut Reader) -> Result<bool, NodeError> {
+pub(super) fn holds_a_day(commands: &mut Reader) -> Result<bool, NodeError> {
     if is_late(commands) {
         // Segments are retired only after a trading day has started.
         return Ok(true);

@@ -51,6 +51,7 @@ mod unsynced;
 mod views;
 mod wiring;
 
+use std::io::{self, Write as _};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
@@ -89,7 +90,7 @@ use reload::Reload;
 #[doc(hidden)]
 pub use reload::check_certificates;
 #[doc(hidden)]
-pub use restoring::{MARKET_HALTED, Restored, begin_generation, halted_symbols};
+pub use restoring::{MARKET_HALTED, Restored, begin_generation, end_log_before, halted_symbols};
 use retention::Retention;
 pub use retention::{ArchiveSignError, Below, archived, reported};
 use rialto_config as config;
@@ -100,7 +101,7 @@ pub use rialto_control_plane::requests::Request;
 use rialto_control_plane::requests::{Handler, Queue, Task};
 pub use rialto_control_plane::supervisor::StartCompanion as StartShadow;
 use rialto_control_plane::supervisor::{Companion, CompanionCounters, Supervisor};
-use rialto_engine::Engine;
+use rialto_engine::{Engine, EngineAgent};
 pub use rialto_event_store::manifest::{REPORTED_FILE, reported_text};
 pub use rialto_event_store::venue_limits;
 use rialto_event_store::{
@@ -550,6 +551,15 @@ fn abort_on_panic() {
         let default = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |info| {
             default(info);
+            if let Some((first, count)) = EngineAgent::applying() {
+                // Not through the log, whose thread may not run again.
+                let _aborts_anyway = writeln!(
+                    io::stderr(),
+                    "rialto: the engine crashed in the frame of {count} commands from command \
+                     {first} on. If every start does, stop all hosts and run on one of them: \
+                     rialto restore --from-log --before {first}"
+                );
+            }
             error!(%info, "panic: aborting");
             std::process::abort();
         }));

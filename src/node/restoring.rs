@@ -5,13 +5,15 @@
 //! order, whichever host leads first.
 
 use std::convert::Infallible;
+use std::io;
+use std::path::PathBuf;
 
 use rialto_config::Config;
 use rialto_consensus::{Change, Members, NodeId};
 use rialto_control_plane::registry::{Expect, TRANSFERS_BLOCKED, Table};
 use rialto_engine::{ApplyError, Engine};
 use rialto_event_store::{
-    Control, ControlFile, Identity, LogKind, Options, Snapshots, Writer, is_blank_log,
+    Control, ControlFile, Identity, LogKind, Options, Reader, Snapshots, Writer, is_blank_log,
 };
 use rialto_protocol::types::command::{CommandHeader, SetPhase, TermStart};
 use rialto_protocol::types::{
@@ -22,7 +24,7 @@ use rialto_restart::{Nowhere, current_state, is_late};
 use rialto_runtime::sys::file::{boot_id, is_volatile};
 use zerocopy::FromZeros as _;
 
-use super::boot::{open_kept_events, open_log, set_aside};
+use super::boot::{holds_a_day, open_kept_events, open_log, set_aside};
 use super::data_loss::CommandLogPast;
 use super::days::{day_around, used_by_now};
 use super::exchange::{self, KEYS_BLOCKED};
@@ -138,6 +140,47 @@ pub fn begin_generation(
     log.commit(frames.chain.end);
     let session = engine.day().map(|day| day.session);
     Ok(Restored { identity, last_command: kept.time, session, blocks })
+}
+
+/// Ends the logs of a stopped node before the frame of this command, for [`begin_generation`]. The
+/// later commands are kept in a file beside the log. Returns the first of them, if there is one.
+///
+/// # Errors
+/// The node runs, or the log lacks the command. Nothing was changed.
+#[doc(hidden)]
+pub fn end_log_before(config: &Config, command: u64, now: Nanos) -> Result<Option<u64>, NodeError> {
+    let logs = config.logs();
+    let mut file = ControlFile::open(&config.control().directory.join("control"))?;
+    let mut reader = Reader::open(&logs.commands())?;
+    reader.seek_to_sequence(command)?;
+    let Some(cut) = reader.next_frame()?.map(|frame| *frame.header) else { return Ok(None) };
+    // What remains must give a state: from a snapshot, or from the first day on.
+    let snapshots = Snapshots::new(&config.snapshots().directory).newest_first()?;
+    let is_earlier =
+        |path: &&PathBuf| Snapshots::mark(path).is_ok_and(|it| it.commands.index < cut.index);
+    let (earlier, later): (Vec<_>, Vec<_>) = snapshots.iter().partition(is_earlier);
+    reader.seek(reader.beginning().end)?;
+    if earlier.is_empty()
+        && (is_late(&reader) || !holds_a_day(&mut reader)? || reader.position() > cut.start)
+    {
+        let why = format!("no market and no snapshot precede command {command}: restore a backup");
+        return Err(NodeError::Examine {
+            directory: logs.directory.clone(),
+            source: io::Error::other(why),
+        });
+    }
+    drop(reader);
+    if let Some(&state) = file.state() {
+        // `cut` gives a new session id even to a node that is started without the restore's end.
+        file.store(Control { durable: Position::FIRST, durable_sequence: 1, cut: true, ..state })?;
+    }
+    later.into_iter().try_for_each(|path| set_aside(path, now))?;
+    let options = Options::new(LogKind::Commands, logs.command_segment_bytes);
+    let options = Options { unsynced: u64::MAX, last_index: cut.index - 1, ..options };
+    let mut log = open_log(config, options)?.0;
+    log.commit(log.chain().end);
+    cut_events(config, &log, now)?;
+    Ok(Some(cut.first_sequence))
 }
 
 /// After a failure of the machine, the event log may have events of commands that are lost.

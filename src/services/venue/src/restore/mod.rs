@@ -18,7 +18,7 @@ use rialto_control_plane::files::Borrowed;
 use rialto_control_plane::init::{Place, Plan};
 use rialto_control_plane::membership::token;
 use rialto_event_store::ControlFile;
-use rialto_node::{Restored, begin_generation, confirm_date};
+use rialto_node::{Restored, begin_generation, confirm_date, end_log_before};
 use rialto_protocol::types::Date;
 use rialto_runtime::agent::real_time;
 
@@ -55,6 +55,9 @@ pub(crate) struct Args {
     /// Continue with the log of this host, whose node is stopped.
     #[arg(long, conflicts_with = "directory")]
     from_log: bool,
+    /// End that log before the frame of this command, which crashes the engine.
+    #[arg(long, value_name = "SEQUENCE", conflicts_with_all = ["backup", "release"])]
+    before: Option<u64>,
     /// The addresses of the new hosts, this one first; by default the hosts stay.
     #[arg(long, value_name = "ADDRESS,...", value_delimiter = ',', conflicts_with = "release")]
     hosts: Vec<Ipv4Addr>,
@@ -192,6 +195,15 @@ fn from_log(args: &Args, file: &Path) -> Result<(), Failure> {
     check_lost(&config)?;
     let new = plan.as_ref().map_or(&config, |plan| &plan.config);
     check_address(new)?;
+    if let Some(command) = args.before
+        && let Some(first) = end_log_before(&config, command, real_time())?
+    {
+        let kept = config.logs().commands();
+        println!(
+            "The commands from {first} on have left the log, and are kept in {}.",
+            kept.display()
+        );
+    }
     let restored = args.begin_generation(new, 0)?;
     let config = plan.map_or(Ok(config), Plan::replace)?;
     make_tokens(&config)?;

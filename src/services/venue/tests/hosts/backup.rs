@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rialto_config::venue::{Endpoint, Program};
-use rialto_event_store::Identity;
+use rialto_event_store::{Identity, LogKind, Options, Writer};
+use rialto_protocol::types::{Cause, FrameKind, Line, Nanos};
 use rialto_site::{
     Broker, Logs, Node, Outcome as _, Setup, Venue, VenuePlan, eventually, fails, must_say, rialto,
     succeeds, wait_for,
@@ -215,6 +216,34 @@ fn an_observer_takes_over_for_a_lost_site_with_other_hosts() {
     venue.await_ready(5);
     says(&venue, 5, "market show", "25.03");
     reopen(&venue, 5);
+    assert!(trade(&venue, "25.09") > session);
+}
+
+#[test]
+fn a_day_goes_on_without_the_command_that_stops_its_engine() {
+    let mut venue = Venue::start(&VenuePlan::new(1).only(&[]));
+    let session = trade(&venue, "25.03");
+    venue.stop(1);
+    // A command of no known kind stands for one that meets a defect.
+    let logs = venue.config(1).logs().clone();
+    let options = Options::new(LogKind::Commands, logs.command_segment_bytes);
+    let mut log = Writer::open(&logs.commands(), options).unwrap().0;
+    let (last, mut fatal) = (*log.chain(), Line::ZERO);
+    fatal.0[..2].copy_from_slice(&[u8::MAX, 1]);
+    let cause = Cause { index: last.index + 1, term: last.term, time: last.time.after(Nanos(1)) };
+    log.seal(FrameKind::Normal, cause, 1, &[fatal]).unwrap();
+    log.commit(log.chain().end);
+    drop(log);
+    let command = last.next_sequence.to_string();
+    venue.run(1, &["run"]).must_fail_with(&format!("command {command}"));
+
+    let restore = |command| venue.run(1, &["restore", "--from-log", "--before", command]);
+    restore("2").must_fail_with("no market");
+    restore("999999").must_fail_with("999999");
+    restore(&command).must_succeed();
+    venue.open(1, &[]).unwrap();
+    says(&venue, 1, "market show", "25.03");
+    reopen(&venue, 1);
     assert!(trade(&venue, "25.09") > session);
 }
 
