@@ -16,6 +16,7 @@ use rialto_protocol::wire::mold::{HEADER_BYTES, Request};
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::warn;
+use rialto_runtime::sys::datagrams::Asked;
 
 use super::lookup::{Lookup, Unanswered};
 
@@ -52,10 +53,8 @@ counter_set! {
     }
 }
 
-/// How long the server waits for a request before it reads the log again: the minimum while the log
-/// grows, up to the maximum while it does not.
-const TURN_MIN: Duration = Duration::from_millis(2);
-const TURN_MAX: Duration = Duration::from_millis(100);
+/// How long the server waits for a request before it reads the log unasked.
+const TURN: Duration = Duration::from_millis(50);
 /// Maximum number of frames read before the server checks for requests again.
 const FRAMES_MAX: usize = 4_096;
 /// Maximum number of datagrams taken before the server reads the log again. A flood must not keep
@@ -125,35 +124,24 @@ impl Requests {
     /// # Errors
     /// If the log cannot be read.
     pub fn run(mut self, stop: &StopFlag) -> Result<(), StoreError> {
-        let mut turn = TURN_MIN;
-        let mut datagram = [0; HEADER_BYTES + 1];
+        let (mut datagram, mut is_behind) = ([0; HEADER_BYTES + 1], true);
         while !stop.is_set() {
-            let is_behind = match self.lookup.follow(FRAMES_MAX)? {
-                0 => {
-                    turn = (turn * 2).min(TURN_MAX);
-                    false
-                }
-                frames => {
-                    turn = TURN_MIN;
-                    frames == FRAMES_MAX
-                }
-            };
-            let wait = if is_behind { Duration::from_nanos(1) } else { turn };
+            let wait = if is_behind { Duration::from_nanos(1) } else { TURN };
             if let Err(error) = rialto_runtime::sys::wait::readable(&self.socket, wait) {
                 warn!(%error, "the re-request server cannot wait for requests");
             }
+            is_behind = self.lookup.follow(FRAMES_MAX)? == FRAMES_MAX;
             for _ in 0..DATAGRAMS_MAX {
-                let Ok((size, from)) = self.socket.recv_from(&mut datagram) else { break };
-                self.take(&datagram[..size], from)?;
+                let Ok((size, asked)) = Asked::receive(&self.socket, &mut datagram) else { break };
+                self.take(&datagram[..size], asked)?;
             }
             self.publish();
         }
         Ok(())
     }
 
-    fn take(&mut self, datagram: &[u8], from: SocketAddr) -> Result<(), StoreError> {
-        let now = self.now();
-        let SocketAddr::V4(source) = from else { return Ok(()) };
+    fn take(&mut self, datagram: &[u8], asked: Asked) -> Result<(), StoreError> {
+        let (now, source) = (self.now(), asked.from);
         if !self.config.allow.iter().any(|network| network.contains(*source.ip())) {
             self.counters.denied += 1;
             return Ok(());
@@ -174,7 +162,7 @@ impl Requests {
             Ok(mut packet) => {
                 self.counters.messages += packet.next_sequence() - request.sequence;
                 self.counters.answered += 1;
-                let sent = self.socket.send_to(packet.packet(), from);
+                let sent = asked.answer(&self.socket, packet.packet());
                 drop(sent); // If it is lost, the subscriber asks again.
             }
             Err(Unanswered::Session) => self.counters.other_session += 1,
@@ -209,5 +197,6 @@ impl Requests {
 pub fn open_requests(listen: SocketAddr) -> io::Result<UdpSocket> {
     let socket = UdpSocket::bind(listen)?;
     socket.set_nonblocking(true)?;
+    Asked::enable(&socket)?;
     Ok(socket)
 }

@@ -58,10 +58,9 @@ counter_set! {
     }
 }
 
-/// Longest time that the server waits for a connection before it reads the log again, while nothing
-/// changes.
+/// Longest time that the server waits for a connection before it reads the log again.
 const TURN_MAX: Duration = Duration::from_millis(100);
-/// Time that it waits while subscribers are connected or the log grows.
+/// Time that it waits while subscribers are connected.
 const TURN_MIN: Duration = Duration::from_millis(2);
 /// Maximum number of frames read before the server checks for connections again.
 const FRAMES_MAX: usize = 4_096;
@@ -146,14 +145,12 @@ impl Snapshots {
         let (asks, asked) = channel();
         let (ends, ended) = channel();
         let started = Instant::now();
-        let mut turn = TURN_MIN;
         while !stop.is_set() {
             let frames = self.follower.follow(FRAMES_MAX)?;
             if self.follower.is_checkpoint_due() {
                 self.follower.checkpoint(&())?;
             }
-            let is_busy = frames > 0 || self.counters.readers > 0;
-            turn = if is_busy { TURN_MIN } else { (turn * 2).min(TURN_MAX) };
+            let turn = if self.counters.readers > 0 { TURN_MIN } else { TURN_MAX };
             let wait = if frames == FRAMES_MAX { Duration::from_nanos(1) } else { turn };
             if let Err(error) = wait::readable(&self.listener, wait) {
                 warn!(%error, "the snapshot server cannot wait for connections");
@@ -216,7 +213,7 @@ impl Snapshots {
         if self.waiting.is_empty() || self.images.len() >= IMAGES_MAX {
             return Ok(());
         }
-        while self.follower.follow(FRAMES_MAX)? > 0 {}
+        while self.follower.follow(FRAMES_MAX)? == FRAMES_MAX {}
         let image = Image::of(self.follower.view(), self.config.price_decimals).map(Arc::new);
         self.images.extend(image.as_ref().map(Arc::downgrade));
         for waiting in self.waiting.drain(..) {

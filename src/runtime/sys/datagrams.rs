@@ -81,9 +81,7 @@ impl Received {
         };
         let count = usize::try_from(result).map_err(|_| io::Error::last_os_error())?;
         for (header, sender) in headers.iter().zip(senders).take(count) {
-            let ip = Ipv4Addr::from_bits(u32::from_be(sender.sin_addr.s_addr));
-            let from = SocketAddrV4::new(ip, u16::from_be(sender.sin_port));
-            self.datagrams.push((from, header.msg_len as usize));
+            self.datagrams.push((sender_of(sender), header.msg_len as usize));
         }
         Ok(count)
     }
@@ -127,13 +125,15 @@ pub fn send<'a>(
 /// # Errors
 /// An error of the operating system.
 pub fn segment_at(socket: &UdpSocket, bytes: u16) -> io::Result<()> {
-    let value = libc::c_int::from(bytes);
+    set_option(socket, (libc::SOL_UDP, libc::UDP_SEGMENT), bytes.into())
+}
+
+/// For options whose value is an `int`.
+fn set_option(socket: &UdpSocket, (level, name): (i32, i32), value: libc::c_int) -> io::Result<()> {
     let (pointer, size) = ((&raw const value).cast(), c_size_of::<libc::c_int>());
     // SAFETY: the descriptor is open, since it is borrowed. `value` has the type that this option
     // requires, with size `size`, and is valid during the call, which copies it.
-    let result = unsafe {
-        libc::setsockopt(socket.as_raw_fd(), libc::SOL_UDP, libc::UDP_SEGMENT, pointer, size)
-    };
+    let result = unsafe { libc::setsockopt(socket.as_raw_fd(), level, name, pointer, size) };
     if result < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
 }
 
@@ -152,6 +152,80 @@ pub fn dropped(socket: &UdpSocket) -> io::Result<u32> {
         libc::getsockopt(socket, libc::SOL_SOCKET, libc::SO_MEMINFO, pointer, &raw mut size)
     };
     if result < 0 { Err(io::Error::last_os_error()) } else { Ok(values[DROPS]) }
+}
+
+/// The two ends of a received datagram. A socket that listens at all addresses must answer from the
+/// one that was asked, or the asker's socket and firewall drop the answer.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
+pub struct Asked {
+    pub from: SocketAddrV4,
+    at: libc::in_addr,
+}
+
+/// A control message of the type `IP_PKTINFO`.
+#[repr(C)]
+struct PacketInfo(libc::cmsghdr, libc::in_pktinfo);
+
+#[expect(clippy::missing_errors_doc, reason = "those of the operating system")]
+impl Asked {
+    /// Makes a socket tell the address at which each datagram has arrived.
+    pub fn enable(socket: &UdpSocket) -> io::Result<()> {
+        set_option(socket, (libc::IPPROTO_IP, libc::IP_PKTINFO), 1)
+    }
+
+    /// Receives a datagram, and returns its length. Never blocks.
+    pub fn receive(socket: &UdpSocket, bytes: &mut [u8]) -> io::Result<(usize, Self)> {
+        let mut buffer = libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: bytes.len() };
+        let (mut sender, mut info) = (NO_ADDRESS, PacketInfo::new(NO_ADDRESS.sin_addr));
+        let mut header = info.header(&mut sender, &mut buffer);
+        // SAFETY: the descriptor is open, since it is borrowed. The header points to three local
+        // values and to `bytes`, each of the stated length, and all bits are valid for them.
+        let size =
+            unsafe { libc::recvmsg(socket.as_raw_fd(), &raw mut header, libc::MSG_DONTWAIT) };
+        let size = usize::try_from(size).map_err(|_| io::Error::last_os_error())?;
+        Ok((size, Self { from: sender_of(sender), at: info.1.ipi_spec_dst }))
+    }
+
+    /// Sends the answer. Never blocks.
+    pub fn answer(self, socket: &UdpSocket, bytes: &[u8]) -> io::Result<()> {
+        let mut buffer =
+            libc::iovec { iov_base: bytes.as_ptr().cast_mut().cast(), iov_len: bytes.len() };
+        let (mut receiver, mut info) = (address(self.from), PacketInfo::new(self.at));
+        let header = info.header(&mut receiver, &mut buffer);
+        // SAFETY: as in `receive`; the kernel only reads.
+        let sent =
+            unsafe { libc::sendmsg(socket.as_raw_fd(), &raw const header, libc::MSG_DONTWAIT) };
+        if sent < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
+    }
+}
+
+impl PacketInfo {
+    const fn new(own: libc::in_addr) -> Self {
+        let cmsg_len = size_of::<libc::cmsghdr>() + size_of::<libc::in_pktinfo>();
+        Self(
+            libc::cmsghdr { cmsg_len, cmsg_level: libc::IPPROTO_IP, cmsg_type: libc::IP_PKTINFO },
+            libc::in_pktinfo { ipi_ifindex: 0, ipi_spec_dst: own, ipi_addr: NO_ADDRESS.sin_addr },
+        )
+    }
+
+    /// The header holds pointers to all three.
+    fn header(&mut self, peer: &mut libc::sockaddr_in, buffer: &mut libc::iovec) -> libc::msghdr {
+        libc::msghdr {
+            msg_name: ptr::from_mut(peer).cast(),
+            msg_namelen: c_size_of::<libc::sockaddr_in>(),
+            msg_iov: buffer,
+            msg_iovlen: 1,
+            msg_control: ptr::from_mut(self).cast(),
+            msg_controllen: size_of::<Self>(),
+            msg_flags: 0,
+        }
+    }
+}
+
+const fn sender_of(sender: libc::sockaddr_in) -> SocketAddrV4 {
+    let ip = Ipv4Addr::from_bits(u32::from_be(sender.sin_addr.s_addr));
+    SocketAddrV4::new(ip, u16::from_be(sender.sin_port))
 }
 
 /// One header for each address and buffer. The headers hold pointers to both.
@@ -204,6 +278,18 @@ mod tests {
             assert!(start.elapsed() < Duration::from_mins(1));
         }
         (0..).map_while(|at| received.get(at)).map(|(from, bytes)| (from, bytes.to_vec())).collect()
+    }
+
+    #[test]
+    fn an_answer_comes_from_the_address_that_was_asked() {
+        let (server, (client, _)) = (UdpSocket::bind("0.0.0.0:0").unwrap(), socket());
+        Asked::enable(&server).unwrap();
+        let at = SocketAddr::from(([127, 0, 0, 9], server.local_addr().unwrap().port()));
+        client.send_to(b"?", at).unwrap();
+        crate::sys::wait::readable(&server, Duration::from_mins(1)).unwrap();
+        Asked::receive(&server, &mut [0; 8]).unwrap().1.answer(&server, b"yes").unwrap();
+        crate::sys::wait::readable(&client, Duration::from_mins(1)).unwrap();
+        assert_eq!(client.recv_from(&mut [0; 8]).unwrap(), (3, at));
     }
 
     #[test]
