@@ -132,6 +132,15 @@ impl Tables {
                 .local
                 .get_or_insert(SocketAddrV4::new(loopback_of(venue.host_address), port));
         }
+        // Hosts on one machine share this file, and each has only its own address.
+        if let Some(recovery) = config.recovery.as_mut().filter(|_| venue.in_cluster) {
+            let listeners = [&mut recovery.requests, &mut recovery.snapshots].into_iter().flatten();
+            for at in
+                listeners.filter(|at| at.ip().is_unspecified() && venue.host_address.is_loopback())
+            {
+                at.set_ip(venue.host_address);
+            }
+        }
         venue.local_entry = config.network.local;
         config.companions = Companions {
             reporter: venue.runs(Program::Reporter).then(|| venue.reporter.clone()),

@@ -124,12 +124,15 @@ pub(super) fn node(args: &Args, market: &MarketFile) -> Result<String, Failure> 
             writeln!(text, "    {{ host = {host}, address = \"{address}:{port}\" }},")?;
         }
         text.push_str("]\n");
+        args.write_transport(&mut text)?;
     }
     if let Some(durability) = &args.durability {
         writeln!(text, "\n[logs]\ndurability = \"{durability}\"")?;
     }
     let allow = Array::from_iter(allowed(args)?);
     writeln!(text, "\n[order_entry]\nallow = {allow}    # where OUCH and FIX may come from")?;
+    args.write_card(&mut text)?;
+    args.write_recovery(&mut text, &allow)?;
     text.push_str(
         "\n[retention]\n# Once the disk is half full, days that are archived leave the logs.\n\
          keep = \"needed\"\ndisk_percent = 50\n",
@@ -159,12 +162,18 @@ pub(super) fn node(args: &Args, market: &MarketFile) -> Result<String, Failure> 
         document.remove("retention");
     }
     merge(document.as_table_mut(), settings.to_string().parse::<DocumentMut>()?.as_table());
+    let allows = |table: &str| settings.get(table).is_some_and(|it| it.get("allow").is_some());
+    if allows("order_entry") && !allows("recovery") && document["recovery"].is_table() {
+        document["recovery"]["allow"] = document["order_entry"]["allow"].clone();
+    }
     Ok(document.to_string())
 }
 
 /// The networks that may connect. The companions connect to order entry from this host's address.
 fn allowed(args: &Args) -> Result<Vec<String>, Failure> {
     let mut networks: Vec<_> = args.allow.iter().map(ToString::to_string).collect();
+    let card = args.dpdk.as_ref().filter(|_| args.allow.is_empty());
+    networks.extend(card.map(|card| card.network.to_string()));
     let served = args.address.map_or_else(|| args.hosts.clone(), |address| vec![address]);
     for address in served.into_iter().filter(|address| !address.is_loopback()) {
         let around = network_of(address)?.filter(|_| args.allow.is_empty());

@@ -2,9 +2,10 @@
 //! node puts the market and the staff into the log.
 
 mod files;
+pub(crate) mod network;
 mod sizing;
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
 
 use rialto_config::venue::Endpoint;
@@ -13,6 +14,7 @@ use rialto_control_plane::init::{Place, SECRETS_FILE, STAFF, found, tokens};
 use rialto_net::ipv4::Ipv4Network;
 
 use self::files::MarketFile;
+use self::network::Card;
 use crate::Failure;
 
 /// Arguments of `rialto init`.
@@ -38,6 +40,14 @@ pub(crate) struct Args {
     /// The networks from which brokers may connect, in CIDR notation [default: that of --address].
     #[arg(long, value_name = "NETWORK,...", value_delimiter = ',')]
     allow: Vec<Ipv4Network>,
+    /// Serve OUCH and the feed through DPDK: the device, which all hosts have, and a free address of
+    /// its network, as in 0000:81:00.0@10.9.5.1/24. FIX and API stay at --address.
+    #[arg(long, value_name = "DEVICE@ADDRESS/BITS")]
+    dpdk: Option<Card>,
+    /// How commands reach the other hosts. Aeron uses multicast, and also carries a line of the feed
+    /// [default: udp].
+    #[arg(long, value_parser = ["udp", "udp-multicast", "aeron"], requires = "hosts")]
+    transport: Option<String>,
     /// The PostgreSQL database for applications, which a cluster needs for onboarding. A password
     /// is taken from PGPASSWORD in the environment.
     #[arg(long, value_name = "URL")]
@@ -114,6 +124,15 @@ fn tell(args: &Args, config: &Config) {
     println!("The venue is set up.\n");
     println!("  settings  {} and {}", place.config().display(), place.market().display());
     println!("  OUCH      {}", venue.public(Endpoint::OrderEntry));
+    let recovery = config.recovery().and_then(|it| it.requests.zip(it.snapshots));
+    if let Some((requests, snapshots)) = recovery {
+        let service = venue.address.unwrap_or(venue.host_address);
+        let [requests, snapshots] = [requests, snapshots].map(|at| {
+            if at.ip().is_unspecified() { SocketAddrV4::new(service, at.port()) } else { at }
+        });
+        let group = venue.listen(Endpoint::Feed);
+        println!("  feed      {group}, recovery at {requests}, snapshots at {snapshots}");
+    }
     println!("  FIX       {}", venue.public(Endpoint::Fix));
     println!("  API       {api}://{}/", venue.public(Endpoint::Api));
     println!("  secrets   {data}/{SECRETS_FILE} for the brokers, {data}/staff for the staff");

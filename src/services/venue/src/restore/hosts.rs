@@ -1,6 +1,6 @@
 //! Gives a restored venue other hosts and another service address.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
 
 use rialto_config::venue::Endpoint;
 use rialto_control_plane::init::network_of;
@@ -8,6 +8,7 @@ use rialto_net::ipv4::Ipv4Network;
 use toml_edit::{Array, DocumentMut, InlineTable, Item, table, value};
 
 use crate::Failure;
+use crate::init::network::recovery_address;
 
 /// The text of `node.toml` with these hosts, numbered from 1. No hosts leave those of the file; one
 /// makes it the file of a lone host. A cluster drops an old service address that is a host's.
@@ -17,6 +18,7 @@ pub(super) fn moved(
     address: Option<Ipv4Addr>,
 ) -> Result<String, Failure> {
     let mut file: DocumentMut = node_toml.parse()?;
+    let recovery = recovery_of(&file);
     let alone = hosts.first().copied().filter(|_| hosts.len() == 1);
     if let Some(address) = address.or(alone) {
         file["venue"]["address"] = value(address.to_string());
@@ -50,9 +52,15 @@ pub(super) fn moved(
     {
         node.remove("id");
     }
-    if let Some(allow) =
-        file.get_mut("order_entry").and_then(|it| it.get_mut("allow")?.as_array_mut())
-    {
+    for key in ["requests", "snapshots"] {
+        let old = file.get("recovery").and_then(|it| it.get(key)?.as_str()?.parse().ok());
+        if let Some(old) = old.filter(|old: &SocketAddrV4| *old.ip() == recovery) {
+            file["recovery"][key] = value(format!("{}:{}", recovery_of(&file), old.port()));
+        }
+    }
+    for table in ["order_entry", "recovery"] {
+        let keys = file.get_mut(table).and_then(Item::as_table_like_mut);
+        let Some(allow) = keys.and_then(|it| it.get_mut("allow")?.as_array_mut()) else { continue };
         // The venue's own programs connect from the address at which their host serves, or from
         // the host's own in that network. As with `init`, the whole network may.
         for served in address.map_or_else(|| hosts.to_vec(), |address| vec![address]) {
@@ -67,4 +75,10 @@ pub(super) fn moved(
         }
     }
     Ok(file.to_string())
+}
+
+/// Where `init` would let the feed's recovery of this venue listen.
+fn recovery_of(file: &DocumentMut) -> Ipv4Addr {
+    let service = file.get("venue").and_then(|it| it.get("address")?.as_str()?.parse().ok());
+    recovery_address(file.contains_key("cluster"), service)
 }

@@ -159,3 +159,17 @@ fn bad_input_gets_a_clear_error_and_changes_nothing() {
     refused(&with_market(""), "--directory a", "market.toml");
     refused(&with_market(&SMALL_MARKET.replace("OPER01", "API")), "--directory a", "the port API");
 }
+
+#[test]
+fn each_host_of_a_new_venue_sends_lost_messages_of_the_feed_again() {
+    let venue = Venue::start(&VenuePlan::new(3).only(&[]));
+    let session = venue.broker("ALFA01").client.session();
+    let request = [&session.0[..], &1_u64.to_be_bytes(), &1_u16.to_be_bytes()].concat();
+    for host in 1..=3 {
+        let (socket, mut header) = (std::net::UdpSocket::bind("127.0.0.1:0").unwrap(), [0; 20]);
+        socket.connect(venue.config(host).recovery().unwrap().requests.unwrap()).unwrap();
+        socket.set_nonblocking(true).unwrap();
+        eventually("it answers", || socket.send(&request).and(socket.recv(&mut header)).is_ok());
+        assert_eq!(header[..], request);
+    }
+}
