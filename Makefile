@@ -49,11 +49,11 @@ cluster: setup-aeron ## build, then three nodes over DPDK and Aeron whose leader
 	@$(RIALTO) cluster drill --backend $(BACKEND) --transport aeron --aeron-feed --election-ms auto \
 		--kills $(KILLS) --dir target/cluster
 
-soak: setup-test ## build, then a whole venue under all faults, checked against its log; MINUTES=30 SEED=7
+soak: setup-test ## build, then a whole venue under all faults, checked against its log; MINUTES=30 SEED=7 BACKEND=dpdk
 	@rm -rf target/soak
-	@$(BUILD) --bins
+	@$(BUILD) --features aeron --bins
 	@$(RIALTO)-checker target/soak --timed --minutes $(MINUTES) --python .python/bin/python \
-		$(if $(SEED),--seed $(SEED)) $(if $(RELEASED),--released $(RELEASED))
+		$(if $(SEED),--seed $(SEED)) $(if $(RELEASED),--released $(RELEASED),$(if $(filter dpdk,$(BACKEND)),--drawing))
 
 # Not rialto-fix, which takes another minute to build: its benchmark is skipped, unless it was built before.
 bench: setup-bench ## build, then the benchmarks for a short time, in some ten minutes

@@ -4,9 +4,11 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Write as _;
+use std::net::Ipv4Addr;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use rialto_runtime::counters::CounterReader;
 
@@ -27,6 +29,32 @@ const OWN_ETC: &str = "mkdir /run/etc && mount --rbind /etc /run/etc && mount -t
 /// `ip netns exec` makes. A fault may have given the host's node a clock of its own.
 const ON_HOST: &str = r#"[ ! -e "$0/clock.so" ] || export LD_PRELOAD="$0/clock.so"
     mount --bind "$0/etc" /etc/rialto && mount --rbind "$0/lib" /var/lib && exec "$@""#;
+
+/// A third network, with a card for each host that the kernel leaves to DPDK. Aeron's files
+/// end with the checker.
+const CARDS: &str = "ip link add trading address 02:00:00:00:00:fe type bridge mcast_snooping 0
+    ip addr add 10.9.5.100/24 dev trading
+    ip link set trading up
+    ethtool -K trading tx off tso off gso off
+    for host in 1 2 3 4 5; do
+        ip link add trading$host type veth peer name card netns node$host
+        ip link set trading$host master trading up
+        ip -n node$host link set card arp off up
+    done
+    mount -t tmpfs none /dev/shm";
+/// Whether this process has made that network.
+static HAS_CARDS: AtomicBool = AtomicBool::new(false);
+
+pub(crate) fn add_cards() -> Result<(), Failure> {
+    HAS_CARDS.store(true, Ordering::Relaxed);
+    output(Command::new("sh").args(["-ec", CARDS])).map(drop)
+}
+
+/// The address that stands for `front` in the network of OUCH and the feed.
+pub(crate) fn trading(front: Ipv4Addr) -> Ipv4Addr {
+    let has_cards = HAS_CARDS.load(Ordering::Relaxed);
+    if has_cards { Ipv4Addr::new(10, 9, 5, front.octets()[3]) } else { front }
+}
 
 /// The hosts' files and command lines, for any thread.
 #[derive(Clone, Debug)]
@@ -165,11 +193,13 @@ impl Hosts {
 
     /// Pulls a host's cable out of the switch, or plugs it in again.
     pub(crate) fn plug(host: u32, network: Network, is_in: bool) -> Result<(), Failure> {
-        let switch = match network {
-            Network::Brokers => "front",
-            Network::Hosts => "back",
+        let switches: &[_] = match network {
+            Network::Brokers if HAS_CARDS.load(Ordering::Relaxed) => &["front", "trading"],
+            Network::Brokers => &["front"],
+            Network::Hosts => &["back"],
         };
-        tool(&format!("ip link set {switch}{host} {}", if is_in { "up" } else { "down" }), &[])
+        let state = if is_in { "up" } else { "down" };
+        switches.iter().try_for_each(|it| tool(&format!("ip link set {it}{host} {state}"), &[]))
     }
 
     /// Starts the service.

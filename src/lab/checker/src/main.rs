@@ -66,6 +66,10 @@ struct Arguments {
     /// services, and upgrades them to a venue while clients trade.
     #[arg(long, value_name = "DIRECTORY", conflicts_with = "brokers")]
     released: Option<PathBuf>,
+    /// Runs the venue of the README's drawing: DPDK on a card without an address of the kernel,
+    /// Aeron, and several threads. The programs must be built with Aeron.
+    #[arg(long, conflicts_with = "released")]
+    drawing: bool,
     /// Length of a trading day.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(5..=600))]
     day_seconds: u64,

@@ -18,6 +18,11 @@ pub(crate) const RECOVERY_PORT: u16 = 9_101;
 pub(crate) const FIX_PORT: u16 = 9_878;
 pub(crate) const API_PORT: u16 = 8_080;
 
+/// As `init` places the agents on a server. Its three hosts share a few cores here, so they sleep.
+const THREADS: &str = "placement.idle_sleep_us = 1000\nplacement.threads = [\
+    { agents = ['order_entry'] }, { agents = ['sequencer'] }, { agents = ['engine'] }, \
+    { agents = ['market_data', 'admin'] }]\n";
+
 /// Seconds between two trading days.
 const NIGHT: u64 = 2;
 /// Seconds without a leader after which trading resumes by an auction.
@@ -150,8 +155,9 @@ pub(crate) fn settings(arguments: &Arguments) -> String {
          feed.group = '{FEED}'\n\
          recovery = {{ requests = '0.0.0.0:{RECOVERY_PORT}', allow = ['{CLIENTS}'] }}\n\
          order_entry.messages_per_second_max = 1000000\n\
-         api.rate = 0\nnode.outage_s = {OUTAGE_S}\nnode.reopening_s = 2\n",
+         api.rate = 0\nnode.outage_s = {OUTAGE_S}\nnode.reopening_s = 2\n{}",
         arguments.election_ms,
         if retires { "needed" } else { "all" },
+        if arguments.drawing { THREADS } else { "" },
     )
 }

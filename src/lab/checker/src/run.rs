@@ -8,7 +8,7 @@ use std::{fs, thread};
 use crate::clients::rest::Key;
 use crate::clients::{self, Shared};
 use crate::faults::Revoked;
-use crate::hosts::{HOSTS, Hosts, Site};
+use crate::hosts::{HOSTS, Hosts, Site, add_cards, trading};
 use crate::market::{self, COPY, FIX, OUCH, QUICKFIX, REST, SERVICE};
 use crate::records::{Fix, Ouch, Time, now};
 use crate::rules::{self, Evidence, Finding, Rule};
@@ -157,11 +157,16 @@ impl Run {
         fs::write(file("market.toml"), market)?;
         fs::write(file("settings.toml"), market::settings(arguments))?;
         let mut venue = Venue::new(arguments, site.clone())?;
-        let init = format!(
-            "init --market market.toml --hosts {MEMBERS} --address {SERVICE} --allow 10.9.0.0/24 \
+        let mut init = format!(
+            "init --market market.toml --hosts {MEMBERS} --address {SERVICE} \
              --api-firm {} --settings settings.toml",
             REST.firm
         );
+        if arguments.drawing {
+            add_cards()?;
+            let card = "net_af_packet0,iface=card";
+            init = format!("{init} --dpdk {card}@{}/24 --transport aeron", trading(SERVICE));
+        }
         site.rialto(1, &init)?;
         venue.form()?;
         for name in ["admin1.secret", "admin2.secret"] {

@@ -7,7 +7,7 @@ use rialto_protocol::types::Nanos;
 
 use super::{PAUSE, Shared, field};
 use crate::Failure;
-use crate::hosts::HOSTS;
+use crate::hosts::{HOSTS, trading};
 use crate::market::{CLIENTS, FEED, RECOVERY_PORT, address};
 use crate::records::{Numbered, Wire, now};
 
@@ -25,7 +25,8 @@ fn decode(message: &[u8]) -> Wire {
 }
 
 pub(super) fn run(shared: &Shared) -> Result<(), Failure> {
-    let (mut group, requests) = (FeedSocket::join(FEED, CLIENTS)?, UdpSocket::bind((CLIENTS, 0))?);
+    let (mut group, requests) =
+        (FeedSocket::join(FEED, trading(CLIENTS))?, UdpSocket::bind((CLIENTS, 0))?);
     requests.set_nonblocking(true)?;
     let (mut recovery, mut session) = (FeedRecovery::from_start(), String::new());
     let mut record = |item: FeedItem<'_>| match item {

@@ -14,7 +14,8 @@ use rialto_protocol::wire::ouch::{
 use rialto_protocol::wire::soup::{LoginReject, LoginRequest, Packet};
 
 use super::{CONNECT, PAUSE, Pace, SILENCE_MS, Shared, field};
-use crate::market::{OUCH_PORT, Party, address};
+use crate::hosts::trading;
+use crate::market::{OUCH_PORT, Party, SERVICE};
 use crate::records::{Numbered, Time, Wire, now};
 use crate::script::{Action, Step, id};
 
@@ -27,7 +28,7 @@ pub(crate) fn log_in(
 ) -> Result<(SoupClient, SessionId), ClientError> {
     let invalid = ClientError::Refused(LoginReject::NotAuthorized);
     let Credentials { name, secret } = Credentials::new(port, secret).ok_or(invalid)?;
-    let mut connection = SoupClient::connect(address(None, OUCH_PORT), CONNECT)?;
+    let mut connection = SoupClient::connect((trading(SERVICE), OUCH_PORT).into(), CONNECT)?;
     let request = LoginRequest { name, secret, session, sequence, heartbeat_timeout_ms: None };
     let accepted = connection.login(&request, Duration::from_millis(SILENCE_MS))?;
     Ok((connection, accepted.session))
