@@ -56,6 +56,8 @@ pub(super) struct Host {
     pub(super) stalled_until: Nanos,
     /// How far the host's wall clock is ahead of the simulated time.
     pub(super) ahead: Nanos,
+    /// And how far behind.
+    pub(super) behind: Nanos,
     pub(super) wake: Nanos,
     /// Number of starts, to recognise events that were meant for an earlier process.
     pub(super) life: u32,
@@ -86,6 +88,7 @@ impl Host {
             paused_until: Nanos::ZERO,
             stalled_until: Nanos::ZERO,
             ahead: Nanos::ZERO,
+            behind: Nanos::ZERO,
             wake: Nanos::ZERO,
             life: 0,
             cuts: 0,

@@ -20,6 +20,8 @@ mod machine;
 mod network;
 mod operator;
 #[cfg(test)]
+mod outage_tests;
+#[cfg(test)]
 mod raft_tests;
 mod startup;
 mod world;

@@ -130,7 +130,7 @@ impl World {
         }
     }
 
-    /// Asks the node with the longest log to give up the quorum, and one that must refuse.
+    /// Asks all nodes at once to give up the quorum, as a parallel shell does. One may obey.
     fn give_up_quorum(&mut self) {
         let in_haste = self.plan.sabotage == Some(Sabotage::Haste);
         let end = |host| self.host(host).node().map(|node| node.stand(self.now).last);
@@ -139,16 +139,16 @@ impl World {
         if self.numbers().any(|host| end(host).is_none() && !lost.contains(&host)) {
             return;
         }
-        let longest = self.numbers().max_by_key(|host| end(*host)).expect("there are hosts");
-        let shorter = self.numbers().find(|host| end(*host) < end(longest));
-        for host in shorter.into_iter().chain([longest]) {
+        for host in self.numbers() {
             self.request(host, Request::RecoverQuorum { lost: lost.clone() });
         }
     }
 
     /// Checks that the node that gave up the quorum, with a log up to `index`, had the longest log.
     pub(super) fn has_refounded(&mut self, host: u32, index: u64) {
-        self.operator.is_dark = false;
+        if !std::mem::take(&mut self.operator.is_dark) {
+            self.checks.violation(format!("host {host} gave up the quorum a second time"));
+        }
         self.operator.refounded += 1;
         let target = self.host_mut(host);
         // The replica syncs its log when it closes.

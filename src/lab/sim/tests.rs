@@ -76,15 +76,6 @@ fn a_wrong_clock_in_the_log_is_detected() {
 }
 
 #[test]
-fn a_voter_whose_hello_was_lost_does_not_pass_for_one_without_a_clock() {
-    let plan = Plan::new(367, 60);
-    assert_eq!(run(&plan).violations, [""; 0]);
-    let flawed = run(&Plan { sabotage: Some(Sabotage::Flaw(Flaw::SkipLostHello)), ..plan });
-    let is_met = flawed.violations.iter().any(|it| it.contains("of the future"));
-    assert!(is_met, "this seed no longer meets the fault: search for one that fails with the flaw");
-}
-
-#[test]
 fn a_cluster_grows_from_one_voter_and_shrinks_despite_faults() {
     for (seed, durability) in (1..).zip([Durability::Disk, Durability::Memory].repeat(2)) {
         let outcome =

@@ -267,7 +267,8 @@ impl World {
 
     /// The time on a host's clocks.
     pub(super) fn moment(&self, host: u32) -> Moment {
-        Moment { monotonic: self.now, wall: START.after(self.now).after(self.host(host).ahead) }
+        let &Host { ahead, behind, .. } = self.host(host);
+        Moment { monotonic: self.now, wall: START.after(self.now).after(ahead).since(behind) }
     }
 
     /// Runs a duty cycle of a node, sends its messages, and checks the result.

@@ -1,0 +1,128 @@
+//! Stories after which a healthy majority must serve. Each runs with several seeds, and must fail
+//! with one of them when its protection is switched off.
+
+use std::panic::catch_unwind;
+
+use rialto_consensus::sabotage::Flaw;
+use rialto_consensus::{FrameLog as _, Troubles};
+use rialto_event_store::Durability;
+use rialto_protocol::types::Nanos;
+
+use super::faults::YEAR;
+use super::host::{Host, Loss};
+use super::world::World;
+use super::{Plan, Sabotage};
+
+const SEEDS: u64 = 8;
+
+fn check(flaw: Flaw, (voters, durability): (u32, Durability), story: fn(&mut World)) {
+    let run = |seed, sabotage| {
+        let plan = Plan { voters, learners: 0, durability, sabotage, ..Plan::lags(seed, 0) };
+        let mut world = World::new(plan);
+        world.calm = true;
+        story(&mut world);
+        pass(&mut world, 4);
+        let before = world.checks.acknowledged();
+        pass(&mut world, 1);
+        assert!(world.checks.acknowledged() > before, "seed {seed}: nobody is served");
+    };
+    (1..=SEEDS).for_each(|seed| run(seed, None));
+    let fails = |seed| catch_unwind(|| run(seed, Some(Sabotage::Flaw(flaw)))).is_err();
+    assert!((1..=SEEDS).any(fails), "the story does not meet {flaw:?}");
+}
+
+fn pass(world: &mut World, seconds: u64) {
+    world.run_until(world.now.after(Nanos::from_secs(seconds)));
+    world.checks.orders_are_in_the_log_once();
+    assert_eq!(world.checks.violations, [""; 0], "seed {}", world.plan.seed);
+}
+
+#[test]
+fn hosts_that_join_an_unfit_founder_one_by_one_get_its_market() {
+    check(Flaw::PromoteBeforeMarket, (5, Durability::Memory), |world| {
+        (3..=5).for_each(|host| world.stop(host));
+        world.host_mut(1).suffer(Troubles::NO_LINK);
+        pass(world, 5);
+        assert_eq!(world.checks.acknowledged(), 0);
+        world.start(3);
+    });
+}
+
+#[test]
+fn a_voter_returns_after_a_spare_has_run_in_its_place() {
+    check(Flaw::TrustAnyIncarnation, (3, Durability::Memory), |world| {
+        pass(world, 2);
+        (2..=3).for_each(|host| world.stop(host));
+        pass(world, 1);
+        let real = std::mem::replace(world.host_mut(3), Host::new(3, false));
+        world.start(3);
+        pass(world, 2);
+        *world.host_mut(3) = real;
+        world.start(3);
+    });
+}
+
+#[test]
+fn a_pause_of_the_followers_disks_deposes_nobody() {
+    check(Flaw::HeartbeatsWaitForDisk, (3, Durability::Disk), |world| {
+        pass(world, 2);
+        for host in 2..=3 {
+            world.host_mut(host).stalled_until = world.now.after(Nanos::SECOND);
+        }
+        pass(world, 2);
+        assert_eq!(world.checks.terms(), 1);
+    });
+}
+
+#[test]
+fn of_equal_logs_one_recovers_the_quorum() {
+    check(Flaw::EqualLogsAllRecover, (3, Durability::Memory), |world| {
+        pass(world, 2);
+        for host in 1..=3 {
+            world.stop(host);
+            world.host_mut(host).loss = Loss::Cache;
+            world.start(host);
+        }
+        world.operator.is_dark = true;
+        pass(world, 2);
+    });
+}
+
+/// Whether log time is within seconds of the clock of host 1.
+fn is_on_time(world: &mut World) -> bool {
+    let logged = world.serving().unwrap().log().chain().time;
+    world.moment(1).wall.0.abs_diff(logged.0) < Nanos::from_secs(5).0
+}
+
+#[test]
+fn log_time_leaves_a_slow_clock_for_two_right_ones_and_ignores_a_step_of_all() {
+    check(Flaw::NeverStepForward, (3, Durability::Memory), |world| {
+        pass(world, 2);
+        (1..=3).for_each(|host| world.stop(host));
+        pass(world, 300);
+        world.host_mut(2).behind = Nanos::from_secs(200);
+        (1..=2).for_each(|host| world.start(host));
+        pass(world, 4);
+        assert!(!is_on_time(world));
+        world.start(3);
+        pass(world, 4);
+        assert!(is_on_time(world));
+        (1..=3).for_each(|host| world.host_mut(host).ahead = YEAR);
+        pass(world, 3);
+        (1..=3).for_each(|host| world.host_mut(host).ahead = Nanos::ZERO);
+    });
+}
+
+#[test]
+fn a_voter_whose_hello_was_lost_does_not_pass_for_one_without_a_clock() {
+    check(Flaw::SkipLostHello, (3, Durability::Memory), |world| {
+        pass(world, 2);
+        (world.host_mut(1).ahead, world.network.loss) = (YEAR, 250);
+        for _ in 0..10 {
+            (1..=3).for_each(|host| world.stop(host));
+            (1..=3).for_each(|host| world.start(host));
+            pass(world, 1);
+        }
+        world.network.loss = 0;
+    });
+}
