@@ -5,8 +5,8 @@
 //! order, whichever host leads first.
 
 use std::convert::Infallible;
-use std::io;
 use std::path::PathBuf;
+use std::{fs, io};
 
 use rialto_config::Config;
 use rialto_consensus::{Change, Members, NodeId};
@@ -174,7 +174,8 @@ pub fn end_log_before(config: &Config, command: u64, now: Nanos) -> Result<Optio
         // `cut` gives a new session id even to a node that is started without the restore's end.
         file.store(Control { durable: Position::FIRST, durable_sequence: 1, cut: true, ..state })?;
     }
-    later.into_iter().try_for_each(|path| set_aside(path, now))?;
+    let refused = |source| NodeError::SetAside { directory: logs.directory.clone(), source };
+    later.into_iter().try_for_each(fs::remove_file).map_err(refused)?;
     let options = Options::new(LogKind::Commands, logs.command_segment_bytes);
     let options = Options { unsynced: u64::MAX, last_index: cut.index - 1, ..options };
     let mut log = open_log(config, options)?.0;

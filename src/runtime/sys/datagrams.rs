@@ -167,7 +167,6 @@ pub struct Asked {
 #[repr(C)]
 struct PacketInfo(libc::cmsghdr, libc::in_pktinfo);
 
-#[expect(clippy::missing_errors_doc, reason = "those of the operating system")]
 impl Asked {
     /// Makes a socket tell the address at which each datagram has arrived.
     pub fn enable(socket: &UdpSocket) -> io::Result<()> {

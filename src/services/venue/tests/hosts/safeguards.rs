@@ -100,13 +100,13 @@ fn a_companion_starts_again_when_the_certificate_of_its_database_is_replaced() {
     let mut venue = Venue::prepare(&VenuePlan::new(1).only(&[Program::Api]));
     let [root, new] = ["root.pem", "new.pem"].map(|name| venue.folder.file(name));
     for file in [&root, &new] {
-        std::fs::write(file, include_str!("../../../../../tests/tls/certificate.pem")).unwrap();
+        fs::write(file, include_str!("../../../../../tests/tls/certificate.pem")).unwrap();
     }
     let url = format!("postgres://me@{}:19099/past?sslrootcert={root}", venue.ip(1));
     venue.configure(1, &format!("reporter.database = '{url}'"));
     venue.open(1, &[]).unwrap();
     eventually("it serves", || venue.log_text(1).contains("ready http"));
-    std::fs::rename(new, root).unwrap();
+    fs::rename(new, root).unwrap();
     eventually("it serves again", || venue.log_text(1).matches("ready http").count() == 2);
 }
 
