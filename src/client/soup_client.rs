@@ -252,7 +252,8 @@ impl SoupClient {
         wants: impl Fn(&[u8]) -> bool,
     ) -> Result<Option<usize>, ClientError> {
         self.flush()?;
-        let deadline = Instant::now() + timeout;
+        // Most packets of a burst are in the buffer, and need no clock.
+        let mut deadline = None;
         loop {
             if let Some((packet, size)) = parse(&self.buffer[self.filled.clone()])? {
                 let is_wanted = match packet {
@@ -266,7 +267,7 @@ impl SoupClient {
                 self.filled.start += size;
                 continue;
             }
-            if !self.fill(deadline)? {
+            if !self.fill(*deadline.get_or_insert_with(|| Instant::now() + timeout))? {
                 return Ok(None);
             }
         }

@@ -8,7 +8,6 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
-use foldhash::HashMap;
 use rialto::client::SoupClient;
 use rialto::types::{
     AccountId, ClientOrderId, Price, Quantity, Side, Symbol, TimeInForce, UserRefNum,
@@ -24,6 +23,8 @@ use crate::harness::nanos;
 
 /// Places for resting orders. About half are taken: 200 orders a book from all brokers together.
 const PLACES: usize = 5_000;
+/// So many orders pass each place some fifty times, so no older one rests.
+const REMEMBERED: usize = 1 << 17;
 const MID_CENTS: u64 = 2_500;
 const LOT: u32 = 100;
 
@@ -42,7 +43,10 @@ pub(super) struct Flow {
     /// Each symbol as often as it is active.
     symbols: Vec<Symbol>,
     places: Vec<Option<Resting>>,
-    place_of: HashMap<u32, usize>,
+    /// The places of the last orders, by the last bits of their numbers.
+    place_of: Vec<u16>,
+    /// Distances from the middle in cents, each as often as it is chosen.
+    distances: [u8; 1_024],
     last_number: u32,
     /// The unanswered orders, with the times at which they were due.
     pub(super) pending: VecDeque<(u32, Instant)>,
@@ -53,13 +57,17 @@ pub(super) struct Flow {
 impl Flow {
     pub(super) fn new(connection: SoupClient, firm: u32) -> Self {
         let copies = |rank| vec![Symbol::new(&symbol(rank)); 10 * SYMBOLS / (rank + 1)];
+        let mut random = Rng::with_seed(firm.into());
+        let distances =
+            std::array::from_fn(|_| (1..90).find(|_| random.u8(..8) == 0).unwrap_or(90));
         Self {
             connection,
             firm,
-            random: Rng::with_seed(firm.into()),
+            random,
             symbols: (0..SYMBOLS).flat_map(copies).flatten().collect(),
             places: vec![None; PLACES],
-            place_of: HashMap::default(),
+            place_of: vec![0; REMEMBERED],
+            distances,
             last_number: 0,
             pending: VecDeque::new(),
             answered: Vec::new(),
@@ -80,7 +88,6 @@ impl Flow {
             }
             let place = self.random.usize(..PLACES);
             let Some(old) = self.places[place].take() else { return self.enter(Some(place), due) };
-            self.place_of.remove(&old.number);
             if self.random.u8(..44) < 9 {
                 return self.replace(place, old, due);
             }
@@ -131,17 +138,21 @@ impl Flow {
         self.pending.push_back((number, due));
         if let Some(place) = place {
             self.places[place] = Some(Resting { number, side, quantity, executed });
-            self.place_of.insert(number, place);
+            self.place_of[number as usize % REMEMBERED] = place.try_into().unwrap_or_default();
         }
         if self.random.bool() {
+            let mut id = *b"order-0000000000";
+            for (at, digit) in id[8..].iter_mut().rev().enumerate() {
+                *digit = b"0123456789abcdef"[(number >> (4 * at)) as usize % 16];
+            }
             options.client_order_id =
-                ClientOrderId::new(&format!("order-{number:010}")).unwrap_or_default();
+                str::from_utf8(&id).ok().and_then(ClientOrderId::new).unwrap_or_default();
         }
         (UserRefNum(number), options)
     }
 
     fn terms(&mut self, side: Side, trades: bool) -> (Price, u32) {
-        let away = (1..90).find(|_| self.random.u8(..8) == 0).unwrap_or(90);
+        let away = u64::from(self.distances[self.random.usize(..self.distances.len())]);
         let (cents, lots) = if trades { (8, 24) } else { (away, 10) };
         let cents =
             if (side == Side::Buy) == trades { MID_CENTS + cents } else { MID_CENTS - cents };
@@ -177,14 +188,12 @@ impl Flow {
                     accepted += 1;
                 }
                 kind @ (b'E' | b'C') => {
-                    let Some(&place) = self.place_of.get(&first) else { continue };
-                    let is_done = |order: &mut Resting| {
-                        order.executed += second;
+                    let place = usize::from(self.place_of[first as usize % REMEMBERED]);
+                    self.places[place].take_if(|order| {
+                        order.executed +=
+                            if order.number == first { second } else { return false };
                         kind == b'C' || order.executed >= order.quantity
-                    };
-                    if self.places[place].take_if(is_done).is_some() {
-                        self.place_of.remove(&first);
-                    }
+                    });
                 }
                 b'J' => {
                     return Err(
