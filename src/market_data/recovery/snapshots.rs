@@ -24,6 +24,7 @@ use rialto_protocol::wire::soup::{
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::warn;
+use rialto_runtime::sys::cpu_time::thread_cpu_time;
 use rialto_runtime::sys::wait;
 
 use super::image::Image;
@@ -63,7 +64,11 @@ const TURN_MAX: Duration = Duration::from_millis(100);
 /// Time that it waits while subscribers are connected.
 const TURN_MIN: Duration = Duration::from_millis(2);
 /// Maximum number of frames read before the server checks for connections again.
-const FRAMES_MAX: usize = 4_096;
+const FRAMES_MAX: usize = 256;
+/// After the server has had to wait for a core, it leaves that to others for so many times as long.
+/// A low priority would not do: the thread shares the kernel's locks with the order path.
+const YIELD_FACTOR: u32 = 16;
+const YIELD_MAX: Duration = Duration::from_secs(2);
 /// Maximum number of snapshots in memory at a time; one of a million orders takes 39 MB.
 /// Subscribers that log in beyond that wait until a snapshot is released.
 const IMAGES_MAX: usize = 4;
@@ -145,13 +150,13 @@ impl Snapshots {
         let (asks, asked) = channel();
         let (ends, ended) = channel();
         let started = Instant::now();
+        let mut due = started;
         while !stop.is_set() {
-            let frames = self.follower.follow(FRAMES_MAX)?;
-            if self.follower.is_checkpoint_due() {
-                self.follower.checkpoint(&())?;
+            if Instant::now() >= due {
+                due = self.follow_unasked()?;
             }
             let turn = if self.counters.readers > 0 { TURN_MIN } else { TURN_MAX };
-            let wait = if frames == FRAMES_MAX { Duration::from_nanos(1) } else { turn };
+            let wait = turn.min(due.saturating_duration_since(Instant::now()));
             if let Err(error) = wait::readable(&self.listener, wait) {
                 warn!(%error, "the snapshot server cannot wait for connections");
             }
@@ -174,6 +179,18 @@ impl Snapshots {
             }
         }
         Ok(())
+    }
+
+    /// Reads some of the log, so that a subscriber need not wait for that. Returns when to go on.
+    fn follow_unasked(&mut self) -> Result<Instant, ViewError> {
+        let (began, used) = (Instant::now(), thread_cpu_time());
+        let is_behind = self.follower.follow(FRAMES_MAX)? == FRAMES_MAX;
+        let used = Duration::from_nanos(thread_cpu_time().since(used).0);
+        let pause = YIELD_MAX.min(YIELD_FACTOR * began.elapsed().saturating_sub(used));
+        if self.follower.is_checkpoint_due() {
+            self.follower.checkpoint(&())?;
+        }
+        Ok(Instant::now() + if is_behind { pause } else { pause.max(TURN_MAX) })
     }
 
     /// Starts a thread that serves the connection, or closes it.

@@ -22,7 +22,7 @@ const LEAD_MIN: u64 = 1 << 20;
 const LEAD_MAX: u64 = 8 << 20;
 /// Pages are released in steps of this size, at least one step behind the commit position, where
 /// the node's own readers have passed.
-const RELEASE_BYTES: u64 = 1 << 20;
+const RELEASE_BYTES: u64 = 256 << 10;
 
 #[derive(Debug)]
 pub(super) struct Prefaulter(Option<(Sender<()>, JoinHandle<()>)>);
