@@ -112,7 +112,15 @@ fn run(command: &Command) -> Result<(), ArchiveError> {
             Ok(())
         }
         Command::Verify { dir } => {
-            verify_all(dir, |day| say(format_args!("verified: {}", describe(day))))
+            let mut days = 0;
+            verify_all(dir, |day| {
+                days += 1;
+                say(format_args!("verified: {}", describe(day)));
+            })?;
+            if days == 0 {
+                say(format_args!("no day is archived yet"));
+            }
+            Ok(())
         }
     }
 }

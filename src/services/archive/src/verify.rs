@@ -213,10 +213,10 @@ pub fn verify_all(directory: &Path, mut say: impl FnMut(&Verified)) -> Result<()
     let name = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     // Only an unfinished day, whose name begins with a dot, may lack its manifest.
     let is_day = |path: &PathBuf| name(path).len() == 10 && name(path).parse::<u64>().is_ok();
-    let is_first_day =
-        crate::eod::entries(directory)?.iter().all(|it| it.ends_with(crate::eod::OPEN))
-            && directory.join(crate::eod::OPEN).exists();
-    if is_first_day {
+    let is_open_day = |path: &PathBuf| path.ends_with(crate::eod::OPEN);
+    let has_files =
+        std::fs::read_dir(directory).into_iter().flatten().flatten().any(|it| it.path().is_file());
+    if !has_files && crate::eod::entries(directory)?.iter().all(is_open_day) {
         return Ok(());
     }
     let mut paths = BTreeSet::from_iter(archives(directory)?);
