@@ -28,20 +28,22 @@ const OWN_ETC: &str = "mkdir /run/etc && mount --rbind /etc /run/etc && mount -t
 /// Runs a command with the directories of the host in `$0`, in the mount namespace that
 /// `ip netns exec` makes. A fault may have given the host's node a clock of its own.
 const ON_HOST: &str = r#"[ ! -e "$0/clock.so" ] || export LD_PRELOAD="$0/clock.so"
+    [ ! -d "/dev/shm/rialto-${0##*/}" ] || mount --bind "/dev/shm/rialto-${0##*/}" /dev/shm
     mount --bind "$0/etc" /etc/rialto && mount --rbind "$0/lib" /var/lib && exec "$@""#;
 
-/// A third network, with a card for each host that the kernel leaves to DPDK. Aeron's files
-/// end with the checker.
+/// A third network, with a card for each host that the kernel leaves to DPDK. Each host has a
+/// `/dev/shm` for Aeron's files, which ends with the checker.
 const CARDS: &str = "ip link add trading address 02:00:00:00:00:fe type bridge mcast_snooping 0
     ip addr add 10.9.5.100/24 dev trading
     ip link set trading up
     ethtool -K trading tx off tso off gso off
+    mount -t tmpfs none /dev/shm
     for host in 1 2 3 4 5; do
+        mkdir /dev/shm/rialto-host$host
         ip link add trading$host type veth peer name card netns node$host
         ip link set trading$host master trading up
         ip -n node$host link set card arp off up
-    done
-    mount -t tmpfs none /dev/shm";
+    done";
 /// Whether this process has made that network.
 static HAS_CARDS: AtomicBool = AtomicBool::new(false);
 
