@@ -11,10 +11,14 @@ const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/bin/
 
 #[test]
 fn a_venue_keeps_its_rules_under_faults_and_the_rules_find_planted_ones() {
+    short_run(&[]);
+}
+
+fn short_run(options: &[&str]) {
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let mut checker = Command::new(env!("CARGO_BIN_EXE_rialto-checker"));
     checker.arg(folder.path().join("run")).args(["--python", PYTHON]);
-    checker.args(["--day-seconds", "15", "--election-ms", "1000"]);
+    checker.args(["--day-seconds", "15", "--election-ms", "1000"]).args(options);
     checker.args([
         "--faults",
         "night,revoke-key,destroy-leader,suspend,revoke-secret,repeat-transfer",
@@ -61,6 +65,11 @@ fn a_soak_of_many_orders_runs_in_rounds_until_one_has_findings() {
 /// The soak has limits in seconds, so it needs a machine with time to spare.
 mod long {
     use super::*;
+
+    #[test]
+    fn a_venue_with_dpdk_and_aeron_keeps_its_rules_too() {
+        short_run(&["--drawing"]);
+    }
 
     #[test]
     fn cluster_soak_reports_what_the_checker_has_measured() {

@@ -1,9 +1,10 @@
 """Sets up three hosts as docs/operating/getting-started.md says, and trades before and after the
 leader's host dies. Runs inside `hwconfig/lab.sh --nodes 3`, in an empty directory.
 
-usage: namespaces.py SOURCE RIALTO [dpdk]
+usage: namespaces.py SOURCE RIALTO [dpdk | drawing]
 
-Each host has an /etc and a /var/lib of its own. `scp` and `systemctl` are played by this script.
+Each host has its own /etc, /var/lib and /dev/shm. `scp` and `systemctl` are played by this script.
+`drawing` takes the commands around `init` from docs/operating/cluster.md.
 """
 
 import hashlib
@@ -23,14 +24,16 @@ from pathlib import Path
 
 SOURCE, RIALTO = Path(sys.argv[1]), Path(sys.argv[2])
 DPDK = sys.argv[3:] == ["dpdk"]
+DRAWING = sys.argv[3:] == ["drawing"]
 SERVICE = "10.9.0.1"
-OUCH = "10.9.0.2:9001" if DPDK else f"{SERVICE}:9001"
+OUCH = ("10.9.0.2" if DPDK else "10.9.5.1" if DRAWING else SERVICE) + ":9001"
 DPDK_SETTINGS = f"""
 order_entry = {{ backend = "dpdk", listen = "{OUCH}" }}
 dpdk.device = "net_af_packet0,iface=card"
 """
 # The programs and the hosts' files may lie below a directory that the hosts cover.
 PROGRAMS, HOSTS = Path("/run/programs"), Path("/run/hosts")
+SIXTEEN_CORES = "src/services/hw/tests/fixtures/hosts/e810-fresh.txt"
 PATIENCE_S = 120
 nodes: dict[int, subprocess.Popen[bytes]] = {}
 
@@ -39,6 +42,7 @@ def on(host: int, words: list[str]) -> list[str]:
     """The command line that runs `words` on a host."""
     own = HOSTS / str(host)
     enter = f"mount --bind {own}/etc /etc && mount --bind {own}/lib /var/lib && cd {own}"
+    enter += f" && mount --bind /dev/shm/{host} /dev/shm"
     return ["ip", "netns", "exec", f"node{host}", "sh", "-c", f'{enter} && exec "$@"', "-", *words]
 
 
@@ -68,25 +72,36 @@ def prepare() -> None:
         run(["mount", "--bind", str(source), str(target)])
     os.environ["PATH"] = f"{PROGRAMS}:{os.environ['PATH']}"
     os.environ.pop("RIALTO_CONFIG", None)
+    run("mount -t tmpfs none /dev/shm".split())
+    if DRAWING:
+        run("ip link add trading address 02:00:00:00:00:fe up type bridge mcast_snooping 0".split())
+        run("ip addr add 10.9.5.100/24 dev trading".split())
+        run("ethtool -K trading tx off tso off gso off".split())
     for host in (1, 2, 3):
+        Path(f"/dev/shm/{host}").mkdir()
         own = HOSTS / str(host)
         (own / "lib").mkdir(parents=True)
         (own / "etc").mkdir()
         shutil.copy("/etc/ld.so.cache", own / "etc")
-        if DPDK:
+        if DPDK or DRAWING:
             inside = ["ip", "netns", "exec", f"node{host}"]
             pair = f"ip link add card{host} type veth peer name card netns node{host}"
             run(pair.split())
-            run(f"ip link set card{host} master front up".split())
+            run(f"ip link set card{host} master {'trading' if DRAWING else 'front'} up".split())
             run([*inside, "ip", "link", "set", "card", "up"])
             run([*inside, "ethtool", "-K", "front", "tx", "off", "tso", "off", "gso", "off"])
     shutil.copy(SOURCE / "hwconfig/market-small.toml", HOSTS / "1/market.toml")
+    shutil.copy(SOURCE / SIXTEEN_CORES, HOSTS / "1/server.txt")
     (HOSTS / "1/dpdk.toml").write_text(DPDK_SETTINGS)
 
 
+def commands(page: str, heading: str) -> str:
+    text = (SOURCE / "docs/operating" / page).read_text()
+    return text.split(heading)[1].split("```sh\n")[1].split("```")[0]
+
+
 def follow_the_page() -> None:
-    page = (SOURCE / "docs/operating/getting-started.md").read_text()
-    block = page.split("### Three hosts")[1].split("```sh\n")[1].split("```")[0]
+    block = commands("getting-started.md", "### Three hosts")
     parts = re.findall(r"# on 10\.9\.1\.(\d)\n([^#]*)", block)
     assert [host for host, _ in parts] == ["1", "2", "3"], block
     for host, lines in parts:
@@ -105,6 +120,15 @@ def operate(host: int, words: list[str]) -> None:
         case ["scp", remote, "."]:
             path = remote.removeprefix("10.9.1.1:/var/")
             shutil.copy(HOSTS / "1" / path, HOSTS / str(host))
+        case ["rialto", "init", *_] if DRAWING:
+            typed = commands("cluster.md", "### With DPDK and Aeron")
+            typed = typed.replace("--nic 0000:81:00.0", "--nic ens3f0 --root server.txt")
+            run(on(host, ["sh", "-ec", typed.replace("0000:81:00.0", "net_af_packet0,iface=card")]))
+            # This machine may lack the server's cores, so its threads run unpinned.
+            file = HOSTS / "1/etc/rialto/node.toml"
+            text, count = re.subn(r'core = \d+,?|idle = "spin"', "", file.read_text())
+            assert count == 5, text
+            file.write_text(text)
         case ["rialto", "init", *_]:
             run(on(host, words + (["--settings", "dpdk.toml"] if DPDK else [])))
         case _:
