@@ -114,6 +114,15 @@ fn a_browser_signs_in_once_by_its_link_and_trades_from_its_page_alone() {
     signs_in(&Site::separate(&VenuePlan::bare_node()));
 }
 
+#[test]
+fn the_cookie_is_secure_behind_a_proxy_with_tls() {
+    let site = Site::new();
+    let link = site.link();
+    let proxy = Caller { headers: vec![("X-Forwarded-Proto", "https".into())], ..site.anybody() };
+    let signed_in = proxy.get(link.split_once(&site.address.to_string()).unwrap().1);
+    assert!(signed_in.headers["set-cookie"].contains("Secure"));
+}
+
 fn signs_in(site: &Site) {
     let link = site.link();
     let path = link.split_once(&site.address.to_string()).unwrap().1;
@@ -122,6 +131,7 @@ fn signs_in(site: &Site) {
     assert_eq!(site.anybody().get(path).problem(), (401, "LINK_USED"));
     let cookie = &signed_in.headers["set-cookie"];
     assert!(cookie.contains("HttpOnly") && cookie.contains("SameSite=Strict"), "{cookie}");
+    assert!(!cookie.contains("Secure"), "{cookie}");
     let cookie = cookie.split(';').next().unwrap().to_owned();
     let mut browser = Caller { headers: vec![("Cookie", cookie)], ..site.anybody() };
     assert_eq!(browser.get(path).status, 303);

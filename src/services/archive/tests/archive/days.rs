@@ -41,6 +41,25 @@ fn an_archive_tells_a_node_which_segments_it_can_delete() {
 }
 
 #[test]
+fn neither_lost_and_found_nor_a_damaged_old_day_stops_archiving_or_retention() {
+    let (scratch, mut exchange) = ended_day(0);
+    let mut next_day = || {
+        exchange.start_day();
+        exchange.end_day();
+        scratch.eod(SMALL).unwrap()
+    };
+    next_day();
+    // Permissions do not stop root, but nobody can read a directory as a file.
+    std::fs::create_dir_all(scratch.archives().join("lost+found/manifest.json")).unwrap();
+    std::fs::write(scratch.archive_of("2611230001").join("manifest.json"), "damaged").unwrap();
+    assert_eq!(next_day(), ["archived 2611250001"]);
+    let [mut commands, mut events] =
+        ["commands", "events"].map(|of| Reader::open(&scratch.logs().join(of)).unwrap());
+    assert!(archived(&scratch.archives(), &mut commands, &mut events).unwrap().is_some());
+    assert!(verify(&scratch.archive_of("2611230001")).is_err());
+}
+
+#[test]
 fn a_log_without_a_day_has_nothing_to_archive() {
     let scratch = Scratch::new();
     let _exchange = Exchange::new(&scratch.logs());
