@@ -8,6 +8,7 @@
 //! later requests what it missed.
 
 mod channel;
+mod early_demux;
 mod inlet;
 
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -151,6 +152,7 @@ pub struct AeronTransport {
     counters: AeronCounters,
     config: AeronConfig,
     silence: Silence,
+    _idle_sockets: Vec<socket2::Socket>,
     // Dropped last, because the streams belong to the driver.
     driver: Driver,
 }
@@ -217,6 +219,10 @@ impl AeronTransport {
         let channel = config.payload_out(silence);
         let payload = driver.publication(&channel, Stream::Payload.number(config.host))?;
         let sending = driver.sending(&channel, &payload)?;
+        let idle_sockets = match config.payload {
+            PayloadStream::Multicast { group, .. } => early_demux::avoid(group.port()),
+            PayloadStream::Destinations { .. } => Ok(Vec::new()),
+        };
         let mut transport = Self {
             payload,
             sending,
@@ -232,6 +238,7 @@ impl AeronTransport {
             counters: AeronCounters::default(),
             config: config.clone(),
             silence,
+            _idle_sockets: idle_sockets.map_err(|source| AeronError::Socket { source })?,
             driver,
         };
         for &(host, address) in &config.peers {

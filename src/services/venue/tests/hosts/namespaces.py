@@ -191,6 +191,12 @@ def trade(key: dict[str, str]) -> None:
     eventually("REST", lambda: buys_over_rest(key))
 
 
+def multicasts(host: int) -> bool:
+    """Whether a leader has no standing warning that it sends Aeron's stream by unicast."""
+    log = (HOSTS / f"{host}.log").read_text()
+    return log.count("do not take Aeron's stream") == log.count("take Aeron's stream again")
+
+
 def holder() -> int | None:
     """The one running host that has the service address."""
     hosts = [host for host in nodes if f" {SERVICE}/" in run(["ip", "-n", f"node{host}", "addr"])]
@@ -210,6 +216,9 @@ def main() -> None:
     eventually("an offer", lambda: "accepted" in over_ouch("BETA01", "sell 1000 ACME 25.00"))
     trade(key)
     print("traded before the failover")
+    if DRAWING:
+        time.sleep(3)  # The warning takes 2 s.
+        eventually("multicast", lambda: (host := holder()) and multicasts(host))
     leader = int(eventually("one host has the address", holder))
     nodes.pop(leader).kill()
     for link in ("front", "back"):
