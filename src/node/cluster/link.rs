@@ -267,9 +267,10 @@ fn over_aeron(
 ) -> Result<Box<dyn Link>, NodeError> {
     let payload = match aeron.payload {
         config::PayloadStream::Multicast { group, interface, ttl } => {
-            // Aeron wants an interface of the kernel even if it then uses a DPDK port.
-            let usual =
-                if config.replication().port.is_some() { Ipv4Addr::LOCALHOST } else { *bind.ip() };
+            // Aeron wants an interface of the kernel even if it then uses a DPDK port, and knows
+            // loopback by only one of its addresses.
+            let is_unlisted = config.replication().port.is_some() || bind.ip().is_loopback();
+            let usual = if is_unlisted { Ipv4Addr::LOCALHOST } else { *bind.ip() };
             let interface = interface.unwrap_or(usual);
             PayloadStream::Multicast { group, interface, ttl }
         }
