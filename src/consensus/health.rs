@@ -262,7 +262,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     fn leave_if_unfit(&mut self, now: Nanos, own: Fitness) {
-        let patience = own.troubles.patience().filter(|_| self.is_leader());
+        // A founder counts as lagging while it waits for the others, which is no fault of its own.
+        let has_others = self.saved.members.voters.len() > 1;
+        let patience = own.troubles.patience().filter(|_| self.is_leader() && has_others);
         let borne = self.health.unfit.filter(|(earlier, _)| Some(*earlier) == patience);
         self.health.unfit = borne.or(patience.map(|patience| (patience, now)));
         let Some((patience, since)) = self.health.unfit else { return };
