@@ -8,8 +8,8 @@ use rialto_engine::{
     EngineAgent, EngineCounters, EngineGauges, FastPathCounters, OnClose, VERSION_MAX,
 };
 use rialto_event_store::{
-    Control, ControlFile, Durability, Landmark, LogKind, Options, Reader, Recovered, Snapshots,
-    StoreError, Syncer, Writer, check_space, is_blank_log,
+    Control, ControlFile, Damage, Durability, Landmark, LogKind, Options, Reader, Recovered,
+    Snapshots, StoreError, Syncer, Writer, check_space, is_blank_log,
 };
 use rialto_protocol::types::command::{
     ActivateVersion, AnyCommand, Command, CommandHeader, DayStart, TermStart, VenueLimits,
@@ -464,6 +464,9 @@ pub(super) fn open_log(
 /// Logs the state in which a log was found.
 pub(super) fn say_opened(kind: LogKind, recovered: &Recovered) {
     match &recovered.torn {
+        Some(torn) if torn.damage == Damage::BehindLast => {
+            warn!(log = %kind, ?torn, "removed the frames after the last command that stays");
+        }
         Some(torn) if torn.frames > 0 => {
             error!(log = %kind, ?torn, "removed complete frames after a gap that a power loss \
                                         left");

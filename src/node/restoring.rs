@@ -146,14 +146,23 @@ pub fn begin_generation(
 /// later commands are kept in a file beside the log. Returns the first of them, if there is one.
 ///
 /// # Errors
-/// The node runs, or the log lacks the command. Nothing was changed.
+/// The node runs, the log lacks the command, or the engine has applied it. Nothing was changed.
 #[doc(hidden)]
-pub fn end_log_before(config: &Config, command: u64, now: Nanos) -> Result<Option<u64>, NodeError> {
+pub fn end_log_before(
+    config: &Config,
+    command: u64,
+    now: Nanos,
+) -> Result<Option<u64>, Box<dyn Error + Send + Sync>> {
     let logs = config.logs();
     let mut file = ControlFile::open(&config.control().directory.join("control"))?;
     let mut reader = Reader::open(&logs.commands())?;
     reader.seek_to_sequence(command)?;
     let Some(cut) = reader.next_frame()?.map(|frame| *frame.header) else { return Ok(None) };
+    if last_applied(config) >= Some(cut.index) {
+        let why = "so it does not crash the engine, and brokers may have its answers: take the \
+                   number from the last line of the node's log";
+        return Err(format!("the engine has applied command {command}, {why}").into());
+    }
     // What remains must give a state: from a snapshot, or from the first day on.
     let snapshots = Snapshots::new(&config.snapshots().directory).newest_first()?;
     let is_earlier =
@@ -164,10 +173,7 @@ pub fn end_log_before(config: &Config, command: u64, now: Nanos) -> Result<Optio
         && (is_late(&reader) || !holds_a_day(&mut reader)? || reader.position() > cut.start)
     {
         let why = format!("no market and no snapshot precede command {command}: restore a backup");
-        return Err(NodeError::Examine {
-            directory: logs.directory.clone(),
-            source: io::Error::other(why),
-        });
+        return Err(why.into());
     }
     drop(reader);
     if let Some(&state) = file.state() {
@@ -182,6 +188,13 @@ pub fn end_log_before(config: &Config, command: u64, now: Nanos) -> Result<Optio
     log.commit(log.chain().end);
     cut_events(config, &log, now)?;
     Ok(Some(cut.first_sequence))
+}
+
+/// The index of the last command frame with events, if the event log can be read.
+fn last_applied(config: &Config) -> Option<u64> {
+    let mut events = Reader::open(&config.logs().events()).ok()?;
+    let last_line = Position(events.committed().0.checked_sub(size_of::<Line>() as u64)?);
+    Some(events.frame_containing(last_line).ok()?.header.index)
 }
 
 /// After a failure of the machine, the event log may have events of commands that are lost.

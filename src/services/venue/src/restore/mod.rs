@@ -57,6 +57,7 @@ pub(crate) struct Args {
     from_log: bool,
     /// End that log before the frame of this command, which crashes the engine.
     #[arg(long, value_name = "SEQUENCE", conflicts_with_all = ["backup", "release"])]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..))]
     before: Option<u64>,
     /// The addresses of the new hosts, this one first; by default the hosts stay.
     #[arg(long, value_name = "ADDRESS,...", value_delimiter = ',', conflicts_with = "release")]

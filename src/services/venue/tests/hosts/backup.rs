@@ -238,7 +238,7 @@ fn a_day_goes_on_without_the_command_that_stops_its_engine() {
     venue.run(1, &["run"]).must_fail_with(&format!("command {command}"));
 
     let restore = |command| venue.run(1, &["restore", "--from-log", "--before", command]);
-    restore("2").must_fail_with("no market");
+    restore("2").must_fail_with("has applied command 2");
     restore("999999").must_fail_with("999999");
     restore(&command).must_succeed();
     venue.open(1, &[]).unwrap();
