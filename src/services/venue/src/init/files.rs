@@ -107,7 +107,8 @@ pub(super) fn node(args: &Args, market: &MarketFile) -> Result<String, Failure> 
                     rest.\n# docs/reference/configuration.md has every key.\n\n[venue]\n"
         .to_owned();
     if let Some(address) = address {
-        writeln!(text, "address = \"{address}\"    # brokers connect here: OUCH, FIX and API")?;
+        let ouch = if args.dpdk.is_some() { "" } else { "OUCH, " };
+        writeln!(text, "address = \"{address}\"    # brokers connect here: {ouch}FIX and API")?;
     }
     if let Some(base) = port_base {
         writeln!(text, "port_base = {base}")?;

@@ -89,6 +89,9 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     if let Some([twice, _]) = names.windows(2).find(|pair| pair[0] == pair[1]) {
         return Err(format!("--staff has {twice} twice").into());
     }
+    if args.dpdk.as_ref().is_some_and(|card| args.hosts.contains(&card.address)) {
+        return Err("--dpdk needs an address of its own, and not one of --hosts".into());
+    }
     let file = MarketFile::read(&args.market, args.api_firm.as_deref())?;
     let mut settings = files::node(args, &file)?;
     // Hosts on loopback are a trial, and share their machine.

@@ -18,7 +18,7 @@ const AERON_FEED_GROUP: Ipv4Addr = Ipv4Addr::new(239, 9, 9, 11);
 #[derive(Clone, Debug)]
 pub(super) struct Card {
     device: String,
-    address: Ipv4Addr,
+    pub(super) address: Ipv4Addr,
     prefix: u8,
     pub(super) network: Ipv4Network,
 }
@@ -34,7 +34,16 @@ impl FromStr for Card {
             let network = Ipv4Network::new(address, prefix)?.network();
             Some(Self { device: device.to_owned(), address, prefix, network })
         };
-        read().ok_or("write the device and its address as in 0000:81:00.0@10.9.5.1/24")
+        let card =
+            read().ok_or("write the device and its address as in 0000:81:00.0@10.9.5.1/24")?;
+        if !(8..=30).contains(&card.prefix) {
+            return Err("the network needs a prefix of 8 to 30 bits");
+        }
+        let host_bits = u32::MAX >> card.prefix;
+        if [0, host_bits].contains(&(card.address.to_bits() & host_bits)) {
+            return Err("no card can have the first or the last address of its network");
+        }
+        Ok(card)
     }
 }
 

@@ -40,6 +40,21 @@ fn init(folder: &Path, arguments: &str) -> Command {
 }
 
 #[test]
+fn a_dpdk_card_needs_a_usable_address_of_its_own() {
+    let folder = with_market(SMALL_MARKET);
+    let options = "--directory venue --hosts 127.0.0.1,127.0.0.2,127.0.0.3 --dpdk 0000:81:00.0";
+    for (address, why) in [
+        ("10.9.5.1", "as in"),
+        ("10.9.5.1/0", "8 to 30 bits"),
+        ("10.9.5.0/24", "the first or the last"),
+        ("10.9.5.255/24", "the first or the last"),
+        ("127.0.0.2/24", "--hosts"),
+    ] {
+        must_say(&fails(&mut init(&folder, &format!("{options}@{address}"))), &[why]);
+    }
+}
+
+#[test]
 fn a_lone_host_trades_after_one_command_and_keeps_its_companions_running() {
     let operator = "[[port]]\nname = \"OPER01\"\nfirm = \"XRLT\"\nkind = \"admin\"\n";
     assert!(SMALL_MARKET.contains(operator));
