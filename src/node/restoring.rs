@@ -5,8 +5,9 @@
 //! order, whichever host leads first.
 
 use std::convert::Infallible;
+use std::error::Error;
+use std::fs;
 use std::path::PathBuf;
-use std::{fs, io};
 
 use rialto_config::Config;
 use rialto_consensus::{Change, Members, NodeId};

@@ -125,8 +125,8 @@ impl LogMemory {
     /// one, and interrupt the writer's core for each.
     pub(super) fn release(&self, range: Range<u64>) {
         if !self.is_volatile {
-            // SAFETY: the mapping is shared, so the pages stay in the file's cache with their bytes,
-            // dirty as before, and the next access maps them again.
+            // SAFETY: the mapping is shared, so the pages stay in the file's cache with their
+            // bytes, dirty as before, and the next access maps them again.
             self.advise(range, |map, at, bytes| unsafe {
                 map.unchecked_advise_range(UncheckedAdvice::DontNeed, at, bytes)
             });

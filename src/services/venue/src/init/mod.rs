@@ -40,12 +40,12 @@ pub(crate) struct Args {
     /// The networks from which brokers may connect, in CIDR notation [default: that of --address].
     #[arg(long, value_name = "NETWORK,...", value_delimiter = ',')]
     allow: Vec<Ipv4Network>,
-    /// Serve OUCH and the feed through DPDK: the device, which all hosts have, and a free address of
-    /// its network, as in 0000:81:00.0@10.9.5.1/24. FIX and API stay at --address.
+    /// Serve OUCH and the feed through DPDK: the device, which all hosts have, and a free address
+    /// of its network, as in 0000:81:00.0@10.9.5.1/24. FIX and API stay at --address.
     #[arg(long, value_name = "DEVICE@ADDRESS/BITS")]
     dpdk: Option<Card>,
-    /// How commands reach the other hosts. Aeron uses multicast, and also carries a line of the feed
-    /// [default: udp].
+    /// How commands reach the other hosts. Aeron uses multicast, and also carries a line of the
+    /// feed [default: udp].
     #[arg(long, value_parser = ["udp", "udp-multicast", "aeron"], requires = "hosts")]
     transport: Option<String>,
     /// The PostgreSQL database for applications, which a cluster needs for onboarding. A password

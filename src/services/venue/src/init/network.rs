@@ -10,7 +10,8 @@ use toml_edit::Value;
 
 use super::Args;
 
-/// The multicast groups of replication and of the feed over Aeron, which also uses the next address.
+/// The multicast groups of replication and of the feed over Aeron, which also uses the next
+/// address.
 const CLUSTER_GROUP: Ipv4Addr = Ipv4Addr::new(239, 9, 8, 1);
 const AERON_FEED_GROUP: Ipv4Addr = Ipv4Addr::new(239, 9, 9, 11);
 
