@@ -69,10 +69,33 @@ fn tshark_accepts_every_frame_and_finds_the_messages_of_the_log() {
     let passed = lab.status.success() && said.contains("1 passed");
     assert!(passed, "{}\n{said}\n{complained}\nthe node's log:\n{log}", lab.status);
 
+    check_and_remove_probes(&files);
     no_frame_is_malformed(&files);
     brokers_streams_are_those_of_the_log(&files);
     a_stream_over_udp_is_that_of_the_log(&files);
     the_feed_is_that_of_the_log(&files);
+}
+
+/// A busy broker's late ACK causes a tail loss probe. That comes so soon that tshark takes it for a
+/// reordered segment, and fails to reassemble. It must repeat the bytes that were sent before.
+fn check_and_remove_probes(files: &Capture) {
+    let columns = "frame.number tcp.stream tcp.seq tcp.payload ip.checksum.status \
+                   tcp.checksum.status";
+    let columns: Vec<_> = columns.split(' ').collect();
+    let (mut streams, mut probes) = (BTreeMap::<String, Vec<u8>>::new(), Vec::new());
+    for row in files.fields(&format!("{OURS} && tcp.len > 0"), &columns) {
+        let [number, stream, sequence, payload, ip, tcp] = &row[..] else { panic!("{row:?}") };
+        assert_eq!([ip, tcp], ["1", "1"], "frame {number}: checksums");
+        let (sent, bytes) = (streams.entry(stream.clone()).or_default(), bytes_of(payload));
+        let start = sequence.parse::<usize>().unwrap() - 1;
+        let (old, new) = bytes.split_at(bytes.len().min(sent.len() - start));
+        assert!(sent[start..].starts_with(old), "frame {number} repeats other bytes");
+        sent.extend(new);
+        probes.extend(new.is_empty().then(|| number.clone()));
+    }
+    let whole = files.file("whole.pcapng");
+    fs::rename(files.capture(), &whole).unwrap();
+    succeeds(installed("editcap", "tshark").arg(whole).arg(files.capture()).args(probes));
 }
 
 fn no_frame_is_malformed(files: &Capture) {
