@@ -24,11 +24,15 @@ fn second_of_three() -> SimNode {
 
 /// Host `host` of a cluster of `voters`, with an empty log.
 fn node_of(host: u32, voters: &[u32], durability: Durability) -> SimNode {
+    member_of(host, Members::first(voters, &[]), durability)
+}
+
+fn member_of(host: u32, members: Members, durability: Durability) -> SimNode {
     let settings = Settings {
         cluster: 1,
         key: KEY,
         id: NodeId::first(host),
-        voters: voters.to_vec(),
+        voters: members.voters.iter().map(|it| it.host).collect(),
         learners: Vec::new(),
         payload: PayloadMode::Multicast,
         durability,
@@ -39,7 +43,6 @@ fn node_of(host: u32, voters: &[u32], durability: Durability) -> SimNode {
         staging_bytes_max: STAGING_BYTES_MAX,
         seed: 1,
     };
-    let members = Members::first(voters, &[]);
     let control = ControlFile::of(members);
     let mut log = SimLog::new();
     log.fuse = control.fuse.clone();
@@ -59,8 +62,11 @@ fn heartbeat(from: NodeId, to: NodeId, commit: u64) -> Vec<u8> {
 
 #[test]
 fn messages_from_or_to_earlier_incarnations_are_dropped() {
-    let (mut node, mut out) = (second_of_three(), SimLink::default());
     let (first, here) = (NodeId::first(1), NodeId::first(2));
+    // Only a committed change replaces an incarnation.
+    let mut members = Members::first(&[1, 2, 3], &[]);
+    members.voters[0] = first.next();
+    let (mut node, mut out) = (member_of(2, members, Durability::Memory), SimLink::default());
     node.receive(NOW, &heartbeat(first.next(), here, 0), &mut out).unwrap();
     assert_eq!((node.leader(), node.counters().stale_incarnation), (Some(first.next()), 0));
     node.receive(NOW, &heartbeat(first, here, 0), &mut out).unwrap();
