@@ -117,12 +117,30 @@ fn log_time_leaves_a_slow_clock_for_two_right_ones_and_ignores_a_step_of_all() {
 fn a_voter_whose_hello_was_lost_does_not_pass_for_one_without_a_clock() {
     check(Flaw::SkipLostHello, (3, Durability::Memory), |world| {
         pass(world, 2);
-        (world.host_mut(1).ahead, world.network.loss) = (YEAR, 250);
-        for _ in 0..10 {
+        world.host_mut(1).ahead = YEAR;
+        for _ in 0..20 {
             (1..=3).for_each(|host| world.stop(host));
             (1..=3).for_each(|host| world.start(host));
-            pass(world, 1);
+            for (loss, millis) in [(1_000, 100), (300, 400)] {
+                world.network.loss = loss;
+                world.run_until(world.now.after(Nanos::from_millis(millis)));
+            }
         }
         world.network.loss = 0;
     });
+}
+
+#[test]
+fn a_quorum_given_up_without_the_longest_log_is_detected() {
+    let sabotage = Some(Sabotage::Haste);
+    let world = &mut World::new(Plan { voters: 3, learners: 0, sabotage, ..Plan::lags(1, 0) });
+    world.calm = true;
+    pass(world, 2);
+    world.stop(3);
+    pass(world, 2);
+    (1..=2).for_each(|host| world.stop(host));
+    world.start(3);
+    world.operator.is_dark = true;
+    world.run_until(world.now.after(Nanos::from_secs(4)));
+    assert!(world.checks.violations[0].contains("but another log reaches"));
 }

@@ -161,15 +161,6 @@ fn after_a_power_loss_of_all_the_longest_log_continues() {
 }
 
 #[test]
-fn a_quorum_given_up_without_the_longest_log_is_detected() {
-    let seen = (1..=30).find_map(|seed| {
-        let plan = Plan { blackout: true, sabotage: Some(Sabotage::Haste), ..plan_of(seed) };
-        run(&plan).violations.into_iter().next()
-    });
-    assert!(seen.is_some_and(|violation| violation.contains("but another log reaches")));
-}
-
-#[test]
 fn a_host_is_replaced_despite_faults() {
     for seed in 1..=8 {
         let outcome = run(&Plan { replaces: true, ..plan_of(seed) });
