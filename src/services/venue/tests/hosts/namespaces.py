@@ -31,6 +31,11 @@ DPDK_SETTINGS = f"""
 order_entry = {{ backend = "dpdk", listen = "{OUCH}" }}
 dpdk.device = "net_af_packet0,iface=card"
 """
+CARDS_SWITCH = """
+ip link add trading address 02:00:00:00:00:fe up type bridge mcast_snooping 0
+ip addr add 10.9.5.100/24 dev trading
+ethtool -K trading tx off tso off gso off
+"""
 # The programs and the hosts' files may lie below a directory that the hosts cover.
 PROGRAMS, HOSTS = Path("/run/programs"), Path("/run/hosts")
 SIXTEEN_CORES = "src/services/hw/tests/fixtures/hosts/e810-fresh.txt"
@@ -72,11 +77,9 @@ def prepare() -> None:
         run(["mount", "--bind", str(source), str(target)])
     os.environ["PATH"] = f"{PROGRAMS}:{os.environ['PATH']}"
     os.environ.pop("RIALTO_CONFIG", None)
-    run("mount -t tmpfs none /dev/shm".split())
+    run(["mount", "-t", "tmpfs", "none", "/dev/shm"])
     if DRAWING:
-        run("ip link add trading address 02:00:00:00:00:fe up type bridge mcast_snooping 0".split())
-        run("ip addr add 10.9.5.100/24 dev trading".split())
-        run("ethtool -K trading tx off tso off gso off".split())
+        run(["sh", "-ec", CARDS_SWITCH])
     for host in (1, 2, 3):
         Path(f"/dev/shm/{host}").mkdir()
         own = HOSTS / str(host)
