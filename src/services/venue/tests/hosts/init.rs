@@ -50,7 +50,9 @@ fn a_dpdk_card_needs_a_usable_address_of_its_own() {
         ("10.9.5.255/24", "the first or the last"),
         ("127.0.0.2/24", "--hosts"),
     ] {
-        must_say(&fails(&mut init(&folder, &format!("{options}@{address}"))), &[why]);
+        let output = init(&folder, &format!("{options}@{address}")).output().unwrap();
+        must_say(&String::from_utf8_lossy(&output.stderr), &[why]);
+        assert!(!output.status.success() && !folder.join("venue").exists());
     }
 }
 
