@@ -77,7 +77,10 @@ BEFORE_VERSION_4 = [
 OF_LAYOUT = ["tests/architecture.rs"]
 # The releases, and the further tests that are left out of each.
 RELEASES: dict[str, list[str]] = {}
-RELEASES["cd49a822"] = []
+RELEASES["cd49a822"] = [
+    # It clones the release's own tree, which is unpacked without git.
+    "test(the_package_installs_from_a_wheel_and_from_git_and_trades)",
+]
 RELEASES["836a6f34"] = [
     *BEFORE_VERSION_4,
     # It expects a port's new secret without the second person of `four_eyes_keys`.
