@@ -79,7 +79,7 @@ struct Flags {
     signs: Signs,
 }
 
-/// What tells that a process must start again, besides its end.
+/// Reasons to restart a process that still runs.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Signs {
     /// Set while a server leaves the node's probes unanswered.

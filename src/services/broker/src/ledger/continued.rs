@@ -47,7 +47,7 @@ impl Ledger {
         order.0 > self.day.0 || self.carried.predecessors.contains_key(&order)
     }
 
-    /// What the next session needs. Trades can be busted only on their own date.
+    /// The order history for the next session. Trades can be busted only on their own date.
     pub(super) fn carried_into(&self, date: u32) -> Carried {
         let open = self.all_open_orders().map(|order| order.reference);
         let predecessor = |order| Some((order, self.details(order)?.predecessor));
