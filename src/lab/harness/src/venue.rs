@@ -12,7 +12,9 @@ use std::{fs, io};
 use rialto_client::SessionClient;
 use rialto_config::venue::{Endpoint, Program};
 use rialto_config::{CONFIG_VARIABLE, Config};
-use rialto_protocol::types::SessionId;
+use rialto_event_store::Reader;
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{OwnPort, SessionId};
 use rialto_runtime::counters::CounterReader;
 
 use crate::http::printed_key;
@@ -84,7 +86,20 @@ impl Venue {
             }
             leader == 1
         });
+        eventually("the venue's own ports are defined", || plan.is_bare || venue.has_own_ports());
         Ok(venue)
+    }
+
+    /// The leader defines them in the order of their names, a moment after it is ready.
+    fn has_own_ports(&self) -> bool {
+        let Ok(mut log) = Reader::open(&self.logs(1).join("events")) else { return false };
+        let (last, mut has) = (OwnPort::Operator.names().last(), false);
+        let _read_again = log.read_rare(log.committed(), &mut |record| {
+            if let Ok(Event::PortDefined(port)) = Event::parse(record.lines) {
+                has |= Some(&port.name) == last;
+            }
+        });
+        has
     }
 
     /// Runs `rialto init` for host 1, and starts nothing.
