@@ -22,8 +22,8 @@ const BASE: &str = "market.base";
 pub fn read_defined(config: &Config) -> Result<Defined, StoreError> {
     Reader::open(&config.logs().events())?.despite_retention(|events| {
         let beginning = events.beginning();
-        let is_late = beginning.next_sequence > 1;
-        let mut defined = if is_late { Defined::late() } else { Defined::default() };
+        let lacks_beginning = beginning.next_sequence > 1;
+        let mut defined = if lacks_beginning { Defined::late() } else { Defined::default() };
         events.seek(beginning.end)?;
         events.read_rare(events.committed(), &mut |record| {
             // This version has no definitions to compare with the events of later ones.

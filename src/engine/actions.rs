@@ -99,7 +99,7 @@ impl Engine {
         // Earlier trades were of shares before the split and can no longer be busted.
         let first = self.events.next_sequence();
         if self.manager.rules.limits_are_of_the_date() {
-            self.instrument_mut(id).guard.final_before = first;
+            self.instrument_mut(id).controls.final_before = first;
         } else {
             self.manager.busts.start_day(first);
         }
@@ -109,7 +109,7 @@ impl Engine {
         let row = *self.instrument_row(id);
         self.books.set_tick(id, row.tick_size);
         self.say_effects((id, effects), ActionKind::Split.byte(), out);
-        if row.guard.issue.shares != 0 {
+        if row.controls.issue.shares != 0 {
             self.emit(Route::NONE, &issue_defined(&row, 0, self.now), out);
         }
     }
@@ -140,7 +140,7 @@ impl Engine {
 
 /// Passes every issue and every waiting action to `listener`.
 pub(super) fn tell_actions(manager: &OrderManager, now: Nanos, listener: &mut impl Listener) {
-    for row in manager.instruments.rows().iter().filter(|row| row.guard.issue != Issue::NONE) {
+    for row in manager.instruments.rows().iter().filter(|row| row.controls.issue != Issue::NONE) {
         listener.hear(Route::NONE, &issue_defined(row, 0, now));
     }
     for action in manager.actions() {
@@ -150,7 +150,7 @@ pub(super) fn tell_actions(manager: &OrderManager, now: Nanos, listener: &mut im
 
 fn issue_defined(row: &Instrument, request: u64, now: Nanos) -> IssueDefined {
     let (header, Issue { shares, account, isin }) =
-        (header_of::<IssueDefined>(row.id), row.guard.issue);
+        (header_of::<IssueDefined>(row.id), row.controls.issue);
     IssueDefined { header, second: now.second(), request, shares, account, isin, reserved: [0; 48] }
 }
 

@@ -147,7 +147,7 @@ impl Engine {
     /// None for an order of an earlier session, whose number may name another order now.
     fn number_in_session(&self, trade: &StandingTrade, side: &TradeSide) -> UserRefNum {
         let row = self.manager.instruments.get(trade.instrument.0.into()).expect("it traded");
-        if side.order.0 < row.guard.session_start { UserRefNum::NONE } else { side.user_ref_num }
+        if side.order.0 < row.controls.session_start { UserRefNum::NONE } else { side.user_ref_num }
     }
 
     /// `price` is the trade's new one; 0 for a bust.
@@ -157,11 +157,11 @@ impl Engine {
         }
         self.note_amendment(terms, price);
         let row = self.instrument_mut(trade.instrument);
-        row.guard.prints.amend(terms.match_number, price);
-        let last_price = row.guard.prints.last_price();
+        row.controls.prints.amend(terms.match_number, price);
+        let last_price = row.controls.prints.last_price();
         if last_price != row.trading.last_price {
             if terms.in_auction() {
-                row.guard.anchor = last_price;
+                row.controls.anchor = last_price;
             }
             row.trade_at(last_price);
             self.start_band(trade.instrument);

@@ -53,10 +53,14 @@ impl Engine {
             let number = MatchNumber(self.events.next_sequence());
             left -= u64::from(self.fill_in_cross(id, cross, price, left, out).0);
             let row = self.instrument_mut(id);
-            row.guard.prints.add(number, price, is_close || shares >= row.rules.round_lot.into());
+            row.controls.prints.add(
+                number,
+                price,
+                is_close || shares >= row.rules.round_lot.into(),
+            );
         }
         if shares > 0 {
-            self.instrument_mut(id).guard.anchor = price;
+            self.instrument_mut(id).controls.anchor = price;
             self.instrument_mut(id).trade_at(price);
         }
         let crossed = CrossTraded {
@@ -217,7 +221,7 @@ impl Engine {
         };
         self.emit(route_of(&of_buyer, &bid_cut), &bought, out);
         self.emit(route_of(&of_seller, &ask_cut), &sold, out);
-        if self.instrument_row(id).guard.conditional != 0 {
+        if self.instrument_row(id).controls.conditional != 0 {
             self.note_fill(id, [of_buyer.order, of_seller.order], price, quantity);
         }
         quantity

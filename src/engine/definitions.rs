@@ -430,7 +430,7 @@ pub(super) fn instrument_defined(
         reserved: InstrumentDefined::reserve(instrument.retired, instrument.last_split),
     }
     .with_rules(instrument.rules, instrument.day)
-    .cutting_limit_width(instrument.guard.cuts_limit_width)
+    .cutting_limit_width(instrument.controls.cuts_limit_width)
 }
 
 /// The trading state that the feed reports for a phase. ITCH has states for halts and pauses only;
@@ -456,7 +456,7 @@ pub(super) fn trading_action(
         header: header_of::<TradingAction>(instrument.id),
         symbol: instrument.symbol,
         request,
-        reason: instrument.guard.halt_reason().unwrap_or(reason),
+        reason: instrument.controls.halt_reason().unwrap_or(reason),
         state: feed_state(instrument.trading.phase, rules).byte(),
         phase: instrument.trading.phase.byte(),
         reserved: [instrument.halt_causes().map(|cause| 1 << cause as u8).sum(), 0],

@@ -67,9 +67,9 @@ impl Engine {
                 self.restate(&fill, &resting, out);
             }
             let row = self.instrument_mut(instrument);
-            row.guard.prints.add(number, fill.price, fill.quantity.0 >= row.rules.round_lot);
+            row.controls.prints.add(number, fill.price, fill.quantity.0 >= row.rules.round_lot);
             row.trade_at(fill.price);
-            if row.guard.conditional != 0 {
+            if row.controls.conditional != 0 {
                 self.note_fill(instrument, [fill.order, incoming.order], fill.price, fill.quantity);
             }
         }

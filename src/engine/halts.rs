@@ -55,14 +55,14 @@ impl Engine {
     fn recentre(&mut self, symbol: Symbol, price: Price) -> Result<(), Refusal> {
         self.day.ok_or(Refusal::Day)?;
         let row = self.instrument_mut(self.manager.instrument(symbol).ok_or(Refusal::Unknown)?);
-        if row.retired || row.guard.halts[HaltCause::Instrument as usize].is_none() {
+        if row.retired || row.controls.halts[HaltCause::Instrument as usize].is_none() {
             return Err(Refusal::Phase);
         }
         if price > Price::MAX || !row.ticks().allows(price) || !row.day.allows(price) {
             return Err(Refusal::Invalid);
         }
         row.trade_at(price);
-        row.guard.anchor = price;
+        row.controls.anchor = price;
         Ok(())
     }
 
@@ -87,7 +87,7 @@ impl Engine {
             let row = engine.instrument_mut(id);
             let is_held = row.halt_causes().any(|it| [it, cause] != [HaltCause::Instrument; 2]);
             (from != phase && !is_held).then(|| {
-                row.guard.halts.fill(None);
+                row.controls.halts.fill(None);
                 to
             })
         };
@@ -105,7 +105,7 @@ impl Engine {
         let halt = (to.phase == Phase::Halted).then_some(to.reason);
         let changes = |id| {
             let row = self.instrument_row(id);
-            !row.retired && row.guard.halts[cause as usize].is_some() != halt.is_some()
+            !row.retired && row.controls.halts[cause as usize].is_some() != halt.is_some()
         };
         if !self.named(symbol)?.any(changes) {
             return Err(Refusal::Phase);
@@ -113,9 +113,9 @@ impl Engine {
         for id in self.named(symbol)? {
             let (is_open, resumed) = (self.day.is_some(), self.phase_after_halt(id));
             let row = self.instrument_mut(id);
-            let (from, shown) = (row.trading.phase, row.guard.halt_reason());
-            row.guard.halts[cause as usize] = halt;
-            let phase = match (from, row.guard.halt_reason()) {
+            let (from, shown) = (row.trading.phase, row.controls.halt_reason());
+            row.controls.halts[cause as usize] = halt;
+            let phase = match (from, row.controls.halt_reason()) {
                 _ if row.retired => Phase::Closed,
                 // The end of the market's halt must not open it.
                 (Phase::Closed, _) if is_open && cause == HaltCause::Market => from,
@@ -129,7 +129,8 @@ impl Engine {
                 self.move_to(id, Move { phase, ..to }, out);
             } else {
                 row.trading.phase = phase;
-                let is_news = is_open && phase == Phase::Halted && shown != row.guard.halt_reason();
+                let is_news =
+                    is_open && phase == Phase::Halted && shown != row.controls.halt_reason();
                 let (row, rules) = (self.instrument_row(id), self.manager.rules);
                 let event = trading_action(row, rules, to.reason, to.asker.request);
                 self.emit(Route::port(to.asker.port).and_feed(is_news), &event, out);

@@ -371,7 +371,7 @@ impl Engine {
                 None => self.apply_next(rest, &mut out)?,
             };
             if self.conditional.is_busy {
-                self.go_on(&mut out);
+                self.finish_command(&mut out);
             }
             if self.events.has_full() {
                 self.close_full_streams(&mut out);

@@ -197,7 +197,7 @@ impl Engine {
             self.hurry_close(id, out);
             if self.manager.rules.prices_follow_busts() {
                 let row = self.instrument_mut(id);
-                row.trade_at(row.guard.prints.close());
+                row.trade_at(row.controls.prints.close());
             }
             self.close_book(id, true, out);
             self.phases.timers.disarm(indication(id));
@@ -270,7 +270,7 @@ impl Engine {
             to.phase = Phase::ReopeningAuction;
         }
         if let Some(phase) = self.extension(id, to.phase) {
-            let extensions = self.instrument_row(id).guard.extensions.saturating_add(1);
+            let extensions = self.instrument_row(id).controls.extensions.saturating_add(1);
             to = Move { phase, extensions, auction_ms: 0, ..to };
         }
         self.enter_phase(id, to, out);
@@ -300,7 +300,7 @@ impl Engine {
         if to.phase == Phase::Closed {
             self.close_book(id, false, out);
         }
-        self.instrument_mut(id).guard.extensions = to.extensions;
+        self.instrument_mut(id).controls.extensions = to.extensions;
         let trading = self.trading_mut(id);
         trading.phase = to.phase;
         let usual = trading.auction_ms;
@@ -443,7 +443,7 @@ pub(super) fn price_band_set(row: &Instrument, request: u64) -> PriceBandSet {
         band_bps: row.trading.band_bps,
         reserved: [0; 10],
     }
-    .with_safeguards(row.guard.safeguards)
+    .with_safeguards(row.controls.safeguards)
 }
 
 pub(super) fn calendar_set(schedule: &Schedule, request: u64) -> CalendarSet {

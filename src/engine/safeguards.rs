@@ -28,7 +28,7 @@ impl Engine {
     fn auction_end(&self, id: InstrumentId, due: Nanos) -> Nanos {
         // No participant knows all events, so none can compute the hash.
         let drawn = XxHash3_64::oneshot_with_seed(self.events.chain().hash, &id.0.to_le_bytes());
-        let span = u64::from(self.instrument_row(id).guard.safeguards.random_end_ms);
+        let span = u64::from(self.instrument_row(id).controls.safeguards.random_end_ms);
         self.earliest_end(id, due).after(Nanos::from_millis(drawn % (span + 1)))
     }
 
@@ -39,7 +39,7 @@ impl Engine {
     pub(super) fn end_auction_after(&mut self, id: InstrumentId, due: Nanos) {
         self.phases.timers.arm(indication(id) + 1, self.auction_end(id, due));
         if self.manager.rules.has_safeguards() {
-            self.instrument_mut(id).guard.auction_due = self.earliest_end(id, due);
+            self.instrument_mut(id).controls.auction_due = self.earliest_end(id, due);
         }
     }
 
@@ -47,7 +47,7 @@ impl Engine {
     pub(super) fn announced_end(&self, id: InstrumentId) -> Option<Nanos> {
         let row = Some(self.instrument_row(id)).filter(|_| self.manager.rules.has_safeguards())?;
         if self.phases.timers.is_armed(indication(id) + 1) {
-            return Some(row.guard.auction_due);
+            return Some(row.controls.auction_due);
         }
         let calendar = &self.phases.calendar;
         let slot = calendar
@@ -70,7 +70,7 @@ impl Engine {
     pub(super) fn extension(&mut self, id: InstrumentId, to: Phase) -> Option<Phase> {
         let row = self.instrument_row(id);
         let from = row.trading.phase;
-        let is_last = to == Phase::Closed && row.guard.extensions >= CLOSING_EXTENSIONS_MAX;
+        let is_last = to == Phase::Closed && row.controls.extensions >= CLOSING_EXTENSIONS_MAX;
         if !trades(from, to) || is_last {
             return None;
         }
@@ -84,7 +84,7 @@ impl Engine {
     /// Publishes the collar of an auction that was just extended.
     pub(super) fn say_collar(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
         let row = self.instrument_row(id);
-        let extensions = row.guard.extensions;
+        let extensions = row.controls.extensions;
         if let Some(collar) = row.auction_collar().filter(|_| extensions > 0)
             && let Some(indication) = self.indication(id)
         {
@@ -128,7 +128,8 @@ impl Engine {
                 _ => {
                     if let Some(due) = self.phases.timers.deadline(end) {
                         // Not from the deadline if it can be helped: its random delay is secret.
-                        let announced = Some(row.guard.auction_due).filter(|it| *it > Nanos::ZERO);
+                        let announced =
+                            Some(row.controls.auction_due).filter(|it| *it > Nanos::ZERO);
                         self.end_auction_after(id, announced.unwrap_or(due));
                     }
                 }

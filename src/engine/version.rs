@@ -52,7 +52,7 @@ impl Engine {
         let rules = Rules::of(c.version);
         let before = std::mem::replace(&mut self.manager.rules, rules);
         if rules.has_safeguards() && !before.has_safeguards() {
-            self.manager.begin_guards();
+            self.manager.begin_controls();
         }
         for number in 1..=self.manager.instruments.len() {
             self.start_band(InstrumentId(u16::try_from(number).expect("ids are u16")));

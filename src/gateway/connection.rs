@@ -30,7 +30,7 @@ pub(super) struct ClientConnection {
     /// sent.
     pub(super) ending: bool,
     /// It reads the rest of the day before.
-    pub(super) is_late: bool,
+    pub(super) reads_day_before: bool,
     /// The participant has closed its sending direction.
     pub(super) ended: bool,
     pub(super) input: Input,
@@ -115,7 +115,7 @@ impl ClientConnection {
             login: LoginState::None,
             outbound: Outbound::default(),
             ending: false,
-            is_late: false,
+            reads_day_before: false,
             ended: false,
             input: Input::default(),
             turn: Turn::None,

@@ -156,12 +156,12 @@ impl Core {
     fn read_ended_day<T: Transport>(
         &mut self,
         slot: u32,
-        (port, is_late): (PortId, bool),
+        (port, reads_day_before): (PortId, bool),
         sequence: u64,
         transport: &mut T,
         now: Nanos,
     ) {
-        let before = self.day_before.as_mut().filter(|_| is_late);
+        let before = self.day_before.as_mut().filter(|_| reads_day_before);
         let ports = before.map_or(&mut self.ports, |(_, ports)| ports);
         let Some(stream) = ports.stream_mut(port) else { return };
         let Some(connection) = &mut self.connections[slot as usize] else { return };
@@ -171,7 +171,7 @@ impl Core {
         };
         connection.login = LoginState::Up { port, epoch: Epoch::NONE };
         connection.outbound.start(next, stream);
-        (connection.ending, connection.is_late) = (true, is_late);
+        (connection.ending, connection.reads_day_before) = (true, reads_day_before);
         self.welcome(slot, port, next, transport, now);
     }
 

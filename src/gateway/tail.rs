@@ -179,7 +179,8 @@ impl Core {
         now: Nanos,
     ) {
         let Some(connection) = &mut self.connections[slot as usize] else { return };
-        let before = self.day_before.as_ref().filter(|_| connection.is_late).map(|it| it.0);
+        let before =
+            self.day_before.as_ref().filter(|_| connection.reads_day_before).map(|it| it.0);
         let session = before.or(self.day).map_or(SessionId::BLANK, |day| day.session);
         connection.link.accept(session, next, &mut self.peers, transport);
         connection.session.accept(now);
@@ -275,9 +276,9 @@ impl Core {
     ) -> WorkResult {
         let Some(connection) = &mut self.connections[slot as usize] else { return Ok(0) };
         let (link, mut cursor) = (connection.link, std::mem::take(&mut connection.outbound));
-        let is_late = connection.is_late;
-        let read = self.read_on(link, (port, is_late), &mut cursor, u32::MAX, transport);
-        if is_late && (read.is_err() || self.day_before.is_none()) {
+        let reads_day_before = connection.reads_day_before;
+        let read = self.read_on(link, (port, reads_day_before), &mut cursor, u32::MAX, transport);
+        if reads_day_before && (read.is_err() || self.day_before.is_none()) {
             // Retention has taken that day. Further logins to it are refused.
             self.day_before = None;
             self.disconnect(slot, DownReason::Lost, transport);
@@ -332,14 +333,16 @@ impl Core {
     fn read_on<T: Transport>(
         &mut self,
         link: Link,
-        (port, is_late): (PortId, bool),
+        (port, reads_day_before): (PortId, bool),
         cursor: &mut Outbound,
         end: u32,
         transport: &mut T,
     ) -> Result<Read, AgentError> {
         let mut read = Read::default();
         let (midnight, ports) = match &mut self.day_before {
-            _ if !is_late => (self.day.map_or(Nanos::ZERO, |day| day.midnight), &mut self.ports),
+            _ if !reads_day_before => {
+                (self.day.map_or(Nanos::ZERO, |day| day.midnight), &mut self.ports)
+            }
             Some((day, ports)) => (day.midnight, ports),
             None => return Ok(read),
         };

@@ -16,7 +16,7 @@ use rialto_protocol::types::command::{
 };
 use rialto_protocol::types::{ClusterKey, Line, Nanos, Position, Record, SessionId, split_record};
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
-use rialto_restart::{Restart, Resumed, index_seed, is_late, resume};
+use rialto_restart::{Restart, Resumed, index_seed, lacks_beginning, resume};
 use rialto_runtime::counters::{CounterFile, CounterSet as _};
 use rialto_runtime::log::{error, info, warn};
 use rialto_runtime::sys::file::{boot_id, is_volatile};
@@ -135,7 +135,7 @@ pub(super) fn boot(
         }
     };
     let cluster_key = secrets::load_cluster_key(&config.control().cluster_key_file)?;
-    let (mut events, existing) = if is_late(&commands.reader()) {
+    let (mut events, existing) = if lacks_beginning(&commands.reader()) {
         // An event log that has events of lost commands must end with the events of the remaining
         // commands.
         let last_index =
@@ -166,7 +166,7 @@ pub(super) fn boot(
     // The engine compares the existing events before any session is served from them.
     events.commit(existing.chain.end);
     let mut resumed = restart.resume(&limits, commands.reader(), events.reader())?;
-    if resumed.engine.next_command() == 1 && is_late(&events.reader()) {
+    if resumed.engine.next_command() == 1 && lacks_beginning(&events.reader()) {
         warn!("the event log lacks its beginning and is derived again from the command log");
         drop((resumed, events));
         set_aside(&config.logs().events(), now)?;
@@ -358,7 +358,7 @@ pub fn has_begun(config: &Config) -> Result<bool, NodeError> {
 /// Whether the log has the start of a trading day. The market's commands come before it, so they
 /// are complete.
 pub(super) fn holds_a_day(commands: &mut Reader) -> Result<bool, NodeError> {
-    if is_late(commands) {
+    if lacks_beginning(commands) {
         // Segments are retired only after a trading day has started.
         return Ok(true);
     }

@@ -21,7 +21,7 @@ use rialto_protocol::types::{
     Cause, FrameChain, FrameHeader, FrameKind, Line, Nanos, Phase, Position, Record as _, Rules,
     SessionId,
 };
-use rialto_restart::{Nowhere, current_state, is_late};
+use rialto_restart::{Nowhere, current_state, lacks_beginning};
 use rialto_runtime::sys::file::{boot_id, is_volatile};
 use zerocopy::FromZeros as _;
 
@@ -171,7 +171,7 @@ pub fn end_log_before(
     let (earlier, later): (Vec<_>, Vec<_>) = snapshots.iter().partition(is_earlier);
     reader.seek(reader.beginning().end)?;
     if earlier.is_empty()
-        && (is_late(&reader) || !holds_a_day(&mut reader)? || reader.position() > cut.start)
+        && (lacks_beginning(&reader) || !holds_a_day(&mut reader)? || reader.position() > cut.start)
     {
         let why = format!("no market and no snapshot precede command {command}: restore a backup");
         return Err(why.into());
@@ -200,7 +200,7 @@ fn last_applied(config: &Config) -> Option<u64> {
 
 /// After a failure of the machine, the event log may have events of commands that are lost.
 fn cut_events(config: &Config, commands: &Writer, now: Nanos) -> Result<(), NodeError> {
-    if !is_late(&commands.reader()) {
+    if !lacks_beginning(&commands.reader()) {
         return set_aside(&config.logs().events(), now);
     }
     let snapshots = Snapshots::new(&config.snapshots().directory);

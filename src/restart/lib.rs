@@ -11,5 +11,5 @@ mod resume;
 
 pub use current_state::{Nowhere, current_state, index_seed};
 pub use error::{NodeError, Useless};
-pub use limits::{is_late, known_limits};
+pub use limits::{known_limits, lacks_beginning};
 pub use resume::{Restart, Resumed, resume, resume_shadow};

@@ -17,7 +17,7 @@ pub fn known_limits(
     commands: &Reader,
     snapshots: &Snapshots,
 ) -> Result<Option<VenueLimits>, NodeError> {
-    if !is_late(commands) {
+    if !lacks_beginning(commands) {
         return Ok(venue_limits(&mut commands.clone())?);
     }
     let mut passed_over = Vec::new();
@@ -37,6 +37,6 @@ pub fn known_limits(
 
 /// Whether the first commands of a log were retired.
 #[must_use]
-pub fn is_late(log: &Reader) -> bool {
+pub fn lacks_beginning(log: &Reader) -> bool {
     log.beginning().next_sequence > 1
 }

@@ -14,7 +14,7 @@ use rialto_protocol::types::command::VenueLimits;
 use rialto_runtime::log::{info, warn};
 
 use super::error::{NodeError, Useless};
-use super::limits::is_late;
+use super::limits::lacks_beginning;
 
 /// The restored engine, with readers at the position from which the replay continues.
 #[derive(Debug)]
@@ -126,7 +126,7 @@ fn resume_with(
             }
         }
     }
-    if is_late(&commands) {
+    if lacks_beginning(&commands) {
         return Err(NodeError::commands_retired(&commands, snapshots, &passed_over));
     }
     if !passed_over.is_empty() {
@@ -171,7 +171,7 @@ pub(super) fn newest_of_use(
             Err(why) => useless.push((path, why)),
         }
     }
-    if is_late(commands) {
+    if lacks_beginning(commands) {
         // The snapshots are not renamed, because another version may be able to read them.
         return Err(NodeError::commands_retired(commands, snapshots, &useless));
     }

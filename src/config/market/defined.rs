@@ -65,7 +65,7 @@ pub struct Defined {
     pub(super) time_zone: [u8; TimeZone::NAME_BYTES],
     pub(super) day_is_open: bool,
     /// Whether earlier events are missing. They may include opening balances of accounts.
-    is_late: bool,
+    lacks_beginning: bool,
     rules: Rules,
 }
 
@@ -94,7 +94,7 @@ impl Default for Defined {
             transfers: BTreeMap::new(),
             time_zone: [b' '; TimeZone::NAME_BYTES],
             day_is_open: false,
-            is_late: false,
+            lacks_beginning: false,
             rules: Rules::FIRST,
         }
     }
@@ -113,7 +113,7 @@ impl Defined {
         engine.show_definitions(learn);
         engine.show_rows(learn);
         defined.used = defined.accounts.keys().copied().collect();
-        (defined.day_is_open, defined.is_late) = (engine.day().is_some(), true);
+        (defined.day_is_open, defined.lacks_beginning) = (engine.day().is_some(), true);
         defined
     }
 
@@ -121,12 +121,12 @@ impl Defined {
     #[must_use]
     #[doc(hidden)]
     pub fn late() -> Self {
-        Self { is_late: true, ..Self::default() }
+        Self { lacks_beginning: true, ..Self::default() }
     }
 
     /// Whether opening balances may have been paid in the missing events.
     pub(super) const fn may_lack_openings(&self) -> bool {
-        self.is_late
+        self.lacks_beginning
     }
 
     /// The time zone of the market's days.
@@ -359,7 +359,7 @@ impl Defined {
                 let is_new = self.accounts.insert(defined.account, *defined).is_none();
                 // Without a request number, the definition repeats an earlier one at the start of a
                 // day. The account was opened in the missing events.
-                if self.is_late && is_new && defined.request == 0 {
+                if self.lacks_beginning && is_new && defined.request == 0 {
                     self.used.insert(defined.account);
                 }
             }

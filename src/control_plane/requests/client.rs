@@ -97,10 +97,10 @@ fn open_host(config: &Config, host: u32) -> Result<Connection, Error> {
     };
     open().map_err(|error| {
         // A read that times out reports EAGAIN.
-        let is_late = error.kind() == ErrorKind::WouldBlock;
+        let has_timed_out = error.kind() == ErrorKind::WouldBlock;
         Error::Unreachable {
             host,
-            source: if is_late { ErrorKind::TimedOut.into() } else { error },
+            source: if has_timed_out { ErrorKind::TimedOut.into() } else { error },
         }
     })
 }

@@ -29,7 +29,7 @@ impl Engine {
         };
         let cut =
             self.withdraw(handle, Quantity(self.books.order(handle).open.0 - order.quantity.0));
-        let waits = self.kept(handle).is_some_and(|kept| kept.turn.is_some());
+        let waits = self.ticket(handle).is_some_and(|ticket| ticket.trigger.is_some());
         let terms = (order.price, original.executed, Quantity::ZERO);
         let event = replaced(replace, (&original, OrderRef::NONE), &order, terms, Arrival::Rests)
             .with_self_match(replace.self_match())
@@ -44,11 +44,11 @@ impl Engine {
         if let Some(deadline) = self.deadlines.expiry.deadline(handle.0) {
             self.deadlines.expiry.arm_ranked(handle.0, reference.0, deadline);
         }
-        let kept = self.conditional.open.remove(&original.order).zip(identity);
-        let kept =
-            kept.map(|(kept, identity)| kept.succeeded(&order, identity, reference, self.now));
-        let history = kept.as_ref().map(|kept| kept.history).unwrap_or_default();
-        self.conditional.open.extend(kept.map(|kept| (reference, kept)));
+        let ticket = self.conditional.open.remove(&original.order).zip(identity);
+        let ticket = ticket
+            .map(|(ticket, identity)| ticket.succeeded(&order, identity, reference, self.now));
+        let history = ticket.as_ref().map(|ticket| ticket.history).unwrap_or_default();
+        self.conditional.open.extend(ticket.map(|ticket| (reference, ticket)));
         self.name_order(&order, &row, (identity.map(|it| it.id).unwrap_or_default(), history), out);
         self.tell_reduced(&row, &cut, out);
         true
@@ -56,15 +56,20 @@ impl Engine {
 
     fn only_shrinks(&self, handle: OrderHandle, order: &NewOrder, conditions: Conditions) -> bool {
         let (row, resting) = (self.manager.orders.get(handle), self.books.order(handle));
-        let has_same_terms = if let Some(kept) = self.kept(handle) {
-            (kept.conditions, kept.price, kept.time_in_force, kept.max_floor, kept.display == b'N')
-                == (
-                    conditions,
-                    order.price,
-                    order.time_in_force,
-                    order.max_floor,
-                    order.display == b'N',
-                )
+        let has_same_terms = if let Some(ticket) = self.ticket(handle) {
+            (
+                ticket.conditions,
+                ticket.price,
+                ticket.time_in_force,
+                ticket.max_floor,
+                ticket.display == b'N',
+            ) == (
+                conditions,
+                order.price,
+                order.time_in_force,
+                order.max_floor,
+                order.display == b'N',
+            )
         } else {
             let life = if row.expires { TimeInForce::GoodTillTime } else { TimeInForce::Day };
             let price = if resting.price == Price(0) { Price::MARKET } else { resting.price };

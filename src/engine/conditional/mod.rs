@@ -1,6 +1,6 @@
 //! Orders with [`Conditions`]: stop orders, and orders with an exact expiry or a last date.
 //!
-//! Such an order is an open order with a timer, and has a [`Kept`] beside it. When it is triggered
+//! Such an order is an open order with a timer, and has a [`Ticket`] beside it. When it is triggered
 //! or carried into another day, the exchange replaces it by itself: readers of the log see a
 //! `Replaced` that names the order's first reference.
 
@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use zerocopy::FromZeros as _;
 
 use self::parking::Parked;
-use self::stops::Turn;
+use self::stops::Trigger;
 use crate::Engine;
 use crate::events::{Outlet, Route};
 use crate::matching::Incoming;
@@ -32,8 +32,8 @@ use crate::trading::{Arrival, accepted, accepted_price, identified};
 pub(crate) struct Conditional {
     /// Whether work may be left for the end of a command.
     pub(crate) is_busy: bool,
-    open: BTreeMap<OrderRef, Kept>,
-    stops: BTreeMap<(InstrumentId, Turn), OrderHandle>,
+    open: BTreeMap<OrderRef, Ticket>,
+    stops: BTreeMap<(InstrumentId, Trigger), OrderHandle>,
     /// Includes every instrument that trades continuously and has triggered stops.
     ready: BTreeSet<InstrumentId>,
     /// By time priority.
@@ -45,7 +45,7 @@ pub(crate) struct Conditional {
 
 /// The terms with which an order is entered again.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Kept {
+pub(crate) struct Ticket {
     conditions: Conditions,
     id: ClientOrderId,
     first: OrderRef,
@@ -56,7 +56,7 @@ pub(crate) struct Kept {
     /// 0 for an order of one day.
     last_date: u32,
     /// Set until a stop order enters the book.
-    turn: Option<Turn>,
+    trigger: Option<Trigger>,
     pub(crate) price: Price,
     min_quantity: Quantity,
     max_floor: Quantity,
@@ -68,7 +68,7 @@ pub(crate) struct Kept {
     post_only: u8,
 }
 
-impl Kept {
+impl Ticket {
     /// The record of a new order, or of the successor of `self`.
     fn succeeded(
         self,
@@ -122,7 +122,7 @@ impl Kept {
 impl Engine {
     /// Carries orders and enters triggered stops, as many as one command may.
     #[cold]
-    pub(crate) fn go_on(&mut self, out: &mut dyn Outlet) {
+    pub(crate) fn finish_command(&mut self, out: &mut dyn Outlet) {
         self.carry_batch(out);
         if !self.is_carrying() {
             self.enter_triggered(out);
@@ -152,7 +152,7 @@ impl Engine {
             return Err(Conditions::INVALID_EXPIRY);
         }
         let was_reached =
-            |stop| before.is_some_and(|it| it.turn.is_none() && it.conditions.stop == stop);
+            |stop| before.is_some_and(|it| it.trigger.is_none() && it.conditions.stop == stop);
         let stop = conditions.stop().filter(|stop| !was_reached(*stop));
         let bid = |id| self.books.best_bid(id);
         let admission = self.manager.admit_conditional(
@@ -164,60 +164,67 @@ impl Engine {
 
         let first = OrderRef(self.events.next_sequence());
         let before = original.and_then(|it| self.forget(&it)).unwrap_or_default();
-        let turn = stop.map(|stop| Turn::new(admission.side, stop, first));
-        let mut kept = Kept { deadline, last_date, turn, ..before }
+        let trigger = stop.map(|stop| Trigger::new(admission.side, stop, first));
+        let mut ticket = Ticket { deadline, last_date, trigger, ..before }
             .succeeded(order, identity, first, self.now);
-        kept.history = kept.history.with_prices(order.price, admission.worth);
-        self.book_kept(order, &admission, kept, replaces, out);
+        ticket.history = ticket.history.with_prices(order.price, admission.worth);
+        self.book_ticket(order, &admission, ticket, replaces, out);
         Ok(())
     }
 
     /// Announces an admitted order, and trades it or sets it aside.
-    fn book_kept(
+    fn book_ticket(
         &mut self,
         order: &NewOrder,
         admission: &Admission,
-        mut kept: Kept,
+        mut ticket: Ticket,
         replaces: Option<(&Replace, OrderHandle)>,
         out: &mut dyn Outlet,
     ) {
-        let (mut order, id, waits) = (*order, admission.instrument, kept.turn.is_some());
+        let (mut order, id, waits) = (*order, admission.instrument, ticket.trigger.is_some());
         let reference = OrderRef(self.events.next_sequence());
         let arrival = if waits { Arrival::Rests } else { self.arrival(&order, admission) };
         let shown = if waits { Quantity::ZERO } else { arrival.shown_of(&order, false) };
         let route = Route::order_entry(order.header.port, admission.firm);
-        kept.price = accepted_price(&order, admission);
+        ticket.price = accepted_price(&order, admission);
         if let Some((replace, handle)) = replaces {
             let (original, shown_as) =
                 (*self.manager.orders.get(handle), self.books.order(handle).shown_as);
             self.close_order(handle);
             self.books.remove(handle);
             order.display = self.display_as_before(&order, &original, shown_as);
-            kept.display = order.display;
+            ticket.display = order.display;
             let event = replaced(
                 replace,
                 (&original, shown_as),
                 &order,
-                (kept.price, admission.executed, shown),
+                (ticket.price, admission.executed, shown),
                 arrival,
             )
             .with_self_match(replace.self_match())
             .attributed_to(self.attribution(&order, admission))
-            .with_conditions(kept.conditions, waits)
-            .continuing(if kept.first == reference { OrderRef::NONE } else { kept.first }, false);
+            .with_conditions(ticket.conditions, waits)
+            .continuing(
+                if ticket.first == reference { OrderRef::NONE } else { ticket.first },
+                false,
+            );
             self.emit(route.and_feed(!shown_as.is_none() || !shown.is_zero()), &event, out);
         } else {
-            let event =
-                accepted(&order, (id, kept.price, admission.account), arrival.order_state(), shown)
-                    .attributed_to(self.attribution(&order, admission))
-                    .with_conditions(kept.conditions, waits);
+            let event = accepted(
+                &order,
+                (id, ticket.price, admission.account),
+                arrival.order_state(),
+                shown,
+            )
+            .attributed_to(self.attribution(&order, admission))
+            .with_conditions(ticket.conditions, waits);
             self.emit(route.and_feed(!shown.is_zero()), &event, out);
         }
         let row = self.open_order(&order, admission, reference, admission.executed);
-        if kept.first == reference {
-            self.name_order(&order, &row, (kept.id, kept.history), out);
+        if ticket.first == reference {
+            self.name_order(&order, &row, (ticket.id, ticket.history), out);
         }
-        self.keep(&row, kept);
+        self.keep(&row, ticket);
         if waits {
             self.hold_aside(&row, (order.quantity, admission.notional));
             self.note_best(id);
@@ -260,9 +267,9 @@ impl Engine {
         self.manager.open_order(handle, *row, self.owner_of(row));
     }
 
-    fn keep(&mut self, row: &OpenOrder, kept: Kept) {
-        self.instrument_mut(row.instrument).guard.conditional += 1;
-        self.conditional.open.insert(row.order, kept);
+    fn keep(&mut self, row: &OpenOrder, ticket: Ticket) {
+        self.instrument_mut(row.instrument).controls.conditional += 1;
+        self.conditional.open.insert(row.order, ticket);
     }
 
     /// Sets the timer and the trigger of a kept order, or forgets one that did not stay open.
@@ -271,31 +278,31 @@ impl Engine {
         else {
             return drop(self.forget(row));
         };
-        let &Kept { deadline, turn, .. } = &self.conditional.open[&row.order];
+        let &Ticket { deadline, trigger, .. } = &self.conditional.open[&row.order];
         self.manager.orders.get_mut(handle).expires = true;
         self.deadlines.expiry.arm_ranked(handle.0, row.order.0, deadline);
-        if let Some(turn) = turn {
-            self.conditional.stops.insert((row.instrument, turn), handle);
+        if let Some(trigger) = trigger {
+            self.conditional.stops.insert((row.instrument, trigger), handle);
             self.resume_stops(row.instrument);
         }
     }
 
     /// Takes the record of an order, if it has one.
     #[cold]
-    pub(crate) fn forget(&mut self, row: &OpenOrder) -> Option<Kept> {
-        let kept = self.conditional.open.remove(&row.order)?;
-        self.instrument_mut(row.instrument).guard.conditional -= 1;
-        kept.turn.map(|turn| self.conditional.stops.remove(&(row.instrument, turn)));
-        Some(kept)
+    pub(crate) fn forget(&mut self, row: &OpenOrder) -> Option<Ticket> {
+        let ticket = self.conditional.open.remove(&row.order)?;
+        self.instrument_mut(row.instrument).controls.conditional -= 1;
+        ticket.trigger.map(|trigger| self.conditional.stops.remove(&(row.instrument, trigger)));
+        Some(ticket)
     }
 
-    pub(crate) fn kept(&self, handle: OrderHandle) -> Option<&Kept> {
+    pub(crate) fn ticket(&self, handle: OrderHandle) -> Option<&Ticket> {
         self.conditional.open.get(&self.manager.orders.get(handle).order)
     }
 
     /// Whether an open order lasts beyond this date; with 0, whether it has a last date.
     pub(crate) fn outlives(&self, handle: OrderHandle, date: u32) -> bool {
-        self.kept(handle).is_some_and(|kept| kept.last_date > date)
+        self.ticket(handle).is_some_and(|ticket| ticket.last_date > date)
     }
 
     /// Two orders have traded, in an instrument that has orders with conditions.
@@ -308,7 +315,7 @@ impl Engine {
         quantity: Quantity,
     ) {
         for order in orders {
-            if let Some(Kept { history, traded_as, .. }) = self.conditional.open.get_mut(&order) {
+            if let Some(Ticket { history, traded_as, .. }) = self.conditional.open.get_mut(&order) {
                 history.value = history.value.saturating_add(price.0 * u64::from(quantity.0));
                 traded_as.extend((traded_as.last() != Some(&order)).then_some(order));
             }
@@ -319,7 +326,7 @@ impl Engine {
     /// A trade has another price now; 0 if it was busted.
     pub(crate) fn note_amendment(&mut self, trade: &TradeTerms, price: Price) {
         let [was, is] = [trade.price, price].map(|price| price.0 * u64::from(trade.quantity.0));
-        for Kept { history, traded_as, .. } in self.conditional.open.values_mut() {
+        for Ticket { history, traded_as, .. } in self.conditional.open.values_mut() {
             if traded_as.contains(&trade.buyer.order) || traded_as.contains(&trade.seller.order) {
                 history.value = history.value.saturating_sub(was).saturating_add(is);
                 history.busted =

@@ -7,8 +7,8 @@ use rialto_protocol::types::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::Kept;
-use super::stops::Turn;
+use super::Ticket;
+use super::stops::Trigger;
 use crate::Engine;
 use crate::canceling::canceled;
 use crate::display::{display_of, shown_of};
@@ -26,7 +26,7 @@ const BATCH_MAX: usize = 4_096;
 pub(crate) struct Parked {
     pub(crate) row: OpenOrder,
     pub(crate) open: Quantity,
-    pub(super) kept: Kept,
+    pub(super) ticket: Ticket,
     date: u32,
     /// Why the exchange has canceled it. Nobody listens at night, so the next day says it.
     lapse: Option<u8>,
@@ -46,11 +46,11 @@ impl Engine {
     /// Takes an order out of the book and the feed. Its owner gets no message.
     pub(crate) fn park(&mut self, handle: OrderHandle, out: &mut dyn Outlet) {
         let (row, open) = (*self.manager.orders.get(handle), self.books.order(handle).open);
-        let (rank, kept) =
+        let (rank, ticket) =
             (self.books.rank(handle), self.forget(&row).expect("it has a last date"));
         let cut = self.withdraw(handle, open);
         self.tell_reduced(&row, &cut, out);
-        self.add_parked(rank, Parked { row, open, kept, date: self.last_day.0, lapse: None });
+        self.add_parked(rank, Parked { row, open, ticket, date: self.last_day.0, lapse: None });
     }
 
     fn add_parked(&mut self, rank: OrderRef, parked: Parked) {
@@ -161,52 +161,52 @@ impl Engine {
     /// An order that lapses is carried first, so that the day's log knows what it cancels.
     fn carry(
         &mut self,
-        Parked { mut row, open, mut kept, date, lapse }: Parked,
+        Parked { mut row, open, mut ticket, date, lapse }: Parked,
         out: &mut dyn Outlet,
     ) {
         let (id, side, today) = (row.instrument, row.side.into(), self.last_day.0);
-        let stop = kept.turn.map(|_| kept.conditions.stop);
+        let stop = ticket.trigger.map(|_| ticket.conditions.stop);
         let lot = self.instrument_row(id).lot_size;
         let value = match lapse {
-            _ if kept.last_date < today => Err(CancelReason::Timeout.byte()),
+            _ if ticket.last_date < today => Err(CancelReason::Timeout.byte()),
             Some(reason) => Err(reason),
-            None if !kept.max_floor.0.is_multiple_of(lot) => Err(Lapse::Terms.byte()),
-            None => self.manager.readmit(&mut row, open, (kept.price, stop)),
+            None if !ticket.max_floor.0.is_multiple_of(lot) => Err(Lapse::Terms.byte()),
+            None => self.manager.readmit(&mut row, open, (ticket.price, stop)),
         };
         let rests = value.is_ok() && stop.is_none();
         if rests
             && self.trading_of(id).phase == Phase::Continuous
-            && self.books.crosses(id, side, kept.price)
+            && self.books.crosses(id, side, ticket.price)
         {
             self.enter_phase(id, Move::to(Phase::ReopeningAuction, NO_REASON), out);
         }
         let port = self.manager.ports.get(row.port.0).expect("ports stay");
         row.user_ref_num = port.user_refs.next(row.user_ref_idx);
         let replace =
-            Replace { orig_user_ref_num: UserRefNum::NONE, ..kept.as_replace(&row, open) };
+            Replace { orig_user_ref_num: UserRefNum::NONE, ..ticket.as_replace(&row, open) };
         let order = successor(&replace, &row, self.instrument_row(id).symbol, self.manager.rules);
         let shown = if rests { shown_of(&order, open) } else { Quantity::ZERO };
         let event = replaced(
             &replace,
             (&row, OrderRef::NONE),
             &order,
-            (kept.price, row.executed, shown),
+            (ticket.price, row.executed, shown),
             Arrival::Rests,
         )
         .with_self_match(row.self_match())
         .attributed_to(row.attribution())
-        .with_conditions(kept.conditions, stop.is_some())
-        .continuing(kept.first, false);
+        .with_conditions(ticket.conditions, stop.is_some())
+        .continuing(ticket.first, false);
         let route = Route::order_entry(row.port, row.firm).and_feed(!shown.is_zero());
         row.order = OrderRef(self.emit(route, &event, out));
-        self.name_order(&order, &row, (kept.id, kept.history), out);
+        self.name_order(&order, &row, (ticket.id, ticket.history), out);
         match value {
             Err(reason) => return self.tell_lapsed(&row, open, (reason, 0), out),
             Ok(value) if rests => {
                 let incoming = Incoming {
                     order: row.order,
                     side,
-                    price: kept.price,
+                    price: ticket.price,
                     open,
                     display: display_of(&order),
                 };
@@ -216,11 +216,11 @@ impl Engine {
             }
             Ok(value) => self.hold_aside(&row, (open, value)),
         }
-        if let Some(Turn { rank, .. }) = &mut kept.turn {
+        if let Some(Trigger { rank, .. }) = &mut ticket.trigger {
             *rank = row.order;
         }
-        kept.traded_as.retain(|_| date == today);
-        self.keep(&row, kept);
+        ticket.traded_as.retain(|_| date == today);
+        self.keep(&row, ticket);
         self.watch(&row);
     }
 }

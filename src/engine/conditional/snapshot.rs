@@ -1,4 +1,4 @@
-//! Kept and parked orders in a snapshot, after the books.
+//! Tickets and parked orders in a snapshot, after the books.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +6,7 @@ use rialto_protocol::types::{
     Conditions, OrderRef, Price, SnapshotError, SnapshotReader, SnapshotWriter, consistent,
 };
 
-use super::{Conditional, Kept, Parked};
+use super::{Conditional, Parked, Ticket};
 use crate::Engine;
 use crate::matching::BookSide;
 use crate::order_manager::OpenOrder;
@@ -19,7 +19,7 @@ impl Conditional {
     }
 }
 
-impl Kept {
+impl Ticket {
     fn suits(&self, row: &OpenOrder) -> bool {
         let is_held =
             if row.side.is_buy() { self.price == row.worth() } else { self.price <= row.worth() };
@@ -28,7 +28,7 @@ impl Kept {
             && !row.is_cancel_pending()
             && self.conditions != Conditions::NONE
             && self.conditions.stop <= Price::MAX
-            && (is_held || self.turn.is_some())
+            && (is_held || self.trigger.is_some())
     }
 }
 
@@ -41,24 +41,24 @@ impl Engine {
         held: &mut [i64],
     ) -> Result<(), SnapshotError> {
         let before = input.rest();
-        let mut open: BTreeMap<OrderRef, Kept> = input.take()?;
+        let mut open: BTreeMap<OrderRef, Ticket> = input.take()?;
         (self.conditional.parked, self.conditional.logins) = input.take()?;
         let next = OrderRef(self.events.next_sequence());
         let mut ranks: BTreeSet<_> = self.conditional.parked.keys().copied().collect();
         for row in orders.iter().filter(|row| row.expires) {
-            let Some(kept) = open.remove(&row.order) else { continue };
+            let Some(ticket) = open.remove(&row.order) else { continue };
             let handle = self
                 .manager
                 .orders
                 .find(row.port, row.user_ref_idx, row.user_ref_num)
                 .expect("it is open");
             let rank = self.books.rank(handle);
-            let is_sound = kept.suits(row)
+            let is_sound = ticket.suits(row)
                 && ranks.insert(rank)
-                && kept.turn.is_none_or(|turn| turn.rank == rank)
-                && self.deadlines.expiry.deadline(handle.0) == Some(kept.deadline);
+                && ticket.trigger.is_none_or(|trigger| trigger.rank == rank)
+                && self.deadlines.expiry.deadline(handle.0) == Some(ticket.deadline);
             consistent(is_sound, "conditions that do not fit their order")?;
-            self.keep(row, kept);
+            self.keep(row, ticket);
             self.watch(row);
         }
         let ladders =
@@ -73,9 +73,9 @@ impl Engine {
         )?;
 
         let Conditional { parked, parked_by_number, .. } = &mut self.conditional;
-        for (&rank, it @ Parked { row, open, kept, .. }) in &*parked {
+        for (&rank, it @ Parked { row, open, ticket, .. }) in &*parked {
             let is_sound =
-                rank < next && kept.suits(row) && self.manager.check_parked(row, *open, held);
+                rank < next && ticket.suits(row) && self.manager.check_parked(row, *open, held);
             consistent(
                 is_sound && parked_by_number.insert(it.key(), rank).is_none(),
                 "an invalid parked order",

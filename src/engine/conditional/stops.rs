@@ -6,7 +6,7 @@ use rialto_protocol::types::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::Kept;
+use super::Ticket;
 use crate::Engine;
 use crate::canceling::canceled;
 use crate::events::{Outlet, Route};
@@ -17,8 +17,8 @@ const CASCADE_MAX: usize = 64;
 
 /// Stop orders enter in the order of these fields.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct Turn {
-    /// The next event's sequence at the trade that triggered it, or [`Turn::WAITING`].
+pub(super) struct Trigger {
+    /// The next event's sequence at the trade that triggered it, or [`Trigger::WAITING`].
     trade: u64,
     sells: bool,
     /// The stop price, inverted for a sale: a moving price reaches the lowest first.
@@ -26,7 +26,7 @@ pub(super) struct Turn {
     pub(super) rank: OrderRef,
 }
 
-impl Turn {
+impl Trigger {
     const WAITING: u64 = u64::MAX;
 
     pub(super) const fn new(side: Side, stop: Price, rank: OrderRef) -> Self {
@@ -39,14 +39,17 @@ impl Engine {
     pub(super) fn trigger(&mut self, id: InstrumentId, price: Price) {
         let trade = self.events.next_sequence();
         for side in [Side::Buy, Side::Sell] {
-            let last = Turn::new(side, price, OrderRef(u64::MAX));
-            let reached = (id, Turn { distance: 0, ..last })..=(id, last);
+            let last = Trigger::new(side, price, OrderRef(u64::MAX));
+            let reached = (id, Trigger { distance: 0, ..last })..=(id, last);
             while let Some((&key, &handle)) = self.conditional.stops.range(reached.clone()).next() {
-                let (turn, order) =
-                    (Turn { trade, ..key.1 }, self.manager.orders.get(handle).order);
+                let (trigger, order) =
+                    (Trigger { trade, ..key.1 }, self.manager.orders.get(handle).order);
                 self.conditional.stops.remove(&key);
-                self.conditional.stops.insert((id, turn), handle);
-                self.conditional.open.entry(order).and_modify(|kept| kept.turn = Some(turn));
+                self.conditional.stops.insert((id, trigger), handle);
+                self.conditional
+                    .open
+                    .entry(order)
+                    .and_modify(|ticket| ticket.trigger = Some(trigger));
             }
         }
         self.resume_stops(id);
@@ -60,11 +63,11 @@ impl Engine {
         }
     }
 
-    fn next_stop(&self, id: InstrumentId) -> Option<(Turn, OrderHandle)> {
-        let (&(of, turn), &handle) =
-            self.conditional.stops.range((id, Turn::default())..).next()?;
+    fn next_stop(&self, id: InstrumentId) -> Option<(Trigger, OrderHandle)> {
+        let (&(of, trigger), &handle) =
+            self.conditional.stops.range((id, Trigger::default())..).next()?;
         let trades = self.trading_of(id).phase == Phase::Continuous;
-        (of == id && turn.trade != Turn::WAITING && trades).then_some((turn, handle))
+        (of == id && trigger.trade != Trigger::WAITING && trades).then_some((trigger, handle))
     }
 
     pub(super) fn enter_triggered(&mut self, out: &mut dyn Outlet) {
@@ -79,15 +82,15 @@ impl Engine {
 
     fn enter_stop(&mut self, handle: OrderHandle, out: &mut dyn Outlet) {
         let (row, open) = (*self.manager.orders.get(handle), self.books.order(handle).open);
-        let kept = Kept { turn: None, ..self.forget(&row).expect("a stop order is kept") };
+        let ticket = Ticket { trigger: None, ..self.forget(&row).expect("a stop order is kept") };
         let (replace, symbol) =
-            (kept.as_replace(&row, open), self.instrument_row(row.instrument).symbol);
+            (ticket.as_replace(&row, open), self.instrument_row(row.instrument).symbol);
         let order = as_triggered(&successor(&replace, &row, symbol, self.manager.rules));
         self.manager.release_resting(&row, open);
         let (named, bid) = (self.manager.named_by_successor(&row), |id| self.books.best_bid(id));
         match self.manager.admit_conditional((&order, named), (None, Some(&row)), self.now, &bid) {
             Ok(admission) => {
-                self.book_kept(&order, &admission, kept, Some((&replace, handle)), out);
+                self.book_ticket(&order, &admission, ticket, Some((&replace, handle)), out);
             }
             Err(code) => {
                 self.close_order(handle);

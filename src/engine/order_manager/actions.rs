@@ -65,7 +65,7 @@ impl OrderManager {
                 ActionTerms { amount: terms.amount.saturating_mul(*new).div_ceil(*old), ..*terms };
             *new = new.saturating_mul(terms.new_shares.max(1).into());
             *old = old.saturating_mul(terms.old_shares.max(1).into());
-            let Some(issuer) = self.account(row.guard.issue.account) else { return Ok(()) };
+            let Some(issuer) = self.account(row.controls.issue.account) else { return Ok(()) };
             let (cash, payments) = (Asset::Cash(row.currency), self.payments(row, &terms, price)?);
             let sum = paid.entry((issuer, cash)).or_insert(0);
             let after =
@@ -89,7 +89,7 @@ impl OrderManager {
             self.account(issue.account).ok_or(Refusal::Unknown)?;
         }
         require(issue.covers(self.wallet.supply(Asset::Shares(id))))?;
-        self.instruments.get_mut(id.0.into()).expect("found").guard.issue = issue;
+        self.instruments.get_mut(id.0.into()).expect("found").controls.issue = issue;
         Ok(id)
     }
 
@@ -131,7 +131,7 @@ impl OrderManager {
     ) -> Result<Effects, Refusal> {
         let effects = self.act(id, terms).inspect_err(|_| {
             let row = self.instruments.get_mut(id.0.into()).expect("it has actions");
-            row.guard.halts[HaltCause::Instrument as usize].get_or_insert(FAILED);
+            row.controls.halts[HaltCause::Instrument as usize].get_or_insert(FAILED);
         })?;
         self.actions.remove(&(id, terms.date, terms.action));
         Ok(effects)
@@ -165,7 +165,7 @@ impl OrderManager {
             // Its amount is for the shares before that split.
             Some(ActionKind::Dividend) if terms.date <= row.last_split => Err(Refusal::Exists),
             Some(ActionKind::Dividend) => {
-                self.account(row.guard.issue.account).ok_or(Refusal::Unknown)?;
+                self.account(row.controls.issue.account).ok_or(Refusal::Unknown)?;
                 let is_fixed = row.rules.has_day_prices() && !row.rules.follows_close;
                 let before = if is_fixed { row.reference_price } else { last };
                 let fall = terms.amount.div_ceil(row.scale.unsigned_abs());
@@ -202,7 +202,7 @@ impl OrderManager {
         terms: &ActionTerms,
         price: Price,
     ) -> Result<Vec<(u32, i64)>, Refusal> {
-        let Some(issuer) = self.account(row.guard.issue.account) else { return Ok(Vec::new()) };
+        let Some(issuer) = self.account(row.controls.issue.account) else { return Ok(Vec::new()) };
         let [new, old] = [terms.new_shares, terms.old_shares].map(i128::from);
         let value = i128::from(price.0) * i128::from(row.scale);
         let due = |shares: i128| match terms.kind() {

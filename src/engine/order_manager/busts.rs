@@ -194,7 +194,10 @@ impl OrderManager {
         let value =
             TradeValue { notional, buyer_fee: terms.buyer.fee, seller_fee: terms.seller.fee };
 
-        require(match_number.0 > self.busts.day_start.max(row.guard.final_before), Refusal::Day)?;
+        require(
+            match_number.0 > self.busts.day_start.max(row.controls.final_before),
+            Refusal::Day,
+        )?;
         require(print_number.0 < next_event, Refusal::Unknown)?;
         let fee_cash = self.fee_cash(row.currency);
         let found = |side: &TradeSide| self.party(side, match_number.0, row.currency, instrument);

@@ -82,7 +82,7 @@ impl OrderManager {
         let (rules, tick_table) = self.check_rules(update.rules(), tick_size)?;
         if day_is_open
             && (fixed, retired, rules, cuts)
-                != (was, row.retired, row.rules, row.guard.cuts_limit_width)
+                != (was, row.retired, row.rules, row.controls.cuts_limit_width)
         {
             return Err(Refusal::Day);
         }
@@ -92,9 +92,9 @@ impl OrderManager {
         let row = self.instruments.get_mut(id.0.into()).expect("found");
         if reference_price != row.reference_price {
             row.trading.last_price = reference_price;
-            row.guard.begin_anew();
+            row.controls.begin_anew();
         }
-        row.guard.cuts_limit_width = cuts;
+        row.controls.cuts_limit_width = cuts;
         *row = Instrument {
             symbol: new_symbol,
             display_symbol: update.display_symbol,
@@ -139,8 +139,8 @@ impl OrderManager {
         let short_limits = self.short_limits.split(id, limit_after);
         let row = self.instruments.get_mut(id.0.into()).expect("found");
         (row.tick_size, row.lot_size, row.last_split) = (after.tick_size, after.lot_size, date);
-        if row.guard.issue.shares != 0 {
-            row.guard.issue.shares = limit_after(row.guard.issue.shares);
+        if row.controls.issue.shares != 0 {
+            row.controls.issue.shares = limit_after(row.controls.issue.shares);
         }
         row.rebase(after.reference_price, self.rules);
         Ok((id, Effects { balances, limits, short_limits }))
@@ -238,7 +238,7 @@ impl Instrument {
     /// Gives the next session this reference price.
     pub(super) fn rebase(&mut self, price: Price, rules: Rules) {
         (self.reference_price, self.trading.last_price) = (price, price);
-        self.guard.begin_anew();
+        self.controls.begin_anew();
         self.prepare_day(rules);
     }
 

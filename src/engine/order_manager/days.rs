@@ -16,10 +16,10 @@ impl OrderManager {
             self.start_date();
             self.busts.start_day(first);
         }
-        for Instrument { guard, .. } in self.instruments.rows_mut() {
-            guard.session_start = first;
-            if guard.begins_anew {
-                guard.final_before = first;
+        for Instrument { controls, .. } in self.instruments.rows_mut() {
+            controls.session_start = first;
+            if controls.begins_anew {
+                controls.final_before = first;
             }
         }
         self.references.start_day(self.rules);
@@ -33,7 +33,7 @@ impl OrderManager {
             firm.today = Activity::default();
         }
         for row in self.instruments.rows_mut() {
-            row.guard.begin_anew();
+            row.controls.begin_anew();
         }
         self.firm_activity.start_day();
         self.wallet.start_day();

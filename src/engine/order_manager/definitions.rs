@@ -23,7 +23,7 @@ use super::short_sales::ShortLimits;
 use super::table::{is_name, name_key};
 use super::wallet::Activity;
 use super::{
-    BUSTS_MAX, BalanceId, Busts, Capacity, ClientOrderIds, Fees, Guard, Guess, IdMap, IndexSeed,
+    BUSTS_MAX, BalanceId, Busts, Capacity, ClientOrderIds, Controls, Fees, Guess, IdMap, IndexSeed,
     Limits, Listings, OpenOrders, Port, Rates, RecentMarks, RecentOrders, Stream, SymbolMessages,
     Table, Trading, UserRefNums, Wallet,
 };
@@ -238,7 +238,7 @@ pub struct Instrument {
     pub short_allowed: bool,
     /// The date of the last split, YYYYMMDD, 0 = none.
     pub(crate) last_split: u32,
-    pub(crate) guard: Guard,
+    pub(crate) controls: Controls,
 }
 
 const _: () = assert!(offset_of!(Instrument, trading) + Trading::NEEDED_BYTES == LINE_BYTES);
@@ -475,7 +475,8 @@ impl OrderManager {
         require(last_split == 0 || Date::from_number(last_split).is_some())?;
         let cuts_limit_width = self.check_cut(define.cuts_limit_width())?;
         // Every instrument has the halts of the whole market.
-        let mut halts = self.instruments.get(1).map(|first| first.guard.halts).unwrap_or_default();
+        let mut halts =
+            self.instruments.get(1).map(|first| first.controls.halts).unwrap_or_default();
         halts[HaltCause::Instrument as usize] = None;
         let (rules, tick_table) = self.check_rules(define.rules(), tick_size)?;
         let id = InstrumentId(next(&self.instruments));
@@ -500,7 +501,7 @@ impl OrderManager {
             symbol_messages_max: u32::MAX,
             retired: false,
             last_split,
-            guard: Guard { halts, cuts_limit_width, ..Guard::new(reference_price) },
+            controls: Controls { halts, cuts_limit_width, ..Controls::new(reference_price) },
         };
         row.start_day(Phase::Continuous, self.rules);
         self.instruments.add(name_key(&symbol.0), row)?;

@@ -94,7 +94,7 @@ impl Instrument {
         let tick = self.ticks().at(reference);
         self.day = self.rules.day_prices_by(reference, self.ticks(), |width| match width {
             _ if !rules.limits_are_of_the_date() => width,
-            _ if self.guard.cuts_limit_width => (width - width % tick).max(tick),
+            _ if self.controls.cuts_limit_width => (width - width % tick).max(tick),
             _ => width.max(tick),
         });
         self.find_usual_prices();
@@ -103,26 +103,26 @@ impl Instrument {
     /// Starts a session in `phase`. A halt continues into it: only an operator ends it.
     pub(crate) fn start_day(&mut self, phase: Phase, rules: Rules) {
         let is_halted = self.trading.phase == Phase::Halted
-            || self.guard.halt_reason().is_some() && !self.retired;
+            || self.controls.halt_reason().is_some() && !self.retired;
         self.trading.phase = if is_halted { Phase::Halted } else { phase };
         // Bands and collars are measured from the last price, so it must be within the limits.
-        if self.guard.date_reference == Price(0) {
+        if self.controls.date_reference == Price(0) {
             self.prepare_day(rules);
             if self.day.limits.is_some() {
                 self.trading.last_price = self.day.reference;
             }
         } else {
-            self.set_day(self.guard.date_reference, rules);
+            self.set_day(self.controls.date_reference, rules);
             self.trading.last_price = self.within_limits(self.trading.last_price);
         }
         self.find_usual_prices();
         self.set_collar();
-        let (guard, price) = (&mut self.guard, self.trading.last_price);
-        if std::mem::take(&mut guard.begins_anew) || guard.prints.last_price() != price {
-            guard.prints = Prints::after(price);
+        let (controls, price) = (&mut self.controls, self.trading.last_price);
+        if std::mem::take(&mut controls.begins_anew) || controls.prints.last_price() != price {
+            controls.prints = Prints::after(price);
         }
-        (guard.anchor, guard.extensions) = (price, 0);
-        guard.date_reference = self.day.reference;
+        (controls.anchor, controls.extensions) = (price, 0);
+        controls.date_reference = self.day.reference;
     }
 
     /// Records the price of a trade.

@@ -134,7 +134,8 @@ impl Instrument {
     /// Whether an operator set a price band, an auction length or safeguards.
     pub(crate) fn has_band_rules(&self) -> bool {
         let Trading { band_bps, auction_ms, .. } = self.trading;
-        (band_bps, auction_ms, self.guard.safeguards) != (0, AUCTION_MS_DEFAULT, Safeguards::NONE)
+        (band_bps, auction_ms, self.controls.safeguards)
+            != (0, AUCTION_MS_DEFAULT, Safeguards::NONE)
     }
 
     /// Orders hold cash at the collar, so it changes only while no order without a limit can be

@@ -91,7 +91,7 @@ stored_as! {
         day: DayPrices::default(),
         rules: ListingRules::default(),
         tick_table: TickTable::NONE,
-        guard: super::Guard::new(Price(0)),
+        controls: super::Controls::new(Price(0)),
     }
 }
 
@@ -172,7 +172,7 @@ impl OrderManager {
             self.write_listings(out);
         }
         if out.format() >= 10 {
-            self.write_guards(out);
+            self.write_controls(out);
             out.put(&self.actions().collect::<Vec<_>>());
             out.put(&self.short_limits.all().collect::<Vec<_>>());
         }
@@ -237,7 +237,7 @@ impl OrderManager {
         }
         self.read_listings(input)?;
         if input.format() >= 10 {
-            self.read_guards(input)?;
+            self.read_controls(input)?;
             self.read_actions(input)?;
             self.read_short_limits(input)?;
         }

@@ -43,7 +43,7 @@ impl OrderManager {
                 }
             }
             Asset::Shares(id) if amount > 0 => {
-                let issue = self.instruments.get(id.0.into()).expect("found above").guard.issue;
+                let issue = self.instruments.get(id.0.into()).expect("found above").controls.issue;
                 if !issue.covers(self.wallet.supply(asset).saturating_add(amount)) {
                     return Err(Refusal::Capacity);
                 }

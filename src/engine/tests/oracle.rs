@@ -47,7 +47,7 @@ proptest! {
             let said = script::run(&mut world, &line);
             let mut expected = naive.advance(world.now);
             expected.extend(answer(&mut naive, &step, number));
-            expected.extend(naive.go_on());
+            expected.extend(naive.finish_command());
             let said: Vec<_> =
                 said.iter().map(|event| event.split(", next").next().unwrap().to_owned()).collect();
             prop_assert_eq!(said, expected, "{}", line);

@@ -442,7 +442,7 @@ impl<'a> Speaker<'a> {
         let (current, tick, decimals) = found.map_or((Price(1_000_000), 1, 4), |handle| {
             let order = books.order(handle);
             let instrument = manager.instruments.get(order.instrument.0.into()).unwrap();
-            let price = self.world.engine.kept(handle).map_or(order.price, |kept| kept.price);
+            let price = self.world.engine.ticket(handle).map_or(order.price, |ticket| ticket.price);
             let no_limit = [Price(0), Price::MARKET].contains(&price);
             let price = if no_limit { instrument.trading.last_price } else { price };
             (price, instrument.tick_size, instrument.price_decimals)

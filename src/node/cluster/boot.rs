@@ -14,7 +14,7 @@ use rialto_event_store::{
 };
 use rialto_protocol::types::command::VenueLimits;
 use rialto_protocol::types::{ClusterKey, Line, Nanos, Position};
-use rialto_restart::{Restart, Resumed, index_seed, is_late};
+use rialto_restart::{Restart, Resumed, index_seed, lacks_beginning};
 use rialto_runtime::agent::{real_time, steady_time};
 use rialto_runtime::counters::{CounterFile, CounterSet as _};
 use rialto_runtime::log::{info, warn};
@@ -107,7 +107,7 @@ pub(crate) fn boot(
     let cluster_key = secrets::load_cluster_key(&config.control().cluster_key_file)?;
     let limits = known_limits(&commands.reader(), &snapshots)?.unwrap_or(configured);
     let may_lack = cache_lost || matches!(life, Life::Begins(_));
-    let events = if is_late(&commands.reader()) {
+    let events = if lacks_beginning(&commands.reader()) {
         open_late_events(config, (&limits, &commands, &snapshots), may_lack, events_landmark)?
     } else {
         open_derived(config, &limits, &commands, (may_lack, events_landmark), now)?

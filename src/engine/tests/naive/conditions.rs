@@ -125,7 +125,7 @@ impl Naive {
     }
 
     /// Ends a command: enters the stop orders that are triggered.
-    pub(in super::super) fn go_on(&mut self) -> Vec<String> {
+    pub(in super::super) fn finish_command(&mut self) -> Vec<String> {
         let mut said = Vec::new();
         loop {
             self.look();
@@ -244,7 +244,7 @@ impl Naive {
                 None => self.orders.push(order),
             }
         }
-        [said, self.go_on()].concat()
+        [said, self.finish_command()].concat()
     }
 
     fn lapse(

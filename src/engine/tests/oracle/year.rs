@@ -260,7 +260,7 @@ impl Year {
         *engine = Engine::from_snapshot(&engine.snapshot(), &engine.limits, SEED).unwrap();
         *now = now.after(length);
         let said = self.run("term 2 reopening_ms=60000");
-        let expected = [self.naive.come_back(self.world.now), self.naive.go_on()].concat();
+        let expected = [self.naive.come_back(self.world.now), self.naive.finish_command()].concat();
         self.compare(&said, expected);
         self.log_in();
     }
@@ -279,7 +279,7 @@ impl Year {
         let said = self.run(line);
         let mut expected = self.naive.advance(self.world.now);
         expected.extend(answer(&mut self.naive));
-        expected.extend(self.naive.go_on());
+        expected.extend(self.naive.finish_command());
         self.compare(&said, expected);
         invariants::hold(&self.world);
     }

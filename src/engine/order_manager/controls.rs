@@ -15,7 +15,7 @@ use super::{Instrument, Issue, OrderManager};
 pub(crate) type Halts = [Option<[u8; 4]>; HaltCause::ALL.len()];
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct Guard {
+pub(crate) struct Controls {
     pub(crate) prints: Prints,
     /// The number of open orders with conditions.
     #[serde(skip)]
@@ -40,7 +40,7 @@ pub(crate) struct Guard {
     pub(crate) issue: Issue,
 }
 
-impl Guard {
+impl Controls {
     pub(super) fn begin_anew(&mut self) {
         (self.date_reference, self.begins_anew) = (Price(0), true);
     }
@@ -72,11 +72,11 @@ impl Guard {
 impl Instrument {
     /// The causes for which it is halted, since version 4 of the rules.
     pub fn halt_causes(&self) -> impl Iterator<Item = HaltCause> {
-        HaltCause::ALL.into_iter().filter(|cause| self.guard.halts[*cause as usize].is_some())
+        HaltCause::ALL.into_iter().filter(|cause| self.controls.halts[*cause as usize].is_some())
     }
 
     pub(crate) const fn set_safeguards(&mut self, safeguards: Safeguards) {
-        self.guard.safeguards = safeguards;
+        self.controls.safeguards = safeguards;
         self.trading.has_corridor =
             safeguards.dynamic_corridor_bps != 0 || safeguards.static_corridor_bps != 0;
     }
@@ -95,44 +95,46 @@ impl Instrument {
     /// The prices at which a trade starts no volatility auction.
     #[cold]
     pub(crate) fn corridor(&self) -> Option<(Price, Price)> {
-        let Safeguards { dynamic_corridor_bps, static_corridor_bps, .. } = self.guard.safeguards;
+        let Safeguards { dynamic_corridor_bps, static_corridor_bps, .. } = self.controls.safeguards;
         let dynamic = self.around(self.trading.last_price, dynamic_corridor_bps.into());
-        let both =
-            dynamic.into_iter().chain(self.around(self.guard.anchor, static_corridor_bps.into()));
+        let both = dynamic
+            .into_iter()
+            .chain(self.around(self.controls.anchor, static_corridor_bps.into()));
         both.reduce(|one, other| (one.0.max(other.0), one.1.min(other.1)))
     }
 
     /// The prices at which its auction may end now. Each extension adds the width of the band.
     pub(crate) fn auction_collar(&self) -> Option<(Price, Price)> {
-        let widths = u64::from(self.guard.extensions) + 1;
+        let widths = u64::from(self.controls.extensions) + 1;
         self.around(self.trading.last_price, widths * u64::from(self.trading.band_bps))
     }
 }
 
 impl OrderManager {
     /// Version 4 begins. A halt in force counts as the instrument's own.
-    pub(crate) fn begin_guards(&mut self) {
+    pub(crate) fn begin_controls(&mut self) {
         for row in self.instruments.rows_mut() {
             let halts = [(row.trading.phase == Phase::Halted).then_some([b' '; 4]), None, None];
             let date_reference = row.day.reference;
-            row.guard = Guard { halts, date_reference, ..Guard::new(row.trading.last_price) };
+            row.controls =
+                Controls { halts, date_reference, ..Controls::new(row.trading.last_price) };
         }
     }
 
     /// The limits are written too, because they may be from before the activation.
-    pub(super) fn write_guards(&self, out: &mut SnapshotWriter<'_>) {
+    pub(super) fn write_controls(&self, out: &mut SnapshotWriter<'_>) {
         for row in self.instruments.rows() {
-            out.put(&(&row.guard, row.day.limits));
+            out.put(&(&row.controls, row.day.limits));
         }
     }
 
-    pub(super) fn read_guards(
+    pub(super) fn read_controls(
         &mut self,
         input: &mut SnapshotReader<'_>,
     ) -> Result<(), SnapshotError> {
         for row in self.instruments.rows_mut() {
-            (row.guard, row.day.limits) = input.take()?;
-            let Guard { prints, anchor, safeguards, .. } = row.guard;
+            (row.controls, row.day.limits) = input.take()?;
+            let Controls { prints, anchor, safeguards, .. } = row.controls;
             let is_price = |price| price <= Price::MAX && row.ticks().allows(price);
             let has_limits = row.day.limits.is_none_or(|it| is_price(it.0) && is_price(it.1));
             let is_sound = prints.is_sound() && anchor <= Price::MAX && has_limits;
