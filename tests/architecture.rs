@@ -25,7 +25,7 @@ const LAYERS: &[&[&str]] = &[
 /// Layers inside crates: a folder, and the only names of its crate that it may import besides
 /// itself.
 const INNER_LAYERS: &[(&str, &[&str])] = &[
-    ("protocol/types", &["events", "events_of_version_4"]),
+    ("protocol/types", &["events", "events"]),
     ("runtime/sys", &["log"]),
     ("runtime/ring", &["log", "sys"]),
     ("runtime/agent", &["log", "sys"]),

@@ -8,7 +8,7 @@ use rialto_config::Config;
 use rialto_control_plane::requests::{self, Task};
 use rialto_control_plane::{ControlPlane, Projection};
 use rialto_engine::Capacity;
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::event::{LogEvent, VenueLimitsSet};
 use rialto_protocol::types::{Nanos, Rules};
 
@@ -29,7 +29,16 @@ impl Projection for Logged {
             LogEvent::VersionActivated(set) => self.rules = Rules::of(set.version),
             LogEvent::DayStarted(_) => self.is_day_open = true,
             LogEvent::DayEnded(_) => self.is_day_open = false,
-            events_of_version_4!() => {}
+            events! {
+                TermStarted TimePassed SystemMessage Refused StateConfirmed CurrencyDefined
+                FirmDefined PortDefined AccountDefined BalanceChanged InstrumentDefined
+                TradingAction FeeSet RiskLimitSet CalendarSet PriceBandSet SharesSplit TimeZoneSet
+                FeeRemoved ShortSalesSet PortWentUp PortWentDown EntrySwitched AccountAnswered
+                Modified Accepted Rested Executed Canceled Rejected Replaced Reduced Restated
+                SelfMatchCanceled MassCanceled CrossTraded Indication TradeBusted TradeCorrected
+                CancelRejected FillBusted FillCorrected Reprinted OrderIdentified RowPut
+                TickTableDefined InstrumentNamed ActionNoted IssueDefined
+            } => {}
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::command::{AdminHeader, AnyCommand, AnyCommandKind};
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{Line, PortId, PortName, Refusal};
@@ -46,7 +46,17 @@ impl Asked {
         let Ok(event) = LogEvent::parse(lines) else { return };
         let refused = match event {
             LogEvent::Refused(refused) => Some((refused.request, refused.reason)),
-            events_of_version_4!() => None,
+            events! {
+                TermStarted DayStarted DayEnded TimePassed SystemMessage VenueLimitsSet
+                StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined
+                AccountDefined BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet
+                CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp
+                PortWentDown EntrySwitched AccountAnswered Modified Accepted Rested Executed
+                Canceled Rejected Replaced Reduced Restated SelfMatchCanceled MassCanceled
+                CrossTraded Indication TradeBusted TradeCorrected CancelRejected FillBusted
+                FillCorrected Reprinted OrderIdentified RowPut TickTableDefined InstrumentNamed
+                ActionNoted IssueDefined
+            } => None,
         };
         let Some(request) = refused.map(|refused| refused.0).or_else(|| event.answers()) else {
             return;

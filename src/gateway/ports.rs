@@ -140,7 +140,17 @@ impl Ports {
             match LogEvent::parse(lines) {
                 Ok(LogEvent::DayStarted(started)) => is_within = started.session == session,
                 Ok(LogEvent::PortDefined(defined)) if is_within => ports.define(defined),
-                Ok(rialto_protocol::events_of_version_4!()) | Err(_) => {}
+                Ok(rialto_protocol::events! {
+                    TermStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
+                    StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined
+                    AccountDefined BalanceChanged InstrumentDefined TradingAction FeeSet
+                    RiskLimitSet CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved
+                    ShortSalesSet PortWentUp PortWentDown EntrySwitched AccountAnswered Modified
+                    Accepted Rested Executed Canceled Rejected Replaced Reduced Restated
+                    SelfMatchCanceled MassCanceled CrossTraded Indication TradeBusted TradeCorrected
+                    CancelRejected FillBusted FillCorrected Reprinted OrderIdentified RowPut
+                    TickTableDefined InstrumentNamed ActionNoted IssueDefined
+                }) | Err(_) => {}
             }
             let Some(header) = EventHeader::view(lines).filter(|_| is_within) else { return };
             let up_to = |lane, sequence| Stream::resume(lane, StreamEnd { sequence, position });

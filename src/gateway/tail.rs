@@ -6,7 +6,7 @@
 
 use rialto_event_store::{Frame, LogRecord};
 use rialto_net::Transport;
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::event::{DayStarted, EventHeader, LogEvent, PortWentUp};
 use rialto_protocol::types::{
     DownReason, Epoch, Nanos, PortId, PortKind, PortName, Rules, SessionId,
@@ -129,7 +129,15 @@ impl Core {
                     connection.link.close(transport);
                 }
             }
-            events_of_version_4!() => {}
+            events! {
+                TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed CurrencyDefined
+                FirmDefined AccountDefined BalanceChanged TradingAction FeeSet RiskLimitSet
+                CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet
+                EntrySwitched AccountAnswered Modified Accepted Rested Executed Canceled Rejected
+                Replaced Reduced Restated SelfMatchCanceled MassCanceled CrossTraded Indication
+                TradeBusted TradeCorrected CancelRejected FillBusted FillCorrected Reprinted
+                OrderIdentified RowPut TickTableDefined InstrumentNamed ActionNoted IssueDefined
+            } => {}
         }
     }
 

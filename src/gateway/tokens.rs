@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::UserRefNum;
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::wire::ouch42::Token;
@@ -86,7 +86,16 @@ impl Tokens {
             LogEvent::Accepted(e) => (e.user_ref_num, e.cl_ord_id),
             LogEvent::Replaced(e) => (e.user_ref_num, e.cl_ord_id),
             LogEvent::Rejected(e) => (e.user_ref_num, e.cl_ord_id),
-            events_of_version_4!() => return,
+            events! {
+                TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
+                StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined
+                AccountDefined BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet
+                CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp
+                PortWentDown EntrySwitched AccountAnswered Modified Rested Executed Canceled Reduced
+                Restated SelfMatchCanceled MassCanceled CrossTraded Indication TradeBusted
+                TradeCorrected CancelRejected FillBusted FillCorrected Reprinted OrderIdentified
+                RowPut TickTableDefined InstrumentNamed ActionNoted IssueDefined
+            } => return,
         };
         if number.is_none() {
             return;

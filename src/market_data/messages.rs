@@ -5,7 +5,7 @@ use std::cell::Cell;
 use std::ops::Range;
 
 use rialto_event_store::{CHECKED_AGAIN_BYTES, Reader, StoreError};
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::event::{EventHeader, InstrumentDefined, LogEvent};
 use rialto_protocol::types::{Nanos, Position, Rules, SessionId, Standing};
 use rialto_protocol::wire::itch;
@@ -129,7 +129,16 @@ impl Messages {
             }
             LogEvent::FirmDefined(firm) => self.firms.learn(firm),
             LogEvent::VersionActivated(active) => self.rules = Rules::of(active.version),
-            events_of_version_4!() => {}
+            events! {
+                TermStarted TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
+                CurrencyDefined PortDefined AccountDefined BalanceChanged TradingAction FeeSet
+                RiskLimitSet CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved
+                ShortSalesSet PortWentUp PortWentDown EntrySwitched AccountAnswered Modified
+                Accepted Rested Executed Canceled Rejected Replaced Reduced Restated
+                SelfMatchCanceled MassCanceled CrossTraded Indication TradeBusted TradeCorrected
+                CancelRejected FillBusted FillCorrected Reprinted OrderIdentified RowPut
+                TickTableDefined InstrumentNamed ActionNoted IssueDefined
+            } => {}
         }
         if let Some(day) = &mut self.day
             && header.feed_sequence > 0

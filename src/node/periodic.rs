@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use rialto_event_store::Control;
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{LINE_BYTES, Position};
 use rialto_runtime::agent::{real_time, steady_time};
@@ -103,7 +103,20 @@ impl Node {
                         }
                         continue;
                     }
-                    Ok(events_of_version_4!()) | Err(_) => continue,
+                    Ok(
+                        events! {
+                            TermStarted TimePassed SystemMessage Refused VenueLimitsSet VersionActivated
+                            CurrencyDefined FirmDefined PortDefined AccountDefined BalanceChanged
+                            InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet PriceBandSet
+                            SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown
+                            AccountAnswered Modified Accepted Rested Executed Canceled Rejected Replaced
+                            Reduced Restated SelfMatchCanceled MassCanceled CrossTraded Indication
+                            TradeBusted TradeCorrected CancelRejected FillBusted FillCorrected Reprinted
+                            OrderIdentified RowPut TickTableDefined InstrumentNamed ActionNoted
+                            IssueDefined
+                        },
+                    )
+                    | Err(_) => continue,
                 };
                 (self.founds, self.health.day_open) = (false, true);
                 self.control.update(|state| {

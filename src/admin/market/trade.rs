@@ -10,7 +10,7 @@ use std::path::Path;
 
 use rialto_config::decimal;
 use rialto_event_store::{Reader, StoreError};
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::command::{BustTrade, CommandHeader, TradeCorrection};
 use rialto_protocol::types::event::{LogEvent, TradeSearch};
 use rialto_protocol::types::{
@@ -123,7 +123,16 @@ pub(super) fn find(events: &Path, number: u64) -> Result<Found, CliError> {
             LogEvent::PortDefined(e) => {
                 ports.insert(e.port, e.name);
             }
-            events_of_version_4!() => {}
+            events! {
+                TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
+                StateConfirmed VersionActivated CurrencyDefined FirmDefined AccountDefined
+                BalanceChanged TradingAction FeeSet RiskLimitSet CalendarSet PriceBandSet
+                SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown
+                EntrySwitched AccountAnswered Modified Accepted Rested Executed Canceled Rejected
+                Replaced Reduced Restated SelfMatchCanceled MassCanceled CrossTraded Indication
+                TradeBusted TradeCorrected CancelRejected FillBusted FillCorrected Reprinted
+                OrderIdentified RowPut TickTableDefined InstrumentNamed ActionNoted IssueDefined
+            } => {}
         }
     })?;
     let terms = search.terms()?;

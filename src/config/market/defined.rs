@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rialto_engine::Engine;
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::command::TimeZone;
 use rialto_protocol::types::event::{
     AccountDefined, ActionNoted, AnyEvent, BalanceChanged, CalendarSet, CurrencyDefined, Event,
@@ -387,7 +387,13 @@ impl Defined {
             LogEvent::Executed(executed) => {
                 self.used.insert(executed.account);
             }
-            events_of_version_4!() => {}
+            events! {
+                TermStarted TimePassed SystemMessage Refused StateConfirmed BalanceChanged
+                TradingAction SharesSplit ShortSalesSet PortWentUp PortWentDown EntrySwitched
+                AccountAnswered Modified Accepted Rested Canceled Rejected Replaced Reduced Restated
+                SelfMatchCanceled MassCanceled CrossTraded Indication TradeBusted TradeCorrected
+                CancelRejected FillBusted FillCorrected Reprinted OrderIdentified
+            } => {}
         }
     }
 }

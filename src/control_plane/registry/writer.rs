@@ -8,7 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto_client::{ClientError, Incoming, SessionClient};
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::command::Put;
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{Line, RECORD_LINES_MAX, Refusal};
@@ -170,7 +170,16 @@ fn answer_in(message: &[u8]) -> Option<(u64, Result<u64, Option<Refusal>>)> {
         LogEvent::Refused(refused) => {
             Some((refused.request, Err(Refusal::from_byte(refused.reason))))
         }
-        events_of_version_4!() => None,
+        events! {
+            TermStarted DayStarted DayEnded TimePassed SystemMessage VenueLimitsSet StateConfirmed
+            VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined BalanceChanged
+            InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet PriceBandSet SharesSplit
+            TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown EntrySwitched
+            AccountAnswered Modified Accepted Rested Executed Canceled Rejected Replaced Reduced
+            Restated SelfMatchCanceled MassCanceled CrossTraded Indication TradeBusted
+            TradeCorrected CancelRejected FillBusted FillCorrected Reprinted OrderIdentified
+            TickTableDefined InstrumentNamed ActionNoted IssueDefined
+        } => None,
     }
 }
 

@@ -2,7 +2,7 @@
 //! [`itch::emit_listed`](rialto_protocol::wire::itch::emit_listed) writes for the same events.
 
 use rialto_engine::matching::BookSide;
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::event::{Executed, LogEvent};
 use rialto_protocol::types::{FirmId, Liquidity, OrderRef, Price, Quantity, Side};
 
@@ -80,7 +80,16 @@ pub(super) fn change(event: &LogEvent<'_>, sequence: u64) -> Option<Change> {
         LogEvent::Reduced(e) if e.header.feed_sequence != 0 => {
             Some(taken(e.shown_as, e.quantity, e.leaves))
         }
-        events_of_version_4!() => None,
+        events! {
+            TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
+            StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined
+            BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet
+            PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown
+            EntrySwitched AccountAnswered Modified Accepted Rested Executed Canceled Rejected
+            Replaced Reduced Restated SelfMatchCanceled MassCanceled CrossTraded Indication
+            TradeBusted TradeCorrected CancelRejected FillBusted FillCorrected Reprinted
+            OrderIdentified RowPut TickTableDefined InstrumentNamed ActionNoted IssueDefined
+        } => None,
     }
 }
 

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use rialto_engine::matching::BookSide;
 use rialto_event_store::checkpoint::{Raw, raw};
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::event::{
     DayStarted, Event, EventHeader, Indication, InstrumentDefined, LogEvent, Rested, ShortSalesSet,
     SystemMessage, TradingAction,
@@ -195,7 +195,16 @@ impl MarketView {
                 waiting.remove(&key);
                 waiting.extend((e.state == ActionState::Waiting.byte()).then_some((key, e.terms)));
             }
-            events_of_version_4!() => {}
+            events! {
+                TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
+                StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined
+                AccountDefined BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet
+                CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp
+                PortWentDown EntrySwitched AccountAnswered Modified Accepted Rested Executed
+                Canceled Rejected Replaced Reduced Restated SelfMatchCanceled MassCanceled
+                CrossTraded Indication TradeBusted TradeCorrected CancelRejected FillBusted
+                FillCorrected Reprinted OrderIdentified
+            } => {}
         }
     }
 
@@ -385,7 +394,16 @@ impl MarketView {
                 self.instrument_mut(header.instrument)?.short_sales = Some(told.of(**e));
             }
             LogEvent::DayEnded(_) => self.day.as_mut()?.is_over = true,
-            events_of_version_4!() => self.learn_later_kind(event),
+            events! {
+                TermStarted DayStarted TimePassed SystemMessage Refused VenueLimitsSet
+                StateConfirmed CurrencyDefined PortDefined AccountDefined BalanceChanged FeeSet
+                RiskLimitSet CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved PortWentUp
+                PortWentDown EntrySwitched AccountAnswered Modified Accepted Rested Executed
+                Canceled Rejected Replaced Reduced Restated SelfMatchCanceled MassCanceled
+                CrossTraded TradeBusted TradeCorrected CancelRejected FillBusted FillCorrected
+                Reprinted OrderIdentified RowPut TickTableDefined InstrumentNamed ActionNoted
+                IssueDefined
+            } => self.learn_later_kind(event),
         }
         Some(())
     }

@@ -118,25 +118,6 @@ macro_rules! events {
     ($( $kind:ident )+) => { $( $crate::types::event::LogEvent::$kind(_) )|+ };
 }
 
-/// A pattern for all kinds of event in version 4 of the rules, as the last arm of a reader that
-/// ignores most of them. Before a kind is added here, each of these readers must decide on it.
-#[doc(hidden)]
-#[macro_export]
-macro_rules! events_of_version_4 {
-    () => {
-        $crate::events! {
-            TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
-            StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined
-            BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet
-            PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown
-            EntrySwitched AccountAnswered Modified Accepted Rested Executed Canceled Rejected
-            Replaced Reduced Restated SelfMatchCanceled MassCanceled CrossTraded Indication
-            TradeBusted TradeCorrected CancelRejected FillBusted FillCorrected Reprinted
-            OrderIdentified RowPut TickTableDefined InstrumentNamed ActionNoted IssueDefined
-        }
-    };
-}
-
 /// Like [`events!`], for commands.
 #[doc(hidden)]
 #[macro_export]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{AccountStatus, ActionState, Line, OrderState, Phase, Price};
 
@@ -239,7 +239,16 @@ impl Log {
             LogEvent::AccountDefined(e) if e.status == AccountStatus::Suspended.byte() => {
                 self.suspensions.push((self.end, e.account.0));
             }
-            events_of_version_4!() => {}
+            events! {
+                TermStarted TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
+                VersionActivated CurrencyDefined FirmDefined AccountDefined BalanceChanged
+                InstrumentDefined FeeSet RiskLimitSet CalendarSet PriceBandSet SharesSplit
+                TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown EntrySwitched
+                AccountAnswered Modified Accepted Rested Executed Canceled Rejected Reduced Restated
+                SelfMatchCanceled MassCanceled CrossTraded Indication TradeBusted TradeCorrected
+                CancelRejected FillBusted FillCorrected Reprinted RowPut TickTableDefined
+                InstrumentNamed IssueDefined
+            } => {}
         }
     }
 
@@ -286,7 +295,16 @@ impl Log {
                 self.amend(e.match_number.0, e.order.0, Some(cents(e.price)))?;
                 Some((e.order.0, Kind::Corrected))
             }
-            events_of_version_4!() => None,
+            events! {
+                TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
+                StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined
+                AccountDefined BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet
+                CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp
+                PortWentDown EntrySwitched AccountAnswered Modified Rested Rejected Reduced Restated
+                SelfMatchCanceled MassCanceled CrossTraded Indication TradeBusted TradeCorrected
+                CancelRejected Reprinted OrderIdentified RowPut TickTableDefined InstrumentNamed
+                ActionNoted IssueDefined
+            } => None,
         }
     }
 
@@ -316,7 +334,15 @@ fn as_ouch(event: &LogEvent<'_>, sequence: u64) -> Wire {
         LogEvent::FillCorrected(e) => {
             ('F', e.user_ref_num, [e.quantity.0.into(), e.price.0, e.match_number.0])
         }
-        events_of_version_4!() => return Wire::OTHER,
+        events! {
+            TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
+            StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined
+            BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet
+            PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown
+            EntrySwitched AccountAnswered Modified Rested Reduced Restated SelfMatchCanceled
+            MassCanceled CrossTraded Indication TradeBusted TradeCorrected CancelRejected Reprinted
+            OrderIdentified RowPut TickTableDefined InstrumentNamed ActionNoted IssueDefined
+        } => return Wire::OTHER,
     };
     Wire { kind, order: number.0.into(), values }
 }
@@ -336,7 +362,16 @@ fn as_itch(event: &LogEvent<'_>, sequence: u64) -> Wire {
             ('U', e.original_shown_as.0, [e.quantity.0.into(), e.price.0, sequence])
         }
         LogEvent::Replaced(e) => ('D', e.original_shown_as.0, [0; 3]),
-        events_of_version_4!() => return Wire::OTHER,
+        events! {
+            TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
+            StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined
+            BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet
+            PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown
+            EntrySwitched AccountAnswered Modified Rejected Reduced Restated SelfMatchCanceled
+            MassCanceled CrossTraded Indication TradeBusted TradeCorrected CancelRejected FillBusted
+            FillCorrected Reprinted OrderIdentified RowPut TickTableDefined InstrumentNamed
+            ActionNoted IssueDefined
+        } => return Wire::OTHER,
     };
     Wire { kind, order, values }
 }

@@ -84,7 +84,17 @@ impl Trades {
                     Ok(LogEvent::TradeCorrected(e)) => {
                         Some((e.terms.match_number, Some(e.terms.price)))
                     }
-                    Ok(rialto_protocol::events_of_version_4!()) | Err(_) => None,
+                    Ok(rialto_protocol::events! {
+                        TermStarted DayStarted DayEnded TimePassed SystemMessage Refused
+                        VenueLimitsSet StateConfirmed VersionActivated CurrencyDefined FirmDefined
+                        PortDefined AccountDefined BalanceChanged InstrumentDefined TradingAction
+                        FeeSet RiskLimitSet CalendarSet PriceBandSet SharesSplit TimeZoneSet
+                        FeeRemoved ShortSalesSet PortWentUp PortWentDown EntrySwitched
+                        AccountAnswered Modified Accepted Rested Executed Canceled Rejected Replaced
+                        Reduced Restated SelfMatchCanceled MassCanceled CrossTraded Indication
+                        CancelRejected FillBusted FillCorrected Reprinted OrderIdentified RowPut
+                        TickTableDefined InstrumentNamed ActionNoted IssueDefined
+                    }) | Err(_) => None,
                 });
             })?;
             let [seconds, minutes] =

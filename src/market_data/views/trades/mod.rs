@@ -30,7 +30,7 @@ pub use pages::CandleError;
 use pages::Pages;
 use rialto_engine::matching::BookSide;
 use rialto_event_store::{Frame, Reader};
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::event::{
     DayStarted, EventHeader, Executed, InstrumentDefined, LogEvent,
 };
@@ -247,7 +247,16 @@ impl Trades {
             LogEvent::DayStarted(e) => self.start_day(e, sequence, frame)?,
             LogEvent::DayEnded(_) => self.end_day(frame)?,
             LogEvent::InstrumentDefined(e) => self.define(header.instrument, e)?,
-            events_of_version_4!() => {}
+            events! {
+                TermStarted TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
+                VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined
+                BalanceChanged TradingAction FeeSet RiskLimitSet CalendarSet PriceBandSet
+                SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown
+                EntrySwitched AccountAnswered Modified Accepted Rested Canceled Rejected Replaced
+                Reduced Restated SelfMatchCanceled MassCanceled CrossTraded Indication
+                CancelRejected FillBusted FillCorrected Reprinted OrderIdentified RowPut
+                TickTableDefined InstrumentNamed ActionNoted IssueDefined
+            } => {}
         }
         Ok(())
     }

@@ -84,8 +84,16 @@ impl TradeSearch {
                     Some(TradeTerms { print_number: MatchNumber(sequence), ..e.terms });
             }
             LogEvent::TradeBusted(e) if e.terms.match_number == self.number => self.busted = true,
-            #[expect(unreachable_patterns, reason = "it also has the kinds above")]
-            crate::events_of_version_4!() => {}
+            crate::events! {
+                TermStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
+                VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined
+                BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet
+                PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp
+                PortWentDown EntrySwitched AccountAnswered Modified Rested Executed Canceled
+                Rejected Reduced Restated SelfMatchCanceled MassCanceled CrossTraded Indication
+                TradeBusted TradeCorrected CancelRejected FillBusted FillCorrected Reprinted
+                OrderIdentified RowPut TickTableDefined InstrumentNamed ActionNoted IssueDefined
+            } => {}
         }
     }
 

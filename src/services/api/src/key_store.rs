@@ -9,7 +9,7 @@ use rialto_config::Config;
 use rialto_control_plane::registry::api_keys::ApiKey;
 use rialto_control_plane::registry::{Registry, RegistryError, Table, Write, Writer};
 use rialto_control_plane::{ControlPlane, Events, Projection};
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{FirmId, Nanos, PortName};
 
@@ -31,7 +31,16 @@ impl Projection for Firms {
         match event {
             LogEvent::AccountDefined(e) => _ = self.accounts.insert(e.account.0, e.firm_id),
             LogEvent::PortDefined(e) => _ = self.ports.insert(e.name.upper(), e.firm_id),
-            events_of_version_4!() => {}
+            events! {
+                TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
+                StateConfirmed VersionActivated CurrencyDefined FirmDefined BalanceChanged
+                InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet PriceBandSet
+                SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown
+                EntrySwitched AccountAnswered Modified Accepted Rested Executed Canceled Rejected
+                Replaced Reduced Restated SelfMatchCanceled MassCanceled CrossTraded Indication
+                TradeBusted TradeCorrected CancelRejected FillBusted FillCorrected Reprinted
+                OrderIdentified RowPut TickTableDefined InstrumentNamed ActionNoted IssueDefined
+            } => {}
         }
     }
 }

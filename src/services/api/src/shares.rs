@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use axum::http::StatusCode;
 use rialto_event_store::checkpoint::Raw;
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::event::{LogEvent, PortDefined};
 use rialto_protocol::types::{AccountId, FirmCode, PortName, RiskKey, Rules, Symbol};
 use rialto_runtime::sync::lock;
@@ -87,7 +87,16 @@ impl Limits {
             LogEvent::OrderIdentified(e) if !self.rules.ids_have_a_window() => {
                 *self.ids.entry(e.account).or_default() += 1;
             }
-            events_of_version_4!() => {}
+            events! {
+                TermStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
+                CurrencyDefined PortDefined AccountDefined BalanceChanged InstrumentDefined
+                TradingAction FeeSet CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved
+                ShortSalesSet PortWentUp PortWentDown EntrySwitched AccountAnswered Modified
+                Accepted Rested Executed Canceled Rejected Replaced Reduced Restated
+                SelfMatchCanceled MassCanceled CrossTraded Indication TradeBusted TradeCorrected
+                CancelRejected FillBusted FillCorrected Reprinted OrderIdentified RowPut
+                TickTableDefined InstrumentNamed ActionNoted IssueDefined
+            } => {}
         }
     }
 

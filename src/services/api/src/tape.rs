@@ -3,7 +3,7 @@
 use std::collections::{HashMap, VecDeque, vec_deque};
 
 use rialto_market_data::views::{Amended, Trade};
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, TradeTerms};
 use serde::{Deserialize, Serialize};
@@ -110,7 +110,16 @@ impl Tape {
             LogEvent::TradeCorrected(e) => {
                 self.amend(header.instrument, &e.terms, Amended::Corrected, time);
             }
-            events_of_version_4!() => {}
+            events! {
+                TermStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
+                VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined
+                BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet
+                PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp
+                PortWentDown EntrySwitched AccountAnswered Modified Accepted Rested Canceled
+                Rejected Replaced Reduced Restated SelfMatchCanceled MassCanceled CrossTraded
+                Indication CancelRejected FillBusted FillCorrected Reprinted OrderIdentified RowPut
+                TickTableDefined InstrumentNamed ActionNoted IssueDefined
+            } => {}
         }
         self.sequence = sequence;
     }

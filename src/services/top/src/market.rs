@@ -10,7 +10,7 @@ use std::time::Duration;
 use rialto_control_plane::ControlPlane;
 use rialto_event_store::TailState;
 use rialto_market_data::views::{Follower, ViewError};
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{
     DownReason, FirmCode, InstrumentId, Nanos, PortId, PortKind, PortName, Price,
@@ -225,7 +225,15 @@ impl Activity {
                     fill(self.symbol(header.instrument));
                 }
             }
-            events_of_version_4!() => {}
+            events! {
+                TermStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
+                VersionActivated CurrencyDefined FirmDefined AccountDefined BalanceChanged
+                InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet PriceBandSet
+                SharesSplit TimeZoneSet FeeRemoved ShortSalesSet EntrySwitched AccountAnswered
+                Modified Rested Reduced Restated MassCanceled CrossTraded Indication TradeBusted
+                TradeCorrected CancelRejected FillBusted FillCorrected Reprinted OrderIdentified
+                RowPut TickTableDefined InstrumentNamed ActionNoted IssueDefined
+            } => {}
         }
         if header.port_sequence != 0 {
             self.session(header.port).messages = header.port_sequence.into();

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rialto_event_store::Reader;
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::event::{
     DayStarted, EventHeader, Executed, InstrumentDefined, LogEvent,
 };
@@ -196,7 +196,15 @@ impl Facts {
                 let asset = if e.asset_kind == b'C' { (e.currency.0, 0) } else { (0, instrument) };
                 self.book(e.account, asset, e.movement(), e.change);
             }
-            events_of_version_4!() => {}
+            events! {
+                TermStarted TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
+                VersionActivated FirmDefined PortDefined AccountDefined InstrumentDefined
+                TradingAction FeeSet RiskLimitSet CalendarSet PriceBandSet SharesSplit TimeZoneSet
+                FeeRemoved ShortSalesSet PortWentUp PortWentDown EntrySwitched AccountAnswered
+                Rejected Reduced MassCanceled CrossTraded Indication TradeBusted TradeCorrected
+                CancelRejected Reprinted OrderIdentified RowPut TickTableDefined InstrumentNamed
+                ActionNoted IssueDefined
+            } => {}
         }
         if header.feed_sequence != 0 {
             self.sessions[day].feed_messages += 1;

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use foldhash::HashMap;
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{
     AccountId, CurrencyId, FirmCode, FirmId, InstrumentId, OrderRef, Price, RiskScope,
@@ -78,7 +78,16 @@ impl Tariff {
                 self.firm_rates.remove(&e.firm);
             }
             LogEvent::FeeRemoved(_) => drop(self.instrument_rates.remove(&header.instrument)),
-            events_of_version_4!() => {}
+            events! {
+                TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
+                StateConfirmed VersionActivated CurrencyDefined PortDefined AccountDefined
+                BalanceChanged TradingAction RiskLimitSet CalendarSet PriceBandSet SharesSplit
+                TimeZoneSet ShortSalesSet PortWentUp PortWentDown EntrySwitched AccountAnswered
+                Modified Accepted Rested Executed Canceled Rejected Replaced Reduced Restated
+                SelfMatchCanceled MassCanceled CrossTraded Indication TradeBusted TradeCorrected
+                CancelRejected FillBusted FillCorrected Reprinted OrderIdentified RowPut
+                TickTableDefined InstrumentNamed ActionNoted IssueDefined
+            } => {}
         }
     }
 

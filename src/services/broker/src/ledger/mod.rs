@@ -18,7 +18,7 @@ use continued::Carried;
 use foldhash::HashMap;
 use holds::{Hold, Tariff};
 pub use order::{Details, Order, Status};
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::event::{
     Accepted, BalanceChanged, Event, EventHeader, Executed, LogEvent, Replaced,
 };
@@ -255,7 +255,14 @@ impl Ledger {
                     order.value = others + value(e.price, e.quantity);
                 });
             }
-            events_of_version_4!() => {}
+            events! {
+                TermStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
+                FirmDefined PortDefined AccountDefined InstrumentDefined TradingAction FeeSet
+                RiskLimitSet CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved
+                ShortSalesSet PortWentUp PortWentDown EntrySwitched Rested Reduced Restated
+                MassCanceled CrossTraded Indication TradeBusted TradeCorrected Reprinted RowPut
+                TickTableDefined InstrumentNamed ActionNoted IssueDefined
+            } => {}
         }
         self.end_event(header);
     }

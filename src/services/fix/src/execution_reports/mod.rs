@@ -18,7 +18,7 @@ use rialto_broker::number::Scale;
 use rialto_broker::session::is_barrier;
 use rialto_event_store::Reader;
 use rialto_event_store::checkpoint::Raw;
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::event::{
     CancelRejected, Canceled, EventHeader, Executed, LogEvent, MassCanceled, OrderIdentified,
     PortDefined, Replaced,
@@ -238,7 +238,14 @@ impl ReportBuilder {
             LogEvent::RowPut(e) => self.leis.extend(e.lei()),
             LogEvent::FillBusted(e) => self.bust(e, header, at),
             LogEvent::FillCorrected(e) => self.correct(e, header, at),
-            events_of_version_4!() => {}
+            events! {
+                TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed VersionActivated
+                CurrencyDefined FirmDefined AccountDefined BalanceChanged TradingAction FeeSet
+                RiskLimitSet CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved
+                ShortSalesSet PortWentUp PortWentDown EntrySwitched AccountAnswered Rested Reduced
+                CrossTraded Indication TradeBusted TradeCorrected Reprinted TickTableDefined
+                InstrumentNamed ActionNoted IssueDefined
+            } => {}
         }
     }
 
@@ -253,7 +260,16 @@ impl ReportBuilder {
             LogEvent::Rejected(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
             LogEvent::MassCanceled(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
             _ if is_barrier(&event.released()) => (0, None),
-            events_of_version_4!() => return None,
+            events! {
+                TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
+                StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined
+                AccountDefined BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet
+                CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp
+                PortWentDown EntrySwitched AccountAnswered Modified Rested Executed Canceled
+                Replaced Reduced Restated SelfMatchCanceled CrossTraded Indication TradeBusted
+                TradeCorrected CancelRejected FillBusted FillCorrected Reprinted OrderIdentified
+                RowPut TickTableDefined InstrumentNamed ActionNoted IssueDefined
+            } => return None,
         };
         let session = self.order_entry_session(header.port).filter(|_| channel == 0)?;
         let mut state = session.session_state();

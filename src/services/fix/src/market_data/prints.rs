@@ -3,7 +3,7 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, Price, Quantity, Symbol};
 use serde::{Deserialize, Serialize};
@@ -61,7 +61,16 @@ impl Prints {
             LogEvent::TradeBusted(e) => {
                 (DELETE, e.terms.match_number, e.terms.price, e.terms.quantity)
             }
-            events_of_version_4!() => return,
+            events! {
+                TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
+                StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined
+                AccountDefined BalanceChanged TradingAction FeeSet RiskLimitSet CalendarSet
+                PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp
+                PortWentDown EntrySwitched AccountAnswered Modified Accepted Rested Executed
+                Canceled Rejected Replaced Reduced Restated SelfMatchCanceled MassCanceled
+                CrossTraded Indication CancelRejected FillBusted FillCorrected Reprinted
+                OrderIdentified RowPut TickTableDefined InstrumentNamed ActionNoted IssueDefined
+            } => return,
         };
         if let Some(&symbol) = self.symbols.get(&header.instrument) {
             self.push(Print { action, symbol, match_number, price, quantity, time });

@@ -16,7 +16,7 @@ use rialto_config::{Config, Zone};
 use rialto_control_plane::registry::{Change, Grant, Registry, Table};
 use rialto_control_plane::{ControlPlane, Projection, signals};
 use rialto_event_store::TailState;
-use rialto_protocol::events_of_version_4;
+use rialto_protocol::events;
 use rialto_protocol::types::command::Calendar;
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{Date, Nanos, SessionId};
@@ -141,7 +141,16 @@ impl Projection for Market {
                 let times = [set.opening_auction, set.open, set.closing_auction, set.close];
                 self.schedules.insert(set.group, times);
             }
-            events_of_version_4!() => {}
+            events! {
+                TermStarted TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
+                VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined
+                BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet PriceBandSet
+                SharesSplit FeeRemoved ShortSalesSet PortWentUp PortWentDown EntrySwitched
+                AccountAnswered Modified Accepted Rested Executed Canceled Rejected Replaced Reduced
+                Restated SelfMatchCanceled MassCanceled CrossTraded Indication TradeBusted
+                TradeCorrected CancelRejected FillBusted FillCorrected Reprinted OrderIdentified
+                RowPut TickTableDefined InstrumentNamed ActionNoted IssueDefined
+            } => {}
         }
     }
 
