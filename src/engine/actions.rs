@@ -131,7 +131,8 @@ impl Engine {
         for (balance, change) in effects.balances {
             let mut event = balance_of(&self.manager, self.manager.wallet.get(balance));
             if !event.currency.is_none() {
-                (event.header.instrument, event.reserved[0]) = (id, kind);
+                event = event.with_action(kind);
+                event.header.instrument = id;
             }
             self.emit(Route::NONE, &BalanceChanged { change, ..event }, out);
         }

@@ -347,8 +347,9 @@ pub(super) fn firm_defined(firm: &Firm, request: u64) -> FirmDefined {
         open_orders_max: firm.open_orders_max,
         firm: firm.id,
         self_match_key: firm.self_match_key.byte(),
-        reserved: [firm.is_stopped().into(), 0, 0, 0, 0],
+        reserved: [0; 5],
     }
+    .stopped(firm.is_stopped())
 }
 
 pub(super) fn port_defined(port: &Port, request: u64) -> PortDefined {
@@ -427,8 +428,10 @@ pub(super) fn instrument_defined(
         market_category: instrument.market_category,
         product: instrument.product,
         short_allowed: u8::from(instrument.short_allowed),
-        reserved: InstrumentDefined::reserve(instrument.retired, instrument.last_split),
+        reserved: [0; 26],
     }
+    .retired(instrument.retired)
+    .split_last(instrument.last_split)
     .with_rules(instrument.rules, instrument.day)
     .cutting_limit_width(instrument.controls.cuts_limit_width)
 }
@@ -459,6 +462,7 @@ pub(super) fn trading_action(
         reason: instrument.controls.halt_reason().unwrap_or(reason),
         state: feed_state(instrument.trading.phase, rules).byte(),
         phase: instrument.trading.phase.byte(),
-        reserved: [instrument.halt_causes().map(|cause| 1 << cause as u8).sum(), 0],
+        reserved: [0; 2],
     }
+    .with_halts(instrument.halt_causes().map(|cause| 1 << cause as u8).sum())
 }

@@ -21,7 +21,7 @@ impl Engine {
     ) -> Result<(), Refusal> {
         let to = Move { asker, ..Move::to(Phase::Halted, reason(halt.reason)?) };
         if self.manager.rules.halts_have_causes() {
-            return self.switch_halt(halt.symbol, HaltCause::of(halt.symbol, &[]), to, out);
+            return self.switch_halt(halt.symbol, HaltCause::of(halt.symbol, 0), to, out);
         }
         let may_halt = |phase| !matches!(phase, Phase::Halted | Phase::Closed);
         self.move_each(halt.symbol, |_, _, phase| may_halt(phase).then_some(to), out)
@@ -43,7 +43,7 @@ impl Engine {
         self.carry_all(out);
         if self.manager.rules.halts_have_causes() {
             resume.price().map_or(Ok(()), |price| self.recentre(symbol, price))?;
-            return self.switch_halt(symbol, HaltCause::of(symbol, &resume.reserved), to, out);
+            return self.switch_halt(symbol, HaltCause::of(symbol, resume.cause()), to, out);
         }
         let resumed = |engine: &mut Self, id, phase| {
             (phase == Phase::Halted).then(|| Move { phase: engine.phase_after_halt(id), ..to })
@@ -79,7 +79,7 @@ impl Engine {
         }
         let to = Move { auction_ms: set.auction_ms, asker, ..Move::to(phase, reason(set.reason)?) };
         self.carry_all(out);
-        let cause = HaltCause::of(set.symbol, &set.reserved);
+        let cause = HaltCause::of(set.symbol, set.cause());
         if phase == Phase::Halted && self.manager.rules.halts_have_causes() {
             return self.switch_halt(set.symbol, cause, to, out);
         }
@@ -146,7 +146,7 @@ impl Engine {
 
     /// The instrument of a symbol, or all for a blank one.
     fn named(&self, symbol: Symbol) -> Result<impl Iterator<Item = InstrumentId> + use<>, Refusal> {
-        let is_one = HaltCause::of(symbol, &[]) == HaltCause::Instrument;
+        let is_one = HaltCause::of(symbol, 0) == HaltCause::Instrument;
         let one = is_one.then(|| self.manager.instrument(symbol).ok_or(Refusal::Unknown));
         let (before, count) = one.transpose()?.map_or((0, usize::MAX), |id| (id.0 - 1, 1));
         Ok(self.instrument_ids().skip(before.into()).take(count))

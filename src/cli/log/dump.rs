@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use rialto_admin::CliError;
 use rialto_event_store::LogRecord;
-use rialto_event_store::fields::{Content, Value};
+use rialto_event_store::fields::{Content, Field, Value};
 
 use super::filter::{FilterArgs, select};
 
@@ -47,13 +47,15 @@ fn write(record: &LogRecord<'_>, content: &Content<'_>, out: &mut impl Write) ->
     let LogRecord { header, sequence, position, .. } = record;
     write!(out, "{sequence} {} {position} {}", header.time, content.name())?;
     let (mut written, mut before) = (Ok(()), " { ");
-    content.fields(&mut |field| {
+    let mut show = |field: Field<'_>| {
         let value = field.value();
-        if value != Value::Silent && written.is_ok() {
+        if value != Value::Silent && !content.explains(&field) && written.is_ok() {
             written = write!(out, "{before}{}: {value}", field.name);
             before = ", ";
         }
-    });
+    };
+    content.fields(&mut show);
+    content.subfields().filter(|field| field.number() != 0).for_each(show);
     written?;
     writeln!(out, " }}")
 }
@@ -61,9 +63,10 @@ fn write(record: &LogRecord<'_>, content: &Content<'_>, out: &mut impl Write) ->
 #[cfg(test)]
 mod tests {
     use rialto_event_store::LogKind;
-    use rialto_protocol::types::command::NewOrder;
+    use rialto_protocol::types::command::{Identity, NewOrder};
     use rialto_protocol::types::{
-        ClOrdId, FrameChain, FrameHeader, Nanos, PortId, Position, Price, Record as _, Symbol,
+        ClOrdId, ClientOrderId, Conditions, FrameChain, FrameHeader, Line, Nanos, PortId, Position,
+        Price, Record as _, Symbol,
     };
     use zerocopy::FromZeros as _;
 
@@ -97,6 +100,24 @@ mod tests {
         assert!(text.contains(r#", side: "B", time_in_force: none, "#), "{text}");
         assert!(text.contains(r#", cl_ord_id: "\", reserved: 1", group_id: 0, "#), "{text}");
         assert!(text.ends_with("trade_now: none, client_order_id: none }\n"), "{text}");
+    }
+
+    #[test]
+    fn a_stop_order_has_named_fields_and_unknown_bytes_stay_visible() {
+        let shown = |lines: &[Line]| {
+            let record =
+                LogRecord { header: &frame(), sequence: 7, position: Position(128), lines };
+            let mut out = Vec::new();
+            write(&record, &Content::new(LogKind::Commands, lines), &mut out).unwrap();
+            String::from_utf8(out).unwrap()
+        };
+        let conditions =
+            Conditions { stop: Price(240_000), last_date: 20_270_302, ..Conditions::NONE };
+        let mut lines = [Line::ZERO, Line::ZERO, Identity::line(ClientOrderId::NONE, conditions)];
+        lines[0].0[..2].copy_from_slice(&[NewOrder::KIND, 3]);
+        assert!(shown(&lines).ends_with("id: none, stop_price: 240000, last_date: 20270302 }\n"));
+        lines[2].0[63] = 0xAB;
+        assert!(shown(&lines).contains("00ab, stop_price: 240000"));
     }
 
     fn frame() -> FrameHeader {

@@ -109,7 +109,7 @@ impl Engine {
         out: &mut dyn Outlet,
     ) {
         let event = canceled(row, (open, Quantity::ZERO), CancelReason::System);
-        let event = Canceled { reason, reserved: code.to_le_bytes(), ..event };
+        let event = Canceled { reason, ..event }.with_reject_code(code);
         self.emit(Route::order_entry(row.port, row.firm), &event, out);
     }
 }

@@ -13,7 +13,7 @@ pub use json::{event_details, write_value};
 use rialto_protocol::types::command::{AnyCommandKind, Command};
 use rialto_protocol::types::event::{AnyEventKind, LogEvent};
 pub use rialto_protocol::types::layout::Form;
-use rialto_protocol::types::layout::Member;
+use rialto_protocol::types::layout::{Member, Subfield, subfields};
 use rialto_protocol::types::{ClientOrderId, Line};
 use rialto_text::hex;
 
@@ -25,6 +25,8 @@ struct Table {
     name: String,
     lines: u8,
     columns: Vec<Column>,
+    /// With their places in the whole record.
+    subfields: Vec<Subfield>,
 }
 
 /// A field that has no fields of its own.
@@ -38,8 +40,18 @@ struct Column {
 
 impl Table {
     fn new(kind: impl fmt::Debug, lines: u8, fields: &[Member]) -> Self {
-        let mut table = Self { name: format!("{kind:?}"), lines, columns: Vec::new() };
+        let mut table =
+            Self { name: format!("{kind:?}"), lines, columns: Vec::new(), subfields: Vec::new() };
         table.add("", fields);
+        let within = |name: &str, start: usize| {
+            subfields(name).into_iter().map(move |it| Subfield { at: start + it.at, ..it })
+        };
+        let start = fields.iter().take_while(|it| it.name != "reserved").map(|it| it.size).sum();
+        table.subfields.extend(within(&table.name, start));
+        if matches!(&*table.name, "NewOrder" | "Replace") {
+            let start = usize::from(lines) * size_of::<Line>() + ClientOrderId::SIZE;
+            table.subfields.extend(within("Identity", start));
+        }
         table
     }
 
@@ -158,6 +170,23 @@ impl<'a> Content<'a> {
             take(false, "client_order_id", Form::Text, ClientOrderId::SIZE);
         }
         take(false, "surplus", Form::Reserved, usize::MAX);
+    }
+
+    /// The fields that later versions have put into `reserved` and `surplus`.
+    pub fn subfields(&self) -> impl Iterator<Item = Field<'a>> {
+        let all = self.table.into_iter().flat_map(|table| &table.subfields);
+        all.map(|&Subfield { name, at, size, form }| {
+            let bytes = self.bytes.get(at..at + size).unwrap_or_default();
+            Field { in_header: false, name, form, bytes }
+        })
+    }
+
+    /// Whether subfields explain all that is set in a field.
+    #[must_use]
+    pub fn explains(&self, field: &Field<'_>) -> bool {
+        let is_named =
+            |byte: *const u8| self.subfields().any(|it| it.bytes.as_ptr_range().contains(&byte));
+        field.form == Form::Reserved && field.bytes.iter().all(|byte| *byte == 0 || is_named(byte))
     }
 }
 

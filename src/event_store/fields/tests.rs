@@ -108,3 +108,25 @@ fn numbers_keep_their_sign_whatever_their_size() {
     assert_eq!(value(Form::Unsigned, &u64::MAX.to_le_bytes()), Value::Unsigned(u64::MAX));
     assert_eq!(value(Form::Unsigned, &[255]), Value::Unsigned(255));
 }
+
+#[test]
+fn subfields_have_reserved_bytes_and_names_of_their_own() {
+    let mut count = 0;
+    for kind in [LogKind::Commands, LogKind::Events] {
+        for lines in one_of_each(kind) {
+            let content = Content::new(kind, &lines);
+            let (mut free, mut names) = (BTreeSet::new(), BTreeSet::new());
+            content.fields(&mut |field| {
+                names.insert(field.path());
+                let reserved = field.bytes.iter().filter(|_| field.name == "reserved");
+                free.extend(reserved.map(std::ptr::from_ref));
+            });
+            for field in content.subfields() {
+                let is_free = field.bytes.iter().all(|it| free.remove(&std::ptr::from_ref(it)));
+                assert!(is_free && names.insert(field.path()), "{} {}", content.name(), field.name);
+                count += 1;
+            }
+        }
+    }
+    assert!(count > 60, "{count}");
+}

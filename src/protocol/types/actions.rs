@@ -82,7 +82,7 @@ impl BalanceChanged {
     /// a split for a fraction of a share.
     #[must_use]
     pub const fn paid_by(&self) -> Option<ActionKind> {
-        ActionKind::from_byte(self.reserved[0])
+        ActionKind::from_byte(self.action())
     }
 
     /// The kind of a change in statements and archives.

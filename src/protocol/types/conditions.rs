@@ -1,11 +1,11 @@
 //! Stop prices and lifetimes of orders, since version 4. Records have them in reserved bytes.
 
 use serde::{Deserialize, Serialize};
-use zerocopy::{FromBytes, Immutable, IntoBytes, transmute};
+use zerocopy::transmute;
 
-use super::command::{DayStart, Identity, PortUp, Replace};
+use super::command::Identity;
 use super::enums::byte_enum;
-use super::event::{Accepted, Canceled, OrderIdentified, Replaced};
+use super::event::{Accepted, OrderIdentified, Replaced};
 use super::{Nanos, OrderRef, Price, SessionId};
 
 /// When an order begins and ends. Zero means no such condition.
@@ -44,21 +44,6 @@ impl Conditions {
     pub fn date(&self) -> Option<u32> {
         (!matches!(self.last_date, 0 | Self::NO_DATE)).then_some(self.last_date)
     }
-
-    fn read(bytes: &[u8]) -> Self {
-        let [stop, last_date]: [u32; 2] = read(bytes);
-        Self { stop: Price(stop.into()), last_date, expires: read(&bytes[8..]) }
-    }
-
-    fn write(self, bytes: &mut [u8]) {
-        bytes[..8].copy_from_slice([short(self.stop), self.last_date].as_bytes());
-        bytes[8..16].copy_from_slice(self.expires.as_bytes());
-    }
-}
-
-#[inline]
-fn read<T: FromBytes>(bytes: &[u8]) -> T {
-    T::read_from_prefix(bytes).expect("the reserved bytes are enough").0
 }
 
 /// A price that does not fit stays invalid.
@@ -77,7 +62,7 @@ byte_enum! {
         Terms = b'P',
         /// The new day has no room for the order.
         NoRoom = b'N',
-        /// A stop order failed a check when it was triggered: see [`Canceled::reject_code`].
+        /// A stop order failed a check when it was triggered: see `Canceled::reject_code`.
         StopRejected = b'J',
     }
 }
@@ -97,20 +82,7 @@ impl Lapse {
 
 /// An order's original terms and fills of earlier days. Only `asked_price` is set for an order
 /// without [`Conditions`], and only if a band has changed it.
-#[derive(
-    Clone,
-    Copy,
-    Debug,
-    Default,
-    PartialEq,
-    Eq,
-    Serialize,
-    Deserialize,
-    FromBytes,
-    IntoBytes,
-    Immutable,
-)]
-#[repr(C)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[doc(hidden)]
 pub struct OrderHistory {
     pub entered: Nanos,
@@ -135,14 +107,25 @@ impl OrderHistory {
 impl OrderIdentified {
     #[must_use]
     pub fn history(&self) -> OrderHistory {
-        read(&self.reserved)
+        OrderHistory {
+            entered: self.entered(),
+            value: self.traded_value(),
+            busted: self.busted(),
+            busted_before: self.busted_before(),
+            asked_price: self.asked_price(),
+            held_price: self.held_price(),
+        }
     }
 
     #[must_use]
     #[inline]
-    pub fn with_history(mut self, history: OrderHistory) -> Self {
-        self.reserved[..size_of::<OrderHistory>()].copy_from_slice(history.as_bytes());
-        self
+    pub fn with_history(self, history: OrderHistory) -> Self {
+        self.with_entered(history.entered)
+            .with_traded_value(history.value)
+            .with_busted(history.busted)
+            .with_busted_before(history.busted_before)
+            .with_asked_price(history.asked_price)
+            .with_held_price(history.held_price)
     }
 }
 
@@ -151,21 +134,20 @@ impl Identity {
     #[must_use]
     #[inline]
     pub fn has_conditions(&self) -> bool {
-        read::<u128>(&self.reserved) != 0
+        self.stop_price().0 | u64::from(self.last_date()) | self.expires().0 != 0
     }
 
     /// The order's conditions.
     #[must_use]
     pub fn conditions(&self) -> Conditions {
-        Conditions::read(&self.reserved)
+        Conditions { stop: self.stop_price(), expires: self.expires(), last_date: self.last_date() }
     }
 
     /// The third line of an order with these conditions.
     #[must_use]
     pub fn line(id: super::ClientOrderId, conditions: Conditions) -> super::Line {
-        let mut identity = Self { id, reserved: [0; 28] };
-        conditions.write(&mut identity.reserved);
-        transmute!(identity)
+        let identity = Self { id, reserved: [0; 28] }.with_stop_price(conditions.stop);
+        transmute!(identity.with_expires(conditions.expires).with_last_date(conditions.last_date))
     }
 }
 
@@ -176,21 +158,16 @@ macro_rules! with_conditions {
             #[must_use]
             #[inline]
             pub fn conditions(&self) -> Conditions {
-                Conditions::read(&self.reserved[3..])
-            }
-
-            /// Whether this is a stop order that has not entered the book yet.
-            #[must_use]
-            pub const fn waits(&self) -> bool {
-                self.reserved[19] != 0
+                let (stop, expires) = (self.stop_price(), self.expires());
+                Conditions { stop, expires, last_date: self.last_date() }
             }
 
             #[must_use]
             #[doc(hidden)]
-            pub fn with_conditions(mut self, conditions: Conditions, waits: bool) -> Self {
-                conditions.write(&mut self.reserved[3..]);
-                self.reserved[19] = waits.into();
-                self
+            pub fn with_conditions(self, conditions: Conditions, waits: bool) -> Self {
+                let Conditions { stop, expires, last_date } = conditions;
+                self.with_stop_price(stop).with_expires(expires).with_last_date(last_date)
+                    .waiting(waits)
             }
         }
     )*};
@@ -204,7 +181,7 @@ impl Replaced {
     #[must_use]
     #[inline]
     pub fn continues(&self) -> Option<OrderRef> {
-        Some(read::<OrderRef>(&self.reserved[21..])).filter(|first| !first.is_none())
+        Some(self.first_order()).filter(|first| !first.is_none())
     }
 
     /// Whether the original is of an earlier day.
@@ -213,74 +190,14 @@ impl Replaced {
         self.orig_user_ref_num.is_none()
     }
 
-    /// Whether the order has its original's place in the queue, and its reference in the feed.
-    #[must_use]
-    pub const fn kept_place(&self) -> bool {
-        self.reserved[20] != 0
-    }
-
     #[must_use]
     #[doc(hidden)]
-    pub fn continuing(mut self, first: OrderRef, kept_place: bool) -> Self {
-        self.reserved[20] = kept_place.into();
-        self.reserved[21..].copy_from_slice(first.as_bytes());
-        self
-    }
-}
-
-impl Canceled {
-    /// With [`Lapse::StopRejected`]: the code of the check that failed.
-    #[must_use]
-    pub const fn reject_code(&self) -> u16 {
-        u16::from_le_bytes(self.reserved)
-    }
-}
-
-impl Replace {
-    /// Whether an order that only gets smaller keeps its place in the queue (option 0x86).
-    #[must_use]
-    pub const fn keeps_place(&self) -> bool {
-        self.reserved[2] != 0
-    }
-
-    /// The command that asks for this, or does not.
-    #[must_use]
-    pub const fn keeping_place(mut self, keeps: bool) -> Self {
-        self.reserved[2] = keeps as u8;
-        self
+    pub fn continuing(self, first: OrderRef, kept_place: bool) -> Self {
+        self.with_first_order(first).keeping_place(kept_place)
     }
 }
 
 impl SessionId {
     /// A login with this session is also accepted between two days, to cancel parked orders.
     pub const PARKED: Self = Self(*b"PARKED    ");
-}
-
-#[doc(hidden)]
-impl DayStart {
-    /// Whether commands may have been lost, which may have filled or canceled any parked order.
-    #[must_use]
-    pub const fn follows_loss(&self) -> bool {
-        self.reserved[73] != 0
-    }
-
-    #[must_use]
-    pub const fn following_loss(mut self, does: bool) -> Self {
-        self.reserved[73] = does as u8;
-        self
-    }
-}
-
-#[doc(hidden)]
-impl PortUp {
-    #[must_use]
-    pub const fn is_for_parked(&self) -> bool {
-        self.reserved[0] != 0
-    }
-
-    #[must_use]
-    pub const fn for_parked(mut self, is: bool) -> Self {
-        self.reserved[0] = is as u8;
-        self
-    }
 }

@@ -1,6 +1,7 @@
 //! Defines the structs of records, each with a list of its fields for tools that print, export,
 //! filter and compare records.
 
+pub use super::reserved::{Subfield, subfields};
 use super::{
     AccountId, ClOrdId, ClientOrderId, Connection, CurrencyCode, CurrencyId, Epoch, FirmCode,
     FirmId, InstrumentId, Isin, MatchNumber, Nanos, OrderRef, PortId, PortName, Price, Quantity,

@@ -101,25 +101,17 @@ impl DayPrices {
     }
 }
 
-/// Where the rules begin in the reserved bytes: after the date of the last split, and in the event
-/// also after the retirement.
-const IN_DEFINE: usize = 4;
-const IN_DEFINED: usize = 5;
-/// The reference price and both limits follow in the event, with four bytes each.
-const PRICES: usize = IN_DEFINED + ListingRules::BYTES;
-
 impl InstrumentDefine {
     /// The listing rules; `None` if the reserved bytes are of a later version.
     #[must_use]
     pub fn rules(&self) -> Option<ListingRules> {
-        rules_alone(&self.reserved[IN_DEFINE..])
+        rules_alone(self.listing_rules(), &self.with_listing_rules(0).split_last(0).reserved)
     }
 
     /// The command with these listing rules.
     #[must_use]
-    pub fn with_rules(mut self, rules: ListingRules) -> Self {
-        self.reserved[IN_DEFINE..][..ListingRules::BYTES].copy_from_slice(&rules.to_bytes());
-        self
+    pub fn with_rules(self, rules: ListingRules) -> Self {
+        self.with_listing_rules(u64::from_le_bytes(rules.to_bytes()))
     }
 }
 
@@ -127,14 +119,13 @@ impl InstrumentUpdate {
     /// The listing rules from now on; `None` if the reserved bytes are of a later version.
     #[must_use]
     pub fn rules(&self) -> Option<ListingRules> {
-        rules_alone(&self.reserved)
+        rules_alone(self.listing_rules(), &self.with_listing_rules(0).reserved)
     }
 
     /// The command with these listing rules.
     #[must_use]
-    pub fn with_rules(mut self, rules: ListingRules) -> Self {
-        self.reserved[..ListingRules::BYTES].copy_from_slice(&rules.to_bytes());
-        self
+    pub fn with_rules(self, rules: ListingRules) -> Self {
+        self.with_listing_rules(u64::from_le_bytes(rules.to_bytes()))
     }
 }
 
@@ -146,14 +137,13 @@ macro_rules! cuts_limit_width {
             /// price, as in Korea. Since version 4.
             #[must_use]
             pub const fn cuts_limit_width(&self) -> bool {
-                matches!(self.reserved, [.., CUTS_WIDTH])
+                self.limit_width() == CUTS_WIDTH
             }
 
             /// The record with or without that rule.
             #[must_use]
-            pub const fn cutting_limit_width(mut self, cuts: bool) -> Self {
-                self.reserved[self.reserved.len() - 1] = if cuts { CUTS_WIDTH } else { 0 };
-                self
+            pub const fn cutting_limit_width(self, cuts: bool) -> Self {
+                self.with_limit_width(if cuts { CUTS_WIDTH } else { 0 })
             }
         }
     )+};
@@ -161,17 +151,16 @@ macro_rules! cuts_limit_width {
 cuts_limit_width!(InstrumentDefine, InstrumentUpdate, InstrumentDefined);
 const CUTS_WIDTH: u8 = b'W';
 
-fn rules_alone(bytes: &[u8]) -> Option<ListingRules> {
-    let rest = &bytes[ListingRules::BYTES..];
+fn rules_alone(rules: u64, rest: &[u8]) -> Option<ListingRules> {
     let is_alone = rest.strip_suffix(&[CUTS_WIDTH]).unwrap_or(rest).iter().all(|&byte| byte == 0);
-    ListingRules::from_bytes(bytes).filter(|_| is_alone)
+    ListingRules::from_bytes(&rules.to_le_bytes()).filter(|_| is_alone)
 }
 
 impl InstrumentDefined {
     /// The listing rules.
     #[must_use]
     pub fn rules(&self) -> ListingRules {
-        ListingRules::from_bytes(&self.reserved[IN_DEFINED..]).unwrap_or_default()
+        ListingRules::from_bytes(&self.listing_rules().to_le_bytes()).unwrap_or_default()
     }
 
     /// The prices of the open day, or between two days those of the next. Without a rule about
@@ -181,9 +170,8 @@ impl InstrumentDefined {
         if !self.rules().has_day_prices() {
             return DayPrices { reference: self.reference_price, limits: None };
         }
-        let (words, _) = self.reserved[PRICES..].as_chunks();
-        let price = |index: usize| Price(u32::from_le_bytes(words[index]).into());
-        DayPrices { reference: price(0), limits: (price(2).0 != 0).then(|| (price(1), price(2))) }
+        let limits = (self.high_limit().0 != 0).then(|| (self.low_limit(), self.high_limit()));
+        DayPrices { reference: self.day_reference(), limits }
     }
 
     /// Shares of a round lot.
@@ -195,16 +183,13 @@ impl InstrumentDefined {
     /// The event with these listing rules and, if the rules have them, these prices.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_rules(mut self, rules: ListingRules, day: DayPrices) -> Self {
-        self.reserved[IN_DEFINED..PRICES].copy_from_slice(&rules.to_bytes());
-        if rules.has_day_prices() {
-            let (lowest, highest) = day.limits.unwrap_or_default();
-            let (words, _) = self.reserved[PRICES..].as_chunks_mut();
-            for (word, price) in words.iter_mut().zip([day.reference, lowest, highest]) {
-                *word = u32::try_from(price.0).unwrap_or(u32::MAX).to_le_bytes();
-            }
-        }
-        self
+    pub fn with_rules(self, rules: ListingRules, day: DayPrices) -> Self {
+        let day = if rules.has_day_prices() { day } else { DayPrices::default() };
+        let (lowest, highest) = day.limits.unwrap_or_default();
+        self.with_listing_rules(u64::from_le_bytes(rules.to_bytes()))
+            .with_day_reference(day.reference)
+            .with_low_limit(lowest)
+            .with_high_limit(highest)
     }
 }
 

@@ -21,6 +21,7 @@ mod money;
 mod own_ports;
 mod record;
 mod registry;
+mod reserved;
 mod rules;
 mod safeguards;
 mod secret;

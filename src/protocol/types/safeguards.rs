@@ -1,9 +1,7 @@
 //! What keeps halts and auctions safe since version 4. It is in reserved bytes of older records,
 //! which earlier versions ignore.
 
-use zerocopy::{FromBytes, IntoBytes as _};
-
-use super::command::{PriceBand, Resume, SetPhase, TermStart};
+use super::command::{PriceBand, Resume, SetPhase};
 use super::event::{Indication, PriceBandSet, TradingAction};
 use super::{Nanos, Price, Symbol};
 
@@ -29,14 +27,6 @@ impl Safeguards {
     pub const fn of([dynamic_corridor_bps, static_corridor_bps, random_end_ms]: [u16; 3]) -> Self {
         Self { dynamic_corridor_bps, static_corridor_bps, random_end_ms }
     }
-
-    const fn words(self) -> [u16; 3] {
-        [self.dynamic_corridor_bps, self.static_corridor_bps, self.random_end_ms]
-    }
-}
-
-fn read<T: FromBytes>(reserved: &[u8]) -> T {
-    T::read_from_prefix(reserved).unwrap_or_else(|_| unreachable!("the record has room")).0
 }
 
 macro_rules! has_safeguards {
@@ -45,14 +35,16 @@ macro_rules! has_safeguards {
             /// The instrument's safeguards.
             #[must_use]
             pub fn safeguards(&self) -> Safeguards {
-                Safeguards::of(read(&self.reserved))
+                let (near, far) = (self.dynamic_corridor_bps(), self.static_corridor_bps());
+                Safeguards::of([near, far, self.random_end_ms()])
             }
 
             /// The record with these safeguards.
             #[must_use]
-            pub fn with_safeguards(mut self, safeguards: Safeguards) -> Self {
-                self.reserved[..6].copy_from_slice(safeguards.words().as_bytes());
-                self
+            pub fn with_safeguards(self, safeguards: Safeguards) -> Self {
+                self.with_dynamic_corridor_bps(safeguards.dynamic_corridor_bps)
+                    .with_static_corridor_bps(safeguards.static_corridor_bps)
+                    .with_random_end_ms(safeguards.random_end_ms)
             }
         }
     )+};
@@ -75,31 +67,29 @@ impl Indication {
     /// When the phase is due to end, since version 4. An auction may go on for a random time.
     #[must_use]
     pub fn end(&self) -> Option<Nanos> {
-        Some(Nanos(u64::from_le_bytes(*self.reserved.last_chunk()?))).filter(|end| end.0 > 0)
+        Some(self.due()).filter(|end| end.0 > 0)
     }
 
     #[doc(hidden)]
     #[must_use]
-    pub fn ending_at(mut self, end: Option<Nanos>) -> Self {
-        self.reserved[29..].copy_from_slice(&end.map_or(0, |end| end.0).to_le_bytes());
-        self
+    pub fn ending_at(self, end: Option<Nanos>) -> Self {
+        self.with_due(end.unwrap_or_default())
     }
 
     /// The new collar, if this event extends the auction. The feed then has ITCH's Auction Collar
     /// for it, and an ordinary indication follows.
     #[must_use]
     pub fn collar(&self) -> Option<AuctionCollar> {
-        let [lowest, highest] = read::<[u64; 2]>(&self.reserved).map(Price);
-        let extensions = read(&self.reserved[16..]);
+        let (lowest, highest) = (self.collar_low(), self.collar_high());
+        let extensions = self.extensions();
         (extensions > 0).then_some(AuctionCollar { lowest, highest, extensions })
     }
 
     /// The event that extends the auction.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_collar(mut self, (lowest, highest): (Price, Price), extensions: u32) -> Self {
-        self.reserved[..24].copy_from_slice([lowest.0, highest.0, extensions.into()].as_bytes());
-        self
+    pub fn with_collar(self, (lowest, highest): (Price, Price), extensions: u32) -> Self {
+        self.with_collar_low(lowest).with_collar_high(highest).with_extensions(extensions)
     }
 }
 
@@ -121,13 +111,13 @@ impl HaltCause {
     pub const ALL: [Self; 3] = [Self::Instrument, Self::Market, Self::Recovery];
     const RECOVERY: u8 = b'R';
 
-    /// The cause that a command with this symbol and these reserved bytes is about.
+    /// The cause that a command with this symbol and this letter is about.
     #[doc(hidden)]
     #[must_use]
-    pub fn of(symbol: Symbol, reserved: &[u8]) -> Self {
-        match reserved {
+    pub fn of(symbol: Symbol, cause: u8) -> Self {
+        match cause {
             _ if symbol != Symbol::BLANK && symbol.0 != [0; 8] => Self::Instrument,
-            [Self::RECOVERY, ..] => Self::Recovery,
+            Self::RECOVERY => Self::Recovery,
             _ => Self::Market,
         }
     }
@@ -142,7 +132,7 @@ impl HaltCause {
 impl TradingAction {
     /// The causes for which the instrument is halted, or will be when the next day starts.
     pub fn halt_causes(&self) -> impl Iterator<Item = HaltCause> + use<> {
-        let bits = self.reserved[0];
+        let bits = self.halts();
         HaltCause::ALL.into_iter().filter(move |cause| bits >> *cause as u8 & 1 == 1)
     }
 }
@@ -151,9 +141,8 @@ impl TradingAction {
 impl SetPhase {
     /// Makes a halt of all instruments that of a recovery.
     #[must_use]
-    pub const fn of_recovery(mut self) -> Self {
-        self.reserved[0] = HaltCause::RECOVERY;
-        self
+    pub const fn of_recovery(self) -> Self {
+        self.with_cause(HaltCause::RECOVERY)
     }
 }
 
@@ -161,14 +150,13 @@ impl Resume {
     /// The price that takes the place of the last one, as the centre of collar, band and corridors.
     #[must_use]
     pub fn price(&self) -> Option<Price> {
-        Some(Price(read(&self.reserved[8..]))).filter(|price| price.0 != 0)
+        Some(self.centre()).filter(|price| price.0 != 0)
     }
 
     /// The command with this [`Resume::price`]; 0 = none.
     #[must_use]
-    pub fn with_price(mut self, price: Price) -> Self {
-        self.reserved[8..].copy_from_slice(price.as_bytes());
-        self
+    pub fn with_price(self, price: Price) -> Self {
+        self.with_centre(price)
     }
 }
 
@@ -177,29 +165,12 @@ impl Resume {
     /// Whether it is about the halt of a recovery.
     #[must_use]
     pub fn ends_recovery(&self) -> bool {
-        HaltCause::of(self.symbol, &self.reserved) == HaltCause::Recovery
+        HaltCause::of(self.symbol, self.cause()) == HaltCause::Recovery
     }
 
     /// Makes a resumption of all instruments that of a recovery.
     #[must_use]
-    pub const fn of_recovery(mut self) -> Self {
-        self.reserved[0] = HaltCause::RECOVERY;
-        self
-    }
-}
-
-#[doc(hidden)]
-impl TermStart {
-    /// If the term ends an outage: for how long no resting order trades, in milliseconds. Else 0.
-    #[must_use]
-    pub fn reopening_ms(&self) -> u32 {
-        read(&self.reserved)
-    }
-
-    /// The command with this [`TermStart::reopening_ms`].
-    #[must_use]
-    pub fn with_reopening_ms(mut self, millis: u32) -> Self {
-        self.reserved[..4].copy_from_slice(millis.as_bytes());
-        self
+    pub const fn of_recovery(self) -> Self {
+        self.with_cause(HaltCause::RECOVERY)
     }
 }

@@ -1,7 +1,7 @@
 //! Suspensions of accounts. Each has its own cause, and only that cause lifts it; an account trades
 //! when none is left.
 //!
-//! They are stored in reserved bytes of [`AccountUpdate`], [`AccountDefined`] and [`FirmDefined`].
+//! They are stored in reserved bytes of [`AccountUpdate`], [`AccountDefined`] and `FirmDefined`.
 //! A program that does not know them still reads the right status of every account.
 
 use std::fmt;
@@ -9,7 +9,7 @@ use std::fmt;
 use zerocopy::{FromZeros as _, IntoBytes as _};
 
 use super::command::{AccountUpdate, CommandHeader};
-use super::event::{AccountDefined, FirmDefined};
+use super::event::AccountDefined;
 use super::{AccountId, AccountStatus, FirmCode, Nanos};
 
 /// A suspension beside the status in an account's definition. Needs version 3 of the rules.
@@ -65,7 +65,7 @@ impl fmt::Display for SuspensionCauses {
     }
 }
 
-/// The first reserved byte of an [`AccountUpdate`], by cause. The code of a firm follows it.
+/// The causes in an [`AccountUpdate`].
 const COMPLIANCE: u8 = b'C';
 const FIRM_STOP: u8 = b'F';
 
@@ -75,32 +75,26 @@ impl AccountUpdate {
     pub fn of_suspension(suspension: Suspension, is_on: bool) -> Self {
         let status = if is_on { AccountStatus::Suspended } else { AccountStatus::Approved };
         let header = CommandHeader::internal::<Self>(Nanos::ZERO);
-        let mut update = Self { header, status: status.byte(), ..Self::new_zeroed() };
+        let update = Self { header, status: status.byte(), ..Self::new_zeroed() };
         match suspension {
-            Suspension::Compliance(account) => {
-                (update.reserved[0], update.account) = (COMPLIANCE, account);
-            }
-            Suspension::FirmStop(firm) => {
-                update.reserved[0] = FIRM_STOP;
-                update.reserved[1..=FirmCode::SIZE].copy_from_slice(&firm.0);
-            }
+            Suspension::Compliance(account) => Self { account, ..update }.with_cause(COMPLIANCE),
+            Suspension::FirmStop(firm) => update.with_cause(FIRM_STOP).with_stopped_firm(firm),
         }
-        update
     }
 
     /// Whether the command is about a [`Suspension`], and not about the account's definition.
     #[must_use]
     pub const fn names_cause(&self) -> bool {
-        self.reserved[0] != 0
+        self.cause() != 0
     }
 
     /// The suspension, and whether the command imposes it. `None` if the command is none that
     /// [`AccountUpdate::of_suspension`] makes.
     #[must_use]
     pub fn suspension(&self) -> Option<(Suspension, bool)> {
-        let suspension = match self.reserved {
-            [COMPLIANCE, ..] => Suspension::Compliance(self.account),
-            [FIRM_STOP, a, b, c, d, ..] => Suspension::FirmStop(FirmCode([a, b, c, d])),
+        let suspension = match self.cause() {
+            COMPLIANCE => Suspension::Compliance(self.account),
+            FIRM_STOP => Suspension::FirmStop(self.stopped_firm()),
             _ => return None,
         };
         let is_on = self.status == AccountStatus::Suspended.byte();
@@ -115,13 +109,13 @@ impl AccountDefined {
     #[must_use]
     pub const fn causes(&self) -> SuspensionCauses {
         let by_file = self.defined_status() == AccountStatus::Suspended.byte();
-        SuspensionCauses(self.reserved[0]).with(SuspensionCauses::MARKET_FILE, by_file)
+        SuspensionCauses(self.suspensions()).with(SuspensionCauses::MARKET_FILE, by_file)
     }
 
     /// The [`AccountStatus`] in the account's definition: its status without any [`Suspension`].
     #[must_use]
     pub const fn defined_status(&self) -> u8 {
-        if self.reserved[0] == 0 { self.status } else { self.reserved[1] }
+        if self.suspensions() == 0 { self.status } else { self.own_status() }
     }
 
     /// Encodes both values in the bytes of `reserved`, which stay zero without a [`Suspension`].
@@ -132,14 +126,6 @@ impl AccountDefined {
             0 => [0; 2],
             bits => [bits, defined_status.byte()],
         }
-    }
-}
-
-impl FirmDefined {
-    /// Whether the firm is under a [`Suspension::FirmStop`]: the first byte of `reserved`.
-    #[must_use]
-    pub const fn is_stopped(&self) -> bool {
-        self.reserved[0] == 1
     }
 }
 

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use rialto_admin::CliError;
 use rialto_event_store::LogRecord;
-use rialto_event_store::fields::{Content, Value};
+use rialto_event_store::fields::{Content, Field, Value};
 use rialto_text::csv::{as_text, is_formula};
 
 use super::super::LogError;
@@ -95,12 +95,14 @@ fn table_error(path: &Path) -> impl FnOnce(io::Error) -> CliError {
 /// Writes the names of the columns for records of this kind.
 pub(super) fn write_columns(content: &Content<'_>, line: &mut String) {
     line.push_str("sequence,time,position,index,term,record");
-    content.fields(&mut |field| {
+    let mut add = |field: Field<'_>| {
         if field.has_column() {
             line.push(',');
             line.push_str(&field.path());
         }
-    });
+    };
+    content.fields(&mut add);
+    content.subfields().for_each(add);
     line.push('\n');
 }
 
@@ -109,12 +111,14 @@ pub(super) fn write_row(record: &LogRecord<'_>, content: &Content<'_>, line: &mu
     let LogRecord { header, sequence, position, .. } = record;
     let (time, index, term, name) = (header.time.0, header.index, header.term, content.name());
     let _infallible = write!(line, "{sequence},{time},{position},{index},{term},{name}");
-    content.fields(&mut |field| {
+    let mut add = |field: Field<'_>| {
         if field.has_column() {
             line.push(',');
             write_value(field.value(), line);
         }
-    });
+    };
+    content.fields(&mut add);
+    content.subfields().for_each(add);
     line.push('\n');
 }
 

@@ -3,7 +3,7 @@
 use std::io::Write as _;
 
 use rialto_event_store::LogRecord;
-use rialto_event_store::fields::{Content, Value, write_value};
+use rialto_event_store::fields::{Content, Field, Value, write_value};
 
 /// Appends the line of a record to `out`.
 pub(super) fn write(record: &LogRecord<'_>, content: &Content<'_>, out: &mut Vec<u8>) {
@@ -16,7 +16,7 @@ pub(super) fn write(record: &LogRecord<'_>, content: &Content<'_>, out: &mut Vec
          \"term\":{term},\"record\":\"{name}\",\"header\":{{"
     );
     let (mut in_header, mut is_first) = (true, true);
-    content.fields(&mut |field| {
+    let mut show = |field: Field<'_>| {
         if in_header && !field.in_header {
             out.extend_from_slice(b"},\"fields\":{");
             (in_header, is_first) = (false, true);
@@ -28,6 +28,8 @@ pub(super) fn write(record: &LogRecord<'_>, content: &Content<'_>, out: &mut Vec
             write_value(&value, out);
             is_first = false;
         }
-    });
+    };
+    content.fields(&mut show);
+    content.subfields().filter(|field| field.number() != 0).for_each(show);
     out.extend_from_slice(b"}}\n");
 }

@@ -496,22 +496,5 @@ record! {
     }
 }
 
-impl InstrumentDefine {
-    /// The date of the last split that the definition already includes, YYYYMMDD; 0 = none. Stored
-    /// in the first bytes of `reserved`.
-    #[must_use]
-    pub const fn last_split(&self) -> u32 {
-        let [a, b, c, d, ..] = self.reserved;
-        u32::from_le_bytes([a, b, c, d])
-    }
-
-    /// The command with this date as that of the last split.
-    #[must_use]
-    pub fn split_last(mut self, date: u32) -> Self {
-        self.reserved[..size_of::<u32>()].copy_from_slice(&date.to_le_bytes());
-        self
-    }
-}
-
 #[cfg(test)]
 mod tests;

@@ -80,36 +80,6 @@ record! {
     }
 }
 
-impl Replace {
-    /// The self-match strategy named in the request (option 29), 0 = as the original. Stored in the
-    /// first reserved byte.
-    #[must_use]
-    pub const fn self_match(&self) -> u8 {
-        self.reserved[0]
-    }
-
-    /// The command with this self-match strategy.
-    #[must_use]
-    pub const fn with_self_match(mut self, strategy: u8) -> Self {
-        self.reserved[0] = strategy;
-        self
-    }
-
-    /// Whether the original stays if the Replace is invalid (option 0x84). Stored in the second
-    /// reserved byte.
-    #[must_use]
-    pub const fn keeps_original(&self) -> bool {
-        self.reserved[1] != 0
-    }
-
-    /// The command that asks for this, or does not.
-    #[must_use]
-    pub const fn keeping_original(mut self, keeps: bool) -> Self {
-        self.reserved[1] = keeps as u8;
-        self
-    }
-}
-
 record! {
     /// Reduces a resting order or changes its kind of sale. The order keeps its time priority.
     pub struct Modify {

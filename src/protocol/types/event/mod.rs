@@ -450,31 +450,6 @@ record! {
     }
 }
 
-impl InstrumentDefined {
-    /// Whether the instrument is retired: the first byte of `reserved`.
-    #[must_use]
-    pub const fn is_retired(&self) -> bool {
-        self.reserved[0] == 1
-    }
-
-    /// The date of the last split, YYYYMMDD, 0 = none: the next four bytes of `reserved`.
-    #[must_use]
-    pub const fn last_split(&self) -> u32 {
-        let [_, a, b, c, d, ..] = self.reserved;
-        u32::from_le_bytes([a, b, c, d])
-    }
-
-    /// Encodes both values in the bytes of `reserved`.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn reserve(is_retired: bool, last_split: u32) -> [u8; 26] {
-        let mut reserved = [0; 26];
-        reserved[0] = u8::from(is_retired);
-        reserved[1..5].copy_from_slice(&last_split.to_le_bytes());
-        reserved
-    }
-}
-
 record! {
     /// A session of a port began. The gateway answers the login when it reads this event. It is no
     /// message of the port's stream.

@@ -400,67 +400,25 @@ impl Rejected {
     }
 }
 
-/// Writes the number of a firm into two reserved bytes, starting at `at`.
-const fn with_firm<const N: usize>(mut reserved: [u8; N], at: usize, firm: FirmId) -> [u8; N] {
-    let [low, high] = firm.0.to_le_bytes();
-    reserved[at] = low;
-    reserved[at + 1] = high;
-    reserved
-}
-
-/// Stores the firm of an attributed order in reserved bytes of the events that show orders in the
-/// feed.
-macro_rules! attributed {
-    ($($event:ident at $at:literal)*) => {
-        $(impl $event {
-            /// The event with `firm` as the firm that the feed names; [`FirmId::NONE`] names none.
-            #[must_use]
-            #[doc(hidden)]
-            #[inline]
-            pub const fn attributed_to(mut self, firm: FirmId) -> Self {
-                self.reserved = with_firm(self.reserved, $at, firm);
-                self
-            }
-        })*
-
-        impl Event<'_> {
-            /// The firm that the feed names with the order that this event shows. None if the order
-            /// is anonymous or the event shows no order.
-            #[must_use]
-            pub const fn attribution(&self) -> FirmId {
-                super::LogEvent::of(self).attribution()
-            }
-        }
-
-        impl super::LogEvent<'_> {
-            /// Like [`Event::attribution`].
-            #[must_use]
-            pub const fn attribution(&self) -> FirmId {
-                match self {
-                    $(Self::$event(event) => {
-                        FirmId(u16::from_le_bytes([event.reserved[$at], event.reserved[$at + 1]]))
-                    })*
-                    _ => FirmId::NONE,
-                }
-            }
-        }
-    };
-}
-
-// In a Replaced, the first reserved byte is the self-match strategy.
-attributed! { Accepted at 0 Rested at 0 Restated at 0 Replaced at 1 }
-
-impl Replaced {
-    /// The self-match strategy that the Replace named, 0 = none. Stored in the first reserved byte.
+impl Event<'_> {
+    /// The firm that the feed names with the order that this event shows. None if the order is
+    /// anonymous or the event shows no order.
     #[must_use]
-    pub const fn self_match(&self) -> u8 {
-        self.reserved[0]
+    pub const fn attribution(&self) -> FirmId {
+        super::LogEvent::of(self).attribution()
     }
+}
 
-    /// The event with this self-match strategy.
+impl super::LogEvent<'_> {
+    /// Like [`Event::attribution`].
     #[must_use]
-    pub const fn with_self_match(mut self, strategy: u8) -> Self {
-        self.reserved[0] = strategy;
-        self
+    pub const fn attribution(&self) -> FirmId {
+        match self {
+            Self::Accepted(event) => event.attribution(),
+            Self::Rested(event) => event.attribution(),
+            Self::Restated(event) => event.attribution(),
+            Self::Replaced(event) => event.attribution(),
+            _ => FirmId::NONE,
+        }
     }
 }

@@ -114,17 +114,9 @@ record! {
 }
 
 impl CancelRejected {
-    /// Marks the cancel as noted: after the auction, the rest of the order is canceled. The mark is
-    /// the first reserved byte.
+    /// Marks the cancel as noted: after the auction, the rest of the order is canceled.
     #[must_use]
-    pub const fn pending(mut self) -> Self {
-        self.reserved[0] = 1;
-        self
-    }
-
-    /// Whether the cancel is noted and takes effect after the auction.
-    #[must_use]
-    pub const fn is_pending(&self) -> bool {
-        self.reserved[0] == 1
+    pub const fn pending(self) -> Self {
+        self.with_pending(true)
     }
 }
