@@ -86,6 +86,6 @@ impl Engine {
     #[cold]
     fn end_timer(&mut self, handle: OrderHandle) {
         self.deadlines.expiry.disarm(handle.0);
-        self.forget(&{ *self.manager.orders.get(handle) });
+        self.discard_ticket(&{ *self.manager.orders.get(handle) });
     }
 }

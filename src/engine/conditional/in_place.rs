@@ -44,11 +44,13 @@ impl Engine {
         if let Some(deadline) = self.deadlines.expiry.deadline(handle.0) {
             self.deadlines.expiry.arm_ranked(handle.0, reference.0, deadline);
         }
-        let ticket = self.conditional.open.remove(&original.order).zip(identity);
+        let ticket = self.conditional.open.remove(original.order).zip(identity);
         let ticket = ticket
             .map(|(ticket, identity)| ticket.succeeded(&order, identity, reference, self.now));
         let history = ticket.as_ref().map(|ticket| ticket.history).unwrap_or_default();
-        self.conditional.open.extend(ticket.map(|ticket| (reference, ticket)));
+        if let Some(ticket) = ticket {
+            self.conditional.open.insert(reference, ticket);
+        }
         self.name_order(&order, &row, (identity.map(|it| it.id).unwrap_or_default(), history), out);
         self.tell_reduced(&row, &cut, out);
         true

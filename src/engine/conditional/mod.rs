@@ -7,9 +7,10 @@
 mod in_place;
 mod parking;
 mod snapshot;
+mod sorted;
 mod stops;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use rialto_protocol::types::command::{CommandHeader, Identity, NewOrder, Replace};
 use rialto_protocol::types::{
@@ -20,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use zerocopy::FromZeros as _;
 
 use self::parking::Parked;
+use self::sorted::SortedMap;
 use self::stops::Trigger;
 use crate::Engine;
 use crate::events::{Outlet, Route};
@@ -28,30 +30,66 @@ use crate::order_manager::{Admission, Named, OpenOrder, lifetime};
 use crate::replacing::replaced;
 use crate::trading::{Arrival, accepted, accepted_price, identified};
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Conditional {
     /// Whether work may be left for the end of a command.
     pub(crate) is_busy: bool,
-    open: BTreeMap<OrderRef, Ticket>,
-    stops: BTreeMap<(InstrumentId, Trigger), OrderHandle>,
+    open: SortedMap<OrderRef, Ticket>,
+    /// By [`Ticket::chain`]: the references under which an order and its originals have traded on
+    /// this date. A bust names one of them.
+    traded_as: SortedMap<(OrderRef, OrderRef), ()>,
+    stops: SortedMap<(InstrumentId, Trigger), OrderHandle>,
     /// Includes every instrument that trades continuously and has triggered stops.
-    ready: BTreeSet<InstrumentId>,
-    /// By time priority.
+    ready: SortedMap<InstrumentId, ()>,
+    /// By time priority. These two allocate, but only between sessions.
     pub(crate) parked: BTreeMap<OrderRef, Parked>,
     parked_by_number: BTreeMap<(PortId, u8, UserRefNum), OrderRef>,
     /// Logins that wait until all parked orders are carried.
     pub(crate) logins: Vec<(PortId, Connection, Epoch)>,
 }
 
-/// The terms with which an order is entered again.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+impl Conditional {
+    pub(crate) fn new(orders: u32, instruments: u16) -> Self {
+        Self {
+            is_busy: false,
+            // An immediate order has a ticket while it trades.
+            open: SortedMap::with_room(orders + 1),
+            traded_as: SortedMap::with_room(orders + 1),
+            stops: SortedMap::with_room(orders),
+            ready: SortedMap::with_room(instruments.into()),
+            parked: BTreeMap::new(),
+            parked_by_number: BTreeMap::new(),
+            logins: Vec::new(),
+        }
+    }
+
+    fn traded_as(&self, chain: OrderRef) -> impl Iterator<Item = OrderRef> {
+        let later = self.traded_as.from((chain, OrderRef::NONE));
+        later.map_while(move |((of, order), ())| (of == chain).then_some(order))
+    }
+
+    /// The order has ended, or its fills can no longer be busted.
+    fn forget_fills(&mut self, chain: OrderRef) {
+        while let Some(order) = { self.traded_as(chain).next() } {
+            self.traded_as.remove((chain, order));
+        }
+    }
+}
+
+/// The terms with which an order is entered again. `snapshot` stores the skipped fields.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Ticket {
+    #[serde(skip)]
     conditions: Conditions,
+    #[serde(skip)]
     id: ClientOrderId,
+    #[serde(skip)]
     first: OrderRef,
+    #[serde(skip)]
     history: OrderHistory,
-    /// The references under which it and its originals have traded on this date, for busts.
-    traded_as: Vec<OrderRef>,
+    /// The first reference under which it or an original has traded on this date.
+    #[serde(skip)]
+    chain: OrderRef,
     deadline: Nanos,
     /// 0 for an order of one day.
     last_date: u32,
@@ -145,7 +183,7 @@ impl Engine {
         let conditions = identity.conditions();
         let (deadline, last_date) = lifetime(order, conditions, self.now, self.last_day.0)?;
         let original = replaces.map(|(_, handle)| *self.manager.orders.get(handle));
-        let before = original.and_then(|it| self.conditional.open.get(&it.order));
+        let before = original.and_then(|it| self.conditional.open.get(it.order));
         // Only orders that outlive the day are known with the prices of all their fills.
         let has_traded = original.is_some_and(|it| !it.executed.is_zero());
         if last_date != 0 && has_traded && before.is_none_or(|it| it.last_date == 0) {
@@ -276,9 +314,9 @@ impl Engine {
     fn watch(&mut self, row: &OpenOrder) {
         let Some(handle) = self.manager.orders.find(row.port, row.user_ref_idx, row.user_ref_num)
         else {
-            return drop(self.forget(row));
+            return self.discard_ticket(row);
         };
-        let &Ticket { deadline, trigger, .. } = &self.conditional.open[&row.order];
+        let &Ticket { deadline, trigger, .. } = self.ticket(handle).expect("it was kept");
         self.manager.orders.get_mut(handle).expires = true;
         self.deadlines.expiry.arm_ranked(handle.0, row.order.0, deadline);
         if let Some(trigger) = trigger {
@@ -287,17 +325,24 @@ impl Engine {
         }
     }
 
-    /// Takes the record of an order, if it has one.
+    /// An order has ended.
+    pub(crate) fn discard_ticket(&mut self, row: &OpenOrder) {
+        if let Some(ticket) = self.forget(row) {
+            self.conditional.forget_fills(ticket.chain);
+        }
+    }
+
+    /// Takes the ticket of an order that goes on, if it has one.
     #[cold]
     pub(crate) fn forget(&mut self, row: &OpenOrder) -> Option<Ticket> {
-        let ticket = self.conditional.open.remove(&row.order)?;
+        let ticket = self.conditional.open.remove(row.order)?;
         self.instrument_mut(row.instrument).controls.conditional -= 1;
-        ticket.trigger.map(|trigger| self.conditional.stops.remove(&(row.instrument, trigger)));
+        ticket.trigger.map(|trigger| self.conditional.stops.remove((row.instrument, trigger)));
         Some(ticket)
     }
 
     pub(crate) fn ticket(&self, handle: OrderHandle) -> Option<&Ticket> {
-        self.conditional.open.get(&self.manager.orders.get(handle).order)
+        self.conditional.open.get(self.manager.orders.get(handle).order)
     }
 
     /// Whether an open order lasts beyond this date; with 0, whether it has a last date.
@@ -315,9 +360,10 @@ impl Engine {
         quantity: Quantity,
     ) {
         for order in orders {
-            if let Some(Ticket { history, traded_as, .. }) = self.conditional.open.get_mut(&order) {
+            if let Some(Ticket { history, chain, .. }) = self.conditional.open.get_mut(order) {
                 history.value = history.value.saturating_add(price.0 * u64::from(quantity.0));
-                traded_as.extend((traded_as.last() != Some(&order)).then_some(order));
+                *chain = if chain.is_none() { order } else { *chain };
+                self.conditional.traded_as.insert((*chain, order), ());
             }
         }
         self.trigger(id, price);
@@ -326,12 +372,17 @@ impl Engine {
     /// A trade has another price now; 0 if it was busted.
     pub(crate) fn note_amendment(&mut self, trade: &TradeTerms, price: Price) {
         let [was, is] = [trade.price, price].map(|price| price.0 * u64::from(trade.quantity.0));
-        for Ticket { history, traded_as, .. } in self.conditional.open.values_mut() {
-            if traded_as.contains(&trade.buyer.order) || traded_as.contains(&trade.seller.order) {
-                history.value = history.value.saturating_sub(was).saturating_add(is);
-                history.busted =
-                    history.busted.saturating_add(if is == 0 { trade.quantity.0 } else { 0 });
-            }
+        let Conditional { open, traded_as, .. } = &mut self.conditional;
+        let sides = [trade.buyer.order, trade.seller.order];
+        let is_party = |chain| sides.iter().any(|order| traded_as.get((chain, *order)).is_some());
+        let mut parties = open.iter().filter(|(_, it)| is_party(it.chain)).map(|(order, _)| order);
+        let found = [parties.next(), parties.next()];
+        drop(parties);
+        for order in found.into_iter().flatten() {
+            let history = &mut open.get_mut(order).expect("it was found").history;
+            history.value = history.value.saturating_sub(was).saturating_add(is);
+            history.busted =
+                history.busted.saturating_add(if is == 0 { trade.quantity.0 } else { 0 });
         }
     }
 }

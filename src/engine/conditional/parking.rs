@@ -5,7 +5,6 @@ use rialto_protocol::types::command::{Cancel, Replace};
 use rialto_protocol::types::{
     CancelReason, InstrumentId, Lapse, OrderHandle, OrderRef, Phase, PortId, Quantity, UserRefNum,
 };
-use serde::{Deserialize, Serialize};
 
 use super::Ticket;
 use super::stops::Trigger;
@@ -22,14 +21,14 @@ use crate::trading::Arrival;
 /// Orders that one command carries.
 const BATCH_MAX: usize = 4_096;
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug)]
 pub(crate) struct Parked {
     pub(crate) row: OpenOrder,
     pub(crate) open: Quantity,
     pub(super) ticket: Ticket,
-    date: u32,
+    pub(super) date: u32,
     /// Why the exchange has canceled it. Nobody listens at night, so the next day says it.
-    lapse: Option<u8>,
+    pub(super) lapse: Option<u8>,
 }
 
 impl Parked {
@@ -92,7 +91,9 @@ impl Engine {
         parked.open.0 -= shares.0;
         let event = canceled(&parked.row, (shares, parked.open), CancelReason::User);
         self.emit(Route::order_entry(parked.row.port, parked.row.firm), &event, out);
-        if !parked.open.is_zero() {
+        if parked.open.is_zero() {
+            self.conditional.forget_fills(parked.ticket.chain);
+        } else {
             self.add_parked(rank, parked);
         }
     }
@@ -200,6 +201,9 @@ impl Engine {
         let route = Route::order_entry(row.port, row.firm).and_feed(!shown.is_zero());
         row.order = OrderRef(self.emit(route, &event, out));
         self.name_order(&order, &row, (ticket.id, ticket.history), out);
+        if date != today || value.is_err() {
+            self.conditional.forget_fills(std::mem::take(&mut ticket.chain));
+        }
         match value {
             Err(reason) => return self.tell_lapsed(&row, open, (reason, 0), out),
             Ok(value) if rests => {
@@ -219,7 +223,6 @@ impl Engine {
         if let Some(Trigger { rank, .. }) = &mut ticket.trigger {
             *rank = row.order;
         }
-        ticket.traded_as.retain(|_| date == today);
         self.keep(&row, ticket);
         self.watch(&row);
     }

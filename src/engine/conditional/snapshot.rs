@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rialto_protocol::types::{
-    Conditions, OrderRef, Price, SnapshotError, SnapshotReader, SnapshotWriter, consistent,
+    ClientOrderId, Conditions, OrderHistory, OrderRef, Price, Quantity, SnapshotError,
+    SnapshotReader, SnapshotWriter, consistent,
 };
 
 use super::{Conditional, Parked, Ticket};
@@ -11,11 +12,40 @@ use crate::Engine;
 use crate::matching::BookSide;
 use crate::order_manager::OpenOrder;
 
+/// A ticket, with the references of its fills in place of its chain.
+type StoredTicket = (Conditions, ClientOrderId, OrderRef, OrderHistory, Vec<OrderRef>, Ticket);
+type StoredParked = (OpenOrder, Quantity, StoredTicket, u32, Option<u8>);
+
 impl Conditional {
     pub(crate) fn write(&self, out: &mut SnapshotWriter<'_>) {
-        let Self { open, parked, logins, is_busy: _, stops: _, ready: _, parked_by_number: _ } =
-            self;
-        out.put(&(open, parked, logins));
+        let Self {
+            open,
+            parked,
+            logins,
+            traded_as: _,
+            is_busy: _,
+            stops: _,
+            ready: _,
+            parked_by_number: _,
+        } = self;
+        let stored = |it: &Ticket| -> StoredTicket {
+            (it.conditions, it.id, it.first, it.history, self.traded_as(it.chain).collect(), *it)
+        };
+        out.put(&open.iter().count());
+        open.iter().for_each(|(order, ticket)| out.put(&(order, stored(ticket))));
+        out.put(&parked.len());
+        for (rank, Parked { row, open, ticket, date, lapse }) in parked {
+            out.put(&(rank, row, open, stored(ticket), date, lapse));
+        }
+        out.put(logins);
+    }
+
+    fn restored(&mut self, (conditions, id, first, history, fills, rest): StoredTicket) -> Ticket {
+        let chain = fills.first().copied().unwrap_or_default();
+        for order in fills {
+            self.traded_as.insert((chain, order), ());
+        }
+        Ticket { conditions, id, first, history, chain, ..rest }
     }
 }
 
@@ -41,12 +71,17 @@ impl Engine {
         held: &mut [i64],
     ) -> Result<(), SnapshotError> {
         let before = input.rest();
-        let mut open: BTreeMap<OrderRef, Ticket> = input.take()?;
-        (self.conditional.parked, self.conditional.logins) = input.take()?;
+        let mut open: BTreeMap<OrderRef, StoredTicket> = input.take()?;
+        for (rank, (row, open, ticket, date, lapse)) in input.take::<Vec<(_, StoredParked)>>()? {
+            let ticket = self.conditional.restored(ticket);
+            self.conditional.parked.insert(rank, Parked { row, open, ticket, date, lapse });
+        }
+        self.conditional.logins = input.take()?;
         let next = OrderRef(self.events.next_sequence());
         let mut ranks: BTreeSet<_> = self.conditional.parked.keys().copied().collect();
         for row in orders.iter().filter(|row| row.expires) {
             let Some(ticket) = open.remove(&row.order) else { continue };
+            let ticket = self.conditional.restored(ticket);
             let handle = self
                 .manager
                 .orders
@@ -68,7 +103,7 @@ impl Engine {
             .map(|it| it.handle)
             .collect();
         consistent(
-            aside == self.conditional.stops.values().copied().collect(),
+            aside == self.conditional.stops.iter().map(|(_, handle)| *handle).collect(),
             "a stop order without its trigger",
         )?;
 

@@ -40,16 +40,15 @@ impl Engine {
         let trade = self.events.next_sequence();
         for side in [Side::Buy, Side::Sell] {
             let last = Trigger::new(side, price, OrderRef(u64::MAX));
-            let reached = (id, Trigger { distance: 0, ..last })..=(id, last);
-            while let Some((&key, &handle)) = self.conditional.stops.range(reached.clone()).next() {
-                let (trigger, order) =
-                    (Trigger { trade, ..key.1 }, self.manager.orders.get(handle).order);
-                self.conditional.stops.remove(&key);
+            let first = (id, Trigger { distance: 0, ..last });
+            while let Some((key, &handle)) = { self.conditional.stops.from(first).next() }
+                && key <= (id, last)
+            {
+                let order = self.manager.orders.get(handle).order;
+                let ticket = self.conditional.open.get_mut(order).expect("a stop order has one");
+                let trigger = *ticket.trigger.insert(Trigger { trade, ..key.1 });
+                self.conditional.stops.remove(key);
                 self.conditional.stops.insert((id, trigger), handle);
-                self.conditional
-                    .open
-                    .entry(order)
-                    .and_modify(|ticket| ticket.trigger = Some(trigger));
             }
         }
         self.resume_stops(id);
@@ -58,14 +57,14 @@ impl Engine {
     /// The instrument may have triggered stops that can enter.
     pub(crate) fn resume_stops(&mut self, id: InstrumentId) {
         if self.next_stop(id).is_some() {
-            self.conditional.ready.insert(id);
+            self.conditional.ready.insert(id, ());
             self.conditional.is_busy = true;
         }
     }
 
     fn next_stop(&self, id: InstrumentId) -> Option<(Trigger, OrderHandle)> {
-        let (&(of, trigger), &handle) =
-            self.conditional.stops.range((id, Trigger::default())..).next()?;
+        let ((of, trigger), &handle) =
+            self.conditional.stops.from((id, Trigger::default())).next()?;
         let trades = self.trading_of(id).phase == Phase::Continuous;
         (of == id && trigger.trade != Trigger::WAITING && trades).then_some((trigger, handle))
     }
@@ -74,8 +73,14 @@ impl Engine {
         for _ in 0..CASCADE_MAX {
             // A stream has numbers in reserve for one order only.
             self.close_full_streams(out);
-            let next = self.conditional.ready.iter().filter_map(|id| self.next_stop(*id)).min();
-            let Some((_, handle)) = next else { return self.conditional.ready.clear() };
+            let next =
+                self.conditional.ready.iter().filter_map(|(id, ())| self.next_stop(id)).min();
+            let Some((_, handle)) = next else {
+                while let Some((id, ())) = { self.conditional.ready.iter().next() } {
+                    self.conditional.ready.remove(id);
+                }
+                return;
+            };
             self.enter_stop(handle, out);
         }
     }
@@ -93,6 +98,7 @@ impl Engine {
                 self.book_ticket(&order, &admission, ticket, Some((&replace, handle)), out);
             }
             Err(code) => {
+                self.conditional.forget_fills(ticket.chain);
                 self.close_order(handle);
                 self.books.remove(handle);
                 self.tell_lapsed(&row, open, (Lapse::StopRejected.byte(), code), out);

@@ -35,6 +35,14 @@ impl<T: Copy + Default> Slab<T> {
         Self { slots: vec![T::default()], free: Vec::new(), max: u32::MAX }
     }
 
+    /// Creates a growing slab with address space for `room` slots.
+    pub(crate) fn sparse(room: u32) -> Self {
+        let mut slab = Self::growing();
+        slab.slots.reserve_exact(room as usize);
+        slab.free.reserve_exact(room as usize);
+        slab
+    }
+
     /// Puts `value` into a free slot, preferably one that was used before. `None` if all are in
     /// use.
     #[inline(always)]

@@ -12,7 +12,7 @@ use rialto::types::command::{
 };
 use rialto::types::event::{Event, Executed};
 use rialto::types::{
-    AccountId, AccountStatus, BustReason, ClOrdId, ClientOrderId, CurrencyCode, Date,
+    AccountId, AccountStatus, BustReason, ClOrdId, ClientOrderId, Conditions, CurrencyCode, Date,
     DisconnectPolicy, DownReason, Epoch, FirmCode, FrameHeader, FrameSink, Line, MatchNumber,
     Nanos, Phase, PortId, Price, Quantity, Record, RiskKey, RiskScope, SessionId, Side, Symbol,
     TimeInForce, TradeSide, TradeTerms, UserRefNum, split_record,
@@ -95,6 +95,35 @@ fn busts_and_corrections_allocate_nothing() {
         assert_eq!(venue.heard.busted, Some(terms));
     }
     assert_eq!(venue.allocations, 0);
+}
+
+#[test]
+fn stop_orders_that_last_allocate_nothing_while_they_wait_enter_and_trade() {
+    let mut venue = Venue::open();
+    venue.give(&internal!(ActivateVersion { version: rialto::engine::VERSION_MAX }));
+    let epoch = venue.log_in();
+    (1..=100).for_each(|reference| venue.transfer(reference, 2));
+    let sale = |number| order(epoch, 0, number, 1, 0);
+    let purchase = |number| NewOrder { side: Side::Buy.byte(), ..order(epoch, 0, number, 2, 0) };
+    let conditions =
+        Conditions { stop: sale(1).price, last_date: Conditions::NO_DATE, ..Conditions::NONE };
+    for number in 1..=2_000 {
+        let stop = NewOrder {
+            time_in_force: Conditions::GOOD_TILL_CANCELED,
+            quantity: Quantity(2),
+            price: conditions.stop,
+            ..sale(number)
+        };
+        let mut lines = Identity::added_to(stop.lines(), ClientOrderId::NONE);
+        lines[2] = Identity::line(ClientOrderId::NONE, conditions);
+        venue.give_lines(&lines);
+    }
+    assert_eq!(venue.engine.books().order_count(), 2_000);
+    venue.give(&NewOrder { price: conditions.stop, ..sale(2_001) });
+    for number in 2_002..=2_102 {
+        venue.give(&NewOrder { price: conditions.stop, ..purchase(number) });
+    }
+    assert_eq!((venue.engine.books().order_count(), venue.allocations), (1_950, 0));
 }
 
 #[test]
