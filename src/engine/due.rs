@@ -5,7 +5,7 @@
 //! expiries of orders. Each kind fires by number, older orders before younger ones. Orders expire
 //! in every phase.
 
-use rialto_protocol::types::{CancelReason, Nanos, OrderHandle, OrderRef, PortId};
+use rialto_protocol::types::{Nanos, OrderHandle, OrderRef, PortId};
 
 use super::Engine;
 use super::events::Outlet;
@@ -17,7 +17,7 @@ use crate::order_manager::OpenOrder;
 pub(super) struct Deadlines {
     /// Ends of disconnect grace periods, by port.
     pub(super) grace: TimerQueue,
-    /// Expiries of good-till-time orders, by handle.
+    /// Expiries of orders, and the next moves of triggered stop orders, by handle.
     pub(super) expiry: TimerQueue,
 }
 
@@ -58,7 +58,7 @@ impl Engine {
             } else if let Some(port) = grace.pop_due(first) {
                 self.end_grace(PortId(port), out);
             } else if let Some(order) = expiry.pop_due(first) {
-                self.cancel_rest(OrderHandle(order), CancelReason::Timeout, out);
+                self.fire_order_timer(OrderHandle(order), out);
             } else {
                 return;
             }

@@ -22,7 +22,7 @@ use super::events::{Outlet, Route};
 use super::{CommandError, Engine};
 
 /// The highest version that this program knows.
-pub const VERSION_MAX: u32 = 4;
+pub const VERSION_MAX: u32 = 5;
 
 impl Engine {
     /// The active version of the engine's rules.
@@ -53,6 +53,9 @@ impl Engine {
         let before = std::mem::replace(&mut self.manager.rules, rules);
         if rules.has_safeguards() && !before.has_safeguards() {
             self.manager.begin_controls();
+        }
+        if rules.stops_persist() && !before.stops_persist() {
+            self.fix_stop_limits();
         }
         for number in 1..=self.manager.instruments.len() {
             self.start_band(InstrumentId(u16::try_from(number).expect("ids are u16")));

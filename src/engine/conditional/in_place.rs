@@ -30,7 +30,8 @@ impl Engine {
         let cut =
             self.withdraw(handle, Quantity(self.books.order(handle).open.0 - order.quantity.0));
         let waits = self.ticket(handle).is_some_and(|ticket| ticket.trigger.is_some());
-        let terms = (order.price, original.executed, Quantity::ZERO);
+        let price = self.ticket(handle).map_or(order.price, |ticket| ticket.price);
+        let terms = (price, original.executed, Quantity::ZERO);
         let event = replaced(replace, (&original, OrderRef::NONE), &order, terms, Arrival::Rests)
             .with_self_match(replace.self_match())
             .with_conditions(conditions, waits)
@@ -59,19 +60,16 @@ impl Engine {
     fn only_shrinks(&self, handle: OrderHandle, order: &NewOrder, conditions: Conditions) -> bool {
         let (row, resting) = (self.manager.orders.get(handle), self.books.order(handle));
         let has_same_terms = if let Some(ticket) = self.ticket(handle) {
+            let is_stop = conditions.stop().is_some() && self.manager.rules.stops_persist();
+            let repeats_limit = is_stop && order.price == ticket.asked_price();
+            let price = if repeats_limit { ticket.price } else { order.price };
             (
                 ticket.conditions,
                 ticket.price,
                 ticket.time_in_force,
                 ticket.max_floor,
                 ticket.display == b'N',
-            ) == (
-                conditions,
-                order.price,
-                order.time_in_force,
-                order.max_floor,
-                order.display == b'N',
-            )
+            ) == (conditions, price, order.time_in_force, order.max_floor, order.display == b'N')
         } else {
             let life = if row.expires { TimeInForce::GoodTillTime } else { TimeInForce::Day };
             let price = if resting.price == Price(0) { Price::MARKET } else { resting.price };

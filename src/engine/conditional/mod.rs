@@ -4,6 +4,7 @@
 //! or carried into another day, the exchange replaces it by itself: readers of the log see a
 //! `Replaced` that names the order's first reference.
 
+mod following;
 mod in_place;
 mod parking;
 mod snapshot;
@@ -39,7 +40,7 @@ pub(crate) struct Conditional {
     /// this date. A bust names one of them.
     traded_as: SortedMap<(OrderRef, OrderRef), ()>,
     stops: SortedMap<(InstrumentId, Trigger), OrderHandle>,
-    /// Includes every instrument that trades continuously and has triggered stops.
+    /// Includes every instrument whose triggered stops can enter.
     ready: SortedMap<InstrumentId, ()>,
     /// By time priority. These two allocate, but only between sessions.
     pub(crate) parked: BTreeMap<OrderRef, Parked>,
@@ -189,13 +190,16 @@ impl Engine {
         if last_date != 0 && has_traded && before.is_none_or(|it| it.last_date == 0) {
             return Err(Conditions::INVALID_EXPIRY);
         }
-        let was_reached =
-            |stop| before.is_some_and(|it| it.trigger.is_none() && it.conditions.stop == stop);
-        let stop = conditions.stop().filter(|stop| !was_reached(*stop));
+        let was_triggered =
+            before.is_some_and(|it| it.trigger.is_none() && it.conditions.stop == conditions.stop);
+        // A stop-market order gets its limit only by waiting, if only until this command ends.
+        let needs_limit = order.price == Price::MARKET && self.manager.rules.stops_persist();
+        let stop = conditions.stop().filter(|_| !was_triggered || needs_limit);
         let bid = |id| self.books.best_bid(id);
         let admission = self.manager.admit_conditional(
             (order, named),
-            (stop, original.as_ref()),
+            (stop, was_triggered),
+            original.as_ref(),
             self.now,
             &bid,
         )?;
@@ -203,6 +207,7 @@ impl Engine {
         let first = OrderRef(self.events.next_sequence());
         let before = original.and_then(|it| self.forget(&it)).unwrap_or_default();
         let trigger = stop.map(|stop| Trigger::new(admission.side, stop, first));
+        let trigger = trigger.map(|it| if was_triggered { it.fired_by(first.0) } else { it });
         let mut ticket = Ticket { deadline, last_date, trigger, ..before }
             .succeeded(order, identity, first, self.now);
         ticket.history = ticket.history.with_prices(order.price, admission.worth);
@@ -259,6 +264,9 @@ impl Engine {
             self.emit(route.and_feed(!shown.is_zero()), &event, out);
         }
         let row = self.open_order(&order, admission, reference, admission.executed);
+        if self.manager.rules.stops_persist() {
+            ticket.fix_limit(&row, &mut self.manager);
+        }
         if ticket.first == reference {
             self.name_order(&order, &row, (ticket.id, ticket.history), out);
         }
@@ -316,11 +324,11 @@ impl Engine {
         else {
             return self.discard_ticket(row);
         };
-        let &Ticket { deadline, trigger, .. } = self.ticket(handle).expect("it was kept");
+        let ticket = *self.ticket(handle).expect("it was kept");
         self.manager.orders.get_mut(handle).expires = true;
-        self.deadlines.expiry.arm_ranked(handle.0, row.order.0, deadline);
-        if let Some(trigger) = trigger {
-            self.conditional.stops.insert((row.instrument, trigger), handle);
+        self.deadlines.expiry.arm_ranked(handle.0, row.order.0, self.due(&ticket));
+        if let Some(trigger) = ticket.trigger {
+            self.conditional.stops.insert((row.instrument, trigger.key(&ticket)), handle);
             self.resume_stops(row.instrument);
         }
     }
@@ -337,7 +345,9 @@ impl Engine {
     pub(crate) fn forget(&mut self, row: &OpenOrder) -> Option<Ticket> {
         let ticket = self.conditional.open.remove(row.order)?;
         self.instrument_mut(row.instrument).controls.conditional -= 1;
-        ticket.trigger.map(|trigger| self.conditional.stops.remove((row.instrument, trigger)));
+        ticket
+            .trigger
+            .map(|trigger| self.conditional.stops.remove((row.instrument, trigger.key(&ticket))));
         Some(ticket)
     }
 

@@ -88,13 +88,16 @@ impl Engine {
                 .find(row.port, row.user_ref_idx, row.user_ref_num)
                 .expect("it is open");
             let rank = self.books.rank(handle);
+            let due = self.deadlines.expiry.deadline(handle.0).expect("it expires");
+            let may_follow = self.manager.rules.stops_persist() && ticket.trigger.is_none();
             let is_sound = ticket.suits(row)
                 && ranks.insert(rank)
                 && ticket.trigger.is_none_or(|trigger| trigger.rank == rank)
-                && self.deadlines.expiry.deadline(handle.0) == Some(ticket.deadline);
+                && (due == ticket.deadline || may_follow && due < ticket.deadline);
             consistent(is_sound, "conditions that do not fit their order")?;
             self.keep(row, ticket);
             self.watch(row);
+            self.deadlines.expiry.arm_ranked(handle.0, row.order.0, due);
         }
         let ladders =
             self.instrument_ids().flat_map(|id| [(id, BookSide::Bids), (id, BookSide::Asks)]);

@@ -2,7 +2,8 @@
 
 use rialto_protocol::types::event::Canceled;
 use rialto_protocol::types::{
-    CancelReason, InstrumentId, Lapse, OrderHandle, OrderRef, Phase, Price, Quantity, Side,
+    CancelReason, InstrumentId, Lapse, OrderHandle, OrderRef, Phase, Price, Quantity, RejectReason,
+    Side,
 };
 use serde::{Deserialize, Serialize};
 
@@ -18,6 +19,9 @@ const CASCADE_MAX: usize = 64;
 /// Stop orders enter in the order of these fields.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Trigger {
+    /// Triggered immediate orders queue apart, because they cannot join an auction.
+    #[serde(skip)]
+    is_immediate: bool,
     /// The next event's sequence at the trade that triggered it, or [`Trigger::WAITING`].
     trade: u64,
     sells: bool,
@@ -31,7 +35,22 @@ impl Trigger {
 
     pub(super) const fn new(side: Side, stop: Price, rank: OrderRef) -> Self {
         let sells = !side.is_buy();
-        Self { trade: Self::WAITING, sells, distance: if sells { !stop.0 } else { stop.0 }, rank }
+        Self {
+            is_immediate: false,
+            trade: Self::WAITING,
+            sells,
+            distance: if sells { !stop.0 } else { stop.0 },
+            rank,
+        }
+    }
+
+    pub(super) const fn fired_by(self, trade: u64) -> Self {
+        Self { trade, ..self }
+    }
+
+    /// Its key in the index of stop orders.
+    pub(super) const fn key(self, ticket: &Ticket) -> Self {
+        Self { is_immediate: ticket.is_immediate() && self.trade != Self::WAITING, ..self }
     }
 }
 
@@ -46,9 +65,9 @@ impl Engine {
             {
                 let order = self.manager.orders.get(handle).order;
                 let ticket = self.conditional.open.get_mut(order).expect("a stop order has one");
-                let trigger = *ticket.trigger.insert(Trigger { trade, ..key.1 });
+                let trigger = *ticket.trigger.insert(key.1.fired_by(trade));
                 self.conditional.stops.remove(key);
-                self.conditional.stops.insert((id, trigger), handle);
+                self.conditional.stops.insert((id, trigger.key(ticket)), handle);
             }
         }
         self.resume_stops(id);
@@ -63,10 +82,22 @@ impl Engine {
     }
 
     fn next_stop(&self, id: InstrumentId) -> Option<(Trigger, OrderHandle)> {
-        let ((of, trigger), &handle) =
-            self.conditional.stops.from((id, Trigger::default())).next()?;
-        let trades = self.trading_of(id).phase == Phase::Continuous;
-        (of == id && trigger.trade != Trigger::WAITING && trades).then_some((trigger, handle))
+        let queues: &[bool] = match self.trading_of(id).phase {
+            Phase::Continuous => &[false, true],
+            phase if phase.cross().is_some() && self.manager.rules.stops_persist() => &[false],
+            _ => &[],
+        };
+        let first = |&is_immediate| {
+            let ((of, it), &handle) = self
+                .conditional
+                .stops
+                .from((id, Trigger { is_immediate, ..Trigger::default() }))
+                .next()?;
+            let is_due =
+                (of, it.is_immediate) == (id, is_immediate) && it.trade != Trigger::WAITING;
+            is_due.then_some((Trigger { is_immediate: false, ..it }, handle))
+        };
+        queues.iter().filter_map(first).min()
     }
 
     pub(super) fn enter_triggered(&mut self, out: &mut dyn Outlet) {
@@ -88,13 +119,27 @@ impl Engine {
     fn enter_stop(&mut self, handle: OrderHandle, out: &mut dyn Outlet) {
         let (row, open) = (*self.manager.orders.get(handle), self.books.order(handle).open);
         let ticket = Ticket { trigger: None, ..self.forget(&row).expect("a stop order is kept") };
-        let (replace, symbol) =
-            (ticket.as_replace(&row, open), self.instrument_row(row.instrument).symbol);
-        let order = as_triggered(&successor(&replace, &row, symbol, self.manager.rules));
+        let replace = ticket.as_replace(&row, open);
         self.manager.release_resting(&row, open);
-        let (named, bid) = (self.manager.named_by_successor(&row), |id| self.books.best_bid(id));
-        match self.manager.admit_conditional((&order, named), (None, Some(&row)), self.now, &bid) {
-            Ok(admission) => {
+        let admitted = if self.manager.rules.stops_persist() {
+            let price = self.stop_price_now(&row, &ticket, open);
+            self.admit_stop(&row, &replace, price).map_err(RejectReason::code)
+        } else {
+            let symbol = self.instrument_row(row.instrument).symbol;
+            let order = as_triggered(&successor(&replace, &row, symbol, self.manager.rules));
+            let (named, bid) =
+                (self.manager.named_by_successor(&row), |id| self.books.best_bid(id));
+            let admission = self.manager.admit_conditional(
+                (&order, named),
+                (None, true),
+                Some(&row),
+                self.now,
+                &bid,
+            );
+            admission.map(|admission| (order, admission))
+        };
+        match admitted {
+            Ok((order, admission)) => {
                 self.book_ticket(&order, &admission, ticket, Some((&replace, handle)), out);
             }
             Err(code) => {

@@ -96,6 +96,8 @@ pub(crate) struct Admission {
     pub(crate) executed: Quantity,
     /// Whether the order takes the fast path: it is ordinary, and trading is continuous.
     pub(crate) is_fast: bool,
+    /// Whether it has held its shares so far, and may although short sales have used them up.
+    pub(crate) was_open: bool,
 }
 
 /// Which orders an order must not trade with, and what happens instead.
@@ -325,6 +327,7 @@ impl OrderManager {
             rates,
             executed: Quantity::ZERO,
             is_fast,
+            was_open: false,
         })
     }
 
@@ -456,7 +459,7 @@ fn check_price(
 /// The cash that an order of this value holds for fees on arrival: a sale pays them out of the
 /// proceeds.
 #[inline(always)]
-fn fee_hold(rates: Rates, side: Side, notional: i64) -> i64 {
+pub(super) fn fee_hold(rates: Rates, side: Side, notional: i64) -> i64 {
     if side.is_buy() { FeeMeter::new(rates.maker.max(rates.taker)).hold(notional) } else { 0 }
 }
 

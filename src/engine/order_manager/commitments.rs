@@ -45,8 +45,8 @@ impl OrderManager {
         let &Admission { side, firm, cash, shares, notional, .. } = admission;
         match side {
             Side::Buy => self.wallet.hold(cash, notional + admission.fee_hold),
-            Side::Sell => self.wallet.hold(shares, quantity.0.into()),
-            Side::SellShort | Side::SellShortExempt => self.wallet.hold_short(shares, quantity),
+            Side::Sell if !admission.was_open => self.wallet.hold(shares, quantity.0.into()),
+            _ => self.wallet.hold_short(shares, quantity),
         }
         self.count_shares(firm, shares, quantity.0.into());
         self.count_open(firm, cash, side, notional);

@@ -6,8 +6,9 @@ use rialto_protocol::types::{
     RejectReason, Side, TimeInForce, notional,
 };
 
-use super::checks::{has_place, open_balances, require};
+use super::checks::{fee_hold, has_place, open_balances, require};
 use super::phase::check_phase;
+use super::risk::{MARKET_COLLAR, collar_price};
 use super::terms::{EXPIRE_TIME_S_MAX, check_terms};
 use super::{Admission, Asset, BalanceId, FeeMeter, Named, OpenOrder, OrderManager, Trading};
 
@@ -20,7 +21,7 @@ fn for_today(order: &NewOrder) -> NewOrder {
     }
 }
 
-/// The order that a stop order becomes. A market order does not rest.
+/// A stop order as the checks of new orders take it: a market order does not rest.
 pub(crate) fn as_triggered(order: &NewOrder) -> NewOrder {
     let time_in_force = TimeInForce::ImmediateOrCancel.byte();
     if order.price == Price::MARKET {
@@ -68,30 +69,38 @@ pub(crate) fn lifetime(
 
 impl OrderManager {
     /// As [`OrderManager::admit`], for an order that takes the place of `original`, if any. One
-    /// that waits for `stop` is checked as if the market traded there.
+    /// that waits for `stop` is checked as if the market traded there, which it may
+    /// have done already only if the original `was_triggered`.
     #[inline(never)]
     pub(crate) fn admit_conditional(
         &mut self,
         (order, named): (&NewOrder, Named),
-        (stop, original): (Option<Price>, Option<&OpenOrder>),
+        (stop, was_triggered): (Option<Price>, bool),
+        original: Option<&OpenOrder>,
         now: Nanos,
         best_bid: &dyn Fn(InstrumentId) -> Option<Price>,
     ) -> Result<Admission, u16> {
+        let lasts = order.time_in_force == Conditions::GOOD_TILL_CANCELED;
         let (code, mut order) = (RejectReason::code, for_today(order));
         let id = named.instrument.ok_or(RejectReason::InvalidSymbol.code())?;
         let row = self.instruments.get_mut(id.0.into()).expect("it was found");
         let real @ Trading { last_price, phase, .. } = row.trading;
+        let day = row.day;
         if let Some(stop) = stop {
             check_phase(phase).map_err(code)?;
             require(stop <= Price::MAX && row.ticks().allows(stop), RejectReason::InvalidPrice)
                 .map_err(code)?;
             let is_ahead =
                 if order.side == Side::Buy.byte() { stop > last_price } else { stop < last_price };
-            if !is_ahead && last_price != Price(0) {
+            if !is_ahead && !was_triggered && last_price != Price(0) {
                 return Err(Conditions::STOP_PASSED);
             }
             row.trading =
                 Trading { last_price: stop, band_bps: 0, phase: Phase::Continuous, ..real };
+            if lasts && order.price == Price::MARKET && self.rules.stops_persist() {
+                // Today's upper limit may be below the stop price.
+                row.set_day(stop, self.rules);
+            }
             order = as_triggered(&order);
         }
         let replaced = u32::from(original.is_some());
@@ -99,7 +108,8 @@ impl OrderManager {
         let admitted = self.admit_formed((&order, named), (now, replaced), |id| {
             best_bid(id).filter(|_| stop.is_none())
         });
-        self.instruments.get_mut(id.0.into()).expect("as above").trading = real;
+        let row = self.instruments.get_mut(id.0.into()).expect("as above");
+        (row.trading, row.day) = (real, day);
         let it = admitted.map_err(code)?;
         if stop.is_some() {
             self.check_room(order.header.port, id, (it.cash, it.shares), replaced).map_err(code)?;
@@ -108,6 +118,64 @@ impl OrderManager {
             executed: original.map_or(Quantity::ZERO, |it| it.executed),
             is_fast: false,
             ..it
+        })
+    }
+
+    /// The lowest price that the collar allows a market sale at `stop`.
+    pub(crate) fn lowest_sale(&mut self, order: &OpenOrder, stop: Price) -> Price {
+        let owner = self.account(order.account).expect("accounts stay");
+        let row = self.instruments.get(order.instrument.0.into()).expect("it has an order");
+        let mut copies = [Asset::Cash(row.currency), Asset::Shares(row.id)]
+            .map(|it| self.wallet.copy(owner, it));
+        let (limits, _) = self.limits.resolve(
+            &mut copies.each_mut(),
+            (owner, order.firm),
+            (row.id, row.currency),
+        );
+        collar_price(stop, limits.collar.min(MARKET_COLLAR), row.ticks(), false)
+    }
+
+    /// Admits a triggered stop order at a price within its limit. It has been open all the time, so
+    /// no risk limit applies again.
+    pub(crate) fn admit_triggered(
+        &self,
+        order: &NewOrder,
+        &OpenOrder { instrument, side, account, firm, cash, shares, executed, fee, .. }: &OpenOrder,
+    ) -> Result<Admission, RejectReason> {
+        let row = self.instruments.get(instrument.0.into()).expect("it has an order");
+        let immediate = order.time_in_force == TimeInForce::ImmediateOrCancel.byte()
+            || !order.min_quantity.is_zero();
+        check_phase(row.trading.phase)?;
+        require(!immediate || row.trading.phase == Phase::Continuous, RejectReason::Halted)?;
+        row.check_limit(order.price)?;
+        let worth = if side.is_buy() { order.price } else { order.price.max(row.reference()) };
+        let notional =
+            notional(worth, order.quantity, row.scale).ok_or(RejectReason::ExceedsMaxNotional)?;
+        let spare = self.wallet.get(cash).available().saturating_sub(notional);
+        // It has held the maker's fee of its entry. That is what it pays if there is no more cash.
+        let usual = self.fees.rates(self.firms.get(firm.0.into()).expect("firms stay"), row);
+        let is_covered = |rates: &_| !side.is_buy() || fee_hold(*rates, side, notional) <= spare;
+        let rates = [usual, fee.cap(usual)].into_iter().find(is_covered);
+        let rates = rates.ok_or(RejectReason::AggregateExposure)?;
+        Ok(Admission {
+            instrument,
+            currency: row.currency,
+            scale: row.scale,
+            limit: order.price,
+            worth,
+            side,
+            immediate,
+            account,
+            owner: self.wallet.get(cash).account,
+            firm,
+            cash,
+            shares,
+            notional,
+            fee_hold: fee_hold(rates, side, notional),
+            rates,
+            executed,
+            is_fast: false,
+            was_open: true,
         })
     }
 

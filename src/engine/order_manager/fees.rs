@@ -78,6 +78,11 @@ impl FeeMeter {
         Self { rate, remainder: 0 }
     }
 
+    /// These rates, but none above the one for which this meter holds cash.
+    pub(super) fn cap(self, Rates { maker, taker }: Rates) -> Rates {
+        Rates { maker: maker.min(self.rate.max(0)), taker: taker.min(self.rate.max(0)) }
+    }
+
     /// Whether the values are in range. Snapshots are checked with it.
     pub(crate) fn is_sound(self) -> bool {
         (-RATE_MAX..=RATE_MAX).contains(&self.rate) && i64::from(self.remainder) < MILLION

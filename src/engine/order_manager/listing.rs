@@ -89,7 +89,7 @@ impl Instrument {
         self.set_day(if follows { self.trading.last_price } else { self.reference_price }, rules);
     }
 
-    fn set_day(&mut self, reference: Price, rules: Rules) {
+    pub(super) fn set_day(&mut self, reference: Price, rules: Rules) {
         let reference = if self.rules.has_day_prices() { reference } else { Price(0) };
         let tick = self.ticks().at(reference);
         self.day = self.rules.day_prices_by(reference, self.ticks(), |width| match width {

@@ -145,6 +145,14 @@ impl Instrument {
         self.trading.collar = self.within_limits(self.ticks().floor(most));
     }
 
+    /// The limit, held back by the ticks, the daily limit and the band.
+    pub(crate) fn allowed_limit(&self, limit: Price, buys: bool, rules: Rules) -> Price {
+        let (ticks, daily) = (self.ticks(), self.within_limits(limit));
+        let limit = if buys { ticks.floor(limit.min(daily)) } else { ticks.ceil(limit.max(daily)) };
+        let has_band = self.trading.phase == Phase::Continuous;
+        if has_band { self.limit_in_band(limit, buys, rules) } else { limit }
+    }
+
     /// The limit with which an order enters the book: its own, or the last tick within the price
     /// band if its own is beyond.
     #[cold]

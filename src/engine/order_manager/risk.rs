@@ -60,12 +60,12 @@ const BASIS_POINTS: u64 = 10_000;
 
 /// The collar of market orders if no other is set, in basis points: a buy pays at most twice the
 /// reference price.
-const MARKET_COLLAR: u32 = 10_000;
+pub(super) const MARKET_COLLAR: u32 = 10_000;
 
 /// The worst price at which an order of this side may trade: `collar` basis points from the
 /// reference price, rounded towards it to a tick.
 #[must_use]
-fn collar_price(reference: Price, collar: u32, ticks: Ticks<'_>, buys: bool) -> Price {
+pub(super) fn collar_price(reference: Price, collar: u32, ticks: Ticks<'_>, buys: bool) -> Price {
     // Both are at most the highest price, so the product fits 64 bits.
     let reference = reference.min(Price::MAX).0;
     let collar = u64::from(collar);

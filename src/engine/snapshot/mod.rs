@@ -27,6 +27,7 @@
 //!   suspended it.
 //! - Listings, since format 9: the tick tables; the listing rules, reference price of the day and
 //!   long name of each instrument.
+//! - Since format 11: the instruments that reopen by auction, and the account of a replay.
 //! - Events: the end of the event log; number and position of the last event of each port's and
 //!   firm's stream; the number of the feed's last message.
 //! - Timers: calendar, phases, grace periods of ports.
@@ -56,7 +57,7 @@ use super::{Capacity, Day, Engine, IndexSeed, VERSION_MAX};
 
 /// The newest format, which an engine writes under the newest version of its rules. A version that
 /// changes the content of snapshots raises it: see `Rules::snapshot_format`.
-pub const SNAPSHOT_FORMAT: u16 = 10;
+pub const SNAPSHOT_FORMAT: u16 = 11;
 
 /// The oldest format that can be read.
 const SNAPSHOT_FORMAT_MIN: u16 = 7;

@@ -17,6 +17,7 @@ mod market;
 mod phases;
 mod refusals;
 mod requests;
+mod stops;
 mod ticket;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,6 +58,11 @@ struct Order {
     /// The place of the trade that has triggered a stop order.
     trigger: Option<u64>,
     last_date: u32,
+    /// The price that was asked for, and the worst at which a stop order trades.
+    asked: u64,
+    limit: u64,
+    /// When a triggered stop order tries to get closer to its limit.
+    moves: Option<Nanos>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -151,6 +157,9 @@ impl Naive {
                         said.extend(self.take(at, self.orders[at].open, "Supervisory"));
                     }
                 }
+                Due::Expiry(at) if self.orders[at].deadline.is_none_or(|end| end > now) => {
+                    said.extend(self.follow(at))
+                }
                 Due::Expiry(at) => said.extend(self.take(at, self.orders[at].open, "Timeout")),
             }
             self.look();
@@ -168,7 +177,8 @@ impl Naive {
         });
         let logins = self.down_until.iter().enumerate();
         let logins = logins.filter_map(|(login, at)| Some(((*at)?, Due::Grace(login))));
-        let orders = self.orders.iter().map(|order| order.deadline).enumerate();
+        let orders =
+            self.orders.iter().map(|it| it.deadline.into_iter().chain(it.moves).min()).enumerate();
         let orders = orders.filter_map(|(order, at)| Some((at?, Due::Expiry(order))));
         let all = calendar.into_iter().chain(auctions).chain(logins).chain(orders);
         all.min().filter(|&(at, _)| at <= self.now).map(|(_, due)| due)
@@ -239,7 +249,7 @@ impl Naive {
     /// before.
     fn trade(&mut self, ticket: &Ticket, executed_before: u32) -> Vec<String> {
         let counted_at = self.price_held(ticket);
-        let ticket = &self.limited(ticket);
+        let (asked, ticket) = (ticket.price, &self.limited(ticket));
         if ticket.immediate && !self.trades(ticket) {
             return Vec::new();
         }
@@ -247,7 +257,8 @@ impl Naive {
             return vec![format!("canceled {} {} PostOnly, 0 left", name(ticket), ticket.quantity)];
         }
         let crosses = self.opposite(ticket).is_some();
-        let order = self.order_of(ticket, counted_at);
+        let order =
+            Order { asked, limit: asked, ..self.order_of(ticket, counted_at) }.timed(self.now);
         let Filled { mut said, open, traded } = self.fill(ticket);
         if open == 0 {
             return said;

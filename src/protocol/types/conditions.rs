@@ -92,7 +92,7 @@ pub struct OrderHistory {
     /// The part of `busted` from before `entered`.
     pub busted_before: u32,
     pub asked_price: u32,
-    /// The price at which a buy holds cash.
+    /// The price at which a buy holds cash. Since version 5, the limit of a stop-market order.
     pub held_price: u32,
 }
 

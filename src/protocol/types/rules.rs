@@ -232,6 +232,14 @@ impl Rules {
         self.version >= 4
     }
 
+    /// A triggered stop order stays until it has traded. Before version 5 it was checked like a new
+    /// order, and one without a limit became an immediate order.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn stops_persist(self) -> bool {
+        self.version >= 5
+    }
+
     /// The number of decimals that an instrument's prices have on a feed configured for `feed`
     /// decimals. Before version 2 the feed had the decimals of each instrument, `own`.
     #[doc(hidden)]
@@ -296,7 +304,8 @@ impl Rules {
             0 | 1 => 7,
             2 => 8,
             3 => 9,
-            _ => 10,
+            4 => 10,
+            _ => 11,
         }
     }
 }

@@ -16,6 +16,10 @@ impl Ticket {
         stop != 0 && original.is_none_or(|it| it.is_aside() || it.ticket.wishes.stop != stop)
     }
 
+    pub(super) fn is_set_aside(&self, original: Option<&Order>) -> bool {
+        self.stops(original) || self.wishes.stop != 0 && self.price == MARKET
+    }
+
     fn is_reached(&self, price: u64) -> bool {
         if self.side == "buy" { price >= self.wishes.stop } else { price <= self.wishes.stop }
     }
@@ -63,6 +67,9 @@ impl Naive {
             place: (shown == 0 && !ticket.waits(), self.places),
             is_canceled: false,
             trigger: None,
+            asked: ticket.price,
+            limit: ticket.price,
+            moves: None,
             last_date: if lasts {
                 Date::of(today.after(Nanos::from_secs(90 * 86_400))).number()
             } else {
@@ -76,6 +83,9 @@ impl Naive {
         let mut copy = Self { is_supposed: true, ..self.clone() };
         copy.last_price[ticket.listing] = ticket.wishes.stop;
         copy.trading[ticket.listing].phase = "continuous";
+        if ticket.wishes.lasts && ticket.price == MARKET {
+            copy.reference_price[ticket.listing] = ticket.wishes.stop;
+        }
         copy
     }
 
@@ -91,11 +101,11 @@ impl Naive {
             && original.is_some_and(|it| it.executed > 0 && it.last_date == 0)
         {
             Some("InvalidExpiry")
-        } else if !ticket.stops(original) || matches!(phase, "halted" | "closed") {
+        } else if !ticket.is_set_aside(original) || matches!(phase, "halted" | "closed") {
             self.refuse(ticket, original.is_none())
         } else if !self.is_on_tick(ticket.listing, ticket.wishes.stop) {
             Some("InvalidPrice")
-        } else if last != 0 && ticket.is_reached(last) {
+        } else if last != 0 && ticket.stops(original) && ticket.is_reached(last) {
             Some("StopPassed")
         } else {
             self.supposed(ticket)
@@ -107,7 +117,7 @@ impl Naive {
     pub(super) fn set_aside(&mut self, how: &str, ticket: &Ticket, executed: u32) -> Vec<String> {
         let order = self
             .order_of(&Ticket { cross: 'S', ..*ticket }, self.supposed(ticket).price_held(ticket));
-        self.orders.push(Order { executed, ..order });
+        self.orders.push(Order { executed, limit: self.stop_limit(&order), ..order });
         vec![
             format!("{how} {} {} waits", name(ticket), terms(ticket)),
             self.identify(ticket).unwrap(),
@@ -131,29 +141,27 @@ impl Naive {
             self.look();
             let turn = |(at, Order { ticket, trigger, place, .. }): (usize, &Order)| {
                 let (sells, stop) = (ticket.side != "buy", ticket.wishes.stop.cast_signed());
-                let trade =
-                    trigger.filter(|_| self.trading[ticket.listing].phase == "continuous")?;
+                let trade = trigger.filter(|_| match self.trading[ticket.listing].phase {
+                    "continuous" => true,
+                    "halted" | "closed" => false,
+                    _ => !ticket.immediate,
+                })?;
                 Some((trade, sells, if sells { -stop } else { stop }, place.1, at))
             };
             let Some((.., at)) = self.orders.iter().enumerate().filter_map(turn).min() else {
                 return said;
             };
-            let order = self.orders.remove(at);
-            let ticket = order.entered().triggered();
-            said.extend(match self.refuse(&ticket, false) {
-                Some(why) => {
-                    vec![format!("canceled {} {} {why}, 0 left", name(&ticket), order.open)]
-                }
-                None => self.succeed("triggered", &order, ticket),
-            });
-            if let Some(at) = self.find(ticket.login, ticket.number) {
-                (self.orders[at].deadline, self.orders[at].last_date) =
-                    (order.deadline, order.last_date);
-            }
+            let (order, price) = (self.orders[at], self.stop_price(&self.orders[at]));
+            said.extend(
+                self.enter_stop(at, price).unwrap_or_else(|why| self.take(at, order.open, why)),
+            );
         }
     }
 
     pub(super) fn only_shrinks(&self, order: &Order, ticket: &Ticket) -> bool {
+        let repeats = ticket.wishes.stop != 0 && ticket.price == order.asked;
+        let ticket =
+            &Ticket { price: if repeats { order.ticket.price } else { ticket.price }, ..*ticket };
         let [was, is] = [&order.ticket, ticket].map(|it| {
             let Wishes { expires, display, stop, lasts, .. } = it.wishes;
             (it.price, it.immediate, it.strategy, expires == 0, display, stop, lasts)
@@ -167,9 +175,12 @@ impl Naive {
     pub(super) fn shrink(&mut self, at: usize, ticket: &Ticket) -> Vec<String> {
         let order = self.orders.remove(at);
         self.last_number[ticket.login] = ticket.number;
+        let (asked, ticket) = (ticket.price, &Ticket { price: order.ticket.price, ..*ticket });
         self.orders.push(Order {
             ticket: Ticket { cross: order.ticket.cross, ..*ticket },
             part: 1,
+            asked,
+            limit: if asked == MARKET { order.limit } else { asked },
             ..order
         });
         let waits = if order.is_aside() { " waits" } else { "" };
@@ -213,7 +224,7 @@ impl Naive {
     pub(in super::super) fn carry(&mut self) -> Vec<String> {
         let mut said = Vec::new();
         self.parked.sort_by_key(|(order, _)| std::cmp::Reverse(order.place.1));
-        while let Some((old @ Order { executed, trigger, last_date, .. }, lapses)) =
+        while let Some((old @ Order { executed, trigger, last_date, asked, limit, .. }, lapses)) =
             self.parked.pop()
         {
             self.last_number[old.ticket.login] += 1;
@@ -222,8 +233,15 @@ impl Naive {
                 quantity: old.open,
                 ..old.ticket
             };
-            let order =
-                Order { executed, trigger, last_date, ..self.order_of(&ticket, old.counted_at) };
+            let order = Order {
+                executed,
+                trigger,
+                last_date,
+                asked,
+                limit,
+                ..self.order_of(&ticket, old.counted_at)
+            }
+            .timed(self.now);
             let lapse = self.lapse(&order, lapses);
             if lapse.is_none() && self.opposite(&ticket).is_some() {
                 said.extend(self.enter_phase(ticket.listing, "reopening", "", None));

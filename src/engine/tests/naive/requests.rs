@@ -58,9 +58,11 @@ impl Naive {
             return rejected(&ticket, reason);
         }
         let how = format!("replaced {} by", name(&order.ticket));
-        if ticket.stops(Some(&order)) {
+        if ticket.is_set_aside(Some(&order)) {
             let mut said = self.set_aside(&how, &ticket, order.executed);
             said[0] += if order.shown > 0 { " *" } else { "" };
+            let trigger = (!ticket.stops(Some(&order))).then_some(self.places);
+            self.orders.last_mut().unwrap().trigger = trigger;
             return said;
         }
         self.succeed(&how, &order, ticket)
