@@ -76,7 +76,7 @@ impl Engine {
     /// Ends the day.
     pub(super) fn end_day(
         &mut self,
-        _: &DayEnd,
+        end: &DayEnd,
         asker: Asker,
         out: &mut dyn Outlet,
     ) -> Result<(), Refusal> {
@@ -84,7 +84,7 @@ impl Engine {
             return Err(Refusal::Day);
         }
         self.carry_all(out);
-        self.end_phases(out);
+        self.end_phases(end, out);
         self.say_system(SystemCode::EndOfSystem, out);
         self.emit(Route::FEED, &system_message(SystemCode::EndOfMessages), out);
         self.end_sessions_of_day(out);

@@ -112,8 +112,10 @@ impl Engine {
         }
         for id in self.named(symbol)? {
             let (is_open, resumed) = (self.day.is_some(), self.phase_after_halt(id));
+            let reopens = !is_open && self.manager.rules.sessions_continue();
             let row = self.instrument_mut(id);
             let (from, shown) = (row.trading.phase, row.controls.halt_reason());
+            row.controls.reopens |= reopens && shown.is_some();
             row.controls.halts[cause as usize] = halt;
             let phase = match (from, row.controls.halt_reason()) {
                 _ if row.retired => Phase::Closed,

@@ -19,7 +19,7 @@
 //! no day orders. Timers fire in the order of (deadline, id), those of the calendar before those of
 //! instruments. A timer fires with the first command at or after its deadline.
 
-use rialto_protocol::types::command::PriceBand;
+use rialto_protocol::types::command::{DayEnd, PriceBand};
 use rialto_protocol::types::event::{CalendarSet, EventHeader, PriceBandSet};
 use rialto_protocol::types::{
     CancelReason, Cross, InstrumentId, Nanos, Phase, Refusal, SystemCode, command,
@@ -57,6 +57,14 @@ pub(super) enum Hours {
     Ahead,
     Open,
     Over,
+}
+
+/// Why a book closes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Closing {
+    Instrument,
+    Break,
+    Night,
 }
 
 /// The first timer of instruments. Those before it are the calendar's.
@@ -170,7 +178,12 @@ impl Engine {
     pub(super) fn start_phases(&mut self, midnight: Nanos) {
         let now = self.now.since(midnight);
         self.phases.calendar.start_day(now);
-        (self.phases.hours, self.phases.reopening) = (Hours::Ahead, Nanos::ZERO);
+        self.phases.hours = Hours::Ahead;
+        if self.manager.rules.sessions_continue() {
+            self.protect_parked();
+        } else {
+            self.phases.reopening = Nanos::ZERO;
+        }
         for id in self.instrument_ids() {
             self.start_instrument(id);
         }
@@ -185,21 +198,28 @@ impl Engine {
         let row = self.manager.instruments.get_mut(id.0.into()).expect("numbers are dense");
         let phase = if row.retired { Phase::Closed } else { scheduled };
         row.start_day(phase, self.manager.rules);
-        if row.trading.phase.cross().is_some() {
+        if std::mem::take(&mut row.controls.reopens) && row.trading.phase == Phase::Continuous {
+            row.trading.phase = Phase::ReopeningAuction;
+            let end = self.now.after(Nanos::from_millis(row.trading.auction_ms.into()));
+            self.end_auction_after(id, end.max(self.phases.reopening));
+        }
+        if self.trading_of(id).phase.cross().is_some() {
             self.phases.timers.arm(indication(id), self.now.after(INDICATION_INTERVAL));
         }
         self.start_band(id);
     }
 
     /// Ends the day's phases: cancels or parks all orders, and stops all timers.
-    pub(super) fn end_phases(&mut self, out: &mut dyn Outlet) {
+    pub(super) fn end_phases(&mut self, end: &DayEnd, out: &mut dyn Outlet) {
         for id in self.instrument_ids() {
             self.hurry_close(id, out);
             if self.manager.rules.prices_follow_busts() {
                 let row = self.instrument_mut(id);
                 row.trade_at(row.controls.prints.close());
             }
-            self.close_book(id, true, out);
+            let is_break = self.manager.rules.sessions_continue()
+                && (end.is_break() || self.closing_time(id) > Some(self.now));
+            self.close_book(id, if is_break { Closing::Break } else { Closing::Night }, out);
             self.phases.timers.disarm(indication(id));
             self.phases.timers.disarm(indication(id) + 1);
         }
@@ -235,6 +255,12 @@ impl Engine {
         let row = self.manager.instruments.get(id.0.into()).expect("it exists");
         let slot = self.phases.calendar.slot(row.market_category)?;
         Some(self.phases.calendar.phase(slot))
+    }
+
+    /// When the calendar closes an instrument on the open day.
+    pub(super) fn closing_time(&self, id: InstrumentId) -> Option<Nanos> {
+        let close = self.phases.calendar.close(self.instrument_row(id).market_category)?;
+        Some(self.day?.midnight.after(close))
     }
 
     fn arm_calendar(&mut self, slot: usize, midnight: Nanos) {
@@ -298,7 +324,7 @@ impl Engine {
             _ => {}
         }
         if to.phase == Phase::Closed {
-            self.close_book(id, false, out);
+            self.close_book(id, Closing::Instrument, out);
         }
         self.instrument_mut(id).controls.extensions = to.extensions;
         let trading = self.trading_mut(id);
@@ -334,7 +360,7 @@ impl Engine {
     }
 
     /// Cancels the orders of an instrument. Those that outlive the date stay, or are parked.
-    fn close_book(&mut self, id: InstrumentId, parks: bool, out: &mut dyn Outlet) {
+    fn close_book(&mut self, id: InstrumentId, closing: Closing, out: &mut dyn Outlet) {
         let mut all = std::mem::take(&mut self.to_cancel);
         all.clear();
         for (section, side) in ladders() {
@@ -345,9 +371,9 @@ impl Engine {
             }
         }
         for &(_, handle) in &all {
-            if !self.outlives(handle, self.last_day.0) {
+            if !self.outlives(handle, closing == Closing::Break) {
                 self.cancel_rest(handle, CancelReason::Closed, out);
-            } else if parks {
+            } else if closing != Closing::Instrument {
                 self.park(handle, out);
             }
         }

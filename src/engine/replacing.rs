@@ -171,6 +171,9 @@ impl Engine {
             self.identify(order, admission, identity, reference, out);
         }
         self.trade(order, admission, arrival, reference, out);
+        if order.cross_type == b'C' {
+            self.keep_for_close(order, identity);
+        }
     }
 
     /// The successor's `display`. If both orders are shown, the feed names the successor's firm if

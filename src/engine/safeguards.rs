@@ -105,15 +105,19 @@ impl Engine {
     /// milliseconds, unless an operator says so; 0 = there was no outage.
     pub(super) fn end_outage(&mut self, millis: u32, out: &mut dyn Outlet) {
         let is_due = millis > 0 && self.manager.rules.has_safeguards();
-        let Some(day) = self.day.filter(|_| is_due) else { return };
+        if !is_due || self.day.is_none() && !self.manager.rules.sessions_continue() {
+            return;
+        }
         let auction_ms = millis.min(AUCTION_MS_MAX);
         self.phases.reopening = self.now.after(Nanos::from_millis(auction_ms.into()));
+        if self.day.is_none() {
+            return;
+        }
         for id in self.instrument_ids() {
             let (row, end) = (self.instrument_row(id), indication(id) + 1);
-            let close = self.phases.calendar.close(row.market_category);
             match row.trading.phase {
                 Phase::Halted | Phase::Closed => {}
-                _ if close.is_some_and(|close| day.midnight.after(close) <= self.now) => {
+                _ if self.closing_time(id).is_some_and(|close| close <= self.now) => {
                     self.enter_phase(
                         id,
                         Move { trades: false, ..Move::to(Phase::Closed, OUTAGE) },

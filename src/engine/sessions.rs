@@ -129,7 +129,12 @@ impl Engine {
 
     /// Cancels the day orders of a port that has not logged in again in time.
     pub(super) fn end_grace(&mut self, id: PortId, out: &mut dyn Outlet) {
-        self.cancel_open(id, CancelReason::Supervisory, |engine, it| !engine.outlives(it, 0), out);
+        self.cancel_open(
+            id,
+            CancelReason::Supervisory,
+            |engine, it| !engine.is_good_till_canceled(it),
+            out,
+        );
     }
 
     /// Whether neither the port's nor its firm's stream is full.

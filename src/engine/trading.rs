@@ -122,6 +122,9 @@ impl Engine {
             self.identify(order, admission, identity, reference, out);
         }
         self.trade(order, admission, arrival, reference, out);
+        if order.cross_type == b'C' {
+            self.keep_for_close(order, identity);
+        }
     }
 
     /// Notes the client order id of an accepted order, and emits it to the event log.

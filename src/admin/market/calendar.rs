@@ -155,8 +155,10 @@ impl Clerk {
     }
 
     /// Ends the day.
-    pub fn end_day(&mut self) -> Result<(), CliError> {
-        self.requests.ask(&mut self.session, day::end_command().lines()).map(drop)
+    pub fn end_day(&mut self, is_break: bool) -> Result<(), CliError> {
+        self.requests
+            .ask(&mut self.session, day::end_command().for_break(is_break).lines())
+            .map(drop)
     }
 
     /// Starts a day of `date` at the log time `now`, and returns its session id.

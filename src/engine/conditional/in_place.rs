@@ -3,6 +3,7 @@
 
 use rialto_protocol::types::command::{Identity, NewOrder, Replace};
 use rialto_protocol::types::{Conditions, OrderHandle, OrderRef, Price, Quantity, TimeInForce};
+use zerocopy::FromZeros as _;
 
 use crate::Engine;
 use crate::display::display_of;
@@ -45,21 +46,22 @@ impl Engine {
         if let Some(deadline) = self.deadlines.expiry.deadline(handle.0) {
             self.deadlines.expiry.arm_ranked(handle.0, reference.0, deadline);
         }
-        let ticket = self.conditional.open.remove(original.order).zip(identity);
-        let ticket = ticket
-            .map(|(ticket, identity)| ticket.succeeded(&order, identity, reference, self.now));
-        let history = ticket.as_ref().map(|ticket| ticket.history).unwrap_or_default();
-        if let Some(ticket) = ticket {
+        let (identity, mut history) =
+            (identity.copied().unwrap_or_else(Identity::new_zeroed), None);
+        if let Some(ticket) = self.conditional.open.remove(original.order) {
+            let ticket = ticket.succeeded(&order, &identity, reference, self.now);
             self.conditional.open.insert(reference, ticket);
+            history = identity.has_conditions().then_some(ticket.history);
         }
-        self.name_order(&order, &row, (identity.map(|it| it.id).unwrap_or_default(), history), out);
+        self.name_order(&order, &row, (identity.id, history.unwrap_or_default()), out);
         self.tell_reduced(&row, &cut, out);
         true
     }
 
     fn only_shrinks(&self, handle: OrderHandle, order: &NewOrder, conditions: Conditions) -> bool {
         let (row, resting) = (self.manager.orders.get(handle), self.books.order(handle));
-        let has_same_terms = if let Some(ticket) = self.ticket(handle) {
+        let is_continuous = row.cross_type == b'N';
+        let has_same_terms = if let Some(ticket) = self.ticket(handle).filter(|_| is_continuous) {
             let is_stop = conditions.stop().is_some() && self.manager.rules.stops_persist();
             let repeats_limit = is_stop && order.price == ticket.asked_price();
             let price = if repeats_limit { ticket.price } else { order.price };
@@ -71,7 +73,11 @@ impl Engine {
                 ticket.display == b'N',
             ) == (conditions, price, order.time_in_force, order.max_floor, order.display == b'N')
         } else {
-            let life = if row.expires { TimeInForce::GoodTillTime } else { TimeInForce::Day };
+            let life = if row.expires && is_continuous {
+                TimeInForce::GoodTillTime
+            } else {
+                TimeInForce::Day
+            };
             let price = if resting.price == Price(0) { Price::MARKET } else { resting.price };
             let [was, is] =
                 [resting.display, display_of(order)].map(|it| it.min(ALL_SHOWN_AS_OTHER));

@@ -92,7 +92,7 @@ pub(crate) struct Ticket {
     #[serde(skip)]
     chain: OrderRef,
     deadline: Nanos,
-    /// 0 for an order of one day.
+    /// 0 for an order of one session.
     last_date: u32,
     /// Set until a stop order enters the book.
     trigger: Option<Trigger>,
@@ -182,12 +182,18 @@ impl Engine {
             return Err(order.header.form_error);
         }
         let conditions = identity.conditions();
-        let (deadline, last_date) = lifetime(order, conditions, self.now, self.last_day.0)?;
+        let (deadline, mut last_date) = lifetime(order, conditions, self.now, self.last_day.0)?;
         let original = replaces.map(|(_, handle)| *self.manager.orders.get(handle));
         let before = original.and_then(|it| self.conditional.open.get(it.order));
         // Only orders that outlive the day are known with the prices of all their fills.
         let has_traded = original.is_some_and(|it| !it.executed.is_zero());
-        if last_date != 0 && has_traded && before.is_none_or(|it| it.last_date == 0) {
+        let may_last = !has_traded || before.is_some_and(|it| it.last_date != 0);
+        if let Some(date) = self.date_of_expiry(conditions.expires)
+            && (may_last || date > self.last_day.0)
+        {
+            last_date = date;
+        }
+        if last_date != 0 && !may_last {
             return Err(Conditions::INVALID_EXPIRY);
         }
         let was_triggered =
@@ -355,9 +361,8 @@ impl Engine {
         self.conditional.open.get(self.manager.orders.get(handle).order)
     }
 
-    /// Whether an open order lasts beyond this date; with 0, whether it has a last date.
-    pub(crate) fn outlives(&self, handle: OrderHandle, date: u32) -> bool {
-        self.ticket(handle).is_some_and(|ticket| ticket.last_date > date)
+    pub(crate) fn is_good_till_canceled(&self, handle: OrderHandle) -> bool {
+        self.ticket(handle).is_some_and(|ticket| ticket.conditions.last_date != 0)
     }
 
     /// Two orders have traded, in an instrument that has orders with conditions.

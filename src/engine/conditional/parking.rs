@@ -1,10 +1,12 @@
 //! Orders that outlive the day: its end parks them with their holds, and the next start carries
 //! them into the books, in their old order and before any login.
 
-use rialto_protocol::types::command::{Cancel, Replace};
+use rialto_protocol::types::command::{Cancel, Identity, NewOrder, Replace};
 use rialto_protocol::types::{
-    CancelReason, InstrumentId, Lapse, OrderHandle, OrderRef, Phase, PortId, Quantity, UserRefNum,
+    CancelReason, Date, InstrumentId, Lapse, Nanos, OrderHandle, OrderRef, OuchVersion, Phase,
+    PortId, Price, Quantity, UserRefNum,
 };
+use zerocopy::FromZeros as _;
 
 use super::Ticket;
 use super::stops::Trigger;
@@ -12,7 +14,7 @@ use crate::Engine;
 use crate::canceling::canceled;
 use crate::display::{display_of, shown_of};
 use crate::events::{Outlet, Route};
-use crate::matching::{Incoming, Section};
+use crate::matching::{BookSide, Incoming, Section};
 use crate::order_manager::{OpenOrder, successor};
 use crate::phases::{Move, NO_REASON};
 use crate::replacing::replaced;
@@ -40,6 +42,48 @@ impl Parked {
 impl Engine {
     pub(crate) fn is_carrying(&self) -> bool {
         self.day.is_some() && !self.conditional.parked.is_empty()
+    }
+
+    /// The trading date on which an exact expiry falls. Midnight belongs to the date that it ends.
+    pub(super) fn date_of_expiry(&self, expires: Nanos) -> Option<u32> {
+        let day = self.day.filter(|_| self.manager.rules.sessions_continue())?;
+        let time = Nanos(expires.0.checked_sub(1)?).since(day.midnight);
+        Some(Date::of(Date::from_number(day.date)?.midnight().after(time)).number())
+    }
+
+    /// Gives a new on-close order a ticket, with which it can outlive a break. OUCH 4.2 has no
+    /// message for a carried order.
+    #[cold]
+    pub(crate) fn keep_for_close(&mut self, order: &NewOrder, identity: Option<&Identity>) {
+        let port = self.manager.ports.get(order.header.port.0).expect("orders come from ports");
+        if !self.manager.rules.sessions_continue() || port.ouch_version != OuchVersion::V50 {
+            return;
+        }
+        let handle = self.manager.orders.find(port.id, order.user_ref_idx, order.user_ref_num);
+        let row = *self.manager.orders.get(handle.expect("it waits for its auction"));
+        let (deadline, last_date) = (Nanos::MAX, self.last_day.0);
+        let ticket = Ticket { deadline, last_date, price: order.price, ..Ticket::default() };
+        let identity = identity.copied().unwrap_or_else(Identity::new_zeroed);
+        self.keep(&row, ticket.succeeded(order, &identity, row.order, self.now));
+        self.watch(&row);
+    }
+
+    /// Whether an open order lasts beyond the close, or beyond a break.
+    pub(crate) fn outlives(&self, handle: OrderHandle, is_break: bool) -> bool {
+        let last_date = self.ticket(handle).map_or(0, |ticket| ticket.last_date);
+        let is_wanted = || !self.manager.orders.get(handle).is_cancel_pending();
+        last_date > self.last_day.0 || is_break && last_date == self.last_day.0 && is_wanted()
+    }
+
+    /// A session starts. If its opening is past, the owners of carried orders get an auction in
+    /// which to log in and cancel.
+    pub(crate) fn protect_parked(&mut self) {
+        for Parked { row, .. } in self.conditional.parked.values() {
+            if row.cross_type == b'N' && self.scheduled(row.instrument).is_some() {
+                let instrument = self.manager.instruments.get_mut(row.instrument.0.into());
+                instrument.expect("it has an order").controls.reopens = true;
+            }
+        }
     }
 
     /// Takes an order out of the book and the feed. Its owner gets no message.
@@ -165,17 +209,24 @@ impl Engine {
         Parked { mut row, open, mut ticket, date, lapse }: Parked,
         out: &mut dyn Outlet,
     ) {
-        let (id, side, today) = (row.instrument, row.side.into(), self.last_day.0);
+        let (id, side, today) = (row.instrument, BookSide::from(row.side), self.last_day.0);
         let stop = ticket.trigger.map(|_| ticket.conditions.stop);
         let lot = self.instrument_row(id).lot_size;
+        let is_on_close = row.cross_type != b'N';
         let value = match lapse {
-            _ if ticket.last_date < today => Err(CancelReason::Timeout.byte()),
+            _ if ticket.last_date < today || ticket.deadline <= self.now => {
+                Err(CancelReason::Timeout.byte())
+            }
             Some(reason) => Err(reason),
+            None if is_on_close && self.trading_of(id).phase == Phase::Closed => {
+                Err(CancelReason::Closed.byte())
+            }
             None if !ticket.max_floor.0.is_multiple_of(lot) => Err(Lapse::Terms.byte()),
             None => self.manager.readmit(&mut row, open, (ticket.price, stop)),
         };
         let rests = value.is_ok() && stop.is_none();
         if rests
+            && !is_on_close
             && self.trading_of(id).phase == Phase::Continuous
             && self.books.crosses(id, side, ticket.price)
         {
@@ -210,11 +261,16 @@ impl Engine {
                 let incoming = Incoming {
                     order: row.order,
                     side,
-                    price: ticket.price,
+                    price: if ticket.price == Price::MARKET {
+                        side.no_limit()
+                    } else {
+                        ticket.price
+                    },
                     open,
                     display: display_of(&order),
                 };
-                let handle = self.books.collect(id, Section::Continuous, &incoming);
+                let section = if is_on_close { Section::Closing } else { Section::Continuous };
+                let handle = self.books.collect(id, section, &incoming);
                 self.manager.hold_resting(&row, (open, value));
                 self.manager.open_order(handle, row, self.owner_of(&row));
             }

@@ -53,12 +53,16 @@ impl Ticket {
     fn suits(&self, row: &OpenOrder) -> bool {
         let is_held =
             if row.side.is_buy() { self.price == row.worth() } else { self.price <= row.worth() };
-        row.expires
-            && row.cross_type == b'N'
-            && !row.is_cancel_pending()
-            && self.conditions != Conditions::NONE
-            && self.conditions.stop <= Price::MAX
-            && (is_held || self.trigger.is_some())
+        let fits = if self.conditions == Conditions::NONE {
+            row.cross_type == b'C'
+                && self.trigger.is_none()
+                && (is_held || self.price == Price::MARKET)
+        } else {
+            row.cross_type == b'N'
+                && !row.is_cancel_pending()
+                && (is_held || self.trigger.is_some())
+        };
+        fits && row.expires && self.conditions.stop <= Price::MAX
     }
 }
 

@@ -240,7 +240,6 @@ impl OrderManager {
         let is_sound = [port.map(|it| it.firm), account.map(|it| it.firm)] == [Some(order.firm); 2]
             && (Price(1)..=Price::MAX).contains(&order.worth())
             && (1..=Quantity::MAX.0.saturating_sub(order.executed.0)).contains(&open.0)
-            && order.cross_type == b'N'
             && order.fee.is_sound();
         let add = |(id, amount): (BalanceId, i64)| {
             held[id.index()] = held[id.index()].saturating_add(amount);
@@ -268,7 +267,11 @@ impl OrderManager {
         require(may_short || !order.side.is_short(), CancelReason::Regulatory.byte())?;
         let firm = self.firms.get(order.firm.0.into()).expect("firms stay");
         order.fee = FeeMeter::new(self.fees.rates(firm, row).maker);
-        let value = notional(order.worth(), open, row.scale).expect("as on its entry");
+        if limit == Price::MARKET && stop.is_none() {
+            // A market-on-close order holds at the cap of its session.
+            order.worth = u32::try_from(row.trading.collar.0).expect("a price has fewer bits");
+        }
+        let value = notional(order.worth(), open, row.scale).ok_or(Lapse::Terms.byte())?;
         let assets = [Asset::Cash(row.currency), Asset::Shares(row.id)];
         let lapse = |reason| {
             if reason == RejectReason::Other {

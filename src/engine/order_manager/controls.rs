@@ -20,6 +20,9 @@ pub(crate) struct Controls {
     /// The number of open orders with conditions.
     #[serde(skip)]
     pub(crate) conditional: u32,
+    /// Whether the next session must not begin with continuous trading.
+    #[serde(skip)]
+    pub(crate) reopens: bool,
     pub(crate) halts: Halts,
     pub(crate) safeguards: Safeguards,
     /// When the present auction is due, before its random delay.
@@ -49,6 +52,7 @@ impl Controls {
         Self {
             prints: Prints::after(last_price),
             conditional: 0,
+            reopens: false,
             auction_due: Nanos::ZERO,
             halts: Halts::default(),
             safeguards: Safeguards::NONE,
@@ -125,6 +129,9 @@ impl OrderManager {
     pub(super) fn write_controls(&self, out: &mut SnapshotWriter<'_>) {
         for row in self.instruments.rows() {
             out.put(&(&row.controls, row.day.limits));
+            if out.format() >= 11 {
+                out.put(&row.controls.reopens);
+            }
         }
     }
 
@@ -134,6 +141,7 @@ impl OrderManager {
     ) -> Result<(), SnapshotError> {
         for row in self.instruments.rows_mut() {
             (row.controls, row.day.limits) = input.take()?;
+            row.controls.reopens = input.format() >= 11 && input.take()?;
             let Controls { prints, anchor, safeguards, .. } = row.controls;
             let is_price = |price| price <= Price::MAX && row.ticks().allows(price);
             let has_limits = row.day.limits.is_none_or(|it| is_price(it.0) && is_price(it.1));

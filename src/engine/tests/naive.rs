@@ -152,7 +152,8 @@ impl Naive {
                 }
                 Due::Grace(login) => {
                     self.down_until[login] = None;
-                    let is_of = |order: &Order| order.ticket.login == login && order.last_date == 0;
+                    let is_of =
+                        |order: &Order| order.ticket.login == login && !order.ticket.wishes.lasts;
                     while let Some(at) = self.orders.iter().position(is_of) {
                         said.extend(self.take(at, self.orders[at].open, "Supervisory"));
                     }

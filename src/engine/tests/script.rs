@@ -281,9 +281,12 @@ impl<'a> Speaker<'a> {
                     ..FromZeros::new_zeroed()
                 })
             }
-            ["day", "end"] => {
+            ["day", how @ ("end" | "break")] => {
                 let (header, request) = (self.header::<DayEnd>(), self.request);
-                self.world.apply(&DayEnd { header, request, ..FromZeros::new_zeroed() })
+                self.world.apply(
+                    &DayEnd { header, request, ..FromZeros::new_zeroed() }
+                        .for_break(how == "break"),
+                )
             }
             _ => {
                 let header = self.header::<Halt>();

@@ -240,6 +240,15 @@ impl Rules {
         self.version >= 5
     }
 
+    /// On-close orders and orders with an expiry outlive a break, and a session that follows a halt
+    /// or carries orders past its opening begins by auction. Before version 5 those orders ended
+    /// with the session, and trading began at once.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn sessions_continue(self) -> bool {
+        self.version >= 5
+    }
+
     /// The number of decimals that an instrument's prices have on a feed configured for `feed`
     /// decimals. Before version 2 the feed had the decimals of each instrument, `own`.
     #[doc(hidden)]
@@ -264,6 +273,7 @@ impl Rules {
             Command::Resume(c) if c.ends_recovery() || c.price().is_some() => {
                 self.halts_have_causes()
             }
+            Command::DayEnd(c) if c.is_break() => self.sessions_continue(),
             Command::PriceBand(c) if c.safeguards() != Safeguards::NONE => self.has_safeguards(),
             Command::InstrumentDefine(c) if c.rules() != no_rules => self.has_listing_rules(),
             Command::InstrumentUpdate(c) if c.rules() != no_rules => self.has_listing_rules(),

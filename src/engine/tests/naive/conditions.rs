@@ -72,6 +72,8 @@ impl Naive {
             moves: None,
             last_date: if lasts {
                 Date::of(today.after(Nanos::from_secs(90 * 86_400))).number()
+            } else if ticket.cross == 'C' {
+                self.date
             } else {
                 0
             },
@@ -209,7 +211,8 @@ impl Naive {
             orders.sort_by_key(|(at, order)| order.is_aside().then_some(*at));
             for (_, order) in orders {
                 let at = self.find(order.ticket.login, order.ticket.number).unwrap();
-                if order.last_date <= self.date {
+                let is_break = parks && self.now < self.day.close && !order.is_canceled;
+                if order.last_date + u32::from(is_break) <= self.date {
                     said.extend(self.take(at, order.open, "Closed"));
                 } else if parks {
                     self.orders[at].part = 1;
@@ -233,13 +236,16 @@ impl Naive {
                 quantity: old.open,
                 ..old.ticket
             };
+            let is_capped = (ticket.cross, ticket.price) == ('C', MARKET);
+            let counted_at =
+                if is_capped { self.trading[ticket.listing].collar } else { old.counted_at };
             let order = Order {
                 executed,
                 trigger,
                 last_date,
                 asked,
                 limit,
-                ..self.order_of(&ticket, old.counted_at)
+                ..self.order_of(&ticket, counted_at)
             }
             .timed(self.now);
             let lapse = self.lapse(&order, lapses);
@@ -254,7 +260,7 @@ impl Naive {
                 name(&ticket),
                 terms(&ticket)
             ));
-            said.extend(self.identify(&ticket));
+            said.push(self.identify(&ticket).unwrap_or(format!("kept {}", name(&ticket))));
             match lapse {
                 Some(why) => {
                     said.push(format!("canceled {} {} {why}, 0 left", name(&ticket), old.open));
@@ -285,6 +291,8 @@ impl Naive {
         let reasons = [
             (order.last_date < self.date).then_some("Timeout"),
             had_action.then_some("CorporateAction"),
+            (ticket.cross == 'C' && self.trading[ticket.listing].phase == "closed")
+                .then_some("Closed"),
             (!fits).then_some("Terms"),
             self.refuse_room(ticket),
             (!is_covered).then_some("Supervisory"),

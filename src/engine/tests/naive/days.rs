@@ -29,6 +29,14 @@ impl Naive {
             let trading = &mut self.trading[listing];
             let halt = trading.halts[0].or(trading.halts[1]);
             trading.phase = halt.map_or(scheduled, |_| "halted");
+            let is_carried = self
+                .parked
+                .iter()
+                .any(|(it, _)| it.ticket.listing == listing && it.ticket.cross != 'C');
+            if is_carried && trading.phase == "continuous" {
+                let end = self.now.after(trading.usual_length).max(self.day.reopening);
+                (trading.phase, trading.ends) = ("reopening", Some(end));
+            }
             trading.indicates = collects(trading.phase).then(|| self.now.after(Nanos::SECOND));
             (trading.collar, trading.anchor, trading.extensions) = (cap, price, 0);
             let (symbol, why) = (LISTINGS[listing].symbol, halt.unwrap_or(""));
@@ -37,7 +45,14 @@ impl Naive {
         }
         let begun = self.trading.iter().any(|trading| trading.phase == "continuous");
         let close = calendar.last().unwrap().0;
-        self.day = Day { ahead, scheduled: Some(scheduled), begun, close, ..Day::default() };
+        self.day = Day {
+            ahead,
+            scheduled: Some(scheduled),
+            begun,
+            close,
+            reopening: self.day.reopening,
+            ..Day::default()
+        };
         said
     }
 
@@ -57,7 +72,8 @@ impl Naive {
             (self.trading[listing].indicates, self.trading[listing].ends) = (None, None);
         }
         said.extend((self.day.begun && !self.day.over).then(|| "system EndOfMarket *".to_owned()));
-        (self.day, self.down_until) = Default::default();
+        self.day = Day { reopening: self.day.reopening, ..Day::default() };
+        self.down_until.fill(None);
         said
     }
 

@@ -23,7 +23,7 @@ pub(super) struct Trading {
     /// The lowest best bid and the highest best offer since the last measurement.
     worst: [Option<u64>; 2],
     /// Default duration of an auction that ends by a timer.
-    usual_length: Nanos,
+    pub(super) usual_length: Nanos,
     /// Time of the next indication of the auction, or of the next measurement of the band.
     pub(super) indicates: Option<Nanos>,
     /// Time when a timer ends the auction.

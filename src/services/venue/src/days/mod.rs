@@ -19,7 +19,7 @@ use rialto_event_store::TailState;
 use rialto_protocol::events;
 use rialto_protocol::types::command::Calendar;
 use rialto_protocol::types::event::LogEvent;
-use rialto_protocol::types::{Date, Nanos, SessionId};
+use rialto_protocol::types::{Date, Nanos, Rules, SessionId};
 use rialto_runtime::log::{info, warn};
 
 use self::archiver::{Archiver, Seen};
@@ -95,6 +95,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
 struct Market {
     calendar: Option<TradingCalendar>,
     zone: Zone,
+    rules: Rules,
     last: Option<LastDay>,
     /// The times that the engine will give each group at the next start of a day.
     schedules: BTreeMap<u8, [Nanos; 4]>,
@@ -110,6 +111,7 @@ impl Default for Market {
         Self {
             calendar: None,
             zone: Zone::UTC,
+            rules: Rules::FIRST,
             last: None,
             schedules: BTreeMap::new(),
             days_ended: 0,
@@ -137,13 +139,14 @@ impl Projection for Market {
                     self.failure = Some("this program does not know the market's time zone".into());
                 }
             },
+            LogEvent::VersionActivated(active) => self.rules = Rules::of(active.version),
             LogEvent::CalendarSet(set) => {
                 let times = [set.opening_auction, set.open, set.closing_auction, set.close];
                 self.schedules.insert(set.group, times);
             }
             events! {
                 TermStarted TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
-                VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined
+                CurrencyDefined FirmDefined PortDefined AccountDefined
                 BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet PriceBandSet
                 SharesSplit FeeRemoved ShortSalesSet PortWentUp PortWentDown EntrySwitched
                 AccountAnswered Modified Accepted Rested Executed Canceled Rejected Replaced Reduced
@@ -205,7 +208,9 @@ impl Market {
         match step {
             _ if step.due() > now => {}
             Step::End(_) => {
-                clerk.end_day()?;
+                let calendar = self.calendar.as_ref().expect("it has planned the day");
+                let is_break = calendar.days_of(last.date, &self.zone).any(|day| day.end > now);
+                clerk.end_day(is_break && self.rules.sessions_continue())?;
                 info!(session = %last.session, "the calendar has ended the day");
             }
             Step::Start(day) => {
