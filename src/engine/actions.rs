@@ -84,7 +84,7 @@ impl Engine {
         if self.day.is_some() {
             return Err(Refusal::Day);
         }
-        let done = self.manager.split(split)?;
+        let done = self.manager.split(split, None)?;
         self.finish_split(done, split, asker, out);
         Ok(())
     }

@@ -40,6 +40,7 @@ impl Engine {
         }
         let to =
             Move { auction_ms, asker, ..Move::to(Phase::ReopeningAuction, reason(resume.reason)?) };
+        self.check_no_overdue_action(symbol)?;
         self.carry_all(out);
         if self.manager.rules.halts_have_causes() {
             resume.price().map_or(Ok(()), |price| self.recentre(symbol, price))?;
@@ -49,6 +50,16 @@ impl Engine {
             (phase == Phase::Halted).then(|| Move { phase: engine.phase_after_halt(id), ..to })
         };
         self.move_each(symbol, resumed, out)
+    }
+
+    /// A trade would take a dividend or a split from the holders of its eve. Between two days a
+    /// halt may end, because the next start imposes it again if the action fails again.
+    fn check_no_overdue_action(&self, symbol: Symbol) -> Result<(), Refusal> {
+        let Some((day, id)) = self.day.zip(self.manager.instrument(symbol)) else { return Ok(()) };
+        let is_overdue = self.manager.rules.actions_conserve()
+            && self.instrument_row(id).controls.halts[HaltCause::Instrument as usize].is_some()
+            && self.manager.actions().any(|(of, terms)| of == id && terms.date <= day.date);
+        if is_overdue { Err(Refusal::Exists) } else { Ok(()) }
     }
 
     /// Replaces the last price of an instrument whose own halt is about to end.
@@ -83,6 +94,7 @@ impl Engine {
         if phase == Phase::Halted && self.manager.rules.halts_have_causes() {
             return self.switch_halt(set.symbol, cause, to, out);
         }
+        self.check_no_overdue_action(set.symbol)?;
         let moved = |engine: &mut Self, id, from| {
             let row = engine.instrument_mut(id);
             let is_held = row.halt_causes().any(|it| [it, cause] != [HaltCause::Instrument; 2]);

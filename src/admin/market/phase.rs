@@ -171,6 +171,12 @@ fn give(
             left = remark(action);
         }
     });
+    if let Err(CliError::Refused(Some(Refusal::Exists))) = answer {
+        return Err(refused(
+            "the instrument has an overdue corporate action, which `rialto market show` names: \
+             revoke it, or mend its cause and resume after the next day's start has carried it out",
+        ));
+    }
     match answer? {
         Answer::Done => println!("done{left}"),
         Answer::SessionOver => return Err(CliError::DayRolled),

@@ -140,6 +140,13 @@ impl OrderManager {
     fn act(&mut self, id: InstrumentId, terms: &ActionTerms) -> Result<Effects, Refusal> {
         let row = *self.instruments.get(id.0.into()).expect("it has actions");
         let price = self.price_after(&row, terms)?;
+        // Opened first, so that the payments know how much room is left.
+        let takes_fractions =
+            terms.kind() == Some(ActionKind::Split) && self.rules.actions_conserve();
+        let issuer = self.account(row.controls.issue.account).filter(|_| takes_fractions);
+        let remainder = issuer
+            .map(|it| self.wallet.open(it, Asset::Shares(id)).ok_or(Refusal::Capacity))
+            .transpose()?;
         let (payments, mut effects) = (self.payments(&row, terms, price)?, Effects::default());
         let changed = self.instruments.get_mut(id.0.into()).expect("as above");
         match terms.kind() {
@@ -149,7 +156,8 @@ impl OrderManager {
                 self.instruments.rename(id.0.into(), name_key(&terms.new_symbol.0)).expect("free");
             }
             Some(ActionKind::Split) => {
-                effects = self.split(&CorporateAction::new(row.symbol, *terms).split())?.1;
+                effects =
+                    self.split(&CorporateAction::new(row.symbol, *terms).split(), remainder)?.1;
             }
             _ => changed.retired = true,
         }

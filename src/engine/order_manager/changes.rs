@@ -123,6 +123,7 @@ impl OrderManager {
     pub(crate) fn split(
         &mut self,
         split: &InstrumentSplit,
+        remainder: Option<BalanceId>,
     ) -> Result<(InstrumentId, Effects), Refusal> {
         let &InstrumentSplit { symbol, new_shares: new, old_shares: old, date, .. } = split;
         require(is_sound(split))?;
@@ -130,7 +131,8 @@ impl OrderManager {
         let after =
             self.instruments.get(id.0.into()).expect("found").terms_after(split, self.rules)?;
         let ratio = Ratio { new, old };
-        let balances = self.wallet.split(Asset::Shares(id), |total| ratio.shares(total))?;
+        let balances =
+            self.wallet.split(Asset::Shares(id), |total| ratio.shares(total), remainder)?;
         let limit_after = |shares| {
             let shares = i64::try_from(shares).unwrap_or(i64::MAX);
             u64::try_from(ratio.shares(shares)).unwrap_or(0).max(1)

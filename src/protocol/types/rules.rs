@@ -249,6 +249,14 @@ impl Rules {
         self.version >= 5
     }
 
+    /// A share with an overdue corporate action does not resume, and the issuer gets the fractions
+    /// of a split that it pays for. Before version 5 the share could trade, and fractions vanished.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn actions_conserve(self) -> bool {
+        self.version >= 5
+    }
+
     /// The number of decimals that an instrument's prices have on a feed configured for `feed`
     /// decimals. Before version 2 the feed had the decimals of each instrument, `own`.
     #[doc(hidden)]

@@ -48,6 +48,7 @@ impl Wallet {
 
     /// Changes every balance in `asset` to the result of `after`, and returns the changed balances
     /// with their differences. Parked orders keep their holds until they are canceled.
+    /// `remainder` gets what rounding has taken from the others.
     ///
     /// # Errors
     /// [`Refusal::Invalid`] if a balance or the supply would be out of range. Then nothing has
@@ -56,16 +57,19 @@ impl Wallet {
         &mut self,
         asset: Asset,
         after: impl Fn(i64) -> i64,
+        remainder: Option<BalanceId>,
     ) -> Result<Vec<(BalanceId, i64)>, Refusal> {
         let owned = self.balances.iter().zip(1..).filter(|(balance, _)| balance.asset == asset);
+        let rounded: i128 = owned.clone().map(|(it, _)| i128::from(after(it.total))).sum();
+        let lost = i128::from(after(self.supply(asset))) - rounded;
         let mut changes = Vec::new();
         let (mut supply, mut most) = (0_i128, 0_i128);
         for (balance, id) in owned {
-            let total = after(balance.total);
-            supply += i128::from(total);
-            most = most.max(i128::from(total).abs());
-            if total != balance.total {
-                changes.push((BalanceId(id), i128::from(total) - i128::from(balance.total)));
+            let total = i128::from(after(balance.total))
+                + if remainder == Some(BalanceId(id)) { lost } else { 0 };
+            (supply, most) = (supply + total, most.max(total.abs()));
+            if total != balance.total.into() {
+                changes.push((BalanceId(id), total - i128::from(balance.total)));
             }
         }
         if supply.abs().max(most) > SUPPLY_MAX.into() {

@@ -69,6 +69,9 @@ impl Naive {
             *after.cash.entry(account).or_default() += paid;
             *after.cash.entry(ISSUER).or_default() -= paid;
         }
+        let [was, is] = [&*self, &after]
+            .map(|it| it.shares.iter().filter(|it| it.0.1 == listing).map(|it| it.1).sum::<i64>());
+        *after.shares.entry((ISSUER, listing)).or_default() += was * new / old - is;
         if after.cash[&ISSUER] < self.cash[&ISSUER].min(0) {
             self.trading[listing].halts[0].get_or_insert(" M1");
             return vec![action.noted(date, "Failed, Balance")];

@@ -125,6 +125,9 @@ impl Naive {
         if phase == "halted" {
             return self.switch_halt(listing, "SetPhase", Some(""), 0);
         }
+        if self.is_overdue(listing) {
+            return vec!["refused SetPhase, Exists".to_owned()];
+        }
         self.move_each(listing, "SetPhase", |naive, at| {
             let Trading { phase: from, halts: [own, market], .. } = naive.trading[at];
             if from == phase || market.is_some() || own.is_some() && listing.is_none() {
@@ -135,6 +138,12 @@ impl Naive {
         })
     }
 
+    fn is_overdue(&self, listing: Option<usize>) -> bool {
+        self.due(self.date)
+            .iter()
+            .any(|it| Some(it.0) == listing && self.trading[it.0].halts[0].is_some())
+    }
+
     /// Imposes the halt of a listing or of the market, or without a reason lifts it.
     pub(in super::super) fn switch_halt(
         &mut self,
@@ -143,6 +152,9 @@ impl Naive {
         reason: Option<&'static str>,
         seconds: u64,
     ) -> Vec<String> {
+        if reason.is_none() && self.is_overdue(listing) {
+            return vec!["refused Resume, Exists".to_owned()];
+        }
         let scheduled = self.day.scheduled.filter(|&phase| phase != "continuous");
         self.move_each(listing, command, |naive, at| {
             let Trading { phase: from, halts, .. } = &mut naive.trading[at];
