@@ -37,6 +37,9 @@ impl Engine {
         let trade = self.standing_trade(&terms, reason)?;
         let was = self.totals_of(&trade);
         self.manager.bust(&trade)?;
+        if self.manager.rules.busts_name_prices() {
+            self.recall_earlier_trades(&trade, bust);
+        }
         self.amend_prices(&trade, &terms, Price(0));
         let busted = TradeBusted {
             header: header_of::<TradeBusted>(trade.instrument),
@@ -148,6 +151,19 @@ impl Engine {
     fn number_in_session(&self, trade: &StandingTrade, side: &TradeSide) -> UserRefNum {
         let row = self.manager.instruments.get(trade.instrument.0.into()).expect("it traded");
         if side.order.0 < row.controls.session_start { UserRefNum::NONE } else { side.user_ref_num }
+    }
+
+    /// Another operator may have busted one of them since the sender has read the log.
+    fn recall_earlier_trades(&mut self, trade: &StandingTrade, bust: &BustTrade) {
+        let (row, busted) = (self.instrument_row(trade.instrument), bust.terms.match_number);
+        let stands = |&(number, price): &(MatchNumber, Price)| {
+            (row.controls.final_before..busted.0).contains(&number.0)
+                && self.manager.busts.may_stand(number.0)
+                && (Price(1)..=Price::MAX).contains(&price)
+                && row.day.allows(price)
+        };
+        let earlier = bust.earlier_trades().map(|it| Some(it).filter(stands));
+        self.instrument_mut(trade.instrument).controls.prints.replace(busted, earlier);
     }
 
     /// `price` is the trade's new one; 0 for a bust.

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use rialto_protocol::types::command::{
     AnyCommand, AnyCommandKind, Command, CommandHeader, Identity, TimeZone,
 };
+use rialto_protocol::types::event::EarlierTrades;
 use rialto_protocol::types::{
     ClientOrderId, Conditions, Epoch, LINE_BYTES, Line, Nanos, PortId, PortKind, Quantity,
     RECORD_LINES_MAX, Record, RejectReason, Rules, Safeguards, Side, Symbol, TradeTerms,
@@ -275,7 +276,9 @@ fn is_sound(command: &Command<'_>) -> bool {
         Command::Halt(c) => zero(&c.reserved),
         Command::Resume(c) => zero(&c.reserved[usize::from(c.ends_recovery())..8]),
         Command::SetPhase(c) => zero(&c.reserved),
-        Command::BustTrade(c) => zero(&c.reserved) && is_sound_trade(&c.terms),
+        Command::BustTrade(c) => {
+            zero(&EarlierTrades::default().added_to(c).reserved) && is_sound_trade(&c.terms)
+        }
         Command::TradeCorrection(c) => zero(&c.reserved) && is_sound_trade(&c.terms),
         Command::TermStart(_)
         | Command::VenueLimits(_)

@@ -195,7 +195,7 @@ impl Administration {
     /// The log has no such trade, or it was busted.
     pub fn bust(&self, match_number: u64, reason: BustReason) -> Result<Prepared, CliError> {
         let found = find(self.config.logs().events().as_path(), match_number)?;
-        Ok(Prepared::new(format!("bust {}", found.text()), &found.bust(reason)))
+        Ok(Prepared::new(format!("bust {}", found.text()), &found.bust(reason)?))
     }
 
     /// Prepares the correction of a trade's price.

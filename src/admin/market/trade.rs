@@ -12,7 +12,7 @@ use rialto_config::decimal;
 use rialto_event_store::{Reader, StoreError};
 use rialto_protocol::events;
 use rialto_protocol::types::command::{BustTrade, CommandHeader, TradeCorrection};
-use rialto_protocol::types::event::{LogEvent, TradeSearch};
+use rialto_protocol::types::event::{CrossTraded, EarlierTrades, Executed, LogEvent, TradeSearch};
 use rialto_protocol::types::{
     BustReason, Date, MatchNumber, Nanos, PortId, PortName, Price, Record, SessionId, Symbol,
     TradeSide, TradeTerms,
@@ -22,6 +22,9 @@ use zerocopy::FromZeros as _;
 use super::operator::{Answer, Operator};
 use crate::CliError;
 use crate::units::show_price;
+
+/// A log is read forward, so a search goes back by so many events at a time.
+const STEP_BACK: u64 = 1 << 16;
 
 /// The trade to change, and the reason.
 #[derive(Debug, clap::Args)]
@@ -58,6 +61,7 @@ pub(super) struct Found {
     /// Number of decimals of the trade's prices.
     pub(super) decimals: u8,
     ports: BTreeMap<PortId, PortName>,
+    log: Reader,
 }
 
 /// Busts a trade: cancels it after the fact.
@@ -65,7 +69,7 @@ pub(super) fn bust(args: &Args) -> Result<(), CliError> {
     let found = find(args.operator.current_config()?.logs().events().as_path(), args.number)?;
     println!("bust {}", found.text());
     confirm(args.yes)?;
-    propose(args, &found.bust(args.reason.into()))
+    propose(args, &found.bust(args.reason.into())?)
 }
 
 /// Changes the price of a trade.
@@ -107,12 +111,12 @@ fn confirm(yes: bool) -> Result<(), CliError> {
 pub(super) fn find(events: &Path, number: u64) -> Result<Found, CliError> {
     let mut search = TradeSearch::new(MatchNumber(number));
     let (mut decimals, mut ports) = (BTreeMap::<Symbol, u8>::new(), BTreeMap::new());
-    let mut log = Reader::open(events)?;
+    let log = Reader::open(events)?;
     learn_near(number, log.clone(), &mut search)?;
     for order in search.orders() {
         learn_near(order.0, log.clone(), &mut search)?;
     }
-    log.read_rare(log.committed(), &mut |record| {
+    log.clone().read_rare(log.committed(), &mut |record| {
         // An event of a later version cannot concern a trade that this version can change.
         let Ok(event) = LogEvent::parse(record.lines) else { return };
         search.learn_logged(record.sequence, &event);
@@ -137,7 +141,7 @@ pub(super) fn find(events: &Path, number: u64) -> Result<Found, CliError> {
     })?;
     let terms = search.terms()?;
     let decimals = decimals.get(&terms.symbol).copied().unwrap_or(0);
-    Ok(Found { terms, decimals, ports })
+    Ok(Found { terms, decimals, ports, log })
 }
 
 /// Passes on the event with this sequence, if the log has it, and enough after it for both fills
@@ -160,13 +164,46 @@ fn learn_near(sequence: u64, mut log: Reader, search: &mut TradeSearch) -> Resul
 }
 
 impl Found {
-    pub(super) fn bust(&self, reason: BustReason) -> BustTrade {
-        BustTrade {
+    pub(super) fn bust(&self, reason: BustReason) -> Result<BustTrade, CliError> {
+        Ok(self.earlier_trades()?.added_to(&BustTrade {
             header: CommandHeader::internal::<BustTrade>(Nanos::ZERO),
             terms: self.terms,
             reason: reason.byte(),
             ..BustTrade::new_zeroed()
+        }))
+    }
+
+    /// Reads back from the trade, at most to the start of its date or of the log.
+    fn earlier_trades(&self) -> Result<EarlierTrades, CliError> {
+        let (mut log, mut earlier) = (self.log.clone(), EarlierTrades::default());
+        let (first, mut before) = (log.beginning().next_sequence, self.terms.match_number.0);
+        log.read_rare(log.committed(), &mut |record| {
+            if let Ok(event) = LogEvent::parse(record.lines) {
+                earlier.learn(&self.terms, record.sequence, &event);
+            }
+        })?;
+        while before > first && earlier.needs_before(before) {
+            let (from, mut trades) = (before.saturating_sub(STEP_BACK).max(first), Vec::new());
+            log.seek_to_sequence(from)?;
+            while let Some(frame) = log.next_frame()?.filter(|it| it.header.first_sequence < before)
+            {
+                for record in frame.records() {
+                    let record = record?;
+                    let is_trade =
+                        [Executed::KIND, CrossTraded::KIND].contains(&record.lines[0].0[0]);
+                    if is_trade && (from..before).contains(&record.sequence) {
+                        trades.push((record.sequence, record.lines.to_vec()));
+                    }
+                }
+            }
+            for (sequence, lines) in trades.iter().rev() {
+                if let Ok(event) = LogEvent::parse(lines) {
+                    earlier.look_back(*sequence, &event);
+                }
+            }
+            before = from;
         }
+        Ok(earlier)
     }
 
     pub(super) fn correction(&self, price: Price, reason: BustReason) -> TradeCorrection {

@@ -87,6 +87,11 @@ impl Busts {
         }
     }
 
+    /// Whether the number can be that of a trade of the date that is not busted.
+    pub(crate) fn may_stand(&self, trade: u64) -> bool {
+        trade > self.day_start && self.place(trade).is_none_or(|at| self.changed[at].1 != NO_PRINT)
+    }
+
     /// Whether a change of this trade can be remembered.
     fn has_room(&self, trade: u64) -> bool {
         !self.is_full() || self.place(trade).is_some()

@@ -118,7 +118,10 @@ impl Instrument {
         self.find_usual_prices();
         self.set_collar();
         let (controls, price) = (&mut self.controls, self.trading.last_price);
-        if std::mem::take(&mut controls.begins_anew) || controls.prints.last_price() != price {
+        // The session before has ended at its close, which an odd lot may have followed.
+        let goes_on = controls.prints.last_price() == price
+            || rules.busts_name_prices() && controls.prints.close() == price;
+        if std::mem::take(&mut controls.begins_anew) || !goes_on {
             controls.prints = Prints::after(price);
         }
         (controls.anchor, controls.extensions) = (price, 0);

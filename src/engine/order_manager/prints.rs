@@ -3,7 +3,8 @@
 use rialto_protocol::types::{MatchNumber, Price};
 use serde::{Deserialize, Serialize};
 
-/// If so many last trades are all busted, the price is that of the date's start again.
+/// If so many last trades are busted by commands that name no earlier trade, the price is that of
+/// the date's start again.
 const PRINTS_MAX: usize = 32;
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -50,6 +51,21 @@ impl Prints {
         let all = self.last.iter_mut().chain([&mut self.closing]);
         all.filter(|trade| trade.number == number).for_each(|trade| trade.price = short(price));
         self.closing = self.newest(|trade| trade.may_close).unwrap_or_default();
+    }
+
+    /// Puts the earlier trades that stand in the places of one that is busted. So the newest trade
+    /// that stands is always here.
+    pub(crate) fn replace(
+        &mut self,
+        busted: MatchNumber,
+        [last, closing]: [Option<(MatchNumber, Price)>; 2],
+    ) {
+        let places = self.last.iter_mut().map(|place| (place, last, false));
+        for (place, earlier, may_close) in places.chain([(&mut self.closing, closing, true)]) {
+            if let Some((number, price)) = earlier.filter(|_| place.number == busted) {
+                *place = Print { number, price: short(price), may_close };
+            }
+        }
     }
 
     pub(crate) fn last_price(&self) -> Price {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use rialto_protocol::types::command::{BustTrade, CommandHeader, TradeCorrection};
-use rialto_protocol::types::event::{Event, TradeSearch, below_zero};
+use rialto_protocol::types::event::{EarlierTrades, Event, LogEvent, TradeSearch, below_zero};
 use rialto_protocol::types::{
     AccountId, BustReason, CurrencyId, Line, MatchNumber, Nanos, OrderRef, Price, Quantity, Record,
     Symbol, TradeSide, TradeTerms,
@@ -41,7 +41,7 @@ pub(super) fn command(
         ("bust", _) => {
             let header = CommandHeader { form_error: 0, ..of::<BustTrade>(header) };
             let bust = BustTrade { header, request, terms, reason, ..FromZeros::new_zeroed() };
-            bust.lines().to_vec()
+            earlier(world, &standing).added_to(&bust).lines().to_vec()
         }
         (_, [price, ..]) => {
             let header = CommandHeader { form_error: 0, ..of::<TradeCorrection>(header) };
@@ -102,6 +102,18 @@ pub(super) fn terms(world: &World, trade: MatchNumber, as_made: bool) -> TradeTe
         }
     }
     search.terms().unwrap()
+}
+
+fn earlier(world: &World, trade: &TradeTerms) -> EarlierTrades {
+    let events = world.events.records().map(|(at, record)| (at, LogEvent::parse(record).unwrap()));
+    let (events, mut earlier) = (events.collect::<Vec<_>>(), EarlierTrades::default());
+    for (sequence, event) in &events {
+        earlier.learn(trade, *sequence, event);
+    }
+    for (sequence, event) in events.iter().rev().filter(|it| it.0 < trade.match_number.0) {
+        earlier.look_back(*sequence, event);
+    }
+    earlier
 }
 
 /// The terms, changed as the line says.

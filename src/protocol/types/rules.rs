@@ -257,6 +257,14 @@ impl Rules {
         self.version >= 5
     }
 
+    /// A bust names the earlier trades that stand. Before version 5 only the last 32 trades were
+    /// known.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn busts_name_prices(self) -> bool {
+        self.version >= 5
+    }
+
     /// The number of decimals that an instrument's prices have on a feed configured for `feed`
     /// decimals. Before version 2 the feed had the decimals of each instrument, `own`.
     #[doc(hidden)]

@@ -8,6 +8,7 @@
 //! Kind numbers are never reused.
 
 mod answers;
+mod earlier_trades;
 mod market;
 mod order;
 mod phase;
@@ -19,6 +20,8 @@ mod trade_search;
 
 use zerocopy::FromBytes as _;
 
+#[doc(hidden)]
+pub use self::earlier_trades::EarlierTrades;
 pub use self::market::{
     ActionNoted, FeeRemoved, InstrumentNamed, IssueDefined, SharesSplit, ShortSalesSet,
     TickTableDefined, TimeZoneSet,
