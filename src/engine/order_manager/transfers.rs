@@ -48,6 +48,14 @@ impl OrderManager {
                     return Err(Refusal::Capacity);
                 }
             }
+            // The proceeds of a short sale may have bought them.
+            Asset::Shares(id) if self.rules.short_sales_keep_shares() => {
+                let currency = self.instruments.get(id.0.into()).expect("found above").currency;
+                let cash = self.wallet.copy(account, Asset::Cash(currency)).total.max(0);
+                if i128::from(cash) < self.short_value(account, currency) {
+                    return Err(Refusal::Balance);
+                }
+            }
             _ => {}
         }
         let balance = self.wallet.transfer(account, asset, amount)?;

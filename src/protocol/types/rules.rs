@@ -265,6 +265,14 @@ impl Rules {
         self.version >= 5
     }
 
+    /// An account that lacks the cash for its limited short positions cannot withdraw shares.
+    /// Before version 5 only its cash was kept.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn short_sales_keep_shares(self) -> bool {
+        self.version >= 5
+    }
+
     /// The number of decimals that an instrument's prices have on a feed configured for `feed`
     /// decimals. Before version 2 the feed had the decimals of each instrument, `own`.
     #[doc(hidden)]
