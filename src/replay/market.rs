@@ -44,6 +44,7 @@ pub(crate) fn of_record(survey: &Survey, users: &[Participant]) -> Market {
     let orders = survey.resting_max + SPARE;
     // More than a day of Nasdaq can hold in orders.
     REPLAY.add_to(&mut file, &symbols, "100000000000000.00", 1_000_000_000_000, orders);
+    file.0 = file.0.replacen("[[account]]\n", "[[account]]\nreplay = true\n", 1);
     file.operator(REPLAY.port);
     Market::with_users(file, &symbols, 1, orders, users)
 }

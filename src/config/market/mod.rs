@@ -438,7 +438,8 @@ impl Market {
             short_allowed: u8::from(table.short_allowed),
             group_id,
             ..AccountOpen::new_zeroed()
-        })
+        }
+        .for_replay(table.replay))
     }
 
     fn opening_balances(&mut self, keys: &Keys, table: &AccountTable) -> Result<(), ConfigError> {

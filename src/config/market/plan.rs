@@ -262,7 +262,10 @@ impl Planner<'_> {
             let Some(there) = defined.accounts.get(&wanted.account) else {
                 let (number, firm) = (wanted.account, wanted.firm);
                 let status = status_word(wanted.status);
-                self.add(format!("+ account {number} of {firm}, {status}"), wanted);
+                self.add(
+                    format!("+ account {number} of {firm}, {status}"),
+                    &wanted.for_replay(false),
+                );
                 continue;
             };
             let mut keys = self.keys("account", index);

@@ -160,6 +160,9 @@ pub(super) struct AccountTable {
     pub(super) status: StatusWord,
     #[serde(default)]
     pub(super) short_allowed: bool,
+    /// Written by `rialto replay` alone.
+    #[serde(default)]
+    pub(super) replay: bool,
     #[serde(default)]
     pub(super) group_id: u16,
     #[serde(default)]

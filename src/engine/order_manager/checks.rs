@@ -179,8 +179,13 @@ impl OrderManager {
     #[cold]
     fn repeats_a_record(&self, price: Price, named: Named, instrument: &Instrument) -> bool {
         let account = named.account.and_then(|owner| self.accounts.get(owner));
+        let exempt = if self.rules.replay_marks_its_account() {
+            self.replay_account.0
+        } else {
+            RECORD_ACCOUNT
+        };
         self.rules.has_conditions()
-            && account.is_some_and(|row| row.id.0 == RECORD_ACCOUNT)
+            && account.is_some_and(|row| row.id.0 == exempt)
             && (Price(1)..=Price::MAX).contains(&price)
             && price.0.is_multiple_of(instrument.tick_size)
             && instrument.day.allows(price)

@@ -61,6 +61,8 @@ pub struct OrderManager {
     pub(crate) limits: Limits,
     pub(crate) short_limits: ShortLimits,
     pub(super) actions: Actions,
+    /// See [`AccountOpen::is_replay`].
+    pub(super) replay_account: AccountId,
     /// The fees.
     pub(crate) fees: Fees,
     /// Accounts by firm and group id.
@@ -276,6 +278,7 @@ impl OrderManager {
             firm_activity: FirmActivity::new(capacity),
             limits: Limits::new(capacity.balances, seed),
             short_limits: ShortLimits::default(),
+            replay_account: AccountId::NONE,
             actions: Actions::new(),
             fees: Fees::default(),
             groups: IdMap::with_capacity(capacity.accounts as usize, seed),
@@ -433,6 +436,9 @@ impl OrderManager {
             is_pending: false,
         };
         let account = self.accounts.add(u64::from(id.0), row)?;
+        if open.is_replay() && self.rules.replay_marks_its_account() {
+            self.replay_account = id;
+        }
         self.begin_status(account, status);
         self.recent.add_account();
         if group_id != 0 {

@@ -77,7 +77,7 @@ pub use table::Table;
 pub(crate) use wallet::Settlement;
 pub use wallet::{Asset, Balance, BalanceId, Wallet};
 
-/// The account of `rialto replay`. Since version 4 it has the finest tick of a tick table at every
-/// price, so that it can repeat midpoint trades.
+/// The account of `rialto replay`. It has the finest tick of a tick table at every price, so that
+/// it can repeat midpoint trades. Version 4 knows it by this number.
 #[doc(hidden)]
 pub const RECORD_ACCOUNT: u32 = 4_294_967_290;

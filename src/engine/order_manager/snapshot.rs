@@ -123,6 +123,7 @@ impl OrderManager {
             listings: _,
             short_limits: _,
             actions: _,
+            replay_account,
             wallet,
             orders: _,
             recent,
@@ -175,6 +176,9 @@ impl OrderManager {
             self.write_controls(out);
             out.put(&self.actions().collect::<Vec<_>>());
             out.put(&self.short_limits.all().collect::<Vec<_>>());
+        }
+        if out.format() >= 11 {
+            out.put(replay_account);
         }
     }
 
@@ -240,6 +244,9 @@ impl OrderManager {
             self.read_controls(input)?;
             self.read_actions(input)?;
             self.read_short_limits(input)?;
+        }
+        if input.format() >= 11 {
+            self.replay_account = input.take()?;
         }
         Ok(())
     }

@@ -273,6 +273,14 @@ impl Rules {
         self.version >= 5
     }
 
+    /// Only an account that was opened for a replay is exempt from tick tables. In version 4 a
+    /// certain number was, on every venue.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn replay_marks_its_account(self) -> bool {
+        self.version >= 5
+    }
+
     /// The number of decimals that an instrument's prices have on a feed configured for `feed`
     /// decimals. Before version 2 the feed had the decimals of each instrument, `own`.
     #[doc(hidden)]
