@@ -50,7 +50,8 @@ impl Engine {
         asker: Asker,
         out: &mut dyn Outlet,
     ) -> Result<(), Refusal> {
-        let id = self.manager.define_firm(define)?;
+        let raised = self.manager.raise_firm(define, self.day.is_some());
+        let id = raised.unwrap_or_else(|| self.manager.define_firm(define))?;
         let firm = self.manager.firms.get(id.0.into()).expect("just defined");
         self.emit(Route::port(asker.port), &firm_defined(firm, asker.request), out);
         if self.day.is_some() {

@@ -16,7 +16,8 @@ use std::fmt::{self, Display};
 
 use rialto_engine::order_manager::Capacity;
 use rialto_protocol::types::command::{
-    AccountOpen, AccountUpdate, Command, CommandHeader, PortDefine, Put, TimeZone, Transfer,
+    AccountOpen, AccountUpdate, Command, CommandHeader, FirmDefine, PortDefine, Put, TimeZone,
+    Transfer,
 };
 use rialto_protocol::types::event::AccountDefined;
 use rialto_protocol::types::{
@@ -224,8 +225,18 @@ impl Planner<'_> {
                 most => most,
             };
             let rules = (wanted.self_match_key, there.self_match_key);
+            let was = there.open_orders_max;
+            if most > was && defined.rules().firm_limits_rise() {
+                let text = format!("~ firm {}: open_orders_max {was} -> {most}", wanted.code);
+                self.add_waiting(
+                    text,
+                    &FirmDefine { open_orders_max: most, ..*wanted },
+                    defined.day_is_open,
+                );
+            } else {
+                self.keys("firm", index).same("open_orders_max", &most, &was);
+            }
             let mut keys = self.keys("firm", index);
-            keys.same("open_orders_max", &most, &there.open_orders_max);
             keys.same("self_match", self_match_word(rules.0), self_match_word(rules.1));
         }
         for (&firm, &wanted) in &market.leis {

@@ -3,11 +3,11 @@
 //! the open orders that they affect.
 
 use rialto_protocol::types::command::{
-    FeeRemove, InstrumentSplit, InstrumentUpdate, SecretReplace,
+    FeeRemove, FirmDefine, InstrumentSplit, InstrumentUpdate, SecretReplace,
 };
 use rialto_protocol::types::{
-    Date, InstrumentId, OwnPort, PortId, PortName, Price, Quantity, Refusal, RiskKey, RiskScope,
-    Rules, Ticks,
+    Date, FirmId, InstrumentId, OwnPort, PortId, PortName, Price, Quantity, Refusal, RiskKey,
+    RiskScope, Rules, Ticks,
 };
 
 use super::table::{is_name, name_key};
@@ -146,6 +146,28 @@ impl OrderManager {
         }
         row.rebase(after.reference_price, self.rules);
         Ok((id, Effects { balances, limits, short_limits }))
+    }
+
+    /// Raises the open orders of a firm between two days; `None` if the definition is no raise.
+    pub(crate) fn raise_firm(
+        &mut self,
+        define: &FirmDefine,
+        day_is_open: bool,
+    ) -> Option<Result<FirmId, Refusal>> {
+        let id = self.firm(define.code).filter(|_| self.rules.firm_limits_rise())?;
+        let (left, firm) = (self.orders_left(), self.firms.get_mut(id.0.into())?);
+        let more = define.open_orders_max.saturating_sub(firm.open_orders_max);
+        if more == 0 || define.self_match_key != firm.self_match_key.byte() {
+            return None;
+        }
+        if day_is_open || more > left {
+            return Some(Err(if day_is_open { Refusal::Day } else { Refusal::Capacity }));
+        }
+        firm.open_orders_max += more;
+        firm.find_room();
+        // Their windows have the old size, and the next day forgets them anyway.
+        self.client_order_ids.start_day();
+        Some(Ok(id))
     }
 
     /// Replaces the secret of a port.

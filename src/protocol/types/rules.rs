@@ -281,6 +281,13 @@ impl Rules {
         self.version >= 5
     }
 
+    /// A firm's definition with more open orders raises its limit. Before version 5 it was refused.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn firm_limits_rise(self) -> bool {
+        self.version >= 5
+    }
+
     /// The number of decimals that an instrument's prices have on a feed configured for `feed`
     /// decimals. Before version 2 the feed had the decimals of each instrument, `own`.
     #[doc(hidden)]
