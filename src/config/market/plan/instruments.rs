@@ -156,8 +156,12 @@ impl Planner<'_> {
             life.splits.iter().filter(|split| split.date.number() > done).collect();
         let (symbol, after) = (there.symbol, defined.after_splits(there));
         let has_table = there.rules().tick_table != 0;
-        let has_terms = (wanted.reference_price, wanted.lot_size)
-            == (after.reference_price, after.lot_size)
+        // Today's price would be stale on the ex-date, so the engine divides the close of its eve.
+        let follows = there.rules().follows_close && defined.rules().has_corporate_actions();
+        let has_price = wanted.reference_price == after.reference_price
+            || follows && after.reference_price == there.reference_price;
+        let has_terms = has_price
+            && wanted.lot_size == after.lot_size
             && (has_table || wanted.tick_size == after.tick_size);
         // The terms in the file are those after the last split.
         let is_last = |split: &SplitOf| news.last() == Some(&split);
@@ -178,7 +182,7 @@ impl Planner<'_> {
             let mut terms = ActionTerms::new(ActionKind::Split, split.date.number());
             (terms.new_shares, terms.old_shares) = (split.new, split.old);
             if is_last(split) {
-                if wanted.reference_price == there.reference_price {
+                if wanted.reference_price == there.reference_price && !follows {
                     let key = format!("instrument[{index}].reference_price");
                     let rule =
                         format!("is the price before the split {split}: give the price after it");
@@ -189,7 +193,8 @@ impl Planner<'_> {
                     ));
                     return false;
                 }
-                (terms.reference_price, terms.lot_size) = (wanted.reference_price, wanted.lot_size);
+                terms.reference_price = if follows { Price(0) } else { wanted.reference_price };
+                terms.lot_size = wanted.lot_size;
                 // Must suit the table that the instrument has until the update after the split.
                 terms.tick_size = if has_table { 0 } else { wanted.tick_size };
             }
