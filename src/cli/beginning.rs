@@ -95,6 +95,7 @@ impl<'a> Beginning<'a> {
         };
         if let Some(market) = market.as_ref().filter(|_| founds) {
             market.can_begin()?;
+            market.warn_of_zero_limits();
             market.check_dates(&Defined::default(), real_time(), false)?;
             secrets.map_or(Ok(()), check_absent)?;
         }
@@ -126,6 +127,7 @@ impl<'a> Beginning<'a> {
         let market = if founds {
             let market = Market::load(&founding.join("market.toml"))?;
             market.fits(config)?;
+            market.warn_of_zero_limits();
             Some(market)
         } else {
             compared.filter(|_| !is_empty).and_then(|file| Market::load(file).map_err(ignore).ok())

@@ -64,6 +64,7 @@ pub fn run(args: &Args) -> Result<(), CliError> {
         config.venue().map_or_else(|| market.can_begin(), |_| market.defines_something())?;
         market.fits(&config)?;
         market.prices_can_rise(&config)?;
+        market.warn_of_zero_limits();
         println!("market       {}", market.summary());
     }
     Ok(())

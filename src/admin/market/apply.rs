@@ -182,6 +182,7 @@ fn make_plan(
 ) -> Result<(Plan, Option<calendar::Change>, [Outline; 2]), CliError> {
     market.defines_something()?;
     market.fits(config)?;
+    market.warn_of_zero_limits();
     let (mut defined, calendar) = (read_defined(config)?, host::calendar(config)?);
     let log = Outline::of(&defined, calendar.clone());
     let base = match host::base(config, path) {

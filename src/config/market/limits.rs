@@ -2,7 +2,7 @@
 //!
 //! A table can name a firm, an account or a port, and a symbol; a table without any of them applies
 //! to everyone. Each limit in it becomes a command. A limit that is in the log but no longer in the
-//! file is lifted. The values 0, `restricted = false` and `market_orders = true` lift a limit too.
+//! file is lifted. `restricted = false` and `market_orders = true` lift a limit too.
 
 use std::path::Path;
 
@@ -254,14 +254,27 @@ impl Market {
     ) -> Result<Vec<(String, RiskLimit)>, ConfigError> {
         let market = Self { limits: Vec::new(), ..Self::of(defined, None) };
         let source = Source::new(Path::new("limit"));
-        let table: LimitTable = source.parse(table)?;
+        let lines = table.lines().map(with_none_as_zero).collect::<Vec<_>>();
+        let says_none =
+            |key: &str| table.lines().zip(&lines).any(|(was, is)| was != is && is.starts_with(key));
+        let table: LimitTable = source.parse(&lines.join("\n"))?;
         let limits = market.limits_of(&Keys::new(&source, "limit", 0), &table)?;
         let described = limits.into_iter().map(|limit| {
             let there = defined.limits.get(&LimitKey::from(&limit)).copied().unwrap_or(0);
             let [was, will_be] = [there, limit.value].map(|value| shown(&market, &limit, value));
-            (format!("{}: {was} -> {will_be}", describe(&limit)), limit)
+            let is_unclear = is_unclear_zero(&limit) && !says_none(key_name(&limit));
+            let note = if is_unclear { " (0 lifts the limit, and allows any amount)" } else { "" };
+            (format!("{}: {was} -> {will_be}{note}", describe(&limit)), limit)
         });
         Ok(described.collect())
+    }
+
+    /// Prints a warning for each limit of 0.
+    #[doc(hidden)]
+    pub fn warn_of_zero_limits(&self) {
+        for limit in self.limits.iter().filter(|limit| is_unclear_zero(limit)) {
+            eprintln!("warning: {}: {} = 0 {ZERO}", self.path.display(), describe(limit));
+        }
     }
 
     /// Checks that each message rate is below the rate at which a gateway stops reading a session.
@@ -284,6 +297,28 @@ impl Market {
             source.rule(limit.value < read_max.into(), describe(limit), limit.value, rule)?;
         }
         Ok(())
+    }
+}
+
+pub(super) const ZERO: &str = "means no limit, not that nothing is allowed. For no limit, remove \
+    the key; to allow nothing, use `restricted = true`, `short_allowed = false` or a suspension";
+
+/// Whether a limit's 0, which lifts it, reads as if it allowed nothing.
+pub(super) fn is_unclear_zero(limit: &RiskLimit) -> bool {
+    let clear = [RiskKey::Restricted, RiskKey::NoMarketOrders, RiskKey::DuplicateWindow];
+    limit.value == 0 && !clear.map(RiskKey::byte).contains(&limit.key)
+}
+
+/// The desk's `KEY = none` as a line of a table.
+fn with_none_as_zero(line: &str) -> String {
+    let pair =
+        line.split_once('=').map(|(key, it)| (key.trim(), it.trim_matches([' ', '"', '\''])));
+    match pair {
+        Some((key, "none")) if key.contains("notional") || key.contains("exposure") => {
+            format!("{key} = '0'")
+        }
+        Some((key, "none")) if key.contains('_') => format!("{key} = 0"),
+        _ => line.to_owned(),
     }
 }
 

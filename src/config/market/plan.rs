@@ -350,7 +350,13 @@ impl Planner<'_> {
     fn limits(&mut self, market: &Market, defined: &Defined) {
         for wanted in &market.limits {
             let there = defined.limits.get(&LimitKey::from(wanted)).copied().unwrap_or(0);
-            if wanted.value != there {
+            if there != 0 && limits::is_unclear_zero(wanted) {
+                self.differences.push(self.source.broken(
+                    limits::describe(wanted),
+                    0,
+                    limits::ZERO,
+                ));
+            } else if wanted.value != there {
                 let limit = limits::describe(wanted);
                 let was = limits::shown(market, wanted, there);
                 let will_be = limits::shown(market, wanted, wanted.value);
