@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 
+use super::limits::LimitKey;
 use super::{Defined, Market, TradingCalendar};
 use crate::error::{ConfigError, Source};
 
@@ -188,6 +189,12 @@ impl Market {
         let is_renamed = |symbol| self.find(symbol).is_some() && market.find(symbol).is_none();
         let transfers = self.transfers.iter().filter(|it| !is_renamed(it.asset));
         market.transfers = transfers.copied().collect();
+        // An outline has no limit of 0, but the plan must see it.
+        let is_set =
+            |it| market.limits.iter().any(|other| LimitKey::from(other) == LimitKey::from(it));
+        let zeroes: Vec<_> =
+            self.limits.iter().filter(|it| it.value == 0 && !is_set(*it)).collect();
+        market.limits.extend(zeroes);
         Ok((market, kept))
     }
 }
