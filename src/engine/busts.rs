@@ -157,13 +157,17 @@ impl Engine {
     fn recall_earlier_trades(&mut self, trade: &StandingTrade, bust: &BustTrade) {
         let (row, busted) = (self.instrument_row(trade.instrument), bust.terms.match_number);
         let stands = |&(number, price): &(MatchNumber, Price)| {
-            (row.controls.final_before..busted.0).contains(&number.0)
+            number < busted
                 && self.manager.busts.may_stand(number.0)
                 && (Price(1)..=Price::MAX).contains(&price)
                 && row.day.allows(price)
         };
         let earlier = bust.earlier_trades().map(|it| Some(it).filter(stands));
-        self.instrument_mut(trade.instrument).controls.prints.replace(busted, earlier);
+        for (earlier, may_close) in earlier.into_iter().zip([false, true]) {
+            if let Some(earlier) = earlier {
+                self.manager.busts.recalled.add(trade.instrument, earlier, may_close);
+            }
+        }
     }
 
     /// `price` is the trade's new one; 0 for a bust.
@@ -172,8 +176,8 @@ impl Engine {
             return;
         }
         self.note_amendment(terms, price);
-        let row = self.instrument_mut(trade.instrument);
-        row.controls.prints.amend(terms.match_number, price);
+        let row = self.manager.instruments.get_mut(trade.instrument.0.into()).expect("it traded");
+        self.manager.busts.recalled.amend(row, terms.match_number, price);
         let last_price = row.controls.prints.last_price();
         if last_price != row.trading.last_price {
             if terms.in_auction() {

@@ -22,6 +22,7 @@ use rialto_protocol::types::{
 };
 use rialto_runtime::sys::prefault::prefaulted_room;
 
+use super::prints::Recalled;
 use super::wallet::Activity;
 use super::{Asset, BalanceId, IdMap, IndexSeed, OrderManager};
 
@@ -45,6 +46,7 @@ pub(crate) struct Busts {
     /// busted.
     changed: Vec<(u64, u64)>,
     by_match: IdMap,
+    pub(crate) recalled: Recalled,
     max: usize,
     /// The sequence of the day's first event. Trades with lower match numbers are of earlier days.
     day_start: u64,
@@ -58,7 +60,13 @@ impl Busts {
     pub(super) fn new(max: u32, seed: IndexSeed) -> Self {
         let max = max as usize;
         let by_match = IdMap::with_capacity(max, seed);
-        Self { changed: prefaulted_room((0, 0), max), by_match, max, day_start: 0 }
+        Self {
+            changed: prefaulted_room((0, 0), max),
+            by_match,
+            recalled: Recalled::for_busts(max),
+            max,
+            day_start: 0,
+        }
     }
 
     /// Uses up all room.
@@ -75,6 +83,7 @@ impl Busts {
     pub(crate) fn start_day(&mut self, day_start: u64) {
         self.changed.clear();
         self.by_match.clear();
+        self.recalled.clear();
         self.day_start = day_start;
     }
 

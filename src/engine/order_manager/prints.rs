@@ -1,7 +1,9 @@
 //! An instrument's last trades, from which the last price and the close follow after a bust.
 
-use rialto_protocol::types::{MatchNumber, Price};
+use rialto_protocol::types::{InstrumentId, MatchNumber, Price};
 use serde::{Deserialize, Serialize};
+
+use super::Instrument;
 
 /// If so many last trades are busted by commands that name no earlier trade, the price is that of
 /// the date's start again.
@@ -53,19 +55,17 @@ impl Prints {
         self.closing = self.newest(|trade| trade.may_close).unwrap_or_default();
     }
 
-    /// Puts the earlier trades that stand in the places of one that is busted. So the newest trade
-    /// that stands is always here.
-    pub(crate) fn replace(
-        &mut self,
-        busted: MatchNumber,
-        [last, closing]: [Option<(MatchNumber, Price)>; 2],
-    ) {
-        let places = self.last.iter_mut().map(|place| (place, last, false));
-        for (place, earlier, may_close) in places.chain([(&mut self.closing, closing, true)]) {
-            if let Some((number, price)) = earlier.filter(|_| place.number == busted) {
-                *place = Print { number, price: short(price), may_close };
-            }
+    /// Takes a trade that stands, in case all newer ones are busted.
+    fn recall(&mut self, trade: Print) {
+        let closing = if trade.may_close && trade.number > self.closing.number {
+            trade
+        } else {
+            self.closing
+        };
+        if self.newest(|it| it.number >= trade.number).is_none() {
+            self.add(trade.number, Price(trade.price.into()), trade.may_close);
         }
+        self.closing = closing;
     }
 
     pub(crate) fn last_price(&self) -> Price {
@@ -83,5 +83,54 @@ impl Prints {
 
     pub(super) fn is_sound(&self) -> bool {
         self.opening <= Price::MAX && self.newest(|it| it.price > short(Price::MAX)).is_none()
+    }
+}
+
+/// The earlier trades that the date's busts have named. The newest trade that stands is among
+/// them or in [`Prints`], because the bust of the trade after it has named it.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Recalled(Vec<(InstrumentId, Print)>);
+
+impl Recalled {
+    pub(super) fn for_busts(count: usize) -> Self {
+        Self(Vec::with_capacity(2 * count))
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.0.clear();
+    }
+
+    /// Takes those of a snapshot, and returns whether their prices are in range.
+    pub(super) fn restore(&mut self, stored: Self) -> bool {
+        self.0.extend(stored.0);
+        self.0.iter().all(|(_, trade)| trade.price <= short(Price::MAX))
+    }
+
+    pub(crate) fn add(
+        &mut self,
+        id: InstrumentId,
+        (number, price): (MatchNumber, Price),
+        may_close: bool,
+    ) {
+        self.0.push((id, Print { number, price: short(price), may_close }));
+    }
+
+    /// Gives a trade another price, 0 for a bust, here and in the instrument's prints.
+    pub(crate) fn amend(
+        &mut self,
+        Instrument { id, controls, .. }: &mut Instrument,
+        number: MatchNumber,
+        price: Price,
+    ) {
+        for (_, trade) in self.0.iter_mut().filter(|(_, trade)| trade.number == number) {
+            trade.price = short(price);
+        }
+        controls.prints.amend(number, price);
+        let own = self.0.iter().filter(|(of, _)| of == id).map(|(_, trade)| *trade);
+        let standing = own.filter(|it| it.price != 0 && it.number.0 >= controls.final_before);
+        let newest = [false, true].map(|closes| {
+            standing.clone().filter(|it| it.may_close == closes).max_by_key(|it| it.number)
+        });
+        newest.into_iter().flatten().for_each(|trade| controls.prints.recall(trade));
     }
 }

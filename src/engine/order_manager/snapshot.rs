@@ -178,7 +178,7 @@ impl OrderManager {
             out.put(&self.short_limits.all().collect::<Vec<_>>());
         }
         if out.format() >= 11 {
-            out.put(replay_account);
+            out.put(&(replay_account, &busts.recalled));
         }
     }
 
@@ -247,6 +247,7 @@ impl OrderManager {
         }
         if input.format() >= 11 {
             self.replay_account = input.take()?;
+            consistent(self.busts.recalled.restore(input.take()?), "a price is out of range")?;
         }
         Ok(())
     }

@@ -27,7 +27,8 @@
 //!   suspended it.
 //! - Listings, since format 9: the tick tables; the listing rules, reference price of the day and
 //!   long name of each instrument.
-//! - Since format 11: the instruments that reopen by auction, and the account of a replay.
+//! - Since format 11: the instruments that reopen by auction, the account of a replay, and the
+//!   earlier trades that busts have named.
 //! - Events: the end of the event log; number and position of the last event of each port's and
 //!   firm's stream; the number of the feed's last message.
 //! - Timers: calendar, phases, grace periods of ports.

@@ -7,7 +7,7 @@ use super::{Busts, NO_PRINT};
 
 impl Busts {
     pub(in crate::order_manager) fn write(&self, out: &mut SnapshotWriter<'_>) {
-        let Self { changed, by_match: _, max: _, day_start } = self;
+        let Self { changed, by_match: _, recalled: _, max: _, day_start } = self;
         let mut changed = changed.clone();
         changed.sort_unstable();
         out.put(&changed);

@@ -31,6 +31,11 @@ impl EarlierTrades {
             LogEvent::InstrumentDefined(e) if e.symbol == trade.symbol => {
                 (self.instrument, self.round_lot) = (e.header.instrument, e.rules().round_lot);
             }
+            LogEvent::CrossTraded(e)
+                if e.header.instrument == self.instrument && sequence > trade.match_number.0 =>
+            {
+                self.crossed.get_or_insert(e.shares);
+            }
             LogEvent::TradeBusted(e) => drop(self.amended.insert(e.terms.match_number, Price(0))),
             LogEvent::TradeCorrected(e) => {
                 self.amended.insert(e.terms.match_number, e.terms.price);
