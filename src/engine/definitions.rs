@@ -50,8 +50,8 @@ impl Engine {
         asker: Asker,
         out: &mut dyn Outlet,
     ) -> Result<(), Refusal> {
-        let raised = self.manager.raise_firm(define, self.day.is_some());
-        let id = raised.unwrap_or_else(|| self.manager.define_firm(define))?;
+        let raised = if self.day.is_none() { self.manager.raise_firm(define) } else { None };
+        let id = raised.map_or_else(|| self.manager.define_firm(define), Ok)?;
         let firm = self.manager.firms.get(id.0.into()).expect("just defined");
         self.emit(Route::port(asker.port), &firm_defined(firm, asker.request), out);
         if self.day.is_some() {

@@ -31,8 +31,7 @@ impl Engine {
         let cut =
             self.withdraw(handle, Quantity(self.books.order(handle).open.0 - order.quantity.0));
         let waits = self.ticket(handle).is_some_and(|ticket| ticket.trigger.is_some());
-        let price = self.ticket(handle).map_or(order.price, |ticket| ticket.price);
-        let terms = (price, original.executed, Quantity::ZERO);
+        let terms = (order.price, original.executed, Quantity::ZERO);
         let event = replaced(replace, (&original, OrderRef::NONE), &order, terms, Arrival::Rests)
             .with_self_match(replace.self_match())
             .with_conditions(conditions, waits)

@@ -148,26 +148,20 @@ impl OrderManager {
         Ok((id, Effects { balances, limits, short_limits }))
     }
 
-    /// Raises the open orders of a firm between two days; `None` if the definition is no raise.
-    pub(crate) fn raise_firm(
-        &mut self,
-        define: &FirmDefine,
-        day_is_open: bool,
-    ) -> Option<Result<FirmId, Refusal>> {
+    /// Raises the open orders of a firm between two days; `None` if the definition is no raise
+    /// within the capacity.
+    pub(crate) fn raise_firm(&mut self, define: &FirmDefine) -> Option<FirmId> {
         let id = self.firm(define.code).filter(|_| self.rules.firm_limits_rise())?;
         let (left, firm) = (self.orders_left(), self.firms.get_mut(id.0.into())?);
         let more = define.open_orders_max.saturating_sub(firm.open_orders_max);
-        if more == 0 || define.self_match_key != firm.self_match_key.byte() {
+        if !(1..=left).contains(&more) || define.self_match_key != firm.self_match_key.byte() {
             return None;
-        }
-        if day_is_open || more > left {
-            return Some(Err(if day_is_open { Refusal::Day } else { Refusal::Capacity }));
         }
         firm.open_orders_max += more;
         firm.find_room();
         // Their windows have the old size, and the next day forgets them anyway.
         self.client_order_ids.start_day();
-        Some(Ok(id))
+        Some(id)
     }
 
     /// Replaces the secret of a port.

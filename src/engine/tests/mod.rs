@@ -35,6 +35,8 @@ mod listing;
 mod log;
 mod naive;
 mod oracle;
+#[cfg(test)]
+mod outcomes;
 mod phases;
 mod registry;
 mod render;

@@ -3,6 +3,7 @@
 
 mod flow;
 mod step;
+mod wishes;
 pub(super) mod year;
 
 use proptest::prelude::*;

@@ -177,9 +177,9 @@ impl Naive {
     pub(super) fn shrink(&mut self, at: usize, ticket: &Ticket) -> Vec<String> {
         let order = self.orders.remove(at);
         self.last_number[ticket.login] = ticket.number;
-        let (asked, ticket) = (ticket.price, &Ticket { price: order.ticket.price, ..*ticket });
+        let asked = ticket.price;
         self.orders.push(Order {
-            ticket: Ticket { cross: order.ticket.cross, ..*ticket },
+            ticket: Ticket { cross: order.ticket.cross, price: order.ticket.price, ..*ticket },
             part: 1,
             asked,
             limit: if asked == MARKET { order.limit } else { asked },

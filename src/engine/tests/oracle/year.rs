@@ -12,6 +12,7 @@ use super::super::world::{OPENING, SEED, World};
 use super::super::{invariants, script};
 use super::flow::{one_lot, price_of};
 use super::step::answer;
+use super::wishes::Customers;
 use super::{Step, line, steps};
 use crate::{Engine, FrameList};
 
@@ -20,9 +21,15 @@ const SESSIONS: [(u64, u64); 2] = [(540, 720), (780, 962)];
 const SCHEDULE: [(u64, &str); 4] =
     [(560, "opening"), (570, "continuous"), (930, "closing"), (960, "closed")];
 
+/// The most steps of an ordinary session.
+const STEPS: usize = 40;
+
 struct Year {
     world: World,
     naive: Naive,
+    customers: Customers,
+    /// The most steps of every twentieth date's sessions.
+    busy_steps: usize,
     random: TestRunner,
     /// The session's lines, each with its events.
     story: Vec<String>,
@@ -50,6 +57,16 @@ fn the_oracle_agrees_with_every_event_of_a_year() {
         Ok(())
     };
     TestRunner::new(config).run(&any::<u64>(), years).unwrap();
+}
+
+#[cfg(test)]
+mod long {
+    #[test]
+    fn the_oracle_and_the_customers_agree_with_sessions_of_thousands_of_steps() {
+        for has_listing_rules in [false, true] {
+            super::Year { busy_steps: 4_000, ..super::Year::new(5, has_listing_rules) }.live();
+        }
+    }
 }
 
 fn minutes(count: u64) -> Nanos {
@@ -82,8 +99,12 @@ impl Year {
             "triggered",
             "carried",
         ];
+        let mut customers = Customers::default();
+        customers.check(&world);
         Self {
             world,
+            customers,
+            busy_steps: STEPS,
             naive,
             random,
             story: Vec::new(),
@@ -116,7 +137,11 @@ impl Year {
                     self.world.now = self.world.now.max(start);
                     self.start(date.number(), generation, midnight);
                     self.administer(day, generation);
-                    self.trade_until(end);
+                    let steps = if day % 28 == 1 { self.busy_steps } else { STEPS };
+                    for parts_left in (1..=steps / STEPS).rev() {
+                        let part = Nanos(end.since(self.world.now).0 / parts_left as u64);
+                        self.trade_until(self.world.now.after(part), steps / STEPS);
+                    }
                     if generation == 1 && day.is_multiple_of(2) {
                         self.run_into_a_stop();
                     }
@@ -202,9 +227,10 @@ impl Year {
         }
     }
 
-    fn trade_until(&mut self, end: Nanos) {
+    /// Long waits are rarer in a session of many `parts`.
+    fn trade_until(&mut self, end: Nanos, parts: usize) {
         let (last, mut lifts) = (self.naive.last_price, Vec::new());
-        for mut step in self.draw(steps(40)) {
+        for mut step in self.draw(steps(STEPS)) {
             match &mut step {
                 // Orders follow the splits. The second listing has none, and far prices.
                 Step::Enter(it)
@@ -227,12 +253,12 @@ impl Year {
                 _ => {}
             }
             self.step(&step);
-            match self.draw((0..60, 0..12_u32)) {
+            match self.draw((0..60 * parts, 0..12_u32)) {
                 (0, length) => self.outage(minutes(1 << length)),
                 (1..12, tens) => self.step(&Step::Wait { seconds: 240 * u64::from(tens) }),
                 _ => {}
             }
-            if self.world.now >= end {
+            if self.world.now >= end && parts == 1 {
                 break;
             }
         }
@@ -288,6 +314,7 @@ impl Year {
     fn run(&mut self, line: &str) -> Vec<String> {
         let said = script::run(&mut self.world, line);
         self.story.push(format!("{line}\n    {}", said.join("\n    ")));
+        self.customers.check(&self.world);
         self.missing.retain(|part| !said.iter().any(|event| event.contains(part)));
         let said = said.iter().take_while(|it| !it.starts_with("system EndOfSystem"));
         let said = said.filter(|it| !it.starts_with("second"));
