@@ -59,6 +59,11 @@ FEATURES = [
     "createMarketOrder",
     "createOrder",
     "createPostOnlyOrder",
+    "createStopLimitOrder",
+    "createStopLossOrder",
+    "createStopMarketOrder",
+    "createStopOrder",
+    "createTriggerOrder",
     "editOrder",
     "fetchBalance",
     "fetchMarkets",
@@ -353,7 +358,7 @@ class Rialto(Exchange):
         self.take_stop_price(symbol, terms)
         if amount is not None:
             terms.setdefault("quantity", self.amount_to_precision(symbol, amount))
-        if price is not None:
+        if price is not None and old["type"] != "market":
             terms.setdefault("price", self.price_to_precision(symbol, price))
         return self.parse_order(self.ask_signed("PUT", path, terms))
 

@@ -24,7 +24,7 @@ _CANCEL = struct.Struct(">cII")
 _MARKET = 0x7FFFFFFF
 _TIMES_IN_FORCE = {"day": b"0", "gtc": b"1", "ioc": b"3"}
 _SYMBOL = re.compile("[!-~][ -~]{0,7}")
-_POST_ONLY, _KEEP_ORIGINAL, _KEEP_PLACE = 12, 0x84, 0x86
+_POST_ONLY, _KEEP_ORIGINAL, _KEEP_PLACE, _STOP_PRICE = 12, 0x84, 0x86, 0x87
 
 
 class Timer(NamedTuple):
@@ -134,7 +134,10 @@ class Venue:
         if not _SYMBOL.fullmatch(symbol):
             raise ValueError(f"a symbol has 1 to 8 ASCII characters, not {symbol!r}")
         options = {**(options or {}), **({_POST_ONLY: b"P"} if post_only else {})}
-        lasts = _TIMES_IN_FORCE["ioc" if price is None else time_in_force]
+        is_immediate = price is None and _STOP_PRICE not in options
+        if is_immediate and time_in_force == "gtc":
+            raise ValueError("a market order never rests: gtc needs a price or a stop price")
+        lasts = _TIMES_IN_FORCE["ioc" if is_immediate else time_in_force]
         display, more = b"N" if hidden else b"Y", _appendage(options)
         shares = _whole("shares", shares, 1_000_000)
         terms = side.encode(), shares, symbol.encode().ljust(8), self._to_ouch(symbol, price)

@@ -117,7 +117,7 @@ pub(crate) struct Terms {
     /// The new limit price. Without it the price stays.
     #[schema(example = "25.10", pattern = "^[0-9]+([.][0-9]+)?$")]
     price: Option<String>,
-    /// The new stop price of an order that waits for one.
+    /// The new stop price of a stop order. With another than its own, a triggered order waits again.
     #[schema(pattern = "^[0-9]+([.][0-9]+)?$")]
     stop_price: Option<String>,
     /// The new total quantity, including `executedQuantity`. Without it the open shares stay.
@@ -261,11 +261,8 @@ impl Amendment {
         instrument: &Instrument,
         state: &State,
     ) -> Result<OrderRequest, ApiError> {
-        if self.stop.is_some() && !details.is_waiting {
-            return Err(ApiError::invalid(
-                "INVALID_BODY",
-                "only a waiting stop order takes a stopPrice",
-            ));
+        if self.stop.is_some() && details.conditions.stop().is_none() {
+            return Err(ApiError::invalid("INVALID_BODY", "only a stop order takes a stopPrice"));
         }
         let original @ mut terms = OrderTerms::of(order, details);
         (terms.price, terms.quantity) =

@@ -4,7 +4,8 @@
 use foldhash::HashMap;
 use rialto_protocol::types::event::{Accepted, OrderIdentified, Replaced};
 use rialto_protocol::types::{
-    AccountId, CancelReason, Nanos, OrderRef, OrderState, Price, Quantity, Rules,
+    AccountId, CancelReason, ClientOrderId, Conditions, Nanos, OrderRef, OrderState, Price,
+    Quantity, Rules,
 };
 use serde::{Deserialize, Serialize};
 use zerocopy::FromZeros as _;
@@ -66,7 +67,7 @@ impl Ledger {
         let order = self.first_of(named);
         if self.spill.scope == Scope::Account
             && let Some(entry) = self.orders.get(&order)
-            && entry.details.conditions.last_date != 0
+            && entry.details.conditions != Conditions::NONE
         {
             self.carried.traded.insert(named, Traded { order, chain: entry.first });
         }
@@ -120,6 +121,7 @@ impl Ledger {
             (entry.details.is_waiting, entry.hold, entry.latest) =
                 (event.waits(), hold, OrderRef(sequence));
         });
+        self.show_asked_price(first);
         if event.order_state == OrderState::Dead.byte() {
             self.cancel(first, Quantity::ZERO, CancelReason::ImmediateOrCancel.byte());
         }
@@ -143,6 +145,24 @@ impl Ledger {
         if details.is_waiting {
             let (leaves, price) = (Quantity(order.leaves), Price(history.held_price.into()));
             self.reduce(first, leaves, Status::Canceled, |entry| entry.hold.price = Some(price));
+        } else if details.conditions.stop().is_some() {
+            self.show_asked_price(first);
+        }
+    }
+
+    /// A triggered stop order moves with the market and holds its price in the book. Its owner sees
+    /// the limit that was asked for, which a replace then keeps.
+    fn show_asked_price(&mut self, order: OrderRef) {
+        if let Some(Entry { order: it, details, .. }) = self.orders.get(&order).map(Box::as_ref)
+            && self.rules.stops_persist()
+            && details.conditions.stop().is_some()
+            && !details.is_waiting
+            && it.end.is_none()
+        {
+            self.reduce(order, Quantity(it.leaves), Status::Canceled, |entry| {
+                entry.hold.price.get_or_insert(entry.order.price);
+                entry.order.price = entry.details.asked_price;
+            });
         }
     }
 }

@@ -32,7 +32,8 @@ pub struct Past {
 }
 
 /// Orders `o`, in the state of their last continuation `z`, with its own shares and fills only.
-const ORDERS: &str = "SELECT o.order_number, o.time, r.symbol, o.side, z.price, i.price_decimals, \
+const ORDERS: &str = "SELECT o.order_number, o.time, r.symbol, o.side, i.price_decimals, \
+    CASE WHEN c.stop_price > 0 THEN o.price ELSE z.price END AS price, \
     i.tick_size, o.min_quantity, o.time_in_force, z.order_state, r.state, COALESCE((
         SELECT CASE v.action WHEN 'canceled' THEN v.reason ELSE 'Q' END FROM order_events v
         WHERE v.order_number = z.order_number AND v.day BETWEEN z.day AND z.day + 1
