@@ -152,7 +152,7 @@ impl Handler<'_, '_> {
         let (session, reports) = (self.session, &self.state.reports);
         let (id, original) = self.request_ids()?;
         if self.is_resend {
-            if self.is_under_way(id) || self.is_of_previous_day(original) {
+            if self.is_under_way(id) {
                 return Ok(());
             }
             if session.session_state().requests.refusals.contains(id) {

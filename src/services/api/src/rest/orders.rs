@@ -163,6 +163,20 @@ fn find(state: &MarketState, account: AccountId, id: &str) -> Result<ledger::Ord
     })
 }
 
+/// "Not found" would tell a client that an order is gone whose successor has been carried.
+fn replaced_earlier(state: &MarketState, account: AccountId, id: &str) -> Option<ApiError> {
+    let heir = match id.strip_prefix("client:") {
+        Some(id) => state.ledger.heir_by_id(account.0, ClientOrderId::new(id)?),
+        None => state.ledger.heir(OrderRef(parse(id, 0)?)),
+    };
+    let heir = heir.filter(|order| order.account == account)?;
+    Some(not_open(&ledger::Order {
+        end: Some(Status::Replaced),
+        successor: heir.reference,
+        ..heir
+    }))
+}
+
 /// Makes sure that an order which the state lacks does not exist.
 async fn confirm_absence(app: &App, account: AccountId, id: &str) -> Result<(), ApiError> {
     let (is_absent, term) = {
@@ -244,7 +258,7 @@ pub(crate) async fn cancel(
         let state = app.market.read();
         let order = find(&state, account, &id).or_else(|error| {
             app.market.check_live()?;
-            Err(error)
+            Err(replaced_earlier(&state, account, &id).unwrap_or(error))
         })?;
         if order.end.is_some() {
             return canceled(&state, &order);

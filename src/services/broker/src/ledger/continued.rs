@@ -12,6 +12,9 @@ use zerocopy::FromZeros as _;
 
 use super::{Details, Entry, Ledger, Order, Scope, Status};
 
+/// The most replaced orders whose names still lead to a carried one.
+const FORMER_MAX: usize = 8;
+
 /// The past of carried orders, which their events do not repeat.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Carried {
@@ -19,6 +22,12 @@ pub(super) struct Carried {
     predecessors: HashMap<OrderRef, OrderRef>,
     /// The orders that can be carried and have traded on this date, by the reference of the fill.
     pub(super) traded: HashMap<OrderRef, Traded>,
+    /// The last orders that each has replaced in turn, newest first. A client whose line broke may
+    /// know only one of them.
+    former: HashMap<OrderRef, Vec<(OrderRef, ClientOrderId)>>,
+    /// The carried order, by the references and by the ids of `former`.
+    heirs: HashMap<OrderRef, OrderRef>,
+    heirs_by_id: HashMap<(u32, ClientOrderId), OrderRef>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -54,12 +63,50 @@ impl Ledger {
         let predecessor = |order| Some((order, self.details(order)?.predecessor));
         let traded = self.carried.traded.iter().filter(|_| date == self.date);
         let last_of = |chain| *self.chains.get(&chain).unwrap_or(&chain);
-        Carried {
+        let mut carried = Carried {
             predecessors: open.filter(|it| self.is_traced(*it)).filter_map(predecessor).collect(),
             traded: traded
                 .map(|(named, it)| (*named, Traded { chain: last_of(it.chain), ..*it }))
                 .collect(),
+            ..Carried::default()
+        };
+        for order in self.all_open_orders() {
+            let (heir, (owner, _)) = (order.reference, self.spill.scope.id_of(order));
+            for (former, id) in self.former_names(heir) {
+                carried.former.entry(heir).or_default().push((former, id));
+                carried.heirs.insert(former, heir);
+                carried.heirs_by_id.extend((!id.is_none()).then_some(((owner, id), heir)));
+            }
         }
+        carried
+    }
+
+    fn former_names(&self, mut order: OrderRef) -> Vec<(OrderRef, ClientOrderId)> {
+        let original = |of| Some(self.find(of)?.1.predecessor).filter(|it| !it.is_none());
+        let mut names = Vec::new();
+        while names.len() < FORMER_MAX
+            && let Some((it, _)) = original(order).and_then(|it| self.find(it))
+        {
+            order = it.reference;
+            names.push((order, it.client_id));
+        }
+        let earlier = self.carried.former.get(&order).into_iter().flatten();
+        names.extend(earlier.take(FORMER_MAX - names.len()));
+        names
+    }
+
+    /// What has become of an order that an earlier session has replaced by a carried one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn heir(&self, former: OrderRef) -> Option<Order> {
+        self.find_last(*self.carried.heirs.get(&former)?)
+    }
+
+    /// As [`Ledger::heir`], by the arguments of [`Ledger::find_by_id`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn heir_by_id(&self, owner: u32, id: ClientOrderId) -> Option<Order> {
+        self.find_last(*self.carried.heirs_by_id.get(&(owner, id))?)
     }
 
     /// With [`Scope::Port`] the ledger keeps all orders of the date, and needs no note.

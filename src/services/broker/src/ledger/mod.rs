@@ -367,16 +367,17 @@ impl Ledger {
     }
 
     fn begin_day(&mut self, date: u32, sequence: u64, time: Nanos) {
+        let carried = self.carried_into(date);
         // The report of a bust needs the order, which may be of an earlier session of the date.
         if self.spill.scope == Scope::Port && date == self.date {
-            self.day = (sequence, time);
+            (self.day, self.carried) = ((sequence, time), carried);
             return self.firms.clear();
         }
         let (day, changes, totals) = ((sequence, time), vec![Change::Day], self.totals);
         // Responses of the day before that were not taken yet are still owed.
         let (answers, spill) = (self.take_answers(), self.spill.next_day());
         *self = Self {
-            carried: self.carried_into(date),
+            carried,
             day,
             date,
             spill,

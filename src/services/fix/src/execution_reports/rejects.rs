@@ -90,7 +90,9 @@ impl ReportBuilder {
                 return Ok(under_way);
             }
         }
-        Err(UNKNOWN)
+        let heir = self.port(session).and_then(|port| self.ledger.heir_by_id(port.id.0, original));
+        let open = self.ledger.order(heir.ok_or(UNKNOWN)?.reference).filter(|it| it.end.is_none());
+        open.map(Named::Open).ok_or(TOO_LATE)
     }
 
     /// The order that a pending request must name if it is sent now; `None` if it names none.
