@@ -73,6 +73,8 @@ impl App {
     pub(crate) fn accepts_orders(&self) -> bool {
         self.order_entry.as_ref().is_some_and(OrderEntry::is_up)
             && self.market.is_live()
+// At night a session is up only to cancel parked orders.
+&& !{ self.market.read().is_day_over() }
             && self.market.read().term().horizon <= millis(real_time())
     }
 

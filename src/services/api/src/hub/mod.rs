@@ -200,9 +200,14 @@ impl Hub {
                 let snapshot = first_of_day(accounts::snapshot(topic, state));
                 subscription.publish(topic, u64::MAX, vec![snapshot]);
             }
-            // The snapshots lack the trades of earlier sessions.
-            amendments =
-                changes.iter().filter(|it| matches!(it, Change::Amended(_))).copied().collect();
+            // The snapshots lack the trades of earlier sessions, and the orders that have ended.
+            let is_lacking = |change: &&Change| match change {
+                Change::Order(_, order) => {
+                    state.ledger.order(*order).is_some_and(|it| it.end.is_some())
+                }
+                _ => matches!(change, Change::Amended(_)),
+            };
+            amendments = changes.iter().filter(is_lacking).copied().collect();
             changes = &amendments;
         }
         let topics = |number| [Topic::Account(number), Topic::Orders(number), Topic::Fills(number)];
