@@ -322,7 +322,9 @@ impl Market {
     /// commits a tick each second.
     pub(crate) async fn await_commit(&self) -> Result<(), ApiError> {
         let followed = || self.followed.load(Ordering::Acquire);
-        let called = real_time().0.max(followed());
+        // A wall clock that is ahead of log time must not make a live log look stalled.
+        let seen = followed();
+        let called = real_time().0.clamp(seen, seen + 2 * Nanos::SECOND.0);
         let committed = async {
             while followed() <= called {
                 self.check_live()?;
