@@ -55,7 +55,10 @@ SELECT
     s.order_number, s.time, s.firm, s.account, s.symbol, s.side, s.price, s.price_decimals, s.quantity, s.executed,
     CASE WHEN s.successor <> 0 THEN 0 ELSE s.leaves END AS leaves,
     CASE
-        WHEN s.successor <> 0 THEN 'replaced'
+        WHEN s.successor <> 0 THEN COALESCE((
+            SELECT CASE WHEN c.day = s.day THEN 'triggered' ELSE 'carried' END FROM order_conditions c
+            WHERE c.order_number = s.successor AND c.first_order <> c.order_number
+        ), 'replaced')
         -- For EXISTS, PostgreSQL would read all executions into a hash table.
         WHEN (
             SELECT MIN(e.leaves) FROM executions e WHERE e.order_number = s.order_number AND e.day = s.day

@@ -105,7 +105,7 @@ impl Extractor {
         first: Option<OrderRef>,
         origin: Origin<'_>,
     ) -> Result<(), Refused> {
-        if of == Conditions::NONE {
+        if of == Conditions::NONE && first.is_none() {
             return Ok(());
         }
         Ok(self.tables.conditions.push(OrderConditionsRow {

@@ -110,14 +110,16 @@ impl Extractor {
         first: Option<OrderRef>,
         origin: Origin<'_>,
     ) {
-        self.batch.conditions.extend((of != Conditions::NONE).then(|| ConditionsRow {
-            order_number: origin.sequence,
-            day: self.day,
-            first_order: first.map_or(origin.sequence, |first| first.0),
-            stop_price: of.stop,
-            waits: waits.into(),
-            expires: of.expires,
-            last_date: of.last_date,
+        self.batch.conditions.extend((of != Conditions::NONE || first.is_some()).then(|| {
+            ConditionsRow {
+                order_number: origin.sequence,
+                day: self.day,
+                first_order: first.map_or(origin.sequence, |first| first.0),
+                stop_price: of.stop,
+                waits: waits.into(),
+                expires: of.expires,
+                last_date: of.last_date,
+            }
         }));
     }
 

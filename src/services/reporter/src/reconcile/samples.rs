@@ -24,7 +24,13 @@ impl Samples {
             if order.order_state.0 == OrderState::Dead.byte() {
                 self.dead.get_or_insert(order.order_number);
             }
-            if order.replaces.0 != 0 {
+            let has_conditions = || {
+                batch
+                    .conditions
+                    .binary_search_by_key(&order.order_number, |it| it.order_number)
+                    .is_ok()
+            };
+            if order.replaces.0 != 0 && !has_conditions() {
                 self.replaced.get_or_insert(order.replaces.0);
             }
         }

@@ -35,13 +35,15 @@ const EVENTS: &str = "SELECT o.order_number AS sequence, o.order_number, 'entere
                 SELECT 0 FROM orders WHERE replaces = o.order_number AND replaces <> 0 AND day = $5
             ) l
         ), o.quantity) AS leaves, 0 AS replaces, 0 AS first_order, 0 AS lasts
-    FROM order_conditions c JOIN orders o ON o.order_number = c.order_number AND o.day = $5
-    WHERE c.order_number > (SELECT start_sequence FROM days WHERE day = $5)
-        AND c.order_number <= $2 AND c.last_date <> 0 AND o.order_state <> 'D'
+    FROM orders o LEFT JOIN order_conditions c ON c.order_number = o.order_number
+    WHERE o.day = $5 AND o.order_number > (SELECT start_sequence FROM days WHERE day = $5)
+        AND o.order_number <= $2 AND o.order_state <> 'D'
+        AND (c.last_date <> 0 OR c.expires <> 0 OR o.cross_type = 'C')
     UNION ALL
     SELECT o.order_number, o.order_number, 'entered', o.quantity,
         CASE WHEN o.order_state = 'D' THEN 0 ELSE o.quantity END, o.replaces,
-        COALESCE(c.first_order, o.order_number), CASE WHEN c.last_date >= $4 THEN 1 ELSE 0 END
+        COALESCE(c.first_order, o.order_number),
+        CASE WHEN c.last_date >= $4 OR c.expires <> 0 OR o.cross_type = 'C' THEN 1 ELSE 0 END
     FROM orders o LEFT JOIN order_conditions c ON c.order_number = o.order_number
     WHERE o.day = $1 AND o.order_number > $2 AND o.order_number <= $3
     UNION ALL
