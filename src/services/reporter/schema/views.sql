@@ -248,6 +248,12 @@ UNION ALL
 SELECT t.account, t.instrument, t.sequence, t.time, t.kind, t.currency, 0, 0, t.amount, 0, t.day
 FROM transfers t WHERE t.currency <> 0 AND t.instrument <> 0;
 
+CREATE VIEW splits AS
+SELECT
+    a.sequence, a.day, a.instrument, CAST(a.details ->> 'new_shares' AS INTEGER) AS new_shares,
+    CAST(a.details ->> 'old_shares' AS INTEGER) AS old_shares
+FROM audit_trail a WHERE a.action = 'SharesSplit';
+
 -- Every change of an account's cash or shares, except fees that it received, which are only in its balances.
 CREATE VIEW movements AS
 SELECT

@@ -91,7 +91,9 @@ fn apply(lots: &mut Lots, row: &Record<'_>) -> Vec<Gain> {
         "split" => lots.split(time, row.integer("balance"), realised),
         "dividend" | "fraction" => {
             let proceeds = row.integer("notional");
-            gains.push(Gain { bought: time, sold: time, shares: 0, cost: Some(0), proceeds });
+            let ratio = ["new_shares", "old_shares"].map(|column| row.integer(column));
+            let income = Gain { bought: time, sold: time, shares: 0, cost: Some(0), proceeds };
+            gains.push(lots.sell_fraction(time, ratio, proceeds).unwrap_or(income));
         }
         "trade" => {
             let (notional, fee) = (row.integer("notional"), row.integer("fee"));
@@ -103,7 +105,8 @@ fn apply(lots: &mut Lots, row: &Record<'_>) -> Vec<Gain> {
     gains
 }
 
-/// The movements of shares up to a day, sorted by account, instrument and event.
+/// The movements of shares up to a day, sorted by account, instrument and event. The cash for a
+/// fraction comes before its split, and has the ratio.
 fn movements(filter: &Filter, last_day: i64) -> Statement {
     let mut parameters = vec![Value::Integer(last_day)];
     let mut conditions = String::new();
@@ -118,11 +121,15 @@ fn movements(filter: &Filter, last_day: i64) -> Statement {
     }
     let text = format!(
         "SELECT m.account, m.instrument, COALESCE(s.symbol, i.symbol) AS symbol, m.time, m.kind, \
-         m.amount, m.balance, m.notional, m.fee, m.day, c.code AS currency, c.cash_decimals \
+         m.amount, m.balance, m.notional, m.fee, m.day, c.code AS currency, c.cash_decimals, \
+         COALESCE(a.new_shares, 0) AS new_shares, COALESCE(a.old_shares, 0) AS old_shares \
          FROM share_movements m JOIN instruments i ON i.instrument = m.instrument \
          JOIN currencies c ON c.currency = i.currency \
          LEFT JOIN symbols s ON s.instrument = m.instrument AND s.day = m.day \
-         WHERE m.day <= $1{conditions} ORDER BY m.account, m.instrument, m.sequence"
+         LEFT JOIN splits a ON a.day = m.day AND a.sequence = CASE WHEN m.kind = 'fraction' THEN \
+         (SELECT MAX(l.sequence) FROM splits l WHERE l.day = m.day AND l.sequence < m.sequence) \
+         END WHERE m.day <= $1{conditions} \
+         ORDER BY m.account, m.instrument, COALESCE(a.sequence, m.sequence)"
     );
     Statement { text, parameters }
 }

@@ -71,13 +71,36 @@ impl Lots {
         }
     }
 
+    /// Sells the fraction that a split of `new` for `old` is about to drop, for `cash`. Each lot
+    /// gives its part of the cost. `None` if the cash is for no fraction of these lots.
+    pub(crate) fn sell_fraction(
+        &mut self,
+        time: i64,
+        [new, old]: [i64; 2],
+        cash: i64,
+    ) -> Option<Gain> {
+        let all = i128::from(self.totals()[0]) * i128::from(new);
+        let fraction =
+            all.checked_rem(old.into()).filter(|it| it.signum() == cash.signum().into())?;
+        let mut taken = Some(0);
+        for lot in &mut self.open {
+            let own = lot.cash.map(|cash| part(cash, fraction, all));
+            lot.cash = lot.cash.zip(own).map(|(cash, own)| cash - own);
+            taken = taken.zip(own).map(|(taken, own)| taken + own);
+        }
+        self.open.retain(|_| fraction != all);
+        let (cost, proceeds) = if cash > 0 { (taken, cash) } else { (Some(-cash), taken?) };
+        Some(Gain { bought: time, sold: time, shares: 0, cost, proceeds })
+    }
+
     /// Records a split after which the position is `balance`. Each lot changes in proportion, and
     /// the sum of their costs stays. Fractions of neighbouring lots make up a share together, which
     /// has the time of the newest of them. If no share remains, the lots are closed for nothing.
     pub(crate) fn split(&mut self, time: i64, balance: i64, see: impl FnMut(Gain)) {
         let before: i64 = self.open.iter().map(|lot| lot.shares).sum();
-        if before == 0 || balance == 0 {
-            return self.change(time, -before, Some(0), see);
+        if before.signum() != balance.signum() || balance == 0 {
+            // Only the issuer, who takes the fractions, can gain a position.
+            return self.change(time, balance - before, (balance == 0).then_some(0), see);
         }
         // An old share has `old` units, and a new share `new` units.
         let (old, new) = (i128::from(balance.abs()), i128::from(before.abs()));
@@ -207,6 +230,18 @@ mod tests {
         let mut lots = Lots::default();
         trade(&mut lots, 1, 7, 70);
         assert_eq!(split(&mut lots, 2, 0), [(1, 2, 7, Some(70), 0)]);
+    }
+
+    #[test]
+    fn cash_for_a_fraction_is_a_sale_with_its_part_of_the_cost() {
+        for (sign, sold) in [(1, (Some(900), 450)), (-1, (Some(450), 900))] {
+            let mut lots = Lots::default();
+            trade(&mut lots, 1, sign * 190, 1_900);
+            let gain = lots.sell_fraction(2, [1, 100], sign * 450).unwrap();
+            assert_eq!((gain.cost, gain.proceeds), sold);
+            assert_eq!(split(&mut lots, 2, sign), []);
+            assert_eq!(lots.totals(), [sign, sign, sign * 1_000]);
+        }
     }
 
     #[test]
