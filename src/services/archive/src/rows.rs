@@ -393,6 +393,16 @@ table! {
     }
 }
 
+table! {
+    /// The share for which a dividend or a fraction was paid. A day without any has no file.
+    PayoutRow in "payouts" {
+        /// That of its row in `cash_movements`.
+        sequence: i64,
+        /// The instrument.
+        symbol: Text,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -422,6 +432,7 @@ mod tests {
             lines::<PositionMovementRow>(),
             lines::<BalanceRow>(),
             lines::<OrderConditionsRow>(),
+            lines::<PayoutRow>(),
         ];
         let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/operating/archive.md");
         let page = std::fs::read_to_string(page).unwrap();

@@ -6,8 +6,8 @@ use crate::ArchiveError;
 use crate::file::{Cut, TableWriter};
 use crate::manifest::FileEntry;
 use crate::rows::{
-    BalanceRow, CashMovementRow, ExecutionRow, OrderConditionsRow, OrderRow, PositionMovementRow,
-    TradeAmendmentRow, TradeRow,
+    BalanceRow, CashMovementRow, ExecutionRow, OrderConditionsRow, OrderRow, PayoutRow,
+    PositionMovementRow, TradeAmendmentRow, TradeRow,
 };
 
 /// One writer for each table.
@@ -15,6 +15,7 @@ use crate::rows::{
 pub(crate) struct Tables {
     pub(crate) orders: TableWriter<OrderRow>,
     pub(crate) conditions: TableWriter<OrderConditionsRow>,
+    pub(crate) payouts: TableWriter<PayoutRow>,
     pub(crate) executions: TableWriter<ExecutionRow>,
     pub(crate) trades: TableWriter<TradeRow>,
     pub(crate) trade_amendments: TableWriter<TradeAmendmentRow>,
@@ -29,6 +30,7 @@ impl Tables {
         Self {
             orders: TableWriter::new(directory, cut, done),
             conditions: TableWriter::new(directory, cut, done),
+            payouts: TableWriter::new(directory, cut, done),
             executions: TableWriter::new(directory, cut, done),
             trades: TableWriter::new(directory, cut, done),
             trade_amendments: TableWriter::new(directory, cut, done),
@@ -52,6 +54,7 @@ impl Tables {
             self.position_movements.finish()?,
             self.balances.finish()?,
             self.conditions.finish_if_used()?,
+            self.payouts.finish_if_used()?,
         ];
         Ok(files.concat())
     }

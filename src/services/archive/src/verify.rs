@@ -9,8 +9,8 @@ use std::thread::{self, ScopedJoinHandle};
 
 use crate::file::read;
 use crate::rows::{
-    BalanceRow, CashMovementRow, ExecutionRow, OrderConditionsRow, OrderRow, PositionMovementRow,
-    TradeAmendmentRow, TradeRow,
+    BalanceRow, CashMovementRow, ExecutionRow, OrderConditionsRow, OrderRow, PayoutRow,
+    PositionMovementRow, TradeAmendmentRow, TradeRow,
 };
 use crate::table::{Field as _, Row};
 use crate::{ArchiveError, LogPart, MANIFEST, Manifest, copy};
@@ -102,6 +102,10 @@ fn verify_trades(directory: &Path, manifest: &Manifest) -> Result<(), ArchiveErr
     let mut last = 0;
     read_rows(directory, manifest, |row: OrderConditionsRow| {
         in_order(directory, OrderConditionsRow::TABLE, &mut last, row.order)
+    })?;
+    let mut last = 0;
+    read_rows(directory, manifest, |row: PayoutRow| {
+        in_order(directory, PayoutRow::TABLE, &mut last, row.sequence)
     })?;
     read_rows(directory, manifest, |row: CashMovementRow| {
         sums.add(row.account, "C", row.currency.as_str(), row.amount, row.balance);

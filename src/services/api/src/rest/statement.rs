@@ -71,6 +71,9 @@ pub(crate) struct Movement {
     /// The running balance.
     #[schema(example = "7500.00")]
     balance: String,
+    /// The share for which a dividend or a fraction was paid.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    symbol: Option<String>,
     /// The trade id, if a trade caused the movement.
     execution_id: Option<String>,
 }
@@ -159,6 +162,7 @@ fn movement(row: &Record<'_>) -> Movement {
         kind: row.text("movement").to_owned(),
         amount: amount("amount"),
         balance: amount("balance"),
+        symbol: Some(row.text("symbol").to_owned()).filter(|it| !it.is_empty()),
         execution_id: (trade != 0).then(|| trade.to_string()),
     }
 }

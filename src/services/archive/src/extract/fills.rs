@@ -7,7 +7,7 @@ use rialto_protocol::types::{AssetKind, CurrencyId, InstrumentId};
 
 use super::{Extractor, Origin, Refused, moment, signed};
 use crate::names::Named;
-use crate::rows::{CashMovementRow, ExecutionRow, PositionMovementRow, TradeRow};
+use crate::rows::{CashMovementRow, ExecutionRow, PayoutRow, PositionMovementRow, TradeRow};
 use crate::table::Text;
 
 impl Extractor {
@@ -122,6 +122,11 @@ impl Extractor {
         match AssetKind::from_byte(event.asset_kind) {
             Some(AssetKind::Cash) => {
                 self.ledger.state(account, Asset::Cash(currency), change, balance)?;
+                if event.paid_by().is_some() {
+                    let PositionMovementRow { sequence, symbol, .. } =
+                        self.position_row(event.header.instrument, origin)?;
+                    self.tables.payouts.push(PayoutRow { sequence, symbol })?;
+                }
                 Ok(self.tables.cash_movements.push(CashMovementRow {
                     kind,
                     account: account.0.into(),

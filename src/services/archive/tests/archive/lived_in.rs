@@ -7,7 +7,7 @@ use std::path::Path;
 use rialto::client::BookBuilder;
 use rialto::types::Conditions;
 use rialto_archive::rows::{
-    BalanceRow, CashMovementRow, OrderConditionsRow, PositionMovementRow, TradeRow,
+    BalanceRow, CashMovementRow, OrderConditionsRow, PayoutRow, PositionMovementRow, TradeRow,
 };
 use rialto_archive::{Cut, verify};
 use rialto_site::history::{Facts, Fill, Order, live, same_rows};
@@ -35,6 +35,11 @@ fn every_table_and_the_feed_agree_with_the_history() {
         filled.extend(files.map(|it| it.name.split_once('-').unwrap().0.to_owned()));
         compare(archive, &mut exchange);
         trades_and_conditions_agree(archive, &facts, day);
+        let mut paid = rows_of::<CashMovementRow>(archive);
+        paid.retain(|it| matches!(it.kind.as_str(), "dividend" | "fraction"));
+        let named =
+            rows_of::<PayoutRow>(archive).into_iter().filter(|it| !it.symbol.as_str().is_empty());
+        assert!(named.map(|it| it.sequence).eq(paid.iter().map(|it| it.sequence)));
         balances_agree(archive, &facts, day);
         assert_eq!(closing(archive), of_engine[&day]);
 
@@ -51,7 +56,7 @@ fn every_table_and_the_feed_agree_with_the_history() {
         assert_eq!((messages, books.anomalies(), books.orders()), (session.feed_messages, 0, 0));
     }
     let compared = "balances cash_movements commands events executions order_conditions orders \
-                    position_movements trade_amendments trades";
+                    payouts position_movements trade_amendments trades";
     assert_eq!(Vec::from_iter(filled).join(" "), compared, "compare a new table here");
     // A table without rows may have no file.
     let declared = include_str!("../../src/rows.rs").split("Row in \"").skip(1);

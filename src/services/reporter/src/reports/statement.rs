@@ -85,20 +85,30 @@ impl Reports {
             "amount",
             "balance",
             "match_number",
+            "symbol",
             "cash_decimals",
         ]);
         let mut writer = Writer { columns: &columns, see, lines: lines.into_iter(), current: None };
         // The reporter may have stored more events since the balances were read.
         parameters.extend([events.0, events.1.min(reached)].map(Value::Integer));
         let text = "SELECT m.day, m.currency, m.instrument, m.time, m.kind, m.amount, \
-                    m.match_number FROM movements m WHERE m.account = $1 AND m.day BETWEEN $2 AND \
+                    m.match_number, COALESCE(CASE WHEN m.kind IN ('dividend', 'fraction') THEN ( \
+                    SELECT n.symbol FROM transfers t JOIN symbols n ON n.day = t.day AND \
+                    n.instrument = t.instrument WHERE t.sequence = m.sequence AND t.day = m.day) \
+                    END, '') AS symbol \
+                    FROM movements m WHERE m.account = $1 AND m.day BETWEEN $2 AND \
                     $3 AND m.sequence BETWEEN $4 AND $5 \
                     ORDER BY m.day, m.currency DESC, m.instrument, m.sequence, \
                     CASE WHEN m.kind = 'fee' THEN 1 ELSE 0 END, m.amount";
         self.run(&Statement { text: text.to_owned(), parameters }, &mut |row| {
             let (time, match_number) = (row.integer("time"), row.integer("match_number"));
             writer.go_to(KEY.map(|column| row.integer(column)), time)?;
-            writer.movement(time, row.text("kind"), row.integer("amount"), match_number)
+            writer.movement(
+                time,
+                row.text("kind"),
+                row.integer("amount"),
+                (match_number, row.text("symbol")),
+            )
         })?;
         while writer.next_line()? {}
         Ok(columns)
@@ -127,9 +137,9 @@ impl Writer<'_, '_> {
         if let Some((line, balance)) = &self.current {
             let (end_time, received) = (line.end_time, line.closing - balance);
             if received != 0 {
-                self.movement(end_time, "fees received", received, 0)?;
+                self.movement(end_time, "fees received", received, (0, ""))?;
             }
-            self.movement(end_time, "closing", 0, 0)?;
+            self.movement(end_time, "closing", 0, (0, ""))?;
         }
         self.current = self.lines.next().map(|line| {
             let opening = line.opening;
@@ -137,7 +147,7 @@ impl Writer<'_, '_> {
         });
         let Some((line, _)) = &self.current else { return Ok(false) };
         let start_time = line.start_time;
-        self.movement(start_time, "opening", 0, 0)?;
+        self.movement(start_time, "opening", 0, (0, ""))?;
         Ok(true)
     }
 
@@ -146,7 +156,7 @@ impl Writer<'_, '_> {
         time: i64,
         what: &str,
         amount: i64,
-        match_number: i64,
+        (match_number, symbol): (i64, &str),
     ) -> Result<(), ReportError> {
         let Some((line, balance)) = &mut self.current else { return Ok(()) };
         *balance += amount;
@@ -158,6 +168,7 @@ impl Writer<'_, '_> {
             amount.into(),
             (*balance).into(),
             match_number.into(),
+            symbol.into(),
             line.decimals.into(),
         ];
         (self.see)(&self.columns.record(&values))
