@@ -5,7 +5,7 @@
 
 use rialto_protocol::types::command::{NewOrder, Replace};
 use rialto_protocol::types::{
-    CancelReason, Nanos, OrderHandle, Price, Quantity, RejectReason, TimeInForce,
+    CancelReason, Nanos, OrderHandle, Phase, Price, Quantity, RejectReason, TimeInForce,
 };
 
 use super::Ticket;
@@ -63,10 +63,15 @@ impl Engine {
         }
     }
 
-    /// When the timer of an order with this ticket fires.
+    /// When the timer of an order with this ticket fires. All move at whole seconds, the oldest
+    /// first, and so keep their order.
     pub(super) fn due(&self, ticket: &Ticket) -> Nanos {
         let follows = self.manager.rules.stops_persist() && ticket.may_follow();
-        ticket.deadline.min(if follows { self.now.after(Nanos::SECOND) } else { Nanos::MAX })
+        ticket.deadline.min(if follows {
+            Nanos::from_secs(self.now.second() + 1)
+        } else {
+            Nanos::MAX
+        })
     }
 
     /// An order expires, or follows the market.
@@ -112,20 +117,23 @@ impl Engine {
         // At its far limit it would give its shares or its cash to whoever comes next.
         if ticket.asked_price() == Price::MARKET && !ticket.is_immediate() {
             let last = tighter(side, instrument.trading.last_price, price);
-            price = self.price_to_fill(row, open, price).unwrap_or(last);
+            let (is_continuous, corridor) =
+                (instrument.trading.phase == Phase::Continuous, self.pausing_band(row.instrument));
+            let fills_now = |it: &Price| {
+                is_continuous && corridor.is_none_or(|(low, high)| (low..=high).contains(it))
+            };
+            // In an auction they all take the same price, so the earliest is served first.
+            let needed = self.price_to_fill(row, open.0.into(), price).filter(fills_now);
+            price = needed.or_else(|| self.price_to_fill(row, u64::MAX, price)).unwrap_or(last);
         }
         instrument.allowed_limit(price, row.side.is_buy(), self.manager.rules)
     }
 
     /// The price up to which the other side has so many shares, or else its worst within `limit`.
-    fn price_to_fill(&self, row: &OpenOrder, open: Quantity, limit: Price) -> Option<Price> {
+    fn price_to_fill(&self, row: &OpenOrder, mut wanted: u64, limit: Price) -> Option<Price> {
         let side = BookSide::from(row.side);
-        let levels = |side| self.books.levels(row.instrument, side).take(FILLS_MAX);
-        // In an auction, the orders that cross the book already want the same shares.
-        let rivals =
-            levels(side).take_while(|it| self.books.crosses(row.instrument, side, it.price));
-        let mut wanted = rivals.map(|it| it.quantity).sum::<u64>() + u64::from(open.0);
-        let needed = levels(side.opposite()).take_while(|level| {
+        let levels = self.books.levels(row.instrument, side.opposite()).take(FILLS_MAX);
+        let needed = levels.take_while(|level| {
             let left = wanted.saturating_sub(level.quantity);
             std::mem::replace(&mut wanted, left) > 0
                 && tighter(side, level.price, limit) == level.price

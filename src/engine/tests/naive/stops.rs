@@ -10,7 +10,7 @@ impl Order {
         let Ticket { wishes, price, .. } = self.ticket;
         let moves =
             wishes.stop != 0 && !self.is_aside() && price != self.limit && !wishes.post_only;
-        Self { moves: moves.then(|| now.after(Nanos::SECOND)), ..self }
+        Self { moves: moves.then(|| Nanos::from_secs(now.second() + 1)), ..self }
     }
 
     /// Whether it would trade at `price` with this limit.
@@ -35,16 +35,18 @@ impl Naive {
         let (Ticket { listing, immediate, .. }, buys) = (order.ticket, order.ticket.side == "buy");
         let mut price = order.limit;
         if order.asked == MARKET && !immediate {
-            let [own, others] = [buys, !buys].map(|buys| self.in_turn(listing, buys, "N"));
-            let crosses = |limit| others.iter().any(|it| order.reaches(limit, it.1.ticket.price));
-            let rivals = own.iter().filter(|it| crosses(it.1.ticket.price));
-            let mut wanted = rivals.map(|it| it.1.open).sum::<u32>() + order.open;
-            price = self.last_price[listing];
-            for (_, other) in &others {
-                if wanted > 0 && order.reaches(order.limit, other.ticket.price) {
-                    (price, wanted) = (other.ticket.price, wanted.saturating_sub(other.open));
+            let worst = |mut wanted: u32| {
+                let mut price = self.last_price[listing];
+                for (_, other) in self.in_turn(listing, !buys, "N") {
+                    if wanted > 0 && order.reaches(order.limit, other.ticket.price) {
+                        (price, wanted) = (other.ticket.price, wanted.saturating_sub(other.open));
+                    }
                 }
-            }
+                price
+            };
+            let fills_now = self.trading[listing].phase == "continuous"
+                && self.corridors(listing).iter().all(|it| it.contains(&worst(order.open)));
+            price = worst(if fills_now { order.open } else { u32::MAX });
         }
         let daily = self.daily_limits(listing);
         let price = if buys {
