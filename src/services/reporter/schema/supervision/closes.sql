@@ -1,43 +1,48 @@
--- The accounts of the trades that set a date's close: those of its closing auction, or else its last round lot.
-WITH closing AS (
-    SELECT t.* FROM (
-        SELECT MAX(t.match_number) AS match_number, MAX(t.day) AS day
+-- The accounts of the trades that set a date's close (its closing auction, or else its last round lot), and those that
+-- drove the price there in the twenty minutes before.
+WITH run_up AS (
+    SELECT
+        t.date, t.instrument, t.quantity, t.price, t.aggressor, t.buy_firm, t.buy_account, t.sell_firm, t.sell_account,
+        l.day, l.time, l.price AS close, t.time AS moment,
+        CASE WHEN t.match_number = l.match_number OR t.time = l.time AND t.auction = 'C' THEN t.quantity ELSE 0 END AS closing,
+        FIRST_VALUE(t.prior) OVER w AS old_price, MAX(t.prior) OVER w AS high, MIN(t.prior) OVER w AS low
+    FROM (
+        SELECT MAX(t.match_number) AS match_number
         FROM dated_trades t JOIN instruments i ON i.instrument = t.instrument
         WHERE t.auction = 'C' OR t.quantity >= i.round_lot GROUP BY t.date, t.instrument
     ) g
-    JOIN trades l ON l.match_number = g.match_number AND l.day = g.day
-    JOIN dated_trades t ON t.instrument = l.instrument AND t.time = l.time
-        AND (t.match_number = l.match_number OR t.auction = 'C' AND l.auction = 'C')
+    JOIN dated_trades l ON l.match_number = g.match_number
+    JOIN steps t ON t.date = l.date AND t.instrument = l.instrument AND t.match_number <= l.match_number
+        AND t.time > l.time - 1200000000000
+    WINDOW w AS (PARTITION BY t.date, t.instrument ORDER BY t.match_number)
 ),
--- The price before them is that of an earlier moment, since an order that sweeps the book makes several trades.
-prices AS (
-    SELECT c.*, COALESCE((
-        SELECT t.price FROM dated_trades t
-        WHERE t.instrument = c.instrument AND t.date = c.date AND t.match_number < c.first AND t.time < c.time
-        ORDER BY t.match_number DESC LIMIT 1
-    ), (
-        SELECT NULLIF(p.reference_price, 0) FROM day_prices p WHERE p.instrument = c.instrument AND p.day = c.day
-    ), c.close) AS old_price
-    FROM (
-        SELECT
-            date, instrument, day, time, MIN(match_number) AS first, MAX(price) AS close,
-            CAST(SUM(quantity) AS BIGINT) AS volume
-        FROM closing GROUP BY 1, 2, 3, 4
-    ) c
-)
-SELECT
-    p.*, s.firm, s.account, s.side, s.quantity, s.quantity * 100 / p.volume AS percent,
-    (p.close - p.old_price) * 10000 / p.old_price AS move_bps,
-    CASE
-        WHEN s.quantity * 2 > p.volume AND s.sign * (p.close - p.old_price) * 10000 / p.old_price >= $5 THEN 1 ELSE 0
-    END AS alert
-FROM (
+-- Only a new high or low drives the price, not the bounce between bid and offer. A resting order drives nothing.
+sides AS (
     SELECT
-        date, instrument, buy_firm AS firm, buy_account AS account, 'B' AS side, 1 AS sign,
-        CAST(SUM(quantity) AS BIGINT) AS quantity
-    FROM closing GROUP BY 1, 2, 3, 4
-    UNION ALL
-    SELECT date, instrument, sell_firm, sell_account, 'S', -1, CAST(SUM(quantity) AS BIGINT)
-    FROM closing GROUP BY 1, 2, 3, 4
-) s
-JOIN prices p ON p.date = s.date AND p.instrument = s.instrument
+        r.*, s.side, s.sign, CASE WHEN s.sign = 1 THEN buy_firm ELSE sell_firm END AS firm,
+        CASE WHEN s.sign = 1 THEN buy_account ELSE sell_account END AS account,
+        CASE WHEN aggressor NOT IN (s.side, '') THEN 0 WHEN s.sign = 1 AND price > high THEN price - high
+            WHEN s.sign = -1 AND price < low THEN low - price ELSE 0 END AS step
+    FROM run_up r CROSS JOIN (SELECT 'B' AS side, 1 AS sign UNION ALL SELECT 'S', -1) s
+),
+-- The orders of an auction share its step.
+accounts AS (
+    SELECT
+        date, instrument, day, time, side, sign, firm, account, old_price, close,
+        CAST(SUM(closing) AS BIGINT) AS quantity, SUM(driven) AS driven,
+        CAST(SUM(SUM(closing)) OVER (PARTITION BY date, instrument, side) AS BIGINT) AS volume
+    FROM (
+        SELECT sides.*, CASE WHEN aggressor = ''
+            THEN SUM(step) OVER a * 1.0 * quantity / SUM(quantity) OVER a ELSE step END AS driven
+        FROM sides WINDOW a AS (PARTITION BY instrument, moment, side, aggressor)
+    ) s
+    GROUP BY 1, 2, 3, 4, 5, 6, 7, 8, 9, 10
+)
+SELECT * FROM (
+    SELECT
+        a.*, quantity * 100 / volume AS percent, (close - old_price) * 10000 / old_price AS move_bps,
+        CASE WHEN sign * (close - old_price) * 10000 / old_price >= $5 AND driven * 2 > ABS(close - old_price)
+            THEN 1 ELSE 0 END AS alert
+    FROM accounts a
+) a
+WHERE quantity > 0 OR alert = 1

@@ -38,7 +38,8 @@ impl Supervision {
             Self::SelfTrades => (
                 include_str!("../../schema/supervision/self_trades.sql"),
                 "trades, quantity, percent",
-                50,
+                // Different customers of one firm raise an alert only if a threshold is given.
+                101,
             ),
             Self::OrderRatios => (
                 include_str!("../../schema/supervision/order_ratios.sql"),
@@ -80,10 +81,9 @@ impl Reports {
         let span = self.span(&Filter { from, to: filter.to, ..Filter::default() })?;
         let (days, events) = span.map(|span| (span.days, span.events)).unwrap_or_default();
         let (rows, columns, usual) = report.terms();
+        let trades = include_str!("../../schema/supervision/trades.sql");
         let text = format!(
-            "WITH dated_trades AS NOT MATERIALIZED (\
-                SELECT t.*, d.date FROM standing_trades t JOIN days d ON d.day = t.day \
-                WHERE t.day BETWEEN $1 AND $2 AND t.match_number BETWEEN $3 AND $4) \
+            "WITH {trades} \
              SELECT r.date, n.symbol, f.code AS firm, r.account, {columns}, alert, price_decimals \
              FROM ({rows}) r JOIN firms f ON f.firm = r.firm \
              JOIN instruments i ON i.instrument = r.instrument \

@@ -30,6 +30,7 @@ fn each_report_finds_its_account_in_a_date_of_two_sessions() {
     exchange.buy(BETA, 2, "10 ACME 104000");
     (3..7).for_each(|number| exchange.buy(BETA, number, "1 BOLT 100"));
     exchange.give(&day_end());
+    exchange.wait(1_800);
     // Account 1 presses the close down.
     exchange.start_day();
     exchange.buy(BETA, 1, "1 BOLT 100");
@@ -62,6 +63,57 @@ fn each_report_finds_its_account_in_a_date_of_two_sessions() {
         let one = Filter { account: Some(2), symbol: Some("ACME".into()), ..Filter::default() };
         assert_eq!(show(Supervision::OrderRatios, &one, None, "orders"), "ACME 2 4 0\n");
     });
+}
+
+/// Yesterday's close is 10.00. A trade is the minutes before it, the side on which account 2
+/// takes an order of account 1 or `C` for the closing auction, and the price in cents.
+#[test]
+fn abuses_raise_an_alert_and_innocent_trading_none() {
+    let stories = [
+        ("a lone trade far from the close", "0 B 1400", "2 B", "2 B"),
+        ("a ramp in small steps", "0 B 1000, 33 B 1010, 2 B 1020, 2 B 1030, 40 S 1030", "2 B", ""),
+        ("a run-up to a calm auction", "0 B 1000, 60 B 1010, 1 B 1020, 10 C 1020", "", "2 B"),
+        ("a higher bid that is hit", "0 B 1000, 60 S 1050", "", ""),
+        ("a slow rise", "0 B 1009, 30 B 1018, 30 B 1027, 30 B 1036", "", ""),
+        ("a purchase after news", "0 S 1100, 1 B 1101", "", ""),
+    ];
+    for (name, trades, moves, closes) in stories {
+        let (scratch, mut exchange) = new_exchange();
+        exchange.activate(4);
+        for day in ["0 B 1000", trades] {
+            exchange.start_day();
+            for (number, trade) in (1..).zip(day.split(", ")) {
+                let [minutes, side, cents] = trade.split(' ').collect::<Vec<_>>()[..] else {
+                    panic!("{trade}")
+                };
+                exchange.wait(60 * minutes.parse::<u64>().unwrap());
+                let terms = format!("10 ACME {cents}00");
+                if side == "C" {
+                    exchange.set_phase("ACME", Phase::ClosingAuction);
+                }
+                if side == "S" {
+                    exchange.buy(ALFA, number, &terms);
+                    exchange.sell(BETA, number, &terms);
+                } else {
+                    exchange.sell(ALFA, number, &terms);
+                    exchange.buy(BETA, number, &terms);
+                }
+            }
+            exchange.set_phase("ACME", Phase::Closed);
+            exchange.end_day();
+        }
+        assert_eq!(exchange.trades().len(), 1 + trades.split(',').count(), "{name}");
+        in_both(&scratch, |database| {
+            let alerts = [Supervision::PriceMoves, Supervision::Closes].map(|report| {
+                let mut rows = rows(|see| {
+                    Reports::open(database)?.supervise(report, &Filter::default(), None, see)
+                });
+                rows.retain(|row| row["alert"] == "1");
+                told(&rows, "account side").trim().to_owned()
+            });
+            assert_eq!(alerts, [moves, closes], "{name}");
+        });
+    }
 }
 
 #[test]

@@ -1,0 +1,33 @@
+-- The trades of the report's dates.
+dated_trades AS NOT MATERIALIZED (
+    SELECT
+        t.*, d.date, CASE WHEN t.aggressor = 'B' THEN t.buy_firm ELSE t.sell_firm END AS taker_firm,
+        CASE WHEN t.aggressor = 'B' THEN t.buy_account ELSE t.sell_account END AS taker
+    FROM standing_trades t JOIN days d ON d.day = t.day
+    WHERE t.day BETWEEN $1 AND $2 AND t.match_number BETWEEN $3 AND $4
+),
+-- The price before a date's first trade: its reference price, or else the last trade before it, unless a corporate
+-- action has come in between.
+openings AS MATERIALIZED (
+    SELECT g.date, g.instrument, g.first, COALESCE((
+        SELECT NULLIF(p.reference_price, 0) FROM day_prices p WHERE p.instrument = g.instrument AND p.day = g.day
+    ), (
+        SELECT t.price FROM standing_trades t
+        WHERE t.match_number = (
+            SELECT l.match_number FROM standing_trades l WHERE l.instrument = g.instrument AND l.match_number < g.first
+            ORDER BY l.match_number DESC LIMIT 1
+        ) AND NOT EXISTS (
+            SELECT 1 FROM transfers a
+            WHERE a.sequence BETWEEN t.match_number AND g.first AND a.day BETWEEN t.day AND g.day
+                AND a.instrument = g.instrument AND a.kind <> 'transfer'
+        )
+    ), (SELECT t.price FROM dated_trades t WHERE t.match_number = g.first)) AS price
+    FROM (SELECT date, instrument, MIN(day) AS day, MIN(match_number) AS first FROM dated_trades GROUP BY 1, 2) g
+),
+-- Each trade with the price before it.
+steps AS (
+    SELECT
+        t.*, t.time / 60000000000 AS clock,
+        COALESCE(LAG(t.price) OVER (PARTITION BY t.date, t.instrument ORDER BY t.match_number), o.price) AS prior
+    FROM dated_trades t JOIN openings o ON o.date = t.date AND o.instrument = t.instrument
+)
