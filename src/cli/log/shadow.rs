@@ -6,6 +6,7 @@ use std::os::fd::AsFd as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
@@ -20,12 +21,12 @@ use rialto_runtime::agent::StopFlag;
 use rialto_runtime::log::warn;
 use rialto_runtime::logging::pass_on;
 use rialto_runtime::sys::memory;
-use rialto_runtime::sys::process::{die_with, give_way};
+use rialto_runtime::sys::process::{die_with, give_way, leave_real_time};
 
 use super::{LogError, walk};
 
 /// Arguments of `rialto log replay` for snapshots.
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 pub(super) struct ShadowArgs {
     /// Write a snapshot to this directory, taken after the last whole frame up to --to. Starts from
     /// the newest valid snapshot in the directory, and keeps two.
@@ -65,6 +66,8 @@ pub(super) fn run(directory: &Path, args: &ShadowArgs, to: Option<u64>) -> Resul
         return Ok(());
     }
     let stop = signals::stop()?;
+    // No thread may raise its priority again, so this one starts before that is lowered.
+    let hurry = Hurry::start(args, &stop)?;
     give_way()?;
     if args.spare_memory {
         memory::spare();
@@ -73,7 +76,9 @@ pub(super) fn run(directory: &Path, args: &ShadowArgs, to: Option<u64>) -> Resul
         return Ok(());
     };
     if args.follow && shadow.commands.is_live() {
-        shadow.follow(args, &stop)?;
+        while shadow.follow(args, &stop, |lag| lag > LAG_MAX)? {
+            shadow = hurry.catch_up(shadow)?;
+        }
         if stop.is_set() { Ok(()) } else { shadow.end(directory) }
     } else {
         shadow.go_to(to.unwrap_or(u64::MAX), &stop)
@@ -104,6 +109,33 @@ pub(crate) fn start_shadow(config: &Config) -> Option<StartShadow> {
     (config.snapshots().every_commands > 0).then(|| Box::new(start) as StartShadow)
 }
 
+/// Applies commands at the usual priority. Under lasting load the lowest gets no time, and without
+/// snapshots neither retention nor a quick restart is possible.
+struct Hurry(Sender<Shadow>, Receiver<Result<Shadow, CliError>>);
+
+/// Bytes of the command log by which a shadow engine may lag before it hurries.
+const LAG_MAX: u64 = 256 << 20;
+
+impl Hurry {
+    fn start(args: &ShadowArgs, stop: &StopFlag) -> io::Result<Self> {
+        let ((give, given), (give_back, back)) = (channel::<Shadow>(), channel());
+        let (args, stop) = (args.clone(), stop.clone());
+        thread::Builder::new().name("hurry".to_owned()).spawn(move || {
+            let _stays_if_refused = leave_real_time();
+            for mut shadow in given {
+                let followed = shadow.follow(&args, &stop, |lag| lag < LAG_MAX / 2);
+                let _nobody_waits = give_back.send(followed.map(|_| shadow));
+            }
+        })?;
+        Ok(Self(give, back))
+    }
+
+    fn catch_up(&self, shadow: Shadow) -> Result<Shadow, CliError> {
+        let _fails_below = self.0.send(shadow);
+        self.1.recv().map_err(io::Error::other)?
+    }
+}
+
 struct Shadow {
     engine: Engine,
     commands: Reader,
@@ -111,6 +143,8 @@ struct Shadow {
     end: Position,
     /// The position of the last snapshot.
     taken: Position,
+    /// The command before which the next snapshot is taken.
+    due: u64,
     snapshots: Snapshots,
 }
 
@@ -152,15 +186,24 @@ impl Shadow {
         let venue = (&limits, IndexSeed::new(seed));
         let (engine, commands) = resume_shadow(&snapshots, venue, &commands)?;
         let end = commands.position();
-        Ok(Some(Self { engine, commands, end, taken: end, snapshots }))
+        let due = engine.next_command() + args.every;
+        Ok(Some(Self { engine, commands, due, end, taken: end, snapshots }))
     }
 
     /// Follows the log until told to stop, or until no process writes to it. If a snapshot cannot
-    /// be written, this is logged and the next is taken when it is due.
-    fn follow(&mut self, args: &ShadowArgs, stop: &StopFlag) -> Result<(), CliError> {
+    /// be written, this is logged and the next is taken when it is due. Returns true as soon as it
+    /// `pauses` at its lag in bytes.
+    fn follow(
+        &mut self,
+        args: &ShadowArgs,
+        stop: &StopFlag,
+        pauses: fn(u64) -> bool,
+    ) -> Result<bool, CliError> {
         let mut progress = Some(Progress::new("catching up"));
-        let mut due = self.engine.next_command() + args.every;
         while !stop.is_set() {
+            if pauses(self.commands.committed().0.saturating_sub(self.end.0)) {
+                return Ok(true);
+            }
             if self.apply_next(u64::MAX)? {
                 if let Some(progress) = &mut progress {
                     progress.at(self.end, self.commands.committed());
@@ -172,21 +215,21 @@ impl Shadow {
                 let is_over = !args.wait && self.commands.writer()? != WriterState::Lives;
                 if !self.apply_next(u64::MAX)? {
                     if is_over {
-                        return Ok(());
+                        return Ok(false);
                     }
                     thread::sleep(POLL_INTERVAL);
                     continue;
                 }
             }
-            if self.engine.next_command() >= due {
-                due = self.engine.next_command() + args.every;
+            if self.engine.next_command() >= self.due {
+                self.due = self.engine.next_command() + args.every;
                 match self.take() {
                     Err(CliError::Snapshot(error)) => warn!(%error, "cannot take a snapshot"),
                     taken => taken?,
                 }
             }
         }
-        Ok(())
+        Ok(false)
     }
 
     /// Takes a last snapshot if commands were applied since the previous one, and reports how the

@@ -118,18 +118,28 @@ fn signal(child: &mut Child, signal: libc::c_int) -> io::Result<()> {
 /// An error of the operating system.
 pub fn give_way() -> io::Result<()> {
     const LOWEST: libc::c_int = 19;
-    // SAFETY: the structure consists of integers, for which zero is valid.
-    let usual: libc::sched_param = unsafe { std::mem::zeroed() };
-    // SAFETY: `usual` outlives the call, which only reads it. 0 means the calling thread.
-    if unsafe { libc::sched_setscheduler(0, libc::SCHED_OTHER, &raw const usual) } != 0 {
-        return Err(io::Error::last_os_error());
-    }
+    leave_real_time()?;
     // SAFETY: takes only numbers. On Linux this sets the priority of a thread, and 0 means the
     // calling one.
     match unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, LOWEST) } {
         0 => Ok(()),
         _ => Err(io::Error::last_os_error()),
     }
+}
+
+/// Gives the calling thread the usual scheduling class.
+///
+/// # Errors
+/// An error of the operating system.
+#[doc(hidden)]
+pub fn leave_real_time() -> io::Result<()> {
+    // SAFETY: the structure consists of integers, for which zero is valid.
+    let usual: libc::sched_param = unsafe { std::mem::zeroed() };
+    // SAFETY: `usual` outlives the call, which only reads it. 0 means the calling thread.
+    if unsafe { libc::sched_setscheduler(0, libc::SCHED_OTHER, &raw const usual) } != 0 {
+        return Err(io::Error::last_os_error());
+    }
+    Ok(())
 }
 
 /// Makes all open files close at the next `execve`, except the standard streams.
