@@ -176,10 +176,12 @@ impl World {
         nodes.filter(|node| node.is_serving()).max_by_key(|node| node.term())
     }
 
-    /// Sets the wall clock of a host to a random time ahead of the simulated time.
+    /// Sets the wall clock of a host to a random time ahead of the simulated time, or behind it.
     fn set_clock(&mut self, host: u32) {
         let span = self.rng.millis(0, 5000);
-        self.host_mut(host).ahead = span;
+        let target = self.host_mut(host);
+        (target.ahead, target.behind) =
+            if span.0.is_multiple_of(3) { (Nanos::ZERO, span) } else { (span, Nanos::ZERO) };
     }
 
     pub(super) fn leader(&self) -> Option<u32> {

@@ -17,6 +17,8 @@ const FETCH_KIND: (usize, u8) = (5, 33);
 /// Faults of the network. Rates are in thousandths of the messages.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Network {
+    /// Whether another venue answers at the service address.
+    pub(super) has_other_venue: bool,
     /// Rate of lost direct messages.
     pub(super) loss: u64,
     /// Rate of messages lost on the payload stream, at each receiver.

@@ -88,6 +88,25 @@ fn of_equal_logs_one_recovers_the_quorum() {
     });
 }
 
+#[test]
+fn hosts_that_return_to_a_restored_venue_at_their_address_serve_nobody() {
+    for seed in 1..=SEEDS {
+        let world = &mut World::new(Plan { voters: 3, learners: 0, ..Plan::lags(seed, 0) });
+        world.calm = true;
+        pass(world, 2);
+        (1..=3).for_each(|host| world.stop(host));
+        world.network.has_other_venue = true;
+        (1..=3).for_each(|host| world.start(host));
+        // The other venue's failover leaves the address free for a moment.
+        for second in 0..14 {
+            world.network.has_other_venue = second != 11;
+            pass(world, 1);
+            let mut running = world.hosts.iter().flat_map(|host| &host.process);
+            assert!(running.all(|it| it.replica.served_term() == 0), "seed {seed}, {second} s");
+        }
+    }
+}
+
 /// Whether log time is within seconds of the clock of host 1.
 fn is_on_time(world: &mut World) -> bool {
     let logged = world.serving().unwrap().log().chain().time;

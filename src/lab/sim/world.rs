@@ -274,7 +274,14 @@ impl World {
     /// Runs a duty cycle of a node, sends its messages, and checks the result.
     pub(super) fn cycle(&mut self, host: u32) {
         let now = self.moment(host);
+        let serves = |it: &Host| {
+            it.id.host != host
+                && it.paused_until <= self.now
+                && it.process.as_ref().is_some_and(|it| it.replica.served_term() != 0)
+        };
+        let is_taken = self.network.has_other_venue || self.hosts.iter().any(serves);
         let Some(process) = &mut self.hosts[host as usize - 1].process else { return };
+        process.replica.find_address(is_taken);
         let result = process.replica.cycle(now);
         let mut sent = std::mem::take(&mut process.link.queues().sent);
         if let Some(mtu) = self.network.mtu.filter(|_| !process.link.queues().has_small_packets) {

@@ -37,6 +37,8 @@ pub(crate) struct AddressCheck {
     /// A leader that was paused believes for a moment that it serves, so an outage ends later.
     outage_until: Nanos,
     asked_until: Nanos,
+    /// In the simulator, this holds the share of the thread.
+    simulated: Option<Arc<AtomicBool>>,
 }
 
 impl AddressCheck {
@@ -50,7 +52,26 @@ impl AddressCheck {
         Ok(check)
     }
 
+    /// A check that gets its answers from [`AddressCheck::answer`].
+    pub(super) fn simulated() -> Self {
+        let check = Self::default();
+        Self { simulated: Some(Arc::clone(&check.has_answered)), ..check }
+    }
+
+    /// The result of a simulated connection.
+    pub(super) fn answer(&mut self, is_taken: bool) {
+        match &self.simulated {
+            Some(flag) if is_taken => flag.store(true, Ordering::Relaxed),
+            Some(flag) if Arc::strong_count(flag) > 1 => self.simulated = Some(Arc::default()),
+            _ => {}
+        }
+    }
+
     fn ask(&mut self) -> io::Result<()> {
+        if self.simulated.is_some() {
+            Self { simulated: self.simulated, has_answered: self.has_answered, .. } =
+                Self::simulated();
+        }
         if self.addresses.is_empty() {
             return Ok(());
         }

@@ -27,7 +27,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             role: Role::default(),
             requests: Queue::default(),
             peers: Peers::new(SharedSettings::default(), CounterBlock::none()),
-            address: AddressCheck::default(),
+            address: AddressCheck::simulated(),
             market,
             again: Vec::new(),
             stall_max: Nanos::MAX,
@@ -63,6 +63,11 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     /// Queues an operator's request.
     pub fn request(&self, task: Task) {
         self.parts.requests.put(task);
+    }
+
+    /// Says whether anybody else answers at the service address.
+    pub fn find_address(&mut self, is_taken: bool) {
+        self.parts.address.answer(is_taken);
     }
 
     /// Sets the result of the health checks.
