@@ -168,7 +168,7 @@ fn from_backup(args: &Args, directory: &Path) -> Result<(), Failure> {
     for (name, to) in backup.unplaced(&config) {
         println!("not restored: {name} of the backup, because {to}");
     }
-    tell(&config, &restored.expect("the restore has succeeded"), &start);
+    tell(&config, &restored.expect("the restore has succeeded"), Some(&args.place), &start);
     Ok(())
 }
 
@@ -210,7 +210,12 @@ fn from_log(args: &Args, file: &Path) -> Result<(), Failure> {
     make_tokens(&config)?;
     place.as_ref().map_or(Ok(()), Place::give_away)?;
     let start = place.as_ref().map(Place::next_commands);
-    tell(&config, &restored, &start.unwrap_or(format!("rialto run --config {}", file.display())));
+    tell(
+        &config,
+        &restored,
+        place.as_ref(),
+        &start.unwrap_or(format!("rialto run --config {}", file.display())),
+    );
     Ok(())
 }
 
@@ -232,7 +237,7 @@ fn make_tokens(config: &Config) -> Result<(), Failure> {
     Ok(())
 }
 
-fn tell(config: &Config, restored: &Restored, start: &str) {
+fn tell(config: &Config, restored: &Restored, place: Option<&Place>, start: &str) {
     let time = show_moment(restored.last_command);
     let what = restored.identity.map_or("the exchange".to_owned(), |identity| identity.to_string());
     println!("Restored {what}.\nThe last command is of {time} UTC; everything later is undone.");
@@ -262,7 +267,13 @@ fn tell(config: &Config, restored: &Restored, start: &str) {
             "Then on {address}, empty and with a copy of {}, within 24 hours:",
             file.display()
         );
-        println!("  rialto join {} --token {host}.token", own.address);
+        let directory = place.and_then(|place| place.directory_of(host));
+        let option = directory.map(|it| format!(" --directory {}", it.display()));
+        println!(
+            "  rialto join {} --token {host}.token{}",
+            own.address,
+            option.unwrap_or_default()
+        );
     }
     if peers.count() > 1 {
         match config.venue() {
