@@ -133,7 +133,7 @@ pub(crate) mod long {
         program_of("86137802")
     }
 
-    fn program_of(release: &str) -> PathBuf {
+    pub(crate) fn program_of(release: &str) -> PathBuf {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/program.sh");
         prints(Command::new(script).arg(release)).trim().into()
     }

@@ -9,7 +9,8 @@ tree=$(realpath -m "${CARGO_TARGET_DIR:-target}/released/$RELEASE-program")
 if [[ ! -x $tree/rialto ]]; then
     mkdir -p "$tree/source"
     git archive "$RELEASE" | tar -x -C "$tree/source"
-    (cd "$tree/source" && CARGO_TARGET_DIR=$tree/target cargo build --locked --bin rialto) >&2
+    features=$([[ $RELEASE == 86137802 ]] || echo aeron)
+    (cd "$tree/source" && CARGO_TARGET_DIR=$tree/target cargo build --locked --bin rialto --features "$features") >&2
     mv "$tree/target/debug/rialto" "$tree/rialto"
     rm -rf "$tree/source" "$tree/target"
 fi

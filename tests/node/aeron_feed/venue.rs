@@ -49,3 +49,101 @@ fn every_host_publishes_at_its_own_address_and_no_companion_gets_the_socket() {
     buyer.bids(100, "ACME", "25.00");
     buyer.must_hear(&["executed #1 100 25.00 R"]);
 }
+
+mod long {
+    use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
+
+    use rialto::types::{Date, Nanos, SessionId, Side};
+    use rialto::wire::ouch::{Enter, Options};
+    use rialto_client::{Incoming, SessionClient};
+    use rialto_config::venue::Endpoint;
+    use rialto_site::{SOON, credentials, immediate, order, prints, said};
+
+    use super::*;
+
+    static ANSWERED: AtomicU32 = AtomicU32::new(0);
+    static IS_OVER: AtomicBool = AtomicBool::new(false);
+
+    fn orders(venue: &Venue, port: &str, orders: &[&str]) -> String {
+        let (address, secret) =
+            (venue.public(Endpoint::OrderEntry).to_string(), venue.secret(port));
+        let login = ["client", "--connect", &address, "--user", port, "--secret", &secret];
+        prints(rialto().args(login).args(["--sequence", "1", "--wait-ms", "2000"]).args(orders))
+    }
+
+    /// Sends orders until the session ends. Each must be answered once, in order.
+    fn load(client: &mut SessionClient) -> Option<()> {
+        while !IS_OVER.load(Relaxed) {
+            let numbers = (ANSWERED.load(Relaxed) + 1..).take(32);
+            for number in numbers.clone() {
+                let order = Enter {
+                    user_ref_num: number.into(),
+                    ..immediate(order(Side::Buy, 1, "ACME", "20.00"))
+                };
+                client.enter(&order, &Options::default()).ok()?;
+            }
+            client.flush().ok()?;
+            for number in numbers {
+                let Incoming::Message { message, .. } = client.receive(SOON).ok()?? else {
+                    return None;
+                };
+                let heard = said(message);
+                assert!(heard.starts_with(&format!("accepted #{number} ")), "{heard}");
+                ANSWERED.store(number, Relaxed);
+            }
+        }
+        Some(())
+    }
+
+    #[test]
+    fn a_venue_of_version_4_is_upgraded_under_load_and_keeps_its_stops_and_its_split() {
+        let plan = VenuePlan::new(3).only(&[]).transport(Transport::Aeron);
+        let mut venue = Venue::start(&plan.program(crate::identity::long::program_of("cd49a822")));
+        orders(&venue, "BETA01", &["sell 10 ACME market stop=24.00 gtc", "sell 5 ACME 26.00 gtc"]);
+        let date = Date::of(rialto::agent::real_time().after(Nanos::from_secs(7 * 86_400)));
+        venue.operate(&["split", "GLOBX", "2:1", "--date", &date.to_string()]);
+
+        let (address, secrets) = (venue.public(Endpoint::OrderEntry), venue.secrets());
+        let broker = std::thread::spawn(move || {
+            while !IS_OVER.load(Relaxed) {
+                let mut client = rialto_site::wait_for("the broker logs in", || {
+                    let (login, next) =
+                        (credentials(&secrets, "ALFA01").unwrap(), ANSWERED.load(Relaxed) + 2);
+                    SessionClient::login(address, login, SessionId::BLANK, next.into(), SOON).ok()
+                });
+                load(&mut client);
+            }
+        });
+        let trades = || {
+            let before = ANSWERED.load(Relaxed);
+            eventually("orders are answered", || ANSWERED.load(Relaxed) > before + 3_000);
+        };
+        venue.upgrade();
+        for host in [3, 1, 2] {
+            trades();
+            venue.stop(host);
+            trades();
+            venue.open(host, &[]).unwrap();
+            trades();
+        }
+        IS_OVER.store(true, Relaxed);
+        broker.join().unwrap();
+
+        venue.operate(&["day-end"]);
+        eventually("version 5 is active", || {
+            venue.run(venue.leader(), &["cluster", "activate", "5"]).0
+        });
+        venue.operate(&["day-start"]);
+        assert!(venue.run(venue.leader(), &["market", "show"]).1.contains("GLOBX: split 2:1"));
+        // Version 4 would cancel the stop order, which finds no bid at first.
+        orders(&venue, "ALFA01", &["buy 1 ACME 24.00"]);
+        orders(&venue, "BETA01", &["sell 1 ACME 24.00"]);
+        let mut buyer = venue.broker("ALFA01");
+        buyer.next_ref = 2;
+        for (shares, price) in [(10, "23.50"), (5, "26.00")] {
+            buyer.bids(shares, "ACME", price);
+            let heard = buyer.hears();
+            assert!(heard.starts_with("executed") && heard.contains(price), "{heard}");
+        }
+    }
+}

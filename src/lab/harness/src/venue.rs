@@ -204,6 +204,11 @@ impl Venue {
         self.spawn(host, &[]).unwrap();
     }
 
+    /// Hosts that start from now on run this tree's program.
+    pub fn upgrade(&mut self) {
+        self.plan.program = None;
+    }
+
     /// Starts the node of a host with more arguments, and waits until it is ready.
     pub fn open(&mut self, host: u32, arguments: &[&str]) -> io::Result<()> {
         self.spawn(host, arguments)?.await_ready()
