@@ -1,8 +1,8 @@
 //! Orders with [`Conditions`]: stop orders, and orders with an exact expiry or a last date.
 //!
-//! Such an order is an open order with a timer, and has a [`Ticket`] beside it. When it is triggered
-//! or carried into another day, the exchange replaces it by itself: readers of the log see a
-//! `Replaced` that names the order's first reference.
+//! Such an order is an open order with a timer, and has a [`Ticket`] beside it. When it is
+//! triggered or carried into another day, the exchange replaces it by itself: readers of the log
+//! see a `Replaced` that names the order's first reference.
 
 mod following;
 mod in_place;

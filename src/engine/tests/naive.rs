@@ -159,7 +159,7 @@ impl Naive {
                     }
                 }
                 Due::Expiry(at) if self.orders[at].deadline.is_none_or(|end| end > now) => {
-                    said.extend(self.follow(at))
+                    said.extend(self.follow(at));
                 }
                 Due::Expiry(at) => said.extend(self.take(at, self.orders[at].open, "Timeout")),
             }

@@ -283,10 +283,8 @@ impl<'a> Speaker<'a> {
             }
             ["day", how @ ("end" | "break")] => {
                 let (header, request) = (self.header::<DayEnd>(), self.request);
-                self.world.apply(
-                    &DayEnd { header, request, ..FromZeros::new_zeroed() }
-                        .for_break(how == "break"),
-                )
+                let end = DayEnd { header, request, ..FromZeros::new_zeroed() };
+                self.world.apply(&end.for_break(how == "break"))
             }
             _ => {
                 let header = self.header::<Halt>();

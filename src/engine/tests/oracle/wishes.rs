@@ -124,14 +124,14 @@ impl Customers {
                 }
             }
             LogEvent::DayStarted(e) if e.date != self.date => {
-                (self.date, self.trades) = (e.date, BTreeMap::new())
+                (self.date, self.trades) = (e.date, BTreeMap::new());
             }
             LogEvent::Executed(e) => {
-                drop(self.trades.insert(e.match_number, (e.header.instrument, e.price)))
+                self.trades.insert(e.match_number, (e.header.instrument, e.price));
             }
             LogEvent::TradeBusted(e) => drop(self.trades.remove(&e.terms.match_number)),
             LogEvent::TradeCorrected(e) => {
-                drop(self.trades.insert(e.terms.match_number, (e.header.instrument, e.terms.price)))
+                self.trades.insert(e.terms.match_number, (e.header.instrument, e.terms.price));
             }
             LogEvent::BalanceChanged(e) if e.currency.is_none() && e.reference != 0 => {
                 *self.issued.entry(e.header.instrument).or_default() += e.change;

@@ -59,16 +59,6 @@ fn the_oracle_agrees_with_every_event_of_a_year() {
     TestRunner::new(config).run(&any::<u64>(), years).unwrap();
 }
 
-#[cfg(test)]
-mod long {
-    #[test]
-    fn the_oracle_and_the_customers_agree_with_sessions_of_thousands_of_steps() {
-        for has_listing_rules in [false, true] {
-            super::Year { busy_steps: 4_000, ..super::Year::new(5, has_listing_rules) }.live();
-        }
-    }
-}
-
 fn minutes(count: u64) -> Nanos {
     Nanos::from_secs(60 * count)
 }
@@ -324,5 +314,15 @@ impl Year {
     fn compare(&self, said: &[String], mut expected: Vec<String>) {
         expected.retain(|it| !it.starts_with("second"));
         assert_eq!(said, expected, "{}", self.story.join("\n"));
+    }
+}
+
+#[cfg(test)]
+mod long {
+    #[test]
+    fn the_oracle_and_the_customers_agree_with_sessions_of_thousands_of_steps() {
+        for has_listing_rules in [false, true] {
+            super::Year { busy_steps: 4_000, ..super::Year::new(5, has_listing_rules) }.live();
+        }
     }
 }

@@ -117,7 +117,8 @@ pub(crate) struct Terms {
     /// The new limit price. Without it the price stays.
     #[schema(example = "25.10", pattern = "^[0-9]+([.][0-9]+)?$")]
     price: Option<String>,
-    /// The new stop price of a stop order. With another than its own, a triggered order waits again.
+    /// The new stop price of a stop order. With another than its own, a triggered order waits
+    /// again.
     #[schema(pattern = "^[0-9]+([.][0-9]+)?$")]
     stop_price: Option<String>,
     /// The new total quantity, including `executedQuantity`. Without it the open shares stay.
