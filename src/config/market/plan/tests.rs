@@ -488,3 +488,41 @@ fn the_time_zone_follows_the_file() {
     assert_eq!(shown(&plan(&there, &world.defined)), [""; 0]);
     assert_eq!(world.defined.zone().unwrap().name(), "America/New_York");
 }
+
+#[test]
+fn a_limit_does_not_become_0_in_the_file_and_the_desk_says_what_0_means() {
+    let zero = || changed(&[("open_orders_max = 1000 ", "open_orders_max = 0 ")]);
+    let world = World::with(&changed(&[]));
+    let refusal = Plan::between(&zero(), &world.defined).unwrap_err()[0].to_string();
+    assert!(refusal.contains("open_orders_max") && refusal.contains("means no limit"), "{refusal}");
+    assert!(plan(&zero(), &World::with(&zero()).defined).changes().is_empty());
+    for (value, end) in [("none", "-> none"), ("0", "allows any amount)")] {
+        let table = format!("order_quantity_max = {value}");
+        let (text, limit) = &Market::limits_within(&world.defined, &table).unwrap()[0];
+        assert!(limit.value == 0 && text.ends_with(end), "{text}");
+    }
+}
+
+#[test]
+fn a_firms_open_orders_rise_after_the_day() {
+    let with =
+        |most: &str| changed(&[("open_orders_max = 0 ", &format!("open_orders_max = {most} "))]);
+    let mut world = World::with(&with("10"));
+    day(&mut world, true);
+    let (now, waits) = split_by_day(&plan(&with("20"), &world.defined));
+    assert!(now.is_empty() && waits == ["~ firm ALFA: open_orders_max 10 -> 20"], "{waits:?}");
+    day(&mut world, false);
+    world.apply(&plan(&with("20"), &world.defined));
+    assert!(Plan::between(&with("10"), &world.defined).is_err());
+}
+
+#[test]
+fn the_split_of_a_share_that_follows_its_close_names_no_price() {
+    let follows = "reference_price = \"7.15\"\nreference = 'previous_close'";
+    let with =
+        |more: &str| changed(&[("reference_price = \"7.15\"", &format!("{follows}\n{more}"))]);
+    let (mut world, split) = (World::with(&with("")), with("splits = { 2026-12-01 = '2:1' }"));
+    world.apply(&plan(&split, &world.defined));
+    assert_eq!(world.engine.order_manager().actions().next().unwrap().1.reference_price.0, 0);
+    assert!(plan(&split, &world.defined).changes().is_empty());
+}

@@ -176,20 +176,24 @@ fn sell(seller: &mut Ouch, shares: u32, at: &str) -> Vec<String> {
     repeat_with(|| seller.hears()).take_while(|it| *it != end).collect()
 }
 
-fn story(name: &'static str, mut seed: u64) -> Vec<String> {
-    let mut below = |bound: usize| {
-        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        usize::try_from(seed >> 33).unwrap() % bound
-    };
+fn venue_for(name: &str) -> Venue {
     let plan = VenuePlan::new(1)
         .market(rialto_site::SMALL_MARKET.replace("ACME = 10000", "ACME = 900000"));
-    let venue = Venue::start(&match name {
+    Venue::start(&match name {
         "OUCH" => plan.only(&[]),
         "REST" => plan.only(&[Program::Api]).settings("api.rate = 0"),
         _ => plan.only(&[Program::Fix]).settings(&format!(
             "[[fix.session]]\ncomp_id = 'ALFA01'\nport = 'ALFA01'\nversion = '{name}'"
         )),
-    });
+    })
+}
+
+fn story(name: &'static str, mut seed: u64) -> Vec<String> {
+    let mut below = |bound: usize| {
+        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        usize::try_from(seed >> 33).unwrap() % bound
+    };
+    let venue = venue_for(name);
     let (mut way, mut seller) = (Way::open(&venue, name), venue.broker("BETA01"));
     let (mut told, mut orders) = (Vec::new(), Vec::<Entered>::new());
     for step in 1..240 {
@@ -242,5 +246,61 @@ fn every_protocol_gives_the_same_books_places_and_quantities() {
         let told = story(name, SEED);
         assert_eq!(told.iter().zip(&expected).find(|(is, was)| is != was), None, "{name}");
         assert_eq!(told.len(), expected.len(), "{name}");
+    }
+}
+
+#[test]
+fn a_cancel_under_a_replaced_name_of_earlier_sessions_finds_the_carried_order() {
+    for name in ["FIX.4.4", "REST"] {
+        let venue = venue_for(name);
+        let mut way = Way::open(&venue, name);
+        let bid = Bid { step: 1, shares: 100, at: PRICES[0], has_stop: false, stays: true };
+        let (first, _) = way.enter(bid, None).unwrap();
+        let (second, _) =
+            way.enter(Bid { step: 2, at: PRICES[1], ..bid }, Some((bid, first))).unwrap();
+        for _ in 0..2 {
+            venue.next_day();
+            way.await_day();
+        }
+        if let Way::Rest(caller) = &way {
+            let answer = caller.send("DELETE", &format!("/v1/order/{first}"), "").text();
+            assert!(answer.contains(&format!("REPLACED by order {second}")), "{answer}");
+        }
+        way.cancel("3", (bid, second));
+        let told = sell(&mut venue.broker("BETA01"), 100, PRICES[0]);
+        assert!(!told.iter().any(|it| it.starts_with("executed")), "{name}: {told:?}");
+    }
+}
+
+#[test]
+fn a_triggered_stop_market_order_stays_one_and_its_end_in_the_night_is_told() {
+    let venue = venue_for("REST");
+    let Way::Rest(caller) = Way::open(&venue, "REST") else { unreachable!() };
+    let stop = json!({
+        "symbol": "ACME", "side": "SELL", "quantity": "100", "type": "STOP", "stopPrice": "24.00",
+        "timeInForce": "GTC",
+    });
+    let path =
+        format!("/v1/order/{}", caller.post("/v1/order", &stop).json["orderId"].as_str().unwrap());
+    sell(&mut venue.broker("BETA01"), 1, "24.00");
+    wait_for("it is triggered", || (caller.get(&path).json["triggered"] == true).then_some(()));
+    let smaller = caller.put(&path, &json!({ "quantity": "50", "stopPrice": "24.00" })).json;
+    let seen = json!([
+        smaller["type"],
+        smaller["price"],
+        smaller["triggered"],
+        smaller["remainingQuantity"]
+    ]);
+    assert_eq!(seen, json!(["STOP", null, true, "50"]), "{smaller}");
+
+    let mut orders = rialto_site::websocket::subscribed(&caller, "orders");
+    venue.operate(&["split", "ACME", "2:1", "--date", "2020-01-02", "--late"]);
+    venue.next_day();
+    loop {
+        let message = rialto_site::websocket::hear(&mut orders);
+        let mut rows = message["orders"].as_array().into_iter().flatten();
+        if rows.any(|it| it["orderId"] == smaller["orderId"] && it["status"] == "CANCELED") {
+            break;
+        }
     }
 }
