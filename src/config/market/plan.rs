@@ -275,7 +275,7 @@ impl Planner<'_> {
                 let status = status_word(wanted.status);
                 self.add(
                     format!("+ account {number} of {firm}, {status}"),
-                    &wanted.for_replay(false),
+                    &wanted.for_replay(wanted.is_replay() && defined.firms.is_empty()),
                 );
                 continue;
             };
