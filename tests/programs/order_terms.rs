@@ -9,7 +9,7 @@ use std::fs;
 use std::path::Path;
 
 use rialto::types::command::{Identity, NewOrder, Replace};
-use rialto::types::layout::{Form, Layout as _};
+use rialto::types::layout::{Form, Layout as _, subfields};
 
 /// Pegs, discretion, routing and other options that only OUCH 5.0 can express.
 const OUCH_5_ONLY: &str = "discretion_price discretion_price_type discretion_peg_offset price_type \
@@ -103,11 +103,12 @@ fn every_place_handles_every_term_or_lists_it_as_left_out() {
             );
         }
     }
+    terms.extend(["NewOrder", "Replace"].into_iter().flat_map(subfields).map(|field| field.name));
     // The client order id travels beside the order, in a line and an event of its own.
     assert!(terms.remove("header") && terms.remove("id"));
 
-    // It decides what becomes of the original of an invalid Replace, and is no term of an order.
-    assert!(terms.remove("keeps_original"));
+    // They decide what becomes of the original of a Replace, and are no terms of an order.
+    assert!(terms.remove("keeps_original") && terms.remove("keeps_place"));
 
     let mut missing = Vec::new();
     for (place, path, left_out) in PLACES {

@@ -13,7 +13,7 @@ use rialto_client::SessionClient;
 use rialto_config::venue::{Endpoint, Program};
 use rialto_config::{CONFIG_VARIABLE, Config};
 use rialto_event_store::Reader;
-use rialto_protocol::types::event::Event;
+use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{OwnPort, SessionId};
 use rialto_runtime::counters::CounterReader;
 
@@ -95,7 +95,7 @@ impl Venue {
         let Ok(mut log) = Reader::open(&self.logs(1).join("events")) else { return false };
         let (last, mut has) = (OwnPort::Operator.names().last(), false);
         let _read_again = log.read_rare(log.committed(), &mut |record| {
-            if let Ok(Event::PortDefined(port)) = Event::parse(record.lines) {
+            if let Ok(LogEvent::PortDefined(port)) = LogEvent::parse(record.lines) {
                 has |= Some(&port.name) == last;
             }
         });

@@ -40,7 +40,16 @@ impl EarlierTrades {
             LogEvent::TradeCorrected(e) => {
                 self.amended.insert(e.terms.match_number, e.terms.price);
             }
-            _ => {}
+            crate::events! {
+                TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
+                StateConfirmed CurrencyDefined FirmDefined PortDefined AccountDefined BalanceChanged
+                InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet PriceBandSet
+                SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown
+                EntrySwitched AccountAnswered Modified Accepted Rested Executed Canceled Rejected
+                Replaced Reduced Restated SelfMatchCanceled MassCanceled CrossTraded Indication
+                CancelRejected FillBusted FillCorrected Reprinted OrderIdentified RowPut
+                TickTableDefined InstrumentNamed ActionNoted IssueDefined
+            } => {}
         }
     }
 
@@ -52,8 +61,10 @@ impl EarlierTrades {
 
     /// Takes the next older event.
     pub fn look_back(&mut self, sequence: u64, event: &LogEvent<'_>) {
+        if !self.needs_before(sequence) {
+            return;
+        }
         match event {
-            _ if !self.needs_before(sequence) => {}
             LogEvent::CrossTraded(e) if e.header.instrument == self.instrument => {
                 self.crossed = Some(e.shares);
             }
@@ -68,7 +79,17 @@ impl EarlierTrades {
                 let trade = (price != Price(0)).then_some((e.match_number, price));
                 self.found = [self.found[0].or(trade), trade.filter(|_| may_close)];
             }
-            _ => {}
+            crate::events! {
+                TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
+                StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined
+                AccountDefined BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet
+                CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp
+                PortWentDown EntrySwitched AccountAnswered Modified Accepted Rested Executed
+                Canceled Rejected Replaced Reduced Restated SelfMatchCanceled MassCanceled
+                CrossTraded Indication TradeBusted TradeCorrected CancelRejected FillBusted
+                FillCorrected Reprinted OrderIdentified RowPut TickTableDefined InstrumentNamed
+                ActionNoted IssueDefined
+            } => {}
         }
     }
 

@@ -178,7 +178,6 @@ impl Life<'_> {
         self.enter(BETA, Side::Sell, "5 CALM 101000", Conditions::NONE);
         self.enter(ALFA, Side::Buy, "20 CALM 99000", stop(101_000));
         self.enter(ALFA, Side::Buy, "2 CALM 2147483647", stop(101_000));
-        self.enter(ALFA, Side::Buy, "900 CALM 99000", stop(101_000));
         self.enter(ALFA, Side::Sell, "30 CALM 2147483647", stop(90_000));
         self.limit(RiskKey::OrderQuantity, 1, 800);
         self.enter(ALFA, Side::Buy, "1 CALM 101000", Conditions::NONE);
@@ -199,6 +198,7 @@ impl Life<'_> {
         it.log_in();
         it.wait(60);
         self.auction(Phase::VolatilityAuction, b'H', &[Phase::Continuous]);
+        self.reject_a_stop();
         let terms = |kind| ActionTerms::new(kind, 0);
         let dividend = ActionTerms { amount: 70, ..terms(ActionKind::Dividend) };
         self.announce("ACME", 1, dividend);
@@ -223,6 +223,25 @@ impl Life<'_> {
             self.enter(BETA, Side::Buy, what, GTC);
         }
         self.night();
+    }
+
+    /// The close triggers a stop order with a minimum quantity, which cannot join the reopening.
+    fn reject_a_stop(&mut self) {
+        let (number, it) = (self.exchange.number(), &mut *self.exchange);
+        let order = it.order(ALFA, number, Side::Buy, "2 CALM 2147483647");
+        let order = NewOrder {
+            min_quantity: order.quantity,
+            time_in_force: Conditions::GOOD_TILL_CANCELED,
+            ..order
+        };
+        it.push_with(&order, ClientOrderId::NONE, Conditions { stop: Price(101_000), ..GTC });
+        it.seal();
+        it.set_phase("CALM", Phase::ClosingAuction);
+        self.enter(BETA, Side::Sell, "1 CALM 101000", Conditions::NONE);
+        self.enter(ALFA, Side::Buy, "1 CALM 101000", Conditions::NONE);
+        for phase in [Phase::Closed, Phase::ReopeningAuction, Phase::Continuous] {
+            self.exchange.set_phase("CALM", phase);
+        }
     }
 
     /// The night's changes end some parked orders. In the next night a symbol changes its owner.

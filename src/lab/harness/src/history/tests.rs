@@ -92,7 +92,7 @@ fn missing_orders(facts: &Facts) -> impl Iterator<Item = &'static str> {
             it.first != it.number
                 && !it.waits
                 && facts.orders[&it.replaces].waits
-                && (it.price == Price::MARKET.0) == is_market
+                && (facts.orders[&it.first].price == Price::MARKET.0) == is_market
         })
     };
     let kinds = [

@@ -189,8 +189,8 @@ impl Query<'_> {
                 _ if executed > 0 => "PARTIALLY_FILLED",
                 _ => "NEW",
             };
-            let price =
-                (last.price != Price::MARKET.0).then(|| self.price(it.instrument, last.price));
+            let limit = if it.conditions.stop().is_some() { it.price } else { last.price };
+            let price = (limit != Price::MARKET.0).then(|| self.price(it.instrument, limit));
             let stop = it.conditions.stop().map(|stop| self.price(it.instrument, stop.0));
             let triggered = stop.is_some().then_some(!last.waits);
             let replaces = self.facts.orders.get(&it.replaces).map(|it| it.first);

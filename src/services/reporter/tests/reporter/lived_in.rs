@@ -126,7 +126,10 @@ impl Report<'_> {
     fn orders(&self) {
         let row = |it: &Order| {
             let (executed, value) = self.facts.executed([it]);
+            let itself = self.facts.orders.get(&it.successor).filter(|next| next.first == it.first);
             let state = match *it.steps.last().unwrap() {
+                _ if itself.is_some_and(|next| next.day == it.day) => "triggered",
+                _ if itself.is_some() => "carried",
                 (.., "executed", 0) => "filled",
                 (.., end, 0) => end,
                 _ if executed > 0 => "partly filled",

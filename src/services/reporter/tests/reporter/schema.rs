@@ -135,7 +135,7 @@ const BY_DAY: [&str; 10] = [
 const WITHOUT_LISTING_RULES: &str = "ALTER TABLE instruments DROP COLUMN round_lot; \
     ALTER TABLE instruments DROP COLUMN tick_table; ALTER TABLE instruments DROP COLUMN is_test; \
     DROP TABLE tick_steps; DROP TABLE day_prices; DROP TABLE isins; DROP TABLE leis; \
-    DROP VIEW report_order_life; DROP TABLE order_conditions; \
+    DROP VIEW report_orders; DROP VIEW report_order_life; DROP TABLE order_conditions; \
     DROP INDEX IF EXISTS audit_trail_signatures";
 
 #[test]

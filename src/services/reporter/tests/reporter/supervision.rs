@@ -108,7 +108,7 @@ fn abuses_raise_an_alert_and_innocent_trading_none() {
                 let mut rows = rows(|see| {
                     Reports::open(database)?.supervise(report, &Filter::default(), None, see)
                 });
-                rows.retain(|row| row["alert"] == "1");
+                rows.retain(|row| row["alert"] == 1);
                 told(&rows, "account side").trim().to_owned()
             });
             assert_eq!(alerts, [moves, closes], "{name}");
