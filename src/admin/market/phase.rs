@@ -174,7 +174,7 @@ fn give(
     if let Err(CliError::Refused(Some(Refusal::Exists))) = answer {
         return Err(refused(
             "the instrument has an overdue corporate action, which `rialto market show` names: \
-             revoke it, or mend its cause and resume after the next day's start has carried it out",
+             revoke it, or mend its cause and resume after the next session has carried it out",
         ));
     }
     match answer? {

@@ -14,6 +14,10 @@ use crate::events::Outlet;
 use crate::matching::BookSide;
 use crate::order_manager::{Admission, FILLS_MAX, OpenOrder, OrderManager, successor};
 
+/// How far beyond its stop price a stop-market order rests, if no daily limit says it. Else one
+/// share at a far price would set the price of all that remains.
+const PROTECTION_BPS: u64 = 1_000;
+
 impl Ticket {
     pub(super) fn asked_price(&self) -> Price {
         Price(self.history.asked_price.into())
@@ -32,7 +36,7 @@ impl Ticket {
     fn may_follow(&self) -> bool {
         self.conditions.stop().is_some()
             && self.trigger.is_none()
-            && self.price != self.limit()
+            && self.price != self.asked_price()
             && self.post_only != b'P'
     }
 
@@ -74,6 +78,13 @@ impl Engine {
         })
     }
 
+    /// As [`Engine::due`] for an order that has just entered. What remains of a sweep must withdraw
+    /// before the next command can trade with it.
+    pub(super) fn first_due(&self, ticket: &Ticket) -> Nanos {
+        let has_swept = ticket.may_follow() && ticket.asked_price() == Price::MARKET;
+        self.due(ticket).min(if has_swept { self.now } else { Nanos::MAX })
+    }
+
     /// An order expires, or follows the market.
     pub(crate) fn fire_order_timer(&mut self, handle: OrderHandle, out: &mut dyn Outlet) {
         let Some(&ticket) = self.ticket(handle).filter(|it| it.deadline > self.now) else {
@@ -85,7 +96,9 @@ impl Engine {
             return;
         }
         let price = self.stop_price_now(&row, &ticket, open);
-        if tighter(row.side.into(), price, ticket.price) == price {
+        let is_beyond = |one, other| tighter(row.side.into(), one, other) != one;
+        let is_exposed = is_beyond(ticket.price, self.protection(&row, &ticket));
+        if !(is_beyond(price, ticket.price) || is_exposed && price != ticket.price) {
             return;
         }
         let (replace, value) =
@@ -116,7 +129,8 @@ impl Engine {
         let mut price = ticket.limit();
         // At its far limit it would give its shares or its cash to whoever comes next.
         if ticket.asked_price() == Price::MARKET && !ticket.is_immediate() {
-            let last = tighter(side, instrument.trading.last_price, price);
+            let near = self.protection(row, ticket);
+            let last = tighter(side, instrument.trading.last_price, near);
             let (is_continuous, corridor) =
                 (instrument.trading.phase == Phase::Continuous, self.pausing_band(row.instrument));
             let fills_now = |it: &Price| {
@@ -124,9 +138,24 @@ impl Engine {
             };
             // In an auction they all take the same price, so the earliest is served first.
             let needed = self.price_to_fill(row, open.0.into(), price).filter(fills_now);
-            price = needed.or_else(|| self.price_to_fill(row, u64::MAX, price)).unwrap_or(last);
+            price = needed
+                .or_else(|| self.price_to_fill(row, u64::MAX, near))
+                .or_else(|| self.price_to_fill(row, 1, price))
+                .unwrap_or(last);
         }
         instrument.allowed_limit(price, row.side.is_buy(), self.manager.rules)
+    }
+
+    /// The worst price at which an order rests while the other side does not ask for more.
+    fn protection(&self, row: &OpenOrder, ticket: &Ticket) -> Price {
+        let instrument = self.instrument_row(row.instrument);
+        let range =
+            instrument.day.limits.or(instrument.around(ticket.conditions.stop, PROTECTION_BPS));
+        match range.filter(|_| ticket.asked_price() == Price::MARKET) {
+            Some((_, highest)) if row.side.is_buy() => ticket.limit().min(highest),
+            Some((lowest, _)) => ticket.limit().max(lowest),
+            None => ticket.limit(),
+        }
     }
 
     /// The price up to which the other side has so many shares, or else its worst within `limit`.

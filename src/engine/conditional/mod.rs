@@ -332,7 +332,7 @@ impl Engine {
         };
         let ticket = *self.ticket(handle).expect("it was kept");
         self.manager.orders.get_mut(handle).expires = true;
-        self.deadlines.expiry.arm_ranked(handle.0, row.order.0, self.due(&ticket));
+        self.deadlines.expiry.arm_ranked(handle.0, row.order.0, self.first_due(&ticket));
         if let Some(trigger) = ticket.trigger {
             self.conditional.stops.insert((row.instrument, trigger.key(&ticket)), handle);
             self.resume_stops(row.instrument);

@@ -197,7 +197,12 @@ impl Naive {
         self.around(listing, middle, bps).filter(|_| phase == "continuous" && !self.is_supposed)
     }
 
-    fn around(&self, listing: usize, middle: u64, bps: u64) -> Option<RangeInclusive<u64>> {
+    pub(super) fn around(
+        &self,
+        listing: usize,
+        middle: u64,
+        bps: u64,
+    ) -> Option<RangeInclusive<u64>> {
         let width = middle * bps / 10_000;
         let up = |price| self.tick_at_least(listing, price);
         let down = |price| self.tick_at_most(listing, price);

@@ -9,8 +9,9 @@ impl Order {
     pub(super) fn timed(self, now: Nanos) -> Self {
         let Ticket { wishes, price, .. } = self.ticket;
         let moves =
-            wishes.stop != 0 && !self.is_aside() && price != self.limit && !wishes.post_only;
-        Self { moves: moves.then(|| Nanos::from_secs(now.second() + 1)), ..self }
+            wishes.stop != 0 && !self.is_aside() && price != self.asked && !wishes.post_only;
+        let at = if self.asked == MARKET { now } else { Nanos::from_secs(now.second() + 1) };
+        Self { moves: moves.then_some(at), ..self }
     }
 
     /// Whether it would trade at `price` with this limit.
@@ -31,22 +32,39 @@ impl Naive {
         }
     }
 
+    fn protection(&self, &Order { ticket, asked, limit, .. }: &Order) -> u64 {
+        let daily = Some(self.daily_limits(ticket.listing)).filter(|it| *it.start() > 0);
+        match daily.or(self.around(ticket.listing, ticket.wishes.stop, 1_000)) {
+            Some(range) if asked == MARKET && ticket.side == "buy" => limit.min(*range.end()),
+            Some(range) if asked == MARKET => limit.max(*range.start()),
+            _ => limit,
+        }
+    }
+
     pub(super) fn stop_price(&self, order: &Order) -> u64 {
         let (Ticket { listing, immediate, .. }, buys) = (order.ticket, order.ticket.side == "buy");
         let mut price = order.limit;
         if order.asked == MARKET && !immediate {
-            let worst = |mut wanted: u32| {
-                let mut price = self.last_price[listing];
+            let worst = |mut wanted: u32, limit| {
+                let mut price = None;
                 for (_, other) in self.in_turn(listing, !buys, "N") {
-                    if wanted > 0 && order.reaches(order.limit, other.ticket.price) {
-                        (price, wanted) = (other.ticket.price, wanted.saturating_sub(other.open));
+                    if wanted > 0 && order.reaches(limit, other.ticket.price) {
+                        (price, wanted) =
+                            (Some(other.ticket.price), wanted.saturating_sub(other.open));
                     }
                 }
                 price
             };
-            let fills_now = self.trading[listing].phase == "continuous"
-                && self.corridors(listing).iter().all(|it| it.contains(&worst(order.open)));
-            price = worst(if fills_now { order.open } else { u32::MAX });
+            let fills_now = |price: &u64| {
+                self.trading[listing].phase == "continuous"
+                    && self.corridors(listing).iter().all(|it| it.contains(price))
+            };
+            let (last, near) = (self.last_price[listing], self.protection(order));
+            let found = worst(order.open, price)
+                .filter(fills_now)
+                .or(worst(u32::MAX, near))
+                .or(worst(1, price));
+            price = found.unwrap_or(if order.reaches(near, last) { last } else { near });
         }
         let daily = self.daily_limits(listing);
         let price = if buys {
@@ -58,9 +76,14 @@ impl Naive {
     }
 
     pub(super) fn follow(&mut self, at: usize) -> Vec<String> {
-        self.orders[at] = self.orders[at].timed(self.now);
+        let next = Nanos::from_secs(self.now.second() + 1);
+        self.orders[at].moves = self.orders[at].timed(self.now).moves.and(Some(next));
         let (order, price) = (self.orders[at], self.stop_price(&self.orders[at]));
-        if order.moves.is_none() || order.reaches(order.ticket.price, price) {
+        let (was, near) = (order.ticket.price, self.protection(&order));
+        if order.moves.is_none()
+            || price == was
+            || order.reaches(was, price) && order.reaches(near, was)
+        {
             return Vec::new();
         }
         self.enter_stop(at, price).unwrap_or_default()
