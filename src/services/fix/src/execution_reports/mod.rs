@@ -210,6 +210,8 @@ impl ReportBuilder {
             LogEvent::Replaced(e) if e.is_carried() => {
                 self.draft(OrderRef(sequence), header, at, ExecType::Renewed, "", None);
             }
+            // A triggered order has moved, which changes none of its fields in FIX.
+            LogEvent::Replaced(e) if e.continues().is_some() && !e.original_shown_as.is_none() => {}
             LogEvent::Replaced(e) if e.continues().is_some() => {
                 self.reduce(OrderRef(sequence), header, at, "stop order triggered");
             }
