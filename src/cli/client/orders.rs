@@ -63,7 +63,16 @@ impl Orders {
             Outbound::Accepted(m, more) => (m.user_ref_num, Some(order_in!(m, options, more))),
             Outbound::Replaced(m, more) => {
                 self.lose(m.orig_user_ref_num.get(), u32::MAX, true);
-                (m.user_ref_num, Some(order_in!(m, options, more)))
+                let mut order = order_in!(m, options, more);
+                // The exchange restates a triggered stop as the limit order in the book, but a
+                // replacement must repeat the terms that the owner gave.
+                let known = self.known.get(&UserRefNum(m.user_ref_num.get()));
+                if let Some(known) = known.filter(|known| known.conditions.stop().is_some())
+                    && order.conditions.stop().is_none()
+                {
+                    (order.price, order.conditions) = (known.price, known.conditions);
+                }
+                (m.user_ref_num, Some(order))
             }
             Outbound::Rejected(m, _) => (m.user_ref_num, None),
             Outbound::MassCanceled(m, _) => (m.user_ref_num, None),
@@ -199,7 +208,7 @@ impl Order {
 
 #[cfg(test)]
 pub(super) mod tests {
-    use rialto_protocol::wire::ouch::{Accepted, Canceled, Executed, OUT_MAX};
+    use rialto_protocol::wire::ouch::{Accepted, Canceled, Executed, OUT_MAX, Replaced};
     use zerocopy::FromZeros as _;
 
     use super::*;
@@ -272,6 +281,27 @@ pub(super) mod tests {
         assert_eq!(replace.cl_ord_id, ClOrdId::new("mine").unwrap());
         // A Replace keeps the firm of the original order and cannot set a self-match strategy.
         assert_eq!(with, Options { expire_time_s: 19, ..options });
+    }
+
+    #[test]
+    fn a_triggered_stop_keeps_the_terms_of_its_owner() {
+        let mut orders = learned(&[accepted(7, &Options::default())]);
+        orders.known.get_mut(&UserRefNum(7)).unwrap().conditions.stop = Price(210_000);
+        let triggered = Replaced {
+            kind: Replaced::KIND,
+            orig_user_ref_num: 7.into(),
+            user_ref_num: 7.into(),
+            quantity: 60.into(),
+            price: 205_000.into(),
+            order_state: b'L',
+            ..Replaced::new_zeroed()
+        };
+        let mut out = [0; OUT_MAX];
+        let size = triggered.emit(&Options::default(), &mut out);
+        orders.learn(&Outbound::parse(&out[..size]).unwrap());
+        let order = orders.get(UserRefNum(7)).unwrap();
+        assert_eq!((order.open, order.price), (Quantity(60), Price(200_000)));
+        assert_eq!(order.conditions.stop(), Some(Price(210_000)));
     }
 
     #[test]
