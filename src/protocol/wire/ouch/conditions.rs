@@ -81,7 +81,7 @@ pub(super) fn append<M>(
     out: &mut [u8],
     size: usize,
 ) -> usize {
-    if conditions == Conditions::NONE {
+    if conditions == Conditions::NONE && first.is_none() {
         return size;
     }
     let options = [
