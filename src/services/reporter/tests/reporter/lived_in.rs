@@ -405,18 +405,23 @@ impl Report<'_> {
         self.must_add_up("orders executions", sent.chain(fills));
     }
 
-    /// Each row has the shares and the furthest price that its account took in some five minutes.
+    /// Each row has the shares that its account took in ten minutes, and its furthest price in the
+    /// last of them.
     fn price_moves(&self) {
         let mut taken = BTreeMap::<_, (u64, u64)>::new();
         for it in self.standing().filter(|it| it.made.liquidity == b'R') {
             let side = if it.side == 'B' { "B" } else { "S" };
-            let key = (self.date(it.day), &it.symbol, it.account, side, it.time / (5 * MINUTE));
+            let key = (self.date(it.day), &it.symbol, it.account, side, it.time / MINUTE);
             let (shares, price) = taken.entry(key).or_insert((0, it.price));
             *price = if side == "B" { it.price.max(*price) } else { it.price.min(*price) };
             *shares += it.quantity;
         }
-        let taken: Vec<_> =
-            taken.iter().map(|(key, it)| json!([key.0, key.1, key.2, key.3, it.0, it.1])).collect();
+        let windows = taken.iter().map(|(key, (_, price))| {
+            let first = (key.0.clone(), key.1, key.2, key.3, key.4 - 9);
+            let shares: u64 = taken.range(&first..=key).map(|(_, it)| it.0).sum();
+            json!([key.0, key.1, key.2, key.3, shares, price])
+        });
+        let taken: Vec<_> = windows.collect();
         for row in self.rows(ALL_DATES) {
             let found =
                 ["date", "symbol", "account", "side", "quantity", "price"].map(|it| &row[it]);
@@ -442,6 +447,9 @@ impl Report<'_> {
         let right = shares.iter().map(|((of, account, side), shares)| {
             json!([of.0, last[of].symbol, account, side, shares])
         });
-        self.must_be("date symbol account side quantity", right);
+        // An account that only drove the price there is listed for its alert.
+        let mut rows = self.rows(ALL_DATES);
+        rows.retain(|row| row["quantity"] != 0 || row["alert"] == 0);
+        same_rows(&rows, "date symbol account side quantity", right);
     }
 }
