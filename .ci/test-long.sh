@@ -12,7 +12,8 @@ echo "RIALTO_SEED=$RIALTO_SEED"
 
 # The tests that make their inputs from RIALTO_SEED, which is always the same in `make test`.
 SEEDED='binary(=fuzz) | binary(=event_store) | package(=rialto-net) | package(=rialto-lab)'
-SEEDED+=' | package(=rialto-site) | test(/^(lived_in|fairness)::/)'
+SEEDED+=' | package(=rialto-site) | test(/^(lived_in|fairness|regulators)::/)'
+SEEDED+=' | binary(=node) & test(/^(lossy|sessions|bad_input|recovery|upgrade)::/)'
 # Those that get their inputs from proptest.
 PROPERTIES='package(=rialto-engine) | package(=rialto-protocol) | package(=rialto-gateway)'
 

@@ -1,16 +1,14 @@
 //! Random numbers that a seed repeats.
 
-use rialto_runtime::agent::real_time;
-
 /// The `SplitMix64` generator.
 #[derive(Clone, Debug)]
 pub struct Random(pub u64);
 
 impl Random {
-    /// The seed of this run: `RIALTO_SEED`, or taken from the clock. It is printed.
+    /// The seed of this run: `RIALTO_SEED`, or 1. It is printed.
     pub fn seed() -> u64 {
         let given = std::env::var("RIALTO_SEED").ok().and_then(|text| text.parse().ok());
-        let seed = given.unwrap_or_else(|| real_time().0 / 1_000 % 1_000_000);
+        let seed = given.unwrap_or(1);
         eprintln!("RIALTO_SEED={seed}");
         seed
     }
