@@ -9,8 +9,10 @@ tree=$(realpath -m "${CARGO_TARGET_DIR:-target}/released/$RELEASE-program")
 if [[ ! -x $tree/rialto ]]; then
     mkdir -p "$tree/source"
     git archive "$RELEASE" | tar -x -C "$tree/source"
-    features=$([[ $RELEASE == 86137802 ]] || echo aeron)
-    (cd "$tree/source" && CARGO_TARGET_DIR=$tree/target cargo build --locked --bin rialto --features "$features") >&2
+    more=()
+    [[ $RELEASE == 86137802 ]] || more=(--workspace --features aeron --bin rialto-venue)
+    (cd "$tree/source" && CARGO_TARGET_DIR=$tree/target cargo build --locked --bin rialto "${more[@]}") >&2
+    [[ $RELEASE == 86137802 ]] || mv "$tree/target/debug/rialto-venue" "$tree"
     mv "$tree/target/debug/rialto" "$tree/rialto"
     rm -rf "$tree/source" "$tree/target"
 fi

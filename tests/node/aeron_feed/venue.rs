@@ -99,7 +99,7 @@ mod long {
     fn a_venue_of_version_4_is_upgraded_under_load_and_keeps_its_stops_and_its_split() {
         let plan = VenuePlan::new(3).only(&[]).transport(Transport::Aeron);
         let mut venue = Venue::start(&plan.program(crate::identity::long::program_of("cd49a822")));
-        orders(&venue, "BETA01", &["sell 10 ACME market stop=24.00 gtc", "sell 5 ACME 26.00 gtc"]);
+        orders(&venue, "BETA01", &["sell 10 ACME market stop=24.00 gtc", "sell 5 ACME 24.50 gtc"]);
         let date = Date::of(rialto::agent::real_time().after(Nanos::from_secs(7 * 86_400)));
         venue.operate(&["split", "GLOBX", "2:1", "--date", &date.to_string()]);
 
@@ -140,7 +140,7 @@ mod long {
         orders(&venue, "BETA01", &["sell 1 ACME 24.00"]);
         let mut buyer = venue.broker("ALFA01");
         buyer.next_ref = 2;
-        for (shares, price) in [(10, "23.50"), (5, "26.00")] {
+        for (shares, price) in [(10, "23.50"), (5, "24.50")] {
             buyer.bids(shares, "ACME", price);
             let heard = buyer.hears();
             assert!(heard.starts_with("executed") && heard.contains(price), "{heard}");
