@@ -64,6 +64,17 @@ impl World {
 
     /// A day with one instrument: feed messages 1 and 2.
     pub(super) fn day(&mut self) {
+        self.day_behind(&[]);
+    }
+
+    /// As after a loss: one frame has the last message of a day, its end, and the next day.
+    pub(super) fn next_day_at_once(&mut self) {
+        let feed_sequence = self.feed_sequence + 1;
+        let header = EventHeader { feed_sequence, ..EventHeader::new::<DayEnded>() };
+        self.day_behind(&[DayEnded { header, request: 0, reserved: [0; 16] }.lines()]);
+    }
+
+    fn day_behind(&mut self, before: &[&[Line]]) {
         self.feed_sequence = 2;
         let on_feed = |feed_sequence, header| EventHeader { feed_sequence, ..header };
         let day = DayStarted {
@@ -75,7 +86,7 @@ impl World {
         header.instrument = InstrumentId(1);
         let symbol = Symbol::new("ACME").unwrap();
         let instrument = InstrumentDefined { header, symbol, ..InstrumentDefined::new_zeroed() };
-        self.frame(&[day.lines(), instrument.lines()]);
+        self.frame(&[before, &[day.lines(), instrument.lines()]].concat());
     }
 
     /// Defines the instrument again with this symbol, without a feed message.

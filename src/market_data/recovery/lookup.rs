@@ -136,7 +136,15 @@ impl Lookup {
         let mut packet = PacketBuilder::new(session, request.sequence);
         while packet.next_sequence() < end {
             let Some(frame) = self.past.next_frame()? else { break };
-            for record in frame.records().map_while(Result::ok) {
+            // The day's first frame can begin with the last messages of the day before.
+            let of_day = frame.records().map_while(Result::ok).skip_while(|record| {
+                frame.header.start == self.day
+                    && !matches!(
+                        LogEvent::parse(record.lines),
+                        Ok(LogEvent::DayStarted(day)) if day.session == session
+                    )
+            });
+            for record in of_day {
                 let Some(header) = EventHeader::view(record.lines) else { continue };
                 if header.feed_sequence < packet.next_sequence() {
                     continue; // Events that are not on the feed have the number 0.

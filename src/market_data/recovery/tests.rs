@@ -82,6 +82,23 @@ fn answers_to_requests_equal_the_feeds_messages() {
 }
 
 #[test]
+fn answers_leave_out_the_day_that_ended_in_the_same_frame() {
+    let mut world = World::new();
+    world.day();
+    let early = Lookup::new(world.events.reader(), PRICE_DECIMALS).unwrap();
+    world.next_day_at_once();
+    world.orders(2);
+    for mut lookup in [early, Lookup::new(world.events.reader(), PRICE_DECIMALS).unwrap()] {
+        lookup.follow(usize::MAX).unwrap();
+        for (first, right) in [(1, "SRAA"), (3, "AA")] {
+            let messages = answer(&mut lookup, first, 10).unwrap();
+            let kinds = messages.iter().map(|it| it.first().map_or('-', |&kind| kind.into()));
+            assert_eq!(kinds.collect::<String>(), right);
+        }
+    }
+}
+
+#[test]
 fn a_server_that_starts_late_reads_only_the_end_and_answers_for_the_whole_day() {
     let mut world = World::new();
     for frames in [3, 600] {
