@@ -105,13 +105,14 @@ impl Node {
                     }
                     Ok(
                         events! {
-                            TermStarted TimePassed SystemMessage Refused VenueLimitsSet VersionActivated
-                            CurrencyDefined FirmDefined PortDefined AccountDefined BalanceChanged
-                            InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet PriceBandSet
-                            SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown
-                            AccountAnswered Modified Accepted Rested Executed Canceled Rejected Replaced
-                            Reduced Restated SelfMatchCanceled MassCanceled CrossTraded Indication
-                            TradeBusted TradeCorrected CancelRejected FillBusted FillCorrected Reprinted
+                            TermStarted TimePassed SystemMessage Refused VenueLimitsSet
+                            VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined
+                            BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet
+                            CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved
+                            ShortSalesSet PortWentUp PortWentDown AccountAnswered Modified Accepted
+                            Rested Executed Canceled Rejected Replaced Reduced Restated
+                            SelfMatchCanceled MassCanceled CrossTraded Indication TradeBusted
+                            TradeCorrected CancelRejected FillBusted FillCorrected Reprinted
                             OrderIdentified RowPut TickTableDefined InstrumentNamed ActionNoted
                             IssueDefined
                         },

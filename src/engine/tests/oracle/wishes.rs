@@ -1,4 +1,4 @@
-//! What customers want, judged from commands and events alone. Unlike the oracle, these checks
+//! Checks of the promises to customers, from commands and events alone. Unlike the oracle, they
 //! share no rule with the engine.
 
 use std::collections::BTreeMap;

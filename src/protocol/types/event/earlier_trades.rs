@@ -103,7 +103,7 @@ impl EarlierTrades {
 }
 
 impl BustTrade {
-    /// What [`EarlierTrades`] has found; zeroes for no trade.
+    /// The result of [`EarlierTrades`]; zeroes for no trade.
     #[doc(hidden)]
     #[must_use]
     pub const fn earlier_trades(&self) -> [(MatchNumber, Price); 2] {

@@ -95,7 +95,7 @@ impl Ledger {
         names
     }
 
-    /// What has become of an order that an earlier session has replaced by a carried one.
+    /// The carried order that replaced an order of an earlier session.
     #[doc(hidden)]
     #[must_use]
     pub fn heir(&self, former: OrderRef) -> Option<Order> {
