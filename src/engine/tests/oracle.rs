@@ -3,6 +3,7 @@
 
 mod flow;
 mod step;
+mod stop_losses;
 mod wishes;
 pub(super) mod year;
 

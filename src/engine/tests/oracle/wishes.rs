@@ -11,6 +11,7 @@ use rialto_protocol::types::{
 };
 
 use super::super::world::World;
+use super::stop_losses::StopLosses;
 use crate::order_manager::Asset;
 
 const ISSUER: AccountId = AccountId(3);
@@ -27,6 +28,7 @@ pub(super) struct Customers {
     /// The date's trades that stand.
     trades: BTreeMap<MatchNumber, (InstrumentId, Price)>,
     date: u32,
+    pub(super) stop_losses: StopLosses,
 }
 
 impl Customers {
@@ -43,7 +45,9 @@ impl Customers {
         self.dividends_go_to_the_holders_of_the_eve(&events);
         for (sequence, event) in &events {
             self.learn(*sequence, event);
+            self.stop_losses.learn(world, *sequence, event);
         }
+        self.stop_losses.check(world);
         let open = world.engine.books().order_count() + world.engine.conditional.parked.len();
         assert_eq!(self.open.len(), open, "an order has ended without a message");
         if let Some(Ok(Command::Cancel(cancel))) =

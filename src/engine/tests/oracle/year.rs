@@ -28,6 +28,8 @@ struct Year {
     world: World,
     naive: Naive,
     customers: Customers,
+    /// The daily limits of the listing rules leave no room for that.
+    can_fall: bool,
     /// The most steps of every twentieth date's sessions.
     busy_steps: usize,
     random: TestRunner,
@@ -94,6 +96,7 @@ impl Year {
         Self {
             world,
             customers,
+            can_fall: !has_listing_rules,
             busy_steps: STEPS,
             naive,
             random,
@@ -135,11 +138,18 @@ impl Year {
                     if generation == 1 && day.is_multiple_of(2) {
                         self.run_into_a_stop();
                     }
+                    if self.can_fall && generation == 1 && day % 8 == 1 {
+                        self.fall_through_a_band();
+                    }
                     self.both("day end", Naive::end_day);
                 }
             }
         }
         assert_eq!(self.missing, [""; 0]);
+        assert!(
+            !self.can_fall || self.customers.stop_losses.sold_late > 0,
+            "no stop-loss had to follow the market"
+        );
         self.put_logs_away();
         self.logs
     }
@@ -270,6 +280,33 @@ impl Year {
         }
     }
 
+    /// A stop-loss is triggered, and the only bid is beyond the band.
+    fn fall_through_a_band(&mut self) {
+        let (last, tick) = (self.naive.last_price[0], LISTINGS[0].tick);
+        let (stop, bid) = (last.saturating_sub(tick), last * 99 / 100 / tick * tick);
+        let limit = self.draw(prop::sample::select(vec![MARKET, bid]));
+        let corridors = [self.draw(prop::sample::select(vec![0, 0, 50])); 2];
+        self.log_in();
+        for login in [0, 2] {
+            self.step(&Step::Switch { login, enables: true, all_ports: true });
+            self.step(&Step::MassCancel { login, listing: Some(0), side: None, all_ports: true });
+        }
+        self.step(&Step::Phase { listing: Some(0), phase: "continuous", seconds: 0 });
+        self.step(&Step::Band { listing: 0, bps: 40, corridors, seconds: 2 });
+        // Every ninth step repeats an old number.
+        self.number = self.number.next_multiple_of(9);
+        for (login, side, price, stop) in [
+            (0, "sell", limit, stop),
+            (2, "buy", bid, 0),
+            (2, "buy", stop, 0),
+            (0, "sell", stop, 0),
+        ] {
+            self.step(&one_lot(login, side, 0, price, stop));
+        }
+        (0..10).for_each(|_| self.step(&Step::Wait { seconds: 16 }));
+        self.step(&Step::Band { listing: 0, bps: 0, corridors: [0; 2], seconds: 0 });
+    }
+
     /// The engine comes back from its snapshot.
     fn outage(&mut self, length: Nanos) {
         let World { engine, now, .. } = &mut self.world;
@@ -288,6 +325,11 @@ impl Year {
     fn step(&mut self, step: &Step) {
         self.number += 1;
         let number = self.number;
+        if let &Step::Limit(Limit { key: "Collar", subject, value }) = step {
+            let collars = &mut self.customers.stop_losses.collars;
+            collars.remove(subject);
+            collars.extend((value != 0).then_some(subject));
+        }
         self.both(&line(step, number), |naive| answer(naive, step, number));
     }
 
