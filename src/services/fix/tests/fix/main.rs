@@ -8,6 +8,7 @@ mod counters;
 mod days;
 mod dictionary;
 mod documents;
+mod ends;
 mod failover;
 mod fix42;
 mod listing_rules;
