@@ -4,7 +4,7 @@
 # shellcheck source=.ci/steps.sh
 source "$(dirname "$0")/steps.sh"
 
-PARTS=(features rustdoc tests seeds fuzz released package guests dependencies advisories)
+PARTS=(features rustdoc tests drawing seeds fuzz released package guests dependencies advisories)
 
 export RIALTO_SEED=${RIALTO_SEED:-$((RANDOM << 15 | RANDOM))}
 export PROPTEST_RNG_SEED=$RIALTO_SEED
@@ -12,10 +12,15 @@ echo "RIALTO_SEED=$RIALTO_SEED"
 
 # The tests that make their inputs from RIALTO_SEED, which is always the same in `make test`.
 SEEDED='binary(=fuzz) | binary(=event_store) | package(=rialto-net) | package(=rialto-lab)'
-SEEDED+=' | package(=rialto-site) | test(/^(lived_in|fairness|regulators)::/)'
+SEEDED+=' | package(=rialto-site) | test(/^(lived_in|ends|fairness|regulators)::/)'
 SEEDED+=' | binary(=node) & test(/^(lossy|sessions|bad_input|recovery|upgrade)::/)'
 # Those that get their inputs from proptest.
 PROPERTIES='package(=rialto-engine) | package(=rialto-protocol) | package(=rialto-gateway)'
+# The stories of venues with several hosts.
+STORIES='package(=rialto-venue) & kind(test) - test(/^(namespaces|released|confinement|reload|safeguards)::/)'
+# One binds the card's address in the kernel, and one compares files that name each host's card.
+STORIES+=' - test(another_program_answers_at_its_address) - test(a_wiped_founder_joins)'
+STORIES+=' | binary(=fix) & test(/^(failover|night)::/) | binary(=desk) & test(/^cluster::/)'
 
 part() {
     case $1 in
@@ -26,6 +31,10 @@ part() {
             tests/released/program.sh
             tests/released/program.sh cd49a822
             cargo nextest run "${ALL[@]}" --profile long --filterset 'test(long::)'
+            ;;
+        drawing)
+            RIALTO_DRAWING=1 cargo nextest run "${ALL[@]}" --profile long --filterset "$STORIES" \
+                --config "target.'cfg(unix)'.runner = '$PWD/hwconfig/lab.sh'"
             ;;
         seeds)
             PROPTEST_CASES=${PROPTEST_CASES:-1000} cargo nextest run "${ALL[@]}" --profile long \

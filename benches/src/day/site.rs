@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;
 use std::path::Path;
-use std::process::Command;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
@@ -22,19 +21,6 @@ pub(super) const OUCH_FIRMS: u32 = 8;
 pub(super) const FIX_FIRM: u32 = OUCH_FIRMS;
 pub(super) const REST_FIRM: u32 = FIX_FIRM + 1;
 pub(super) const PATIENCE: Duration = Duration::from_mins(1);
-/// The trading network, with a card for each host that the kernel leaves to DPDK. It begins with
-/// the lab's own interface, so that it changes nothing outside a lab.
-const CARDS: &str = "ip link show rialto0
-    ip link add trading address 02:00:00:00:00:fe type bridge mcast_snooping 0
-    ip addr add 10.9.5.2/24 dev trading
-    ip link set trading up
-    ethtool -K trading tx off tso off gso off
-    for host in 1 2 3; do
-        ip link add cable$host type veth peer name card$host
-        ip link set cable$host master trading up
-        ip link set card$host arp off up
-        echo 0 >/proc/sys/net/ipv4/conf/card$host/forwarding
-    done";
 
 pub(super) struct Site {
     pub(super) subscriber: Running,
@@ -137,7 +123,6 @@ pub(super) fn start_held(args: &Args, folder: &Path) -> Result<Venue, Failure> {
         Some(Transport::Aeron) => plan.hosts(3).transport(rialto_site::Transport::Aeron),
     };
     if args.backend == Backend::Dpdk {
-        output(Command::new("sh").args(["-ec", CARDS]))?;
         plan = plan.backend(rialto_site::Backend::Cards);
     }
     Ok(Venue::try_start(&plan)?)

@@ -5,12 +5,26 @@ use std::path::PathBuf;
 
 use rialto_config::venue::Program;
 
-use crate::{NodeConfig, SMALL_MARKET};
+use crate::{NodeConfig, PLACEMENTS, SMALL_MARKET};
 
 /// Long enough for a busy machine, and short enough for a failover in a test.
 const ELECTION_MS: u32 = 1_000;
 /// Order entry with [`Backend::Cards`].
 pub(crate) const CARDS_ENTRY: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(10, 9, 5, 1), 9_001);
+/// Makes the trading network, and the card of host `$0`, unless they exist. It begins with the
+/// lab's own interface, so that it changes nothing outside a lab.
+pub(crate) const ADD_CARD: &str = "ip link show rialto0
+    if ! ip link show trading; then
+        ip link add trading address 02:00:00:00:00:fe up type bridge mcast_snooping 0
+        ip addr add 10.9.5.2/24 dev trading
+        ethtool -K trading tx off tso off gso off
+    fi
+    if ! ip link show card$0; then
+        ip link add cable$0 type veth peer name card$0
+        ip link set cable$0 master trading up
+        ip link set card$0 arp off up
+        echo 0 >/proc/sys/net/ipv4/conf/card$0/forwarding
+    fi";
 
 /// The network stack of order entry and feed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -21,7 +35,7 @@ pub enum Backend {
     /// A `net_ring` port, which leads nowhere. All orders come through the local order entry that
     /// such a host opens for API and FIX.
     Dpdk,
-    /// DPDK on the interface `cardN` of host N, in 10.9.5.0/24. The caller makes that network.
+    /// DPDK on the interface `cardN` of host N, in 10.9.5.0/24. It works only in `lab.sh`.
     Cards,
 }
 
@@ -54,10 +68,18 @@ pub struct VenuePlan {
 }
 
 impl VenuePlan {
-    /// A lone host, or a cluster, with all companions and `hwconfig/market-small.toml`.
+    /// A lone host, or a cluster, with all companions and `hwconfig/market-small.toml`. With
+    /// `RIALTO_DRAWING` in the environment, a cluster has DPDK, Aeron and several threads.
     pub fn new(hosts: u32) -> Self {
         let market = SMALL_MARKET.to_owned();
-        Self { hosts, programs: Program::ALL.to_vec(), market, ..Self::default() }
+        let plan = Self { hosts, programs: Program::ALL.to_vec(), market, ..Self::default() };
+        if hosts > 1 && std::env::var_os("RIALTO_DRAWING").is_some() {
+            return plan
+                .backend(Backend::Cards)
+                .transport(Transport::Aeron)
+                .placement(PLACEMENTS[1]);
+        }
+        plan
     }
 
     /// A lone node whose file has no `[venue]`, for the tests of separate services. Its files and
@@ -87,7 +109,7 @@ impl VenuePlan {
         Self { transport, ..self }
     }
 
-    /// Runs the agents on these threads, such as one of [`PLACEMENTS`](crate::PLACEMENTS).
+    /// Runs the agents on these threads, such as one of [`PLACEMENTS`].
     #[must_use]
     pub fn placement(self, threads: &str) -> Self {
         self.settings(&format!("placement.threads = [{threads}]"))

@@ -18,7 +18,7 @@ use rialto_protocol::types::{OwnPort, SessionId};
 use rialto_runtime::counters::CounterReader;
 
 use crate::http::printed_key;
-use crate::plan::CARDS_ENTRY;
+use crate::plan::{ADD_CARD, CARDS_ENTRY};
 use crate::process::{children, companions, is_running};
 use crate::{
     Backend, Broker, Caller, NodeConfig, Outcome as _, Port, Running, SOON, Scratch, Transport,
@@ -232,15 +232,22 @@ impl Venue {
                 .args(["--market", &self.folder.file("market.toml"), "--secrets"])
                 .arg(self.secrets());
         }
+        self.equip(host)?;
+        let node = Running::spawn(&mut command, &self.log(host))?;
+        Ok(self.nodes.entry(host).or_insert(node))
+    }
+
+    /// Gives a host the media driver and the card that its own machine would have.
+    pub fn equip(&self, host: u32) -> io::Result<()> {
         if let Some(own) = self.drivers.as_ref().map(|all| all.file(&host.to_string())) {
             self.configure(host, &format!("cluster.aeron.directory = '{own}'"));
         }
         if self.plan.backend == Backend::Cards {
+            output(Command::new("sh").args(["-ec", ADD_CARD, &host.to_string()]))?;
             let device = format!("net_af_packet0,iface=card{host},framecnt=4096");
             self.configure(host, &format!("dpdk.device = '{device}'"));
         }
-        let node = Running::spawn(&mut command, &self.log(host))?;
-        Ok(self.nodes.entry(host).or_insert(node))
+        Ok(())
     }
 
     /// Starts a separate service, with the log `NAME.log`, and waits until it is ready.
@@ -354,7 +361,7 @@ impl Venue {
             _ if (self.plan.backend, at) == (Backend::Cards, Endpoint::OrderEntry) => {
                 CARDS_ENTRY.into()
             }
-            Some(venue) if self.plan.backend != Backend::Kernel => venue.own(at).into(),
+            Some(venue) if self.plan.backend == Backend::Dpdk => venue.own(at).into(),
             Some(venue) => venue.public(at).into(),
             None => (self.ip(1), at.port(Some(PORT_BASE))).into(),
         }

@@ -119,6 +119,7 @@ fn an_observer_joins_with_a_token_and_takes_commands() {
     let token = venue.directory(3).join("tokens/4.token");
     let (has_joined, said) = join(link(&venue, 3), &token, &venue.directory(4));
     assert!(has_joined, "{said}");
+    venue.equip(4).unwrap();
     let mut observe = rialto();
     observe.args(["observe", "--config"]).arg(venue.config_file(4));
     let mut observer = Running::spawn(&mut observe, &venue.folder.join("4.log")).unwrap();

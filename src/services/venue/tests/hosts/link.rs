@@ -265,10 +265,10 @@ mod long {
         done(&venue, 2, "market day-start");
         // The newest snapshot then lies several segments after the beginning of the day.
         let mut broker = venue.broker("BETA01");
-        eventually("the first day leaves the logs", || {
+        while !segments(1, 6) {
             burst(&mut broker);
-            !segments(1, 0) && !segments(2, 0) && segments(1, 6)
-        });
+        }
+        eventually("the first day leaves the logs", || !segments(1, 0) && !segments(2, 0));
         venue.join(3);
         venue.start_host(3);
         eventually("the image", || venue.log_text(3).contains("begins with an image"));
