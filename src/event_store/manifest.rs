@@ -4,6 +4,8 @@
 //! The archive defines all fields of a manifest. Other programs read only a [`Summary`] and ignore
 //! the rest, so they keep working with the manifests of a later version.
 
+use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -113,22 +115,35 @@ pub type Unreadable = (PathBuf, io::Error);
 /// # Errors
 /// If the directory or a manifest cannot be read.
 pub fn manifests(archive: &Path) -> Result<Vec<(PathBuf, Vec<u8>)>, Unreadable> {
-    let failed = |error| (archive.to_owned(), error);
-    let mut found = Vec::new();
-    for entry in fs::read_dir(archive).map_err(failed)? {
-        let entry = entry.map_err(failed)?;
-        if entry.file_name().to_string_lossy().starts_with('.') || entry.file_name() == LOST {
-            // An unfinished day gets its final name last.
-            continue;
-        }
-        let path = entry.path().join(MANIFEST);
+    newest_first(archive)?.collect()
+}
+
+/// As [`manifests`], by falling names, and each is read only when it is asked for.
+///
+/// # Errors
+/// If the directory cannot be read.
+pub fn newest_first(
+    archive: &Path,
+) -> Result<impl Iterator<Item = Result<(PathBuf, Vec<u8>), Unreadable>>, Unreadable> {
+    let names = fs::read_dir(archive).and_then(|all| all.map(|it| Ok(it?.file_name())).collect());
+    let names: BTreeSet<OsString> = names.map_err(|error| (archive.to_owned(), error))?;
+    // An unfinished day gets its final name last.
+    let is_day = |name: &OsString| !name.to_string_lossy().starts_with('.') && name != LOST;
+    Ok(names.into_iter().rev().filter(is_day).filter_map(|name| {
+        let path = archive.join(name).join(MANIFEST);
         match fs::read(&path) {
-            Ok(file) => found.push((path, file)),
-            Err(e) if matches!(e.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {}
-            Err(error) => return Err((path, error)),
+            Ok(file) => Some(Ok((path, file))),
+            Err(e) if matches!(e.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => None,
+            Err(error) => Some(Err((path, error))),
         }
-    }
-    Ok(found)
+    }))
+}
+
+/// Whether a directory has the name of a session. Such names rise with the days.
+#[must_use]
+pub fn is_session(directory: &Path) -> bool {
+    let name = directory.file_name().unwrap_or_default().as_encoded_bytes();
+    name.len() == 10 && name.iter().all(u8::is_ascii_digit)
 }
 
 /// The text of the reporter's file: for the event log and the command log, the last record in the

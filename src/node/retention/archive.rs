@@ -8,7 +8,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use rialto_event_store::manifest::{Part, Sealed, Summary, manifests};
+use rialto_event_store::manifest::{Part, Sealed, Summary, is_session, newest_first};
 use rialto_event_store::{Reader, StoreError};
 use rialto_protocol::types::{Position, chain_hash};
 
@@ -100,19 +100,23 @@ fn is_of(part: &Part, log: &mut Reader) -> Result<bool, StoreError> {
 
 /// The manifest of the last archived day in `directory`.
 fn newest(directory: &Path) -> Result<Option<(PathBuf, Summary)>, ArchiveSignError> {
-    let mut files = match manifests(directory) {
+    let files = match newest_first(directory) {
         Ok(files) => files,
         Err((_, error)) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err((path, source)) => return Err(ArchiveSignError::Io { path, source }),
     };
     let mut days = Vec::new();
-    files.sort();
-    for (path, file) in files.into_iter().rev() {
+    for file in files {
+        let (path, file) = file.map_err(|(path, source)| ArchiveSignError::Io { path, source })?;
+        let is_last = path.parent().is_some_and(is_session);
         match Sealed::<Summary>::parse(&file).and_then(|sealed| sealed.checked(&file)) {
             Ok(summary) => days.push((path, summary)),
             // Names rise with the days, and a later day proves that this one was archived.
             Err(_) if !days.is_empty() => {}
             Err(what) => return Err(ArchiveSignError::Manifest { path, what }),
+        }
+        if is_last {
+            break;
         }
     }
     Ok(days.into_iter().max_by_key(|(_, summary)| summary.events.last_sequence))

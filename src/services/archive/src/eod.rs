@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, thread};
 
-use rialto_event_store::manifest::LOST;
+use rialto_event_store::manifest::{LOST, is_session};
 use rialto_event_store::{Cursor, LogWalk, Place, Reader, WalkStart};
 use rialto_protocol::types::event::LogEvent;
 use rialto_runtime::sys::file::{DirectoryLock, create_directory, sync_directory};
@@ -266,8 +266,12 @@ fn newest(directory: &Path) -> Result<Option<(PathBuf, Manifest)>, ArchiveError>
             (manifest.events.last_sequence, &manifest.session)
                 > (other.events.last_sequence, &other.session)
         });
+        let is_last = is_session(&path);
         if is_newer {
             newest = Some((path, manifest));
+        }
+        if is_last {
+            break;
         }
     }
     Ok(newest)

@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 
-use rialto_event_store::manifest::{Entry, Part, Sealed, Summary, manifests};
+use rialto_event_store::manifest::{Entry, Part, Sealed, Summary, is_session, newest_first};
 use rialto_event_store::{FrameStream, LogWalk, WalkError, WalkStart};
 
 use crate::rows::PositionRow;
@@ -27,17 +27,23 @@ pub(crate) struct Day {
 impl Day {
     /// The day with event `sequence`; `None` if it is not in the archive.
     pub(crate) fn with(archive: &Path, sequence: u64) -> Result<Option<Self>, ReportError> {
-        let files = manifests(archive).map_err(|(path, e)| ReportError::io("read", &path)(e))?;
-        for (path, file) in files {
+        let unreadable = |(path, error): (PathBuf, _)| ReportError::io("read", &path)(error);
+        // A damaged manifest matters only if no other has the event.
+        let mut damage = Ok(None);
+        for file in newest_first(archive).map_err(unreadable)? {
+            let (path, file) = file.map_err(unreadable)?;
             let directory = path.parent().unwrap_or(archive).to_owned();
-            let sealed = Sealed::<Summary>::parse(&file).and_then(|sealed| sealed.checked(&file));
-            let manifest = sealed.map_err(|what| ReportError::Archive { path, what })?;
-            if (manifest.events.first_sequence..=manifest.events.last_sequence).contains(&sequence)
-            {
-                return Ok(Some(Self { directory, manifest }));
+            match Sealed::<Summary>::parse(&file).and_then(|sealed| sealed.checked(&file)) {
+                Ok(manifest) if manifest.events.first_sequence > sequence => {}
+                Ok(manifest) if manifest.events.last_sequence >= sequence => {
+                    return Ok(Some(Self { directory, manifest }));
+                }
+                Ok(_) if is_session(&directory) => break,
+                Ok(_) => {}
+                Err(what) => damage = Err(ReportError::Archive { path, what }),
             }
         }
-        Ok(None)
+        damage
     }
 
     /// The last event of the day.
