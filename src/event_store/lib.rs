@@ -36,6 +36,7 @@ mod background;
 mod beginning;
 #[doc(hidden)]
 pub mod checkpoint;
+mod columns;
 mod control;
 mod copy;
 mod cursor;
@@ -70,6 +71,8 @@ mod walk;
 mod writer;
 
 pub use background::{BackgroundSync, Watermark};
+#[doc(hidden)]
+pub use columns::ColumnWriter;
 #[doc(hidden)]
 pub use control::FailedSyncs;
 pub use control::{Control, ControlError, ControlFile, MEMBERS_MAX, MemberRecord};

@@ -9,6 +9,7 @@ use zerocopy::{FromZeros as _, IntoBytes as _};
 
 use super::walk::{WalkError, WalkStart};
 use super::{Frame, Reader};
+use crate::columns;
 
 /// What a [`LogWalk`](super::LogWalk) reads.
 pub trait Frames {
@@ -29,6 +30,8 @@ impl Frames for Reader {
 #[derive(Debug)]
 pub struct FrameStream<R> {
     bytes: R,
+    /// The frames of a block in columns, which come before further `bytes`.
+    block: io::Cursor<Vec<u8>>,
     /// The copy, for errors.
     path: PathBuf,
     header: FrameHeader,
@@ -42,7 +45,14 @@ impl<R: Read> FrameStream<R> {
     #[must_use]
     pub fn new(path: &Path, bytes: R) -> Self {
         let (path, header) = (path.to_owned(), FrameHeader::new_zeroed());
-        Self { bytes, path, header, payload: Vec::new(), is_next: false }
+        Self {
+            bytes,
+            block: io::Cursor::default(),
+            path,
+            header,
+            payload: Vec::new(),
+            is_next: false,
+        }
     }
 
     /// Goes forward to the frame at `start`, which is then the next one. Returns false if there is
@@ -68,14 +78,22 @@ impl<R: Read> FrameStream<R> {
         let path = &self.path;
         let damaged = |what: String| WalkError::Damaged { path: path.clone(), sequence, what };
         let failed = |error: io::Error| damaged(error.to_string());
-        match fill(&mut self.bytes, self.header.as_mut_bytes()).map_err(failed)? {
+        let mut bytes = self.block.by_ref().chain(&mut self.bytes);
+        match fill(&mut bytes, self.header.as_mut_bytes()).map_err(failed)? {
             0 => return Ok(false),
             FRAME_HEADER_BYTES => {}
             _ => return Err(damaged("the copy ends within a frame".to_owned())),
         }
+        if self.header.as_bytes() == columns::MARK {
+            self.block.get_mut().clear();
+            self.block.set_position(0);
+            columns::read_block(&mut self.bytes, self.block.get_mut()).map_err(failed)?;
+            self.block.read_exact(self.header.as_mut_bytes()).map_err(failed)?;
+        }
         self.header.check().map_err(|error| damaged(error.to_string()))?;
         self.payload.resize(self.header.payload_bytes as usize / LINE_BYTES, Line::ZERO);
-        self.bytes.read_exact(Line::bytes_mut(&mut self.payload)).map_err(failed)?;
+        let mut bytes = self.block.by_ref().chain(&mut self.bytes);
+        bytes.read_exact(Line::bytes_mut(&mut self.payload)).map_err(failed)?;
         Ok(true)
     }
 }

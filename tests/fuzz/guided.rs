@@ -6,6 +6,7 @@
 #![cfg_attr(fuzzing, no_main)]
 #![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
+mod columns;
 mod feed;
 mod fragments;
 mod frames;
@@ -23,6 +24,7 @@ use std::sync::LazyLock;
 
 static TARGET: LazyLock<fn(&[u8])> =
     LazyLock::new(|| match std::env::var("RIALTO_FUZZ").unwrap_or_default().as_str() {
+        "columns" => columns::target,
         "feed" => feed::target,
         "fragments" => fragments::target,
         "frames" => frames::target,

@@ -5,6 +5,7 @@
 #![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "the seed and bytes of a failure")]
 
+mod columns;
 mod corpus;
 mod feed;
 mod fragments;
@@ -59,6 +60,11 @@ fn datagrams_of_another_host() {
 #[test]
 fn the_segment_of_a_log() {
     replay("log", log::target, 50);
+}
+
+#[test]
+fn the_copy_of_a_log() {
+    replay("columns", columns::target, 1_000);
 }
 
 #[test]
