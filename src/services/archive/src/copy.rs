@@ -1,16 +1,16 @@
-//! Copies of both logs in an archive: the frames of the day as they are in the log, compressed. The
+//! Copies of both logs in an archive: the frames of the day, compressed. The
 //! tables do not have every field of every event, so a program that needs the events themselves,
 //! such as the reporter, reads these once the segments are gone.
 //!
 //! A copy is one file or several, each of whole frames. The frame that the previous archive ends
-//! with is also the first of the next one. At most one frame is in memory.
+//! with is also the first of the next one. At most one block is in memory.
 
 use std::fs::File;
 use std::io::{BufReader, Write as _};
 use std::path::Path;
 use std::sync::mpsc::Receiver;
 
-use rialto_event_store::{Frame, FrameStream, LogWalk, WalkStart};
+use rialto_event_store::{ColumnWriter, Frame, FrameStream, LogWalk, WalkStart};
 use rialto_protocol::types::{FRAME_BYTES_MAX, Line};
 use rialto_text::hex;
 use serde::{Deserialize, Serialize};
@@ -18,6 +18,7 @@ use zerocopy::IntoBytes as _;
 
 use crate::ArchiveError;
 use crate::file::{HashingFile, check_bytes};
+use crate::format::Format;
 use crate::manifest::{FileEntry, LogPart, Manifest};
 
 /// The names of both copies, as in `events-0000.frames.zst`.
@@ -50,7 +51,7 @@ pub(crate) fn write(
     (mut walk, mut files): (LogWalk, Vec<FileEntry>),
     reaches: Receiver<Reach>,
     (directory, name): (&Path, &str),
-    records_max: u64,
+    (records_max, format): (u64, Format),
 ) -> Result<Copied, ArchiveError> {
     let mut open = None::<Open>;
     for reach in reaches {
@@ -65,7 +66,11 @@ pub(crate) fn write(
             };
             let mut file = match open.take() {
                 Some(file) => file,
-                None => Open::create(directory, format!("{name}-{:04}.frames.zst", files.len()))?,
+                None => Open::create(
+                    directory,
+                    format!("{name}-{:04}.frames.zst", files.len()),
+                    format,
+                )?,
             };
             file.put(&frame)
                 .map_err(|error| ArchiveError::io("write", &directory.join(&file.name))(error))?;
@@ -94,28 +99,34 @@ fn records_of(frame: &Frame<'_>, part: &LogPart) -> u64 {
 struct Open {
     name: String,
     encoder: zstd::Encoder<'static, HashingFile>,
+    columns: Option<ColumnWriter>,
     rows: u64,
 }
 
 impl Open {
-    fn create(directory: &Path, name: String) -> Result<Self, ArchiveError> {
+    fn create(directory: &Path, name: String, format: Format) -> Result<Self, ArchiveError> {
         let path = directory.join(&name);
         let file = File::create_new(&path).map_err(ArchiveError::io("create", &path))?;
         let encoder = zstd::Encoder::new(HashingFile::new(file), LEVEL);
         let encoder = encoder.map_err(ArchiveError::io("write", &path))?;
-        Ok(Self { name, encoder, rows: 0 })
+        let columns = (format == Format::Columns).then(ColumnWriter::default);
+        Ok(Self { name, encoder, columns, rows: 0 })
     }
 
     fn put(&mut self, frame: &Frame<'_>) -> std::io::Result<()> {
+        if let Some(columns) = &mut self.columns {
+            return columns.put(frame, &mut self.encoder);
+        }
         self.encoder.write_all(frame.header.as_bytes())?;
         self.encoder.write_all(Line::bytes(frame.payload))
     }
 
     /// Makes the file durable. `hash` is the chain hash after its last frame.
     fn finish(self, directory: &Path, hash: u64) -> Result<FileEntry, ArchiveError> {
-        let Self { name, encoder, rows } = self;
+        let Self { name, mut encoder, columns, rows } = self;
         let path = directory.join(&name);
-        let synced = encoder.finish().and_then(HashingFile::sync);
+        let ended = columns.map_or(Ok(()), |mut columns| columns.end_block(&mut encoder));
+        let synced = ended.and_then(|()| encoder.finish()).and_then(HashingFile::sync);
         let (bytes, sha256) = synced.map_err(ArchiveError::io("sync", &path))?;
         Ok(FileEntry { name, rows, bytes, sha256, content: hex::encode(&hash.to_be_bytes()) })
     }
@@ -123,32 +134,44 @@ impl Open {
 
 /// Verifies both copies: every byte, every frame, and that the frames lead from the chain hash
 /// before the day to the one after it. Archives of earlier versions have no copies.
-///
-/// # Errors
-/// [`ArchiveError::Damaged`] with the file and the problem, and errors of the operating system.
-pub(crate) fn verify(directory: &Path, manifest: &Manifest) -> Result<(), ArchiveError> {
-    for (name, part) in [(COMMANDS, &manifest.commands), (EVENTS, &manifest.events)] {
-        let mut hash = part.hash_before.clone();
-        let mut files = manifest.files_of(name).peekable();
-        if files.peek().is_none() {
-            continue;
-        }
-        for file in files {
-            let path = directory.join(&file.name);
-            check_bytes(&path, file)?;
-            let (first, last, rows) = read(&path, part)?;
-            let expected = (hash, file.content.clone(), file.rows);
-            if (first, last.clone(), rows) != expected {
-                return Err(ArchiveError::damaged(&path, "its frames differ from the manifest"));
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct CopyCheck {
+    /// The chain hashes after the files so far.
+    hashes: [Option<String>; 2],
+}
+
+const fn logs(manifest: &Manifest) -> [(&str, &LogPart); 2] {
+    [(COMMANDS, &manifest.commands), (EVENTS, &manifest.events)]
+}
+
+impl CopyCheck {
+    /// Reads the files of `next`, which follow those read before.
+    pub(crate) fn take(&mut self, directory: &Path, next: &Manifest) -> Result<(), ArchiveError> {
+        for ((name, part), hash) in logs(next).into_iter().zip(&mut self.hashes) {
+            for file in next.files_of(name) {
+                let path = directory.join(&file.name);
+                check_bytes(&path, file)?;
+                let before = hash.replace(file.content.clone());
+                let before = before.unwrap_or_else(|| part.hash_before.clone());
+                if read(&path, part)? != (before, file.content.clone(), file.rows) {
+                    return Err(ArchiveError::damaged(
+                        &path,
+                        "its frames differ from the manifest",
+                    ));
+                }
             }
-            hash = last;
         }
-        if hash != part.hash_after {
-            let what = format!("the copy of the {name} does not end with the day");
-            return Err(ArchiveError::damaged(directory, what));
-        }
+        Ok(())
     }
-    Ok(())
+
+    pub(crate) fn finish(self, manifest: &Manifest) -> Result<(), String> {
+        for ((name, part), hash) in logs(manifest).into_iter().zip(self.hashes) {
+            if hash.is_some_and(|hash| hash != part.hash_after) {
+                return Err(format!("the copy of the {name} does not end with the day"));
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Reads a file. Returns the chain hashes before its first and after its last frame, and the number

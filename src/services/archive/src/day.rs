@@ -1,7 +1,8 @@
 //! Writes the files of one day, after its end or while it goes on. The tables and the copy of each
 //! log have a thread each.
 //!
-//! A day is written in parts. After each all files are closed, and a restart goes on from there.
+//! A day is written in parts. After each all files are closed and read back, and a restart goes on
+//! from there.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -18,11 +19,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::copy::{self, Copied, Reach};
 use crate::extract::{Extractor, Known, Refused};
-use crate::file::Cut;
+use crate::file::{Cut, check_bytes};
+use crate::format::Format;
 use crate::manifest::FileEntry;
 use crate::names::Names;
 use crate::tables::Tables;
-use crate::verify::{Verified, joined, verify_files};
+use crate::verify::{Checks, Verified, joined};
 use crate::{ArchiveError, LogPart, Manifest};
 
 /// The copies follow the tables in steps of so many events.
@@ -36,6 +38,7 @@ const UNPAIRED: &str = "starts and ends of days do not alternate";
 pub(crate) struct Day {
     pub(crate) session: SessionId,
     date: Date,
+    format: Format,
     /// The number of events after which a part ends.
     pub(crate) part_events: u64,
     progress: Progress,
@@ -53,6 +56,7 @@ struct Progress {
     copies: [Copied; 2],
     /// How much of the event log and the command log the tables have.
     taken: Option<[LogPart; 2]>,
+    checks: Checks,
 }
 
 impl Progress {
@@ -69,7 +73,7 @@ impl Day {
     /// The first day of these walks, if it has begun.
     pub(crate) fn next(events: LogWalk, commands: LogWalk) -> Result<Option<Self>, ArchiveError> {
         let mut reader = events.reader().clone();
-        let (mut names, mut day) = (Names::new(), None);
+        let (mut names, mut day, mut format) = (Names::new(), None, Format::Rows);
         while let Some(frame) = reader.next_frame()? {
             let (path, first) = (events.path(), frame.header.first_sequence);
             for record in frame.records() {
@@ -86,6 +90,8 @@ impl Day {
                         started.session,
                         Date::from_number(started.date).ok_or_else(invalid)?,
                     ));
+                } else if let LogEvent::VersionActivated(activated) = event {
+                    format = Format::under(activated.version);
                 } else if let LogEvent::DayEnded(_) = event {
                     return Err(wrong(path, first, UNPAIRED));
                 }
@@ -96,11 +102,18 @@ impl Day {
                         .map(|walk| Copied { files: Vec::new(), end: walk.first().0.0 });
                     // Transfers before the start need the names that it repeats.
                     let known = Known::at_start(names);
-                    let progress = Progress { known, tables: Vec::new(), copies, taken: None };
+                    let progress = Progress {
+                        known,
+                        tables: Vec::new(),
+                        copies,
+                        taken: None,
+                        checks: Checks::default(),
+                    };
                     let (begun, commands) = (record.sequence, Causes::new(commands));
                     return Ok(Some(Self {
                         session,
                         date,
+                        format,
                         part_events: PART_EVENTS,
                         progress,
                         begun,
@@ -137,14 +150,17 @@ impl Day {
         };
         let walks = (resume(&self.events, events)?, resume(self.commands.walk(), commands)?);
         let names = progress.files().map(|file| file.name.as_str()).chain([CHECKPOINT]);
-        let mut wanted: BTreeSet<_> = names.map(|name| folder.join(name)).collect();
+        let wanted: BTreeSet<_> = names.map(|name| folder.join(name)).collect();
         for entry in fs::read_dir(folder).ok()? {
             let path = entry.ok()?.path();
-            if !wanted.remove(&path) {
+            if !wanted.contains(&path) {
                 fs::remove_file(path).ok()?;
             }
         }
-        wanted.is_empty().then(|| {
+        // The parts were verified when they ended, and the close does not read them again.
+        let is_whole = |file: &FileEntry| check_bytes(&folder.join(&file.name), file).is_ok();
+        let are_whole = progress.files().all(is_whole);
+        are_whole.then(|| {
             (self.events, self.commands, self.progress) = (walks.0, Causes::new(walks.1), progress);
         })
     }
@@ -158,15 +174,36 @@ impl Day {
         wait: &mut dyn FnMut() -> bool,
     ) -> Result<Verified, ArchiveError> {
         fs::create_dir_all(folder).map_err(ArchiveError::io("create", folder))?;
-        while !self.write_part(folder, cut, wait)? {
+        loop {
+            let read: BTreeSet<_> = self.progress.files().map(|it| it.name.clone()).collect();
+            let has_ended = self.write_part(folder, cut, wait)?;
+            let mut part = self.manifest();
+            part.files.retain(|file| !read.contains(&file.name));
+            self.progress.checks.take(folder, &part)?;
+            if has_ended {
+                break;
+            }
             self.checkpoint(folder).write(&self.progress);
         }
         let _absent_with_one_part = fs::remove_file(folder.join(CHECKPOINT));
         sync_directory(folder).map_err(ArchiveError::io("sync", folder))?;
+        let manifest = self.manifest();
+        // A part may have been removed or cut since it was read back.
+        for FileEntry { name, bytes, .. } in &manifest.files {
+            let path = folder.join(name);
+            if path.metadata().map_err(ArchiveError::io("read", &path))?.len() != *bytes {
+                return Err(ArchiveError::damaged(&path, "its size has changed"));
+            }
+        }
+        self.progress.checks.finish(folder, manifest)
+    }
+
+    /// The manifest of the parts so far.
+    fn manifest(&self) -> Manifest {
         let files = self.progress.files().cloned().collect();
-        let [events, commands] = self.progress.taken.expect("a part was written");
+        let [events, commands] = self.progress.taken.clone().expect("a part was written");
         let (session, date) = (self.session.text(), self.date.to_string());
-        verify_files(folder, Manifest::new(session, date, events, commands, files))
+        Manifest { format: self.format as u32, session, date, events, commands, files }
     }
 
     /// Returns whether the day has ended.
@@ -178,12 +215,14 @@ impl Day {
     ) -> Result<bool, ArchiveError> {
         // As many records in a file of frames as rows in a file of a table.
         let records_max = (cut.group_rows * cut.file_groups) as u64;
+        let format = self.format;
         thread::scope(|scope| {
             let start = |name, walk: &LogWalk, Copied { files, end }| {
                 let first = WalkStart { frame: Position(end), ..WalkStart::BEGINNING };
                 let (walk, (tell, told)) =
                     (LogWalk::new(walk.path(), walk.reader(), first)?, channel());
-                let copy = move || copy::write((walk, files), told, (folder, name), records_max);
+                let copy =
+                    move || copy::write((walk, files), told, (folder, name), (records_max, format));
                 Ok::<_, ArchiveError>((tell, scope.spawn(copy)))
             };
             let [events, commands] = self.progress.copies.clone();
@@ -197,13 +236,14 @@ impl Day {
             };
             let known = std::mem::replace(&mut self.progress.known, Known::at_start(Names::new()));
             let mut extractor =
-                Extractor::new(Tables::new(folder, cut, &self.progress.tables), known);
+                Extractor::new(Tables::new(folder, (cut, format), &self.progress.tables), known);
             let (taken, has_ended) = self.extract(&mut extractor, wait, &tell)?;
             tell(taken.clone().map(if has_ended { Reach::Ended } else { Reach::Open }));
             let [events, commands] = copies.map(|(_, copy)| copy);
             let (tables, known) = extractor.finish()?;
             let copies = [joined(events)?, joined(commands)?];
-            self.progress = Progress { known, tables, copies, taken: Some(taken) };
+            let checks = std::mem::take(&mut self.progress.checks);
+            self.progress = Progress { known, tables, copies, taken: Some(taken), checks };
             Ok(has_ended)
         })
     }

@@ -2,7 +2,7 @@
 //!
 //! At most one row group of a table and the metadata of one file are in memory.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
@@ -22,6 +22,7 @@ use rialto_text::hex;
 use sha2::{Digest, Sha256};
 
 use crate::ArchiveError;
+use crate::format::{Format, ValueHash};
 use crate::manifest::FileEntry;
 use crate::table::{ColumnKind, Row, Values, schema};
 
@@ -44,7 +45,7 @@ impl Cut {
 pub(crate) struct TableWriter<R> {
     directory: PathBuf,
     cut: Cut,
-    properties: WriterPropertiesPtr,
+    format: Format,
     columns: Vec<Values>,
     file: Option<OpenFile>,
     /// The complete files, which are durable.
@@ -58,17 +59,17 @@ struct OpenFile {
     writer: SerializedFileWriter<HashingFile>,
     rows: u64,
     groups: usize,
-    content: Sha256,
+    content: ValueHash,
 }
 
 impl<R: Row> TableWriter<R> {
     /// Creates a writer for the files in `directory` that follow its own among `done`.
-    pub(crate) fn new(directory: &Path, cut: Cut, done: &[FileEntry]) -> Self {
+    pub(crate) fn new(directory: &Path, (cut, format): (Cut, Format), done: &[FileEntry]) -> Self {
         let is_own = |file: &&FileEntry| file.name.split('-').next() == Some(R::TABLE);
         Self {
             directory: directory.to_owned(),
             cut,
-            properties: properties::<R>(),
+            format,
             columns: R::COLUMNS.iter().map(|column| Values::new(column.kind)).collect(),
             file: None,
             done: done.iter().filter(is_own).cloned().collect(),
@@ -127,13 +128,16 @@ impl<R: Row> TableWriter<R> {
     }
 
     fn open(&self) -> Result<OpenFile, ArchiveError> {
-        let path = self.directory.join(format!("{}-{:04}.parquet", R::TABLE, self.done.len()));
+        let path = self.directory.join(format!("{}-{:04}.parquet.part", R::TABLE, self.done.len()));
         let file = File::create_new(&path).map_err(ArchiveError::io("create", &path))?;
         let schema = schema(R::TABLE, R::COLUMNS);
-        let writer =
-            SerializedFileWriter::new(HashingFile::new(file), schema, Arc::clone(&self.properties))
-                .map_err(parquet_error("write", &path))?;
-        Ok(OpenFile { path, writer, rows: 0, groups: 0, content: Sha256::new() })
+        let writer = SerializedFileWriter::new(
+            HashingFile::new(file),
+            schema,
+            properties::<R>(&self.columns),
+        )
+        .map_err(parquet_error("write", &path))?;
+        Ok(OpenFile { path, writer, rows: 0, groups: 0, content: ValueHash::new(self.format) })
     }
 
     fn end_file(&mut self) -> Result<(), ArchiveError> {
@@ -142,8 +146,11 @@ impl<R: Row> TableWriter<R> {
         };
         let file = writer.into_inner().map_err(parquet_error("write", &path))?;
         let (bytes, sha256) = file.sync().map_err(ArchiveError::io("sync", &path))?;
-        let name = path.file_name().expect("it was joined").to_string_lossy().into_owned();
-        let content = hex::encode(&content.finalize());
+        // Only now may a query of all Parquet files find it.
+        let whole = path.with_extension("");
+        fs::rename(&path, &whole).map_err(ArchiveError::io("rename", &path))?;
+        let name = whole.file_name().expect("it was joined").to_string_lossy().into_owned();
+        let content = content.text();
         self.done.push(FileEntry { name, rows, bytes, sha256, content });
         Ok(())
     }
@@ -164,7 +171,23 @@ fn parquet_error(
     }
 }
 
-fn properties<R: Row>() -> WriterPropertiesPtr {
+/// Whether a column repeats a few values in no order, as prices, quantities and accounts do.
+fn suits_a_dictionary(values: &Values) -> bool {
+    let Values::Integers(values) = values else { return true };
+    // From the end, because a day begins with rows that are not typical.
+    let mut sample = values[values.len().saturating_sub(16_384)..].to_vec();
+    sample.retain(|value| *value != 0);
+    let count = sample.len();
+    if sample.is_sorted() && sample.first() != sample.last() || count == 0 {
+        return false;
+    }
+    sample.sort_unstable();
+    sample.dedup();
+    sample.len() * 4 <= count
+}
+
+/// The encoding of each column of a file, chosen by its first row group.
+fn properties<R: Row>(first: &[Values]) -> WriterPropertiesPtr {
     let units = R::COLUMNS.iter().filter(|column| !column.unit.is_empty());
     let units =
         units.map(|column| KeyValue::new(format!("unit.{}", column.name), column.unit.to_owned()));
@@ -174,9 +197,10 @@ fn properties<R: Row>() -> WriterPropertiesPtr {
         .set_statistics_enabled(EnabledStatistics::Chunk)
         .set_offset_index_disabled(true)
         .set_key_value_metadata(Some(units.collect()));
-    for column in R::COLUMNS {
+    for (column, values) in R::COLUMNS.iter().zip(first) {
         let path = ColumnPath::new(vec![column.name.to_owned()]);
         builder = match column.kind {
+            ColumnKind::Integer if suits_a_dictionary(values) => builder,
             // Sequences and times rise in small steps, and equal values take almost no space.
             ColumnKind::Integer | ColumnKind::Time => builder
                 .set_column_dictionary_enabled(path.clone(), false)
@@ -221,6 +245,7 @@ fn write_group(
 pub(crate) fn read<R: Row>(
     path: &Path,
     expected: &FileEntry,
+    format: Format,
     mut see: impl FnMut(&[Values]) -> Result<(), ArchiveError>,
 ) -> Result<(), ArchiveError> {
     let differs = |what: &str| Err(ArchiveError::damaged(path, what));
@@ -230,7 +255,7 @@ pub(crate) fn read<R: Row>(
     if reader.metadata().file_metadata().schema() != schema(R::TABLE, R::COLUMNS).as_ref() {
         return differs("its columns are not those of the table");
     }
-    let mut content = Sha256::new();
+    let mut content = ValueHash::new(format);
     let mut rows = 0;
     let mut columns: Vec<_> = R::COLUMNS.iter().map(|column| Values::new(column.kind)).collect();
     for number in 0..reader.num_row_groups() {
@@ -249,7 +274,7 @@ pub(crate) fn read<R: Row>(
         let wanted = expected.rows;
         return differs(&format!("it has {rows} rows, the manifest says {wanted}"));
     }
-    if hex::encode(&content.finalize()) != expected.content {
+    if content.text() != expected.content {
         return differs("its values differ from those that were written");
     }
     Ok(())

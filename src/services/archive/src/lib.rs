@@ -15,6 +15,7 @@ pub mod eod;
 mod error;
 mod extract;
 mod file;
+mod format;
 mod ledger;
 mod manifest;
 mod names;

@@ -12,9 +12,7 @@ use rialto_runtime::sys::file::sync_directory;
 use serde::{Deserialize, Serialize};
 
 use crate::ArchiveError;
-
-/// Format of the archives that this version writes.
-const FORMAT: u32 = 1;
+use crate::format::Format;
 
 /// Contents of an archive.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -98,22 +96,18 @@ pub struct FileEntry {
     pub bytes: u64,
     /// SHA-256 of the file's bytes.
     pub sha256: String,
-    /// SHA-256 of the values before their encoding. For each row group and column: the number of
-    /// values, then each integer in 8 bytes, or each text as its length and its bytes;
-    /// little-endian.
+    /// SHA-256, or in format 2 XXH3-64, of the values before their encoding. For each row group and
+    /// column: the number of values, then each integer in 8 bytes, or each text as its length and
+    /// its bytes; little-endian.
     pub content: String,
 }
 
 impl Manifest {
-    /// The manifest of a session's archive.
-    pub(crate) const fn new(
-        session: String,
-        date: String,
-        events: LogPart,
-        commands: LogPart,
-        files: Vec<FileEntry>,
-    ) -> Self {
-        Self { format: FORMAT, session, date, events, commands, files }
+    pub(crate) fn known_format(&self, directory: &Path) -> Result<Format, ArchiveError> {
+        Format::of_number(self.format).ok_or_else(|| {
+            let what = format!("it has format {}, but this program reads 1 and 2", self.format);
+            ArchiveError::damaged(&directory.join(MANIFEST), what)
+        })
     }
 
     /// The files of a table, in order.
@@ -137,11 +131,7 @@ impl Manifest {
         };
         let sealed = Sealed::<Self>::parse(&text);
         let manifest = sealed.map_err(|what| ArchiveError::damaged(&path, what))?.manifest;
-        if manifest.format != FORMAT {
-            let format = manifest.format;
-            let what = format!("it has format {format}, but this program reads format {FORMAT}");
-            return Err(ArchiveError::damaged(&path, what));
-        }
+        manifest.known_format(directory)?;
         if seal(&manifest) != text {
             return Err(ArchiveError::damaged(&path, WRONG_HASH));
         }

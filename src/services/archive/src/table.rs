@@ -8,7 +8,8 @@ use parquet::basic::{ConvertedType, LogicalType, Repetition, TimeUnit, Type as P
 use parquet::data_type::ByteArray;
 use parquet::schema::types::{Type, TypePtr};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use sha2::{Digest, Sha256};
+
+use crate::format::ValueHash;
 
 /// A row of a table.
 pub trait Row: Default + Sized {
@@ -169,17 +170,15 @@ impl Values {
 
     /// Adds the values to a hash. Lengths are included, so that different values never give the
     /// same input.
-    pub(crate) fn hash_into(&self, hash: &mut Sha256) {
-        hash.update((self.len() as u64).to_le_bytes());
+    pub(crate) fn hash_into(&self, hash: &mut ValueHash) {
+        hash.update(&(self.len() as u64).to_le_bytes());
         // In pieces, because an update for each value costs more than the hash.
         let mut bytes = Vec::new();
         match self {
             Self::Integers(values) => {
                 for piece in values.chunks(1_024) {
                     bytes.clear();
-                    for value in piece {
-                        bytes.extend_from_slice(&value.to_le_bytes());
-                    }
+                    bytes.extend(piece.iter().flat_map(|value| value.to_le_bytes()));
                     hash.update(&bytes);
                 }
             }

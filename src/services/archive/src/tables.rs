@@ -4,6 +4,7 @@ use std::path::Path;
 
 use crate::ArchiveError;
 use crate::file::{Cut, TableWriter};
+use crate::format::Format;
 use crate::manifest::FileEntry;
 use crate::rows::{
     BalanceRow, CashMovementRow, ExecutionRow, OrderConditionsRow, OrderRow, PayoutRow,
@@ -26,17 +27,17 @@ pub(crate) struct Tables {
 
 impl Tables {
     /// Creates writers for the files in `directory` that follow those `done`.
-    pub(crate) fn new(directory: &Path, cut: Cut, done: &[FileEntry]) -> Self {
+    pub(crate) fn new(directory: &Path, form: (Cut, Format), done: &[FileEntry]) -> Self {
         Self {
-            orders: TableWriter::new(directory, cut, done),
-            conditions: TableWriter::new(directory, cut, done),
-            payouts: TableWriter::new(directory, cut, done),
-            executions: TableWriter::new(directory, cut, done),
-            trades: TableWriter::new(directory, cut, done),
-            trade_amendments: TableWriter::new(directory, cut, done),
-            cash_movements: TableWriter::new(directory, cut, done),
-            position_movements: TableWriter::new(directory, cut, done),
-            balances: TableWriter::new(directory, cut, done),
+            orders: TableWriter::new(directory, form, done),
+            conditions: TableWriter::new(directory, form, done),
+            payouts: TableWriter::new(directory, form, done),
+            executions: TableWriter::new(directory, form, done),
+            trades: TableWriter::new(directory, form, done),
+            trade_amendments: TableWriter::new(directory, form, done),
+            cash_movements: TableWriter::new(directory, form, done),
+            position_movements: TableWriter::new(directory, form, done),
+            balances: TableWriter::new(directory, form, done),
         }
     }
 

@@ -7,13 +7,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::thread::{self, ScopedJoinHandle};
 
+use rialto_event_store::manifest::is_session;
+use serde::{Deserialize, Serialize};
+
+use crate::copy::CopyCheck;
 use crate::file::read;
 use crate::rows::{
     BalanceRow, CashMovementRow, ExecutionRow, OrderConditionsRow, OrderRow, PayoutRow,
     PositionMovementRow, TradeAmendmentRow, TradeRow,
 };
 use crate::table::{Field as _, Row};
-use crate::{ArchiveError, LogPart, MANIFEST, Manifest, copy};
+use crate::{ArchiveError, LogPart, MANIFEST, Manifest};
 
 /// A verified archive.
 #[derive(Clone, Debug)]
@@ -33,7 +37,9 @@ pub fn verify(directory: &Path) -> Result<Verified, ArchiveError> {
     let manifest = Manifest::read(directory)?;
     let manifest =
         manifest.ok_or_else(|| ArchiveError::NoArchive { path: directory.to_owned() })?;
-    verify_files(directory, manifest)
+    let mut checks = Checks::default();
+    checks.take(directory, &manifest)?;
+    checks.finish(directory, manifest)
 }
 
 /// Reads a table of an archive, and passes each row to `see`.
@@ -46,97 +52,88 @@ pub fn read_rows<R: Row>(
     mut see: impl FnMut(R) -> Result<(), ArchiveError>,
 ) -> Result<(), ArchiveError> {
     for file in manifest.files_of(R::TABLE) {
-        read::<R>(&directory.join(&file.name), file, |columns| {
-            (0..columns[0].len()).try_for_each(|index| see(R::gather(columns, index)))
-        })?;
+        read::<R>(
+            &directory.join(&file.name),
+            file,
+            manifest.known_format(directory)?,
+            |columns| (0..columns[0].len()).try_for_each(|index| see(R::gather(columns, index))),
+        )?;
     }
     Ok(())
 }
 
-/// Verifies the files in `directory` against a manifest.
-pub(crate) fn verify_files(directory: &Path, manifest: Manifest) -> Result<Verified, ArchiveError> {
-    thread::scope(|scope| {
-        let trades = scope.spawn(|| verify_trades(directory, &manifest));
-        let copies = scope.spawn(|| copy::verify(directory, &manifest));
-        verify_orders(directory, &manifest).and(joined(trades)).and(joined(copies))
-    })?;
-    Ok(Verified { path: directory.to_owned(), manifest })
+/// The verification of a day, part by part.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Checks {
+    /// The first column of the last row of each sorted table.
+    last: [i64; 6],
+    sums: Sums,
+    copies: CopyCheck,
+}
+
+impl Checks {
+    /// Reads the files of `next`, which follow those read before.
+    pub(crate) fn take(&mut self, directory: &Path, next: &Manifest) -> Result<(), ArchiveError> {
+        let Self { last: [orders, last @ ..], sums, copies } = self;
+        thread::scope(|scope| {
+            let others = scope.spawn(|| {
+                in_order::<ExecutionRow>(directory, next, &mut last[0])?;
+                in_order::<TradeRow>(directory, next, &mut last[1])?;
+                in_order::<TradeAmendmentRow>(directory, next, &mut last[2])?;
+                in_order::<OrderConditionsRow>(directory, next, &mut last[3])?;
+                in_order::<PayoutRow>(directory, next, &mut last[4])?;
+                sums.take(directory, next)
+            });
+            let copies = scope.spawn(|| copies.take(directory, next));
+            in_order::<OrderRow>(directory, next, orders).and(joined(others)).and(joined(copies))
+        })
+    }
+
+    /// Checks what holds only for the whole day, after all its files were taken.
+    pub(crate) fn finish(
+        self,
+        directory: &Path,
+        manifest: Manifest,
+    ) -> Result<Verified, ArchiveError> {
+        let rows = |table| manifest.files_of(table).map(|file| file.rows).sum::<u64>();
+        let (executions, trades) = (rows(ExecutionRow::TABLE), rows(TradeRow::TABLE));
+        let checked = if executions == 2 * trades {
+            self.sums.finish().and(self.copies.finish(&manifest))
+        } else {
+            Err(format!("{executions} executions for {trades} trades, instead of two for each"))
+        };
+        checked.map_err(|what| ArchiveError::damaged(directory, what))?;
+        Ok(Verified { path: directory.to_owned(), manifest })
+    }
 }
 
 pub(crate) fn joined<T>(thread: ScopedJoinHandle<'_, T>) -> T {
     thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-/// The largest table by far. Only its first column, the sequence, is needed as values.
-fn verify_orders(directory: &Path, manifest: &Manifest) -> Result<(), ArchiveError> {
-    let mut last = 0;
-    manifest.files_of(OrderRow::TABLE).try_for_each(|file| {
-        read::<OrderRow>(&directory.join(&file.name), file, |columns| {
-            let mut sequences = (0..columns[0].len()).map(|index| i64::at(&columns[0], index));
-            sequences.try_for_each(|next| in_order(directory, OrderRow::TABLE, &mut last, next))
+/// Reads a table whose first column must rise from `last` on.
+fn in_order<R: Row>(
+    directory: &Path,
+    manifest: &Manifest,
+    last: &mut i64,
+) -> Result<(), ArchiveError> {
+    let (table, format) = (R::TABLE, manifest.known_format(directory)?);
+    manifest.files_of(table).try_for_each(|file| {
+        read::<R>(&directory.join(&file.name), file, format, |columns| {
+            for next in (0..columns[0].len()).map(|index| i64::at(&columns[0], index)) {
+                if next <= *last {
+                    let what = format!("{table} are out of order: row {next} follows row {last}");
+                    return Err(ArchiveError::damaged(directory, what));
+                }
+                *last = next;
+            }
+            Ok(())
         })
     })
 }
 
-/// Verifies the other tables: the trades, and what they have moved.
-fn verify_trades(directory: &Path, manifest: &Manifest) -> Result<(), ArchiveError> {
-    let mut sums = Sums::default();
-    let (mut executions, mut last) = (0_u64, 0);
-    read_rows(directory, manifest, |row: ExecutionRow| {
-        executions += 1;
-        in_order(directory, ExecutionRow::TABLE, &mut last, row.sequence)
-    })?;
-    let (mut trades, mut last) = (0_u64, 0);
-    read_rows(directory, manifest, |row: TradeRow| {
-        trades += 1;
-        in_order(directory, TradeRow::TABLE, &mut last, row.match_number)
-    })?;
-    if executions != 2 * trades {
-        let what = format!("{executions} executions for {trades} trades, instead of two for each");
-        return Err(ArchiveError::damaged(directory, what));
-    }
-    let mut last = 0;
-    read_rows(directory, manifest, |row: TradeAmendmentRow| {
-        in_order(directory, TradeAmendmentRow::TABLE, &mut last, row.sequence)
-    })?;
-    let mut last = 0;
-    read_rows(directory, manifest, |row: OrderConditionsRow| {
-        in_order(directory, OrderConditionsRow::TABLE, &mut last, row.order)
-    })?;
-    let mut last = 0;
-    read_rows(directory, manifest, |row: PayoutRow| {
-        in_order(directory, PayoutRow::TABLE, &mut last, row.sequence)
-    })?;
-    read_rows(directory, manifest, |row: CashMovementRow| {
-        sums.add(row.account, "C", row.currency.as_str(), row.amount, row.balance);
-        Ok(())
-    })?;
-    read_rows(directory, manifest, |row: PositionMovementRow| {
-        sums.add(row.account, "S", row.symbol.as_str(), row.amount, row.balance);
-        Ok(())
-    })?;
-    read_rows(directory, manifest, |row: BalanceRow| {
-        sums.settle(&row).map_err(|what| ArchiveError::damaged(directory, what))
-    })?;
-    sums.finish().map_err(|what| ArchiveError::damaged(directory, what))
-}
-
-fn in_order(
-    directory: &Path,
-    table: &str,
-    last: &mut i64,
-    sequence: i64,
-) -> Result<(), ArchiveError> {
-    if sequence <= *last {
-        let what = format!("{table} are out of order: row {sequence} follows row {last}");
-        return Err(ArchiveError::damaged(directory, what));
-    }
-    *last = sequence;
-    Ok(())
-}
-
 /// Sums of the movements.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 struct Sums {
     /// Sums by account, kind of asset and name of the asset.
     lines: BTreeMap<(i64, String, String), Sum>,
@@ -144,7 +141,7 @@ struct Sums {
     made: BTreeMap<(String, String), i128>,
 }
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 struct Sum {
     amount: i128,
     /// Balance stated by the last movement.
@@ -152,6 +149,21 @@ struct Sum {
 }
 
 impl Sums {
+    /// The balances are in a day's last part.
+    fn take(&mut self, directory: &Path, next: &Manifest) -> Result<(), ArchiveError> {
+        read_rows(directory, next, |row: CashMovementRow| {
+            self.add(row.account, "C", row.currency.as_str(), row.amount, row.balance);
+            Ok(())
+        })?;
+        read_rows(directory, next, |row: PositionMovementRow| {
+            self.add(row.account, "S", row.symbol.as_str(), row.amount, row.balance);
+            Ok(())
+        })?;
+        read_rows(directory, next, |row: BalanceRow| {
+            self.settle(&row).map_err(|what| ArchiveError::damaged(directory, what))
+        })
+    }
+
     fn add(&mut self, account: i64, asset: &str, name: &str, amount: i64, balance: i64) {
         let sum = self.lines.entry((account, asset.to_owned(), name.to_owned())).or_default();
         sum.amount += i128::from(amount);
@@ -214,9 +226,6 @@ pub fn archives(directory: &Path) -> Result<Vec<PathBuf>, ArchiveError> {
 /// Those of [`verify`], and [`ArchiveError::Gap`].
 #[doc(hidden)]
 pub fn verify_all(directory: &Path, mut say: impl FnMut(&Verified)) -> Result<(), ArchiveError> {
-    let name = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    // Only an unfinished day, whose name begins with a dot, may lack its manifest.
-    let is_day = |path: &PathBuf| name(path).len() == 10 && name(path).parse::<u64>().is_ok();
     let is_open_day = |path: &PathBuf| path.ends_with(crate::eod::OPEN);
     let has_files =
         std::fs::read_dir(directory).into_iter().flatten().flatten().any(|it| it.path().is_file());
@@ -224,7 +233,8 @@ pub fn verify_all(directory: &Path, mut say: impl FnMut(&Verified)) -> Result<()
         return Ok(());
     }
     let mut paths = BTreeSet::from_iter(archives(directory)?);
-    paths.extend(crate::eod::entries(directory)?.into_iter().filter(is_day));
+    // Only an unfinished day, whose name begins with a dot, may lack its manifest.
+    paths.extend(crate::eod::entries(directory)?.into_iter().filter(|path| is_session(path)));
     let days = paths.iter().map(|path| verify(path).inspect(&mut say));
     let mut days = days.collect::<Result<Vec<_>, _>>()?;
     days.sort_by_key(|day| day.manifest.events.first_sequence);

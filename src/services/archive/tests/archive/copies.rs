@@ -3,7 +3,7 @@
 use std::io::Read as _;
 use std::path::Path;
 
-use rialto::event_store::Reader;
+use rialto::event_store::{FrameStream, Frames as _, Reader};
 use rialto::types::{Line, Position};
 use rialto_archive::{LogPart, Manifest, verify};
 use rialto_site::history::{day_end, eventful_day};
@@ -54,6 +54,37 @@ fn an_archive_has_all_frames_of_both_logs() {
             assert!(copied == frames(&scratch.logs().join(log), part), "{session} {log}");
         }
     }
+}
+
+#[test]
+fn from_version_5_on_a_day_has_the_same_frames_in_columns() {
+    let (scratch, mut exchange) = ended_day(0);
+    (2..=5).for_each(|version| exchange.activate(version));
+    exchange.start_day();
+    exchange.end_day();
+    exchange.start_day();
+    // More than a block.
+    for number in 1..36_000 {
+        exchange.buy(rialto_site::history::ALFA, number, "1 BOLT 1000");
+        exchange.cancel(rialto_site::history::ALFA, number);
+    }
+    exchange.end_day();
+    scratch.eod(rialto_archive::Cut::USUAL).unwrap();
+    let days = rialto_archive::archives(&scratch.archives()).unwrap();
+    let manifests: Vec<_> = days.iter().map(|day| Manifest::read(day).unwrap().unwrap()).collect();
+    assert!(manifests.iter().map(|it| it.format).eq([1, 2, 2]));
+    let path = days[2].join("events-0000.frames.zst");
+    let file = zstd::Decoder::new(std::fs::File::open(&path).unwrap()).unwrap();
+    let (mut stream, mut copied) = (FrameStream::new(&path, file), Vec::new());
+    while let Some(frame) = stream.next_frame().unwrap() {
+        copied.extend_from_slice(frame.header.as_bytes());
+        copied.extend_from_slice(Line::bytes(frame.payload));
+    }
+    assert!(copied.len() > 8 << 20, "{}", copied.len());
+    assert!(copied == frames(&scratch.logs().join("events"), &manifests[2].events));
+    assert!(
+        path.metadata().unwrap().len() < zstd::encode_all(&copied[..], 1).unwrap().len() as u64
+    );
 }
 
 #[test]

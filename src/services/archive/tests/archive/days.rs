@@ -222,6 +222,7 @@ fn a_day_that_is_written_while_it_goes_on_has_the_same_files() {
             exchange.cancel(ALFA, number);
         }
         if numbers.start > 40_000 {
+            assert!(crate::names_in(&live.join(".open")).iter().all(|it| !it.ends_with("parquet")));
             exchange.end_day();
         }
         true
@@ -261,4 +262,22 @@ fn a_restart_keeps_the_finished_parts_of_an_open_day_unless_one_is_missing() {
     assert_eq!(rows_of::<OrderRow>(&parts.path), rows_of(&whole.path));
     assert_eq!(rows_of::<CashMovementRow>(&parts.path), rows_of(&whole.path));
     assert_eq!(Manifest { files: whole.manifest.files.clone(), ..parts.manifest }, whole.manifest);
+}
+
+#[test]
+fn a_part_that_is_damaged_after_it_was_read_back_is_written_again() {
+    for is_running in [false, true] {
+        let (scratch, mut exchange) = open_day(2_000);
+        let (logs, live) = (scratch.logs(), scratch.archives());
+        let mut damage = || {
+            let part = live.join(".open/orders-0000.parquet");
+            let mut bytes = std::fs::read(&part).unwrap();
+            bytes[10] ^= 1;
+            std::fs::write(&part, &bytes[usize::from(is_running)..]).unwrap();
+            exchange.end_day();
+            is_running
+        };
+        assert_eq!(archive_next(&logs, &live, 1_000, Some(&mut damage)).is_err(), is_running);
+        verify(&archive_next(&logs, &live, 1_000, None).unwrap().unwrap()).unwrap();
+    }
 }
