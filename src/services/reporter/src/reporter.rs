@@ -169,7 +169,9 @@ impl Reporter {
                 let from = written.as_ref();
                 let writer = scope.spawn(move || database.write(&first.batch, from, &first.to));
                 // After a failure of the database the next one is there already.
-                let is_next_due = pending.len() == 1;
+                // At the end of the log it would have only a few events.
+                let events = first.to.event_sequence - from.map_or(0, |it| it.event_sequence);
+                let is_next_due = pending.len() == 1 && events >= EVENTS_MAX;
                 let next = is_next_due.then(|| intake.next(first.to.event_sequence).transpose());
                 (writer.join().expect("writing does not panic"), next.flatten())
             });

@@ -42,8 +42,13 @@ pub(crate) struct Args {
     once: bool,
 }
 
-/// The time between two looks for new events.
-const IDLE: Duration = Duration::from_millis(50);
+/// The least and the most time from the start of one transaction to that of the next.
+const PACE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
+/// Each event adds this to the pace, so above 20,000 a second it grows to its limit: a commit
+/// writes nearly the same pages of the indexes, however few rows it has.
+const PACE_US: u64 = 50;
+/// After a transaction of so many events the next begins at once.
+const LARGE: u64 = 250_000;
 /// The time between two messages about the progress.
 const SAY_EVERY: Duration = Duration::from_secs(5);
 /// The first and the longest time to wait before a failed call is repeated.
@@ -189,6 +194,7 @@ fn store(
     }
     let (mut speed, mut warned) = (Speed::default(), false);
     while !watch.as_mut().is_some_and(|watch| watch.is_replaced()) {
+        let begun = Instant::now();
         match reporter.step() {
             Ok(progress) => {
                 failures.end();
@@ -202,11 +208,11 @@ fn store(
                     say("cannot write the file `reported` beside the logs; a node with \
                          retention.reporter needs it to remove old segments");
                 }
-                if progress.is_current() {
-                    if args.once {
-                        break;
-                    }
-                    thread::sleep(IDLE);
+                if args.once && progress.is_current() {
+                    break;
+                } else if !args.once && progress.events < LARGE {
+                    let pace = Duration::from_micros(PACE_US * progress.events);
+                    thread::sleep(pace.clamp(PACE.0, PACE.1).saturating_sub(begun.elapsed()));
                 }
             }
             Err(error) if !args.once && error.may_pass() => failures.wait(&error),
