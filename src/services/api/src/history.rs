@@ -162,6 +162,9 @@ impl History {
         };
         match tokio::task::spawn_blocking(query).await {
             Ok(Ok(result)) => result.ok_or_else(|| unavailable(OTHER_HISTORY)),
+            Ok(Err(ReportError::DayRemoved { date, .. })) => {
+                Err(unavailable(&format!("the history of {date} was removed; ask for later days")))
+            }
             Ok(Err(error)) => {
                 tracing::error!("history query failed: {error}");
                 Err(unavailable("the history database is unavailable"))
@@ -288,7 +291,9 @@ pub(crate) async fn order<T: Send + 'static>(
 
 /// Tells the ledger which orders the carried ones have replaced before this server's first day.
 pub(crate) async fn trace_carried_orders(market: &Market, history: &History) {
-    let untraced: Vec<_> = market.read().ledger.untraced().collect();
+    let mut untraced: Vec<_> = market.read().ledger.untraced().collect();
+    // The oldest last, because their days may have been removed from the database.
+    untraced.sort_by_key(|(_, order)| std::cmp::Reverse(*order));
     let replaces = |row: &Record<'_>| OrderRef(row.integer("replaces").cast_unsigned());
     for (account, carried) in untraced {
         let mut pause = CATCH_UP.1;

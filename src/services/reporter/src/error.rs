@@ -161,6 +161,21 @@ pub enum ReportError {
         /// The number of gaps, of all orders.
         gaps: u64,
     },
+    /// A report needs rows that were removed from the database.
+    #[error(
+        "{database}: this report needs the {table} of {date}, which were removed; attach them \
+         again, or load all days into a new database: rialto report run --once --logs LOGS \
+         --archive ARCHIVE --database NEW"
+    )]
+    #[non_exhaustive]
+    DayRemoved {
+        /// The database.
+        database: Location,
+        /// The date of the last such day, YYYY-MM-DD.
+        date: String,
+        /// A table that lacks it.
+        table: String,
+    },
     /// The commands cannot be replayed.
     #[error("{}: cannot be replayed: {what}", path.display())]
     Engine {

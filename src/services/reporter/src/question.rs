@@ -58,6 +58,17 @@ pub(crate) struct Span {
     pub(crate) events: (i64, i64),
 }
 
+impl Span {
+    pub(crate) const ALL: Self = Self { days: (0, i64::MAX), events: (0, i64::MAX) };
+    pub(crate) const NONE: Self = Self { days: (0, 0), events: (0, 0) };
+
+    /// Its days and their neighbours: an order is carried into the next, and a signature holds
+    /// from the night before.
+    pub(crate) const fn around(self) -> (i64, i64) {
+        (self.days.0 - 1, self.days.1.saturating_add(1))
+    }
+}
+
 /// A query in SQL, with its parameters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Statement {
@@ -70,7 +81,8 @@ struct View {
     name: &'static str,
     /// The column of event sequences; none if a row belongs to a day.
     sequence: Option<&'static str>,
-    /// The condition for an account, with `?` for its number; none if the view has no accounts.
+    /// The condition for an account, with `?` for its number and then for the first and the last
+    /// event; none if the view has no accounts.
     account: Option<&'static str>,
     has_symbol: bool,
 }
@@ -83,12 +95,13 @@ const ORDER_CONDITIONS: &str = ", COALESCE((
     ), 0) AS stop";
 
 /// An index of executions finds the trades of an account.
-const TRADES_OF_ACCOUNT: &str =
-    "match_number IN (SELECT e.match_number FROM executions e WHERE e.account = ?)";
+const TRADES_OF_ACCOUNT: &str = "match_number IN (SELECT e.match_number FROM executions e WHERE e.account = ? \
+     AND e.sequence BETWEEN ? AND ?)";
 /// PostgreSQL has no statistics of a partitioned table as a whole, expects that half of all trades
 /// match, and reads them all. With an array it uses their index.
 const TRADES_OF_ACCOUNT_ON_SERVER: &str = "match_number = ANY \
-    (ARRAY(SELECT e.match_number FROM executions e WHERE e.account = ?))";
+    (ARRAY(SELECT e.match_number FROM executions e WHERE e.account = ? \
+     AND e.sequence BETWEEN ? AND ?))";
 
 /// A subquery for the instrument that had a symbol last, up to a day; or else first after that day.
 /// So a former and the present symbol both find all days of a renamed instrument.
@@ -119,6 +132,11 @@ impl Question {
         View { name, sequence, account, has_symbol }
     }
 
+    /// Whether each row belongs to an event, and so to a table by day.
+    pub(crate) const fn is_of_events(self) -> bool {
+        self.view().sequence.is_some()
+    }
+
     /// The option of the filter that this query does not have, if there is one.
     pub(crate) fn misses(self, filter: &Filter) -> Option<&'static str> {
         let view = self.view();
@@ -135,6 +153,21 @@ impl Question {
         self,
         filter: &Filter,
         span: Option<Span>,
+        on_server: bool,
+    ) -> Statement {
+        self.select(filter, span, span.unwrap_or(Span::ALL).days.1, on_server)
+    }
+
+    /// A server's statement for one `day` of `all`, on which a symbol names the same instrument.
+    pub(crate) fn statement_of(self, filter: &Filter, all: Span, day: Span) -> Statement {
+        self.select(filter, Some(day), all.days.1, true)
+    }
+
+    fn select(
+        self,
+        filter: &Filter,
+        span: Option<Span>,
+        last_day: i64,
         on_server: bool,
     ) -> Statement {
         let mut view = self.view();
@@ -154,10 +187,10 @@ impl Question {
             conditions.push(text);
         };
         if let (Some(condition), Some(account)) = (view.account, filter.account) {
-            add(condition, &[Value::Integer(account.into())]);
+            let (first, last) = span.unwrap_or(Span::ALL).events;
+            add(condition, &[account.into(), first, last].map(Value::Integer));
         }
         if let Some(symbol) = &filter.symbol {
-            let last_day = span.map_or(i64::MAX, |span| span.days.1);
             let condition = format!("instrument = {}", instrument_named("?", "?"));
             add(&condition, &[Value::Text(symbol.clone()), Value::Integer(last_day)]);
         }

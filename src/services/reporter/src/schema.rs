@@ -19,8 +19,13 @@ pub(crate) const VIEWS: &str = include_str!("../schema/views.sql");
 /// The statements that drop the views, the last one first: it may use the others. Views that users
 /// have added are not among them.
 pub(crate) fn drop_views() -> impl Iterator<Item = String> {
-    let names = VIEWS.lines().filter_map(|line| line.strip_prefix("CREATE VIEW "));
-    names.rev().map(|name| format!("DROP VIEW IF EXISTS {}", name.trim_end_matches(" AS")))
+    views().into_iter().rev().map(|(name, _)| format!("DROP VIEW IF EXISTS {name}"))
+}
+
+/// The name and the query of each view. A view uses only earlier ones.
+pub(crate) fn views() -> Vec<(&'static str, &'static str)> {
+    let statements = VIEWS.split("\nCREATE VIEW ").skip(1);
+    statements.filter_map(|it| it.split_once(";\n")?.0.split_once(" AS\n")).collect()
 }
 
 /// The newest version.
@@ -96,8 +101,8 @@ pub(crate) struct Index {
 
 /// The indexes, all on tables that are partitioned by day.
 ///
-/// A database has none of them while it catches up for the first time: rows are stored twice as
-/// fast, and an index of many rows is made in a fraction of the time that single rows take.
+/// A database lacks most of them while it catches up for the first time: rows are stored
+/// faster, and an index of many rows is made in a fraction of the time that single rows take.
 pub(crate) fn indexes() -> impl Iterator<Item = Index> {
     VERSIONS.iter().flat_map(|text| text.lines()).filter_map(|line| {
         let (name, rest) = line.strip_prefix("CREATE INDEX ")?.split_once(" ON ")?;
@@ -106,9 +111,20 @@ pub(crate) fn indexes() -> impl Iterator<Item = Index> {
     })
 }
 
+/// Whether a view searches this index for each of its rows. A database never lacks such an index,
+/// because a query that began without it would take hours.
+pub(crate) fn is_searched_by_row(index: &str) -> bool {
+    ["_of_order", "_in_place_of", "_of_trade"].iter().any(|end| index.ends_with(end))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_view_is_found() {
+        assert_eq!(views().len(), VIEWS.matches("CREATE VIEW").count());
+    }
 
     #[test]
     fn every_index_is_on_a_table_by_day() {

@@ -13,6 +13,7 @@ use crate::cell::{Cells, Row};
 use crate::extract::as_released;
 use crate::question::Statement;
 use crate::rows::{AmendedRow, BalanceRow, SymbolRow};
+use crate::schema::views;
 use crate::store::{See, Store};
 
 /// Compares the tables of a database with the right rows.
@@ -154,10 +155,10 @@ impl<'a, 'b> Comparer<'a, 'b> {
     }
 
     /// Compares the candles of a day with its trades in the database, which were compared before.
-    pub(super) fn candles(&mut self, day: i64) -> Result<(), ReportError> {
+    pub(super) fn candles(&mut self, day: i64, first: u64, last: u64) -> Result<(), ReportError> {
         let names =
             ["instrument", "time", "open", "high", "low", "close", "volume", "notional", "trades"];
-        let statement = |table| Statement {
+        let statement = |table: &str| Statement {
             text: format!(
                 "SELECT {} FROM {table} WHERE day = $1 ORDER BY instrument, time",
                 names.join(", ")
@@ -165,7 +166,12 @@ impl<'a, 'b> Comparer<'a, 'b> {
             parameters: vec![Value::Integer(day)],
         };
         let mut right = Vec::new();
-        self.store.ask(&statement("traded_candles"), &mut |row| {
+        // The view would group the trades of all days.
+        let (_, view) = views().into_iter().find(|it| it.0 == "traded_candles").expect("a view");
+        let bound = format!("WHERE t.match_number BETWEEN {first} AND {last} GROUP BY");
+        let traded =
+            format!("({}) v", view.replace("GROUP BY", &bound).replace("INTEGER", "BIGINT"));
+        self.store.ask(&self.store.within(statement(&traded), (day, day)), &mut |row| {
             right.push(row.values().to_vec());
             Ok(())
         })?;

@@ -215,7 +215,7 @@ fn compare(
         comparer.amended(&mut extractor.batch, day.before.0 + 1, day.end_sequence)?;
         comparer.definitions(&extractor.batch, day.number)?;
         comparer.balances(&extractor.batch, day.number)?;
-        comparer.candles(day.number)?;
+        comparer.candles(day.number, day.before.0 + 1, day.end_sequence)?;
         samples.check(&extractor.batch, &mut comparer)?;
         let balances = engine::balances(places, day)?;
         comparer.engine(&balances, day.number)?;

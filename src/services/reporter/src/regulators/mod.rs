@@ -62,12 +62,17 @@ pub fn export_day(
         return Err(ReportError::NoDay { database: database.clone() });
     }
     for day in &days {
+        KINDS.iter().try_for_each(|kind| store.require(&kind.sql(), (day.number, day.number)))?;
         let mut chains = Chains::default();
         store.ask(&chain::statement(day), &mut |row| {
             chains.take(row);
             Ok(())
         })?;
-        chains.finish(database)?;
+        if let Err(gap) = chains.finish(database) {
+            // Carried orders begin on the day before.
+            store.require(&chain::statement(day).text, (day.number - 1, day.number))?;
+            return Err(gap);
+        }
     }
     fs::create_dir_all(directory).map_err(ReportError::io("create", directory))?;
     let mut written = Vec::new();

@@ -7,7 +7,7 @@ use super::Reports;
 use super::lots::{Gain, Lots};
 use crate::ReportError;
 use crate::answer::{Columns, Record, Value};
-use crate::question::{Filter, Statement, instrument_named};
+use crate::question::{Filter, Span, Statement, instrument_named};
 use crate::store::See;
 
 impl Reports {
@@ -35,33 +35,38 @@ impl Reports {
             "cash_decimals",
         ]);
         let (mut lots, mut of) = (Lots::default(), (0, 0));
-        self.run(&movements(filter, days.1), &mut |row| {
-            let key = (row.integer("account"), row.integer("instrument"));
-            if key != of {
-                (lots, of) = (Lots::default(), key);
-            }
-            let gains = apply(&mut lots, row);
-            if !(days.0..=days.1).contains(&row.integer("day")) {
-                return Ok(());
-            }
-            for gain in gains {
-                let known = |cash: Option<i64>| cash.map_or_else(|| "unknown".into(), Value::from);
-                let values = [
-                    key.0.into(),
-                    row.text("symbol").into(),
-                    gain.shares.into(),
-                    if gain.shares == 0 { row.text("kind").into() } else { gain.bought.into() },
-                    gain.sold.into(),
-                    row.text("currency").into(),
-                    known(gain.cost),
-                    gain.proceeds.into(),
-                    known(gain.cost.map(|cost| gain.proceeds - cost)),
-                    row.integer("cash_decimals").into(),
-                ];
-                see(&columns.record(&values))?;
-            }
-            Ok(())
-        })?;
+        self.run_on(
+            Span { days: (0, days.1), ..Span::ALL },
+            movements(filter, days.1),
+            &mut |row| {
+                let key = (row.integer("account"), row.integer("instrument"));
+                if key != of {
+                    (lots, of) = (Lots::default(), key);
+                }
+                let gains = apply(&mut lots, row);
+                if !(days.0..=days.1).contains(&row.integer("day")) {
+                    return Ok(());
+                }
+                for gain in gains {
+                    let known =
+                        |cash: Option<i64>| cash.map_or_else(|| "unknown".into(), Value::from);
+                    let values = [
+                        key.0.into(),
+                        row.text("symbol").into(),
+                        gain.shares.into(),
+                        if gain.shares == 0 { row.text("kind").into() } else { gain.bought.into() },
+                        gain.sold.into(),
+                        row.text("currency").into(),
+                        known(gain.cost),
+                        gain.proceeds.into(),
+                        known(gain.cost.map(|cost| gain.proceeds - cost)),
+                        row.integer("cash_decimals").into(),
+                    ];
+                    see(&columns.record(&values))?;
+                }
+                Ok(())
+            },
+        )?;
         Ok(columns)
     }
 
@@ -74,7 +79,7 @@ impl Reports {
     pub fn cost_basis(&mut self, account: u32) -> Result<BTreeMap<i64, [i64; 3]>, ReportError> {
         let (filter, mut all) =
             (Filter { account: Some(account), ..Filter::default() }, BTreeMap::new());
-        self.run(&movements(&filter, i64::MAX), &mut |row| {
+        self.run_on(Span::ALL, movements(&filter, i64::MAX), &mut |row| {
             apply(all.entry(row.integer("instrument")).or_default(), row);
             Ok(())
         })?;

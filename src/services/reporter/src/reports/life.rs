@@ -3,7 +3,7 @@
 use super::Reports;
 use crate::ReportError;
 use crate::answer::{Columns, Value};
-use crate::question::Statement;
+use crate::question::{Span, Statement};
 use crate::store::See;
 
 impl Reports {
@@ -56,6 +56,8 @@ impl Reports {
                     WHERE l.order_number = $1 ORDER BY l.sequence";
         let statement =
             Statement { text: text.to_owned(), parameters: vec![Value::Integer(number)] };
+        let day = self.days_of(Span { events: (number, number), ..Span::ALL }, 0)?.pop();
+        self.database.require(text, day.map_or((0, 0), |day| (day.days.0, day.around().1)))?;
         let mut is_there = false;
         let columns = self.run(&statement, &mut |row| {
             is_there = true;

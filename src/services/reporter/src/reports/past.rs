@@ -11,7 +11,7 @@ use rialto_protocol::types::{Nanos, Position};
 use super::Reports;
 use crate::ReportError;
 use crate::answer::{Columns, Value};
-use crate::question::Statement;
+use crate::question::{Span, Statement};
 use crate::store::See;
 
 /// A page of an account's past.
@@ -173,7 +173,8 @@ impl Reports {
     /// Errors of the database and of `see`.
     pub fn past_orders(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
         let mut page = Vec::new();
-        let own = self.run(&past.statement(ORDERS, "order_number"), &mut |row| {
+        let span = self.span_of(past)?;
+        let own = self.run_on(span, past.statement(ORDERS, "order_number"), &mut |row| {
             page.push(row.values().to_vec());
             Ok(())
         })?;
@@ -238,7 +239,8 @@ impl Reports {
         let parameters = [instrument, first, end].map(Value::Integer).to_vec();
         // As a condition of the query, the end would have all later trades read.
         let until = integer(past.times.end.0);
-        self.run(&Statement { text, parameters }, &mut |row| {
+        let span = self.span_of(&Past { order: None, ..past.clone() })?;
+        self.run_on(span, Statement { text, parameters }, &mut |row| {
             if row.integer("time") < until { see(row) } else { Ok(()) }
         })
     }
@@ -277,7 +279,15 @@ impl Reports {
     /// # Errors
     /// Errors of the database and of `see`.
     pub fn past_executions(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
-        self.run(&past.statement(EXECUTIONS, "sequence"), see)
+        let span = self.span_of(past)?;
+        self.run_on(span, past.statement(EXECUTIONS, "sequence"), see)
+    }
+
+    /// The days from the first of a page on: later ones may carry its orders and bust its trades.
+    fn span_of(&mut self, past: &Past) -> Result<Span, ReportError> {
+        let events = (integer(past.events.start.max(past.order.unwrap_or(0))), i64::MAX);
+        let days = self.days_of(Span { events, ..Span::ALL }, integer(past.times.start.0))?;
+        Ok(Span { days: (days.first().map_or(0, |day| day.days.0), i64::MAX), events })
     }
 }
 

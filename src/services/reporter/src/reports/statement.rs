@@ -45,8 +45,7 @@ impl Reports {
         filter: &Filter,
         see: See<'_>,
     ) -> Result<Columns, ReportError> {
-        let all = Span { days: (0, i64::MAX), events: (0, i64::MAX) };
-        let Span { days, events } = self.span(filter)?.unwrap_or(all);
+        let span @ Span { days, events } = self.span(filter)?.unwrap_or(Span::ALL);
         let mut parameters = [account.into(), days.0, days.1].map(Value::Integer).to_vec();
         let text = "SELECT b.day, b.currency, b.instrument, COALESCE(d.date, 0) AS date, \
                     COALESCE(d.start_time, 0) AS start_time, COALESCE(d.end_time, 0) AS \
@@ -100,7 +99,7 @@ impl Reports {
                     $3 AND m.sequence BETWEEN $4 AND $5 \
                     ORDER BY m.day, m.currency DESC, m.instrument, m.sequence, \
                     CASE WHEN m.kind = 'fee' THEN 1 ELSE 0 END, m.amount";
-        self.run(&Statement { text: text.to_owned(), parameters }, &mut |row| {
+        self.run_on(span, Statement { text: text.to_owned(), parameters }, &mut |row| {
             let (time, match_number) = (row.integer("time"), row.integer("match_number"));
             writer.go_to(KEY.map(|column| row.integer(column)), time)?;
             writer.movement(

@@ -97,6 +97,7 @@ impl Reports {
         let numbers = [days.0, days.1, events.0, events.1, threshold.into(), account];
         let mut parameters = numbers.map(Value::Integer).to_vec();
         parameters.push(Value::Text(filter.symbol.clone().unwrap_or_default()));
+        self.database.require(&text, days)?;
         self.run(&Statement { text, parameters }, see)
     }
 

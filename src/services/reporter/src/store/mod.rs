@@ -98,6 +98,24 @@ impl Store {
         }
     }
 
+    /// Fails if a table that the query `text` reads has lost one of these days.
+    pub(crate) fn require(&mut self, text: &str, days: (i64, i64)) -> Result<(), ReportError> {
+        match self {
+            Self::Sqlite(_) => Ok(()),
+            Self::Postgres(database) => database.require(text, days),
+        }
+    }
+
+    /// The same statement, for one that needs only rows of these days.
+    pub(crate) fn within(&self, statement: Statement, days: (i64, i64)) -> Statement {
+        match self {
+            Self::Sqlite(_) => statement,
+            Self::Postgres(_) => {
+                Statement { text: postgres::within(&statement.text, days), ..statement }
+            }
+        }
+    }
+
     /// Executes a statement, and passes each row of the result to `see`.
     pub(crate) fn ask(
         &mut self,
@@ -122,11 +140,17 @@ const MEND_CANDLE: [&str; 2] = [
              t.day, MIN(t.match_number) AS first_match, MAX(t.match_number) AS last_match, \
              MAX(t.price) AS high, MIN(t.price) AS low, CAST(SUM(t.quantity) AS BIGINT) AS volume, \
              CAST(SUM(t.notional) AS BIGINT) AS notional, COUNT(*) AS trades \
-         FROM trades w JOIN days d ON d.day = w.day JOIN standing_trades t ON t.instrument = \
-             w.instrument AND t.day = w.day AND t.match_number > d.start_sequence \
-             AND t.time >= w.time - w.time % 60000000000 AND t.time < w.time - w.time % \
-         60000000000 + 60000000000 WHERE w.match_number = $1 GROUP BY t.instrument, t.day \
-     ) g \
+         FROM trades w CROSS JOIN days d CROSS JOIN standing_trades t \
+     WHERE w.match_number = $1 AND d.day = w.day AND t.instrument = w.instrument AND t.day = w.day \
+     AND t.match_number > COALESCE((SELECT p.match_number FROM trades p \
+         WHERE p.instrument = w.instrument AND p.day = w.day AND p.match_number < $1 \
+         AND p.match_number > d.start_sequence AND p.time / 60000000000 < w.time / 60000000000 \
+         ORDER BY p.match_number DESC LIMIT 1), d.start_sequence) \
+     AND t.match_number < COALESCE((SELECT p.match_number FROM trades p \
+         WHERE p.instrument = w.instrument AND p.day = w.day AND p.match_number > $1 \
+         AND p.time / 60000000000 > w.time / 60000000000 \
+         ORDER BY p.match_number LIMIT 1), 9223372036854775807) \
+     GROUP BY t.instrument, t.day) g \
      JOIN standing_trades o ON o.match_number = g.first_match AND o.day = g.day \
      JOIN standing_trades c ON c.match_number = g.last_match AND c.day = g.day",
 ];

@@ -11,7 +11,7 @@ use crate::answer::{Columns, Value};
 use crate::batch::{Batch, Tables};
 use crate::cell::{Cells, Row};
 use crate::rows::PositionRow;
-use crate::schema::{Index, VERSIONS, VIEWS, drop_views, indexes, newest};
+use crate::schema::{Index, VERSIONS, VIEWS, drop_views, indexes, is_searched_by_row, newest};
 use crate::{Location, ReportError, question};
 
 /// An open file.
@@ -32,6 +32,8 @@ const STATEMENTS: usize = 64;
 const CACHE_KIB: i32 = 128 << 10;
 /// The cache while indexes are made.
 const SORTED_KIB: i32 = 4 << 10;
+/// The write-ahead log grows while a query lasts. Afterwards it is cut back to this size.
+const WAL_BYTES: i32 = 16 << 20;
 
 impl Sqlite {
     pub(super) fn open(path: &Path, location: &Location) -> Result<Self, ReportError> {
@@ -60,6 +62,7 @@ impl Sqlite {
         self.connection.pragma_update(None, "journal_mode", "WAL")?;
         // A commit waits for the disk, because the node may then remove the segments of the log.
         self.connection.pragma_update(None, "synchronous", "FULL")?;
+        self.connection.pragma_update(None, "journal_size_limit", WAL_BYTES)?;
         self.keep_pages(CACHE_KIB)
     }
 
@@ -126,7 +129,7 @@ impl Sqlite {
             return Ok(());
         }
         if from.is_none() {
-            for index in indexes() {
+            for index in indexes().filter(|index| !is_searched_by_row(index.name)) {
                 let sql = format!("DROP INDEX IF EXISTS {}", index.name);
                 transaction.execute_batch(&sql).map_err(&failed)?;
             }

@@ -14,6 +14,7 @@ mod following;
 mod history;
 mod listing_rules;
 mod lived_in;
+mod old_days;
 mod past;
 mod people;
 mod process;

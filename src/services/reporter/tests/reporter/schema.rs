@@ -200,3 +200,21 @@ fn a_database_of_the_first_version_is_brought_to_this_one() {
     let mut people = rialto_reporter::People::open(&database).unwrap();
     people.list(&mut |row| panic!("{}", row.json())).unwrap();
 }
+
+mod long {
+    use rialto_reporter::Reporter;
+
+    #[test]
+    fn a_database_that_is_still_filled_finds_the_events_of_an_order_by_an_index() {
+        let ((scratch, _exchange), server) = (super::open_day(150_000), super::Server::start());
+        let names = ["order_events_of_order", "executions_of_order", "orders_in_place_of"];
+        for (database, suffix) in [(scratch.file(), ""), (server.database("filled"), "_day_1")] {
+            assert!(
+                !Reporter::open(&scratch.logs(), &database).unwrap().step().unwrap().is_current()
+            );
+            // It fails without the index.
+            let sql = names.map(|name| format!("DROP INDEX {name}{suffix};")).concat();
+            crate::reconciling::execute(&database, &sql);
+        }
+    }
+}

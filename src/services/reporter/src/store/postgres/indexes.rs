@@ -44,9 +44,9 @@ pub(super) fn missing(
         (format!("INDEX IF NOT EXISTS {name}"), table, terms.to_owned())
     });
     let mut missing = Vec::new();
-    for (kind, table, terms) in others.chain(keys).filter(|(_, table, _)| is_wanted(table)) {
+    for (kind, table, terms) in others.chain(keys) {
         let (_, name) = kind.rsplit_once(' ').unwrap_or_default();
-        if relations.contains_key(name) {
+        if relations.contains_key(name) || !is_wanted(name) {
             continue;
         }
         for (day, bytes) in partitions(relations, table) {

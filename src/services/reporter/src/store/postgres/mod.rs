@@ -6,6 +6,7 @@
 
 mod connection;
 mod copy;
+mod days;
 mod indexes;
 
 use std::sync::Mutex;
@@ -16,13 +17,16 @@ use postgres::types::{ToSql, Type};
 use postgres::{Config, Transaction};
 
 use self::connection::Connection;
+pub(super) use self::days::within;
 use super::{MEND_CANDLE, SET_VERSION, See, check_current, is_due, known_version};
 use crate::answer::{Columns, Value};
 use crate::batch::Batch;
 use crate::cell::Row as _;
 use crate::question::Statement;
 use crate::rows::PositionRow;
-use crate::schema::{VERSIONS, VIEWS, drop_views, for_postgres, newest, tables_by_day};
+use crate::schema::{
+    VERSIONS, VIEWS, drop_views, for_postgres, is_searched_by_row, newest, tables_by_day,
+};
 use crate::{Location, ReportError};
 
 /// A server.
@@ -117,7 +121,7 @@ impl Postgres {
         self.partition(from, to)?;
         if !batch.amendments.is_empty() && self.indexed < self.partitioned {
             // Each searches its trade, and those of the same minute.
-            self.make_indexes(|table| table == "trades")?;
+            self.make_indexes(|index| index.starts_with("trades_"))?;
         }
         let events = to.event_sequence - from.map_or(0, |from| from.event_sequence);
         let Self { first, second, .. } = self;
@@ -195,6 +199,7 @@ impl Postgres {
                 }
                 Ok(())
             })?;
+            self.make_indexes(is_searched_by_row)?;
             self.events = (0, ANALYZED_FROM);
         }
         self.partitioned = to.day;
@@ -212,7 +217,7 @@ impl Postgres {
         Ok(())
     }
 
-    /// Makes the missing indexes of some tables. Returns the partitions that have new ones.
+    /// Makes the missing indexes with some names. Returns the partitions that have new ones.
     fn make_indexes(&mut self, is_wanted: fn(&str) -> bool) -> Result<Vec<String>, ReportError> {
         let relations = self.first.transact(|transaction, location| {
             indexes::relations(transaction).map_err(ReportError::postgres(location))
