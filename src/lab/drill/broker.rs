@@ -209,13 +209,16 @@ impl State {
 pub(crate) fn heard_of(broker: &Broker) -> Result<BTreeMap<u32, u32>, CliError> {
     let state = State::new();
     let given_up = Instant::now() + END_MAX;
-    let mut client = loop {
-        match broker.connect(&state) {
-            Some(client) => break client,
-            None if Instant::now() > given_up => return Err(ClientError::Closed.into()),
-            None => thread::sleep(RETRY),
+    // On a busy machine one more election can end this connection too.
+    loop {
+        match broker.connect(&state).ok_or(ClientError::Closed).and_then(acceptances) {
+            Err(_) if Instant::now() < given_up => thread::sleep(RETRY),
+            told => return Ok(told?),
         }
-    };
+    }
+}
+
+fn acceptances(mut client: SessionClient) -> Result<BTreeMap<u32, u32>, ClientError> {
     let mut told: BTreeMap<u32, u32> = BTreeMap::new();
     while let Some(Incoming::Message { message, .. }) = client.receive(REPLAYED)? {
         if let Ok(Outbound::Accepted(accepted, _)) = Outbound::parse(message) {
