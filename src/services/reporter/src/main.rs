@@ -63,7 +63,7 @@ enum Command {
     SelfTrades(ask::SupervisionArgs),
     /// Orders of each account for one execution: the order-to-trade ratio.
     OrderRatios(ask::SupervisionArgs),
-    /// Five minutes in which one account has moved a price.
+    /// Ten minutes in which one account has moved a price.
     PriceMoves(ask::SupervisionArgs),
     /// The accounts whose trades have set the close.
     Closes(ask::SupervisionArgs),

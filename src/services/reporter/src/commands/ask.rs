@@ -58,7 +58,7 @@ pub(crate) struct SupervisionArgs {
     /// Only the rows with an alert; exit status 2 if there is one.
     #[arg(long)]
     alerts: bool,
-    /// The `percent`, `ratio` or `move_bps` that raises an alert [default: self-trades 50,
+    /// The `percent`, `ratio` or `move_bps` that raises an alert [default: self-trades none,
     /// order-ratios 500, price-moves 300, closes 100].
     #[arg(long, value_name = "NUMBER")]
     threshold: Option<u32>,
