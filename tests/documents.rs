@@ -82,6 +82,19 @@ fn the_readme_is_short_and_has_the_figures_of_the_performance_page() {
 }
 
 #[test]
+fn the_manual_is_short() {
+    let parts = ["docs/concepts/", "docs/connecting/", "docs/operating/"];
+    let mut total = 0;
+    for Page { path, text } in pages() {
+        if parts.iter().any(|part| path.starts_with(part)) {
+            assert!(text.len() <= 15_000, "{path} has {} bytes: divide it by task", text.len());
+            total += text.len();
+        }
+    }
+    assert!(total <= 250_000, "{total} bytes: move corner cases to docs/reference");
+}
+
+#[test]
 fn every_configuration_is_valid() {
     let mut broken = Vec::new();
     for page in pages() {

@@ -1,4 +1,4 @@
-# What needs an operator; docs/operating/operations.md and health.md explain each.
+# What needs an operator; docs/operating/health.md explains each.
 # `rialto stat --describe` explains the names.
 groups:
   - name: rialto

@@ -11,7 +11,7 @@
 //! differs, and keep the behaviour of earlier versions, because old logs are replayed. Commands
 //! that a version introduces are refused while an earlier one is active.
 //!
-//! `docs/operating/operations.md` describes the steps of an upgrade.
+//! `docs/operating/upgrading.md` describes the steps of an upgrade.
 
 use rialto_protocol::types::command::ActivateVersion;
 use rialto_protocol::types::event::{EventHeader, VersionActivated};

@@ -1,5 +1,5 @@
 //! The two files that say how far the logs are stored elsewhere: the manifest of an archived day,
-//! described in `docs/operating/archive.md`, and the reporter's file beside the logs.
+//! described in `docs/reference/formats/parquet.md`, and the reporter's file beside the logs.
 //!
 //! The archive defines all fields of a manifest. Other programs read only a [`Summary`] and ignore
 //! the rest, so they keep working with the manifests of a later version.

@@ -6,7 +6,7 @@
 use crate::types::{AccountId, ClientOrderId};
 
 /// Tags of options. Tags 1 and 22 are only in answers. Tags from 0x80 on are extensions of this
-/// exchange, described in `docs/connecting/order-entry.md`.
+/// exchange, described in `docs/reference/ouch.md`.
 mod tag {
     pub(super) const SECONDARY_REF: u8 = 1;
     pub(super) const FIRM: u8 = 2;

@@ -6,8 +6,8 @@
 //! library.
 //!
 //! An archive is written under another name, read back completely, and then renamed. A directory
-//! with the final name and a manifest is therefore complete. `docs/operating/archive.md` describes
-//! every column.
+//! with the final name and a manifest is therefore complete. `docs/reference/formats/parquet.md`
+//! describes every column.
 
 mod copy;
 mod day;

@@ -1,7 +1,5 @@
-//! The tables of an archive. `docs/operating/archive.md` has the unit and the source of each
-//! column.
-//!
-//! See `docs/operating/archive.md`.
+//! The tables of an archive. `docs/reference/formats/parquet.md` has the unit and the source of
+//! each column.
 
 use crate::table::{Text, Time, table};
 
@@ -434,7 +432,8 @@ mod tests {
             lines::<OrderConditionsRow>(),
             lines::<PayoutRow>(),
         ];
-        let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/operating/archive.md");
+        let page =
+            concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/reference/formats/parquet.md");
         let page = std::fs::read_to_string(page).unwrap();
         let (_, tables) = page.split_once("\n## `").unwrap();
         let mut page = Vec::new();

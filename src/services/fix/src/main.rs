@@ -68,7 +68,7 @@ enum Command {
     Serve(Box<serve::Args>),
     /// Log a broker out of a running gateway.
     Logout(control::Args),
-    /// Print the supported messages and their tags, as in docs/connecting/fix.md.
+    /// Print the supported messages and their tags, as in docs/reference/fix-messages.md.
     Messages,
     /// Print a data dictionary for QuickFIX with the supported messages and tags.
     #[expect(clippy::doc_markdown, reason = "this is help text")]

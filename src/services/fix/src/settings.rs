@@ -213,7 +213,8 @@ mod tests {
 
     #[test]
     fn the_example_of_the_documentation_is_valid() {
-        let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/connecting/fix-sessions.md");
+        let page =
+            concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/operating/separate-services.md");
         let page = file::read(Path::new(page)).unwrap();
         let example = page.split("```text\n").nth(1).unwrap().split("```").next().unwrap();
         let File { session } = toml::parse_secret(example).unwrap();

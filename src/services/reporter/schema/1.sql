@@ -2,7 +2,7 @@
 -- STRICT is left out, and a table `by day` is partitioned by its column `day`: see src/schema.rs.
 --
 -- Amounts are the exchange's own integers. No value is null: what is absent is 0, or empty text.
--- docs/operating/reporter.md describes every column.
+-- docs/reference/formats/database.md describes every column.
 
 -- The version of this schema, and the text of its views.
 CREATE TABLE schema_version (

@@ -1,4 +1,4 @@
-//! The rows of the tables. `docs/operating/reporter.md` says what is in each column.
+//! The rows of the tables. `docs/reference/formats/database.md` says what is in each column.
 
 use rialto_event_store::WalkStart;
 use rialto_protocol::types::{

@@ -110,7 +110,7 @@ impl Extractor {
                 Ok(())
             }
             // The row of a bust or correction is written after the events of both sides.
-            // `docs/operating/archive.md` explains why the other events have no row.
+            // `docs/reference/formats/parquet.md` lists the events that have no row.
             events! {
                 TradeBusted TradeCorrected FeeSet TermStarted DayEnded TimePassed StateConfirmed
                 VersionActivated SystemMessage Refused VenueLimitsSet CurrencyDefined FirmDefined

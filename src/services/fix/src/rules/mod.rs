@@ -1,5 +1,5 @@
 //! The rules of engagement: every supported message and tag, in both directions. Inbound messages
-//! are validated against them, and the tables of `docs/connecting/fix.md` are generated from them.
+//! are validated against them, and `docs/reference/fix-messages.md` is generated from them.
 
 mod inbound;
 mod outbound;

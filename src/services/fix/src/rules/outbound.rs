@@ -272,7 +272,8 @@ pub(super) const RULES: &[Rule] = &[
             tag(
                 148,
                 Required,
-                "sent once after a logon if [reports may be missing](fix-sessions.md#after-a-loss)",
+                "sent once after a logon if \
+                 [reports may be missing](../connecting/fix-sessions.md#after-a-loss)",
             ),
             tag(33, Required, "`1`"),
             tag(58, InGroup, "what was lost, and what to do"),

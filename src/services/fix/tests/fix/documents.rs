@@ -1,5 +1,5 @@
-//! What is written down is so: the tables of `docs/connecting/fix.md` are those of the program, its
-//! example trades, and the dictionary files are those that the program prints.
+//! What is written down is so: the tables of the manual are those of the program, its example
+//! trades, and the dictionary files are those that the program prints.
 
 use std::process::Command;
 
@@ -8,21 +8,17 @@ use rialto_site::{prints, python};
 use crate::dictionary::OURS;
 use crate::site::Site;
 
-fn page() -> String {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/connecting/fix.md");
+fn page(name: &str) -> String {
+    let path = format!("{}/../../../docs/{name}", env!("CARGO_MANIFEST_DIR"));
     std::fs::read_to_string(path).unwrap()
 }
 
 #[test]
 fn the_tables_are_those_of_the_program() {
     let printed = prints(Command::new(env!("CARGO_BIN_EXE_rialto-fix")).arg("messages"));
-    let page = page();
+    let page = page("reference/fix-messages.md");
     let begin = page.find("## Messages from the broker").unwrap();
-    let end = page[begin..].find("\n## Limits").unwrap();
-    assert!(
-        page[begin..begin + end].trim() == printed.trim(),
-        "write them anew: rialto fix messages"
-    );
+    assert!(page[begin..].trim() == printed.trim(), "write them anew: rialto fix messages");
 }
 
 #[test]
@@ -47,7 +43,7 @@ fn the_dictionaries_are_those_of_the_program() {
 #[test]
 fn the_example_trades() {
     let site = Site::new();
-    let page = page();
+    let page = page("connecting/fix.md");
     let example = page.split("```python\n").nth(1).unwrap().split("```").next().unwrap();
     let example = example.replace("127.0.0.1", &site.address.ip().to_string());
     let mut command = python();

@@ -1,4 +1,4 @@
-//! The kinds of events in the export, with their fields. `docs/operating/reporter.md` says where
+//! The kinds of events in the export, with their fields. `docs/reference/reports.md` says where
 //! each comes from.
 
 use std::fmt::Write as _;

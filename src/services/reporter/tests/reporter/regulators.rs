@@ -123,7 +123,7 @@ fn both_databases_give_the_same_export() {
     assert_eq!(in_file, on_server);
     let [events, _] = in_file;
 
-    // The day's first order rests and trades, as docs/operating/reporter.md shows.
+    // The day's first order rests and trades.
     let first = events["OrderAccepted"][0].to_string();
     let number = exchange.facts().orders.keys().next().unwrap().to_string();
     let expected = format!(

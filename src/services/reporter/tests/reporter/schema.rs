@@ -14,7 +14,7 @@ use crate::{Scratch, ask, catch_up, reconciled};
 /// The tables with their columns, as the page lists them, and the columns that it explains.
 fn documented() -> (Vec<(String, Vec<String>)>, BTreeSet<String>) {
     let page = fs::read_to_string(
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/operating/reporter.md"),
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/reference/formats/database.md"),
     );
     let page = page.unwrap();
     let (_, dictionary) = page.split_once("\n## Dictionary\n").unwrap();
