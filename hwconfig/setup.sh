@@ -189,6 +189,16 @@ install_python_packages() {
     printf '%s\n' "$wanted" >"$PYTHON/installed"
 }
 
+# Apart from the others, so that going from `test` to `long` does not compile QuickFIX again.
+install_long_python_packages() {
+    file=$TESTS/../src/services/archive/tests/analytics/requirements.txt
+    cmp -s "$file" "$PYTHON/installed-long" && return 0
+    say "installing chDB in $PYTHON"
+    "$PYTHON/bin/pip" install --quiet --disable-pip-version-check --no-deps --require-hashes \
+        --only-binary :all: --requirement "$file" >&2 || stop "chDB could not be installed, see above"
+    cp "$file" "$PYTHON/installed-long"
+}
+
 install_ruff() {
     cmp -s "${0%/*}/ruff.txt" "$TOOLS/ruff.txt" && return 0
     say "installing ruff and ty in $TOOLS"
@@ -277,5 +287,6 @@ install_npm_packages
 install_python_packages
 install_prometheus
 wants long || exit 0
+install_long_python_packages
 install_cargo_command cargo-deny 0.19.0
 install_guest

@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod analytics;
 mod copies;
 mod damage;
 mod days;
