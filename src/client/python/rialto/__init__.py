@@ -5,9 +5,10 @@ from ._errors import RestError, RialtoError
 from .book import Book, Books
 from .feed import Feed
 from .rest import Rest
-from .venue import Event, Order, Timer, Venue, connect
+from .venue import MARKET, Event, Order, Timer, Venue, connect
 
 __all__ = [
+    "MARKET",
     "Book",
     "Books",
     "Event",

@@ -1,21 +1,23 @@
-"""The link to a live venue: an OUCH session that reconnects, and the feed."""
+"""The link to a live venue: puts its answers, its feed and the timers in order."""
 
 import logging
 import select
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 
 from ._credentials import Credentials, Source
 from ._errors import RialtoError
-from ._lockstep import END, FEED, OUCH, TIME, Item
-from ._soup import Soup
+from ._events import Guard
+from ._lockstep import END, FEED, IDLE, OUCH, TIMER, Item, Timers
+from ._session import Session
 from .feed import Feed
 
 POLL_SECONDS = 0.02
-RETRY_SECONDS = 0.25
 # How long the feed may stay silent after the OUCH session has ended.
 CLOSE_SECONDS = 1
+# A timer that is later than this was missed: the program or its connection stood still.
+MISSED_NANOS = 50_000_000
 
 
 class Live:
@@ -24,82 +26,58 @@ class Live:
         source: Source,
         user: str | None,
         patience: float,
-        unanswered: Callable[[], Iterable[bytes]],
+        unanswered: Callable[[], list[bytes]],
+        guard: Guard,
     ) -> None:
         given = Credentials(source)
         user = user or given.text("ouch", "user")
-        self._address, self._login = (
-            given.address("ouch", "address"),
-            (user, given.text("secrets", user)),
-        )
+        address, login = given.address("ouch", "address"), (user, given.text("secrets", user))
         self._feed_decimals = int(given.text("feed", "price_decimals", "4"))
-        self._patience, self._unanswered = patience, unanswered
         self._scales: dict[str, int] = {}
-        self._has_ended = False
-        try:
-            self._soup = Soup(self._address, self._login, "", 1)
-            # The day's messages so far, and last the answer to an Account Query.
-            self.history = self._catch_up()
-        except OSError as why:
-            raise RialtoError(f"cannot log in at {self._address}: {why}") from None
-        self._sequence = len(self.history) + 1
+        self._guard, self._has_sent = guard, False
+        self.session = Session(address, login, patience, unanswered)
+        self.history = list(self.session.inbox)
+        self.session.inbox.clear()
         self.start = int.from_bytes(self.history[-1][1:9], "big")
         self._offset = self.start - time.monotonic_ns()
         self.feed = Feed(source, patience=patience)
 
-    def _catch_up(self) -> list[bytes]:
-        old = int(self._soup.ask("session")["next"]) - 1
-        self._soup.send(b"UQ")
-        history: list[bytes] = []
-        while len(history) <= old or history[-1][:1] != b"Q":
-            if (packet := self._soup.next())[:1] == b"S":
-                history.append(packet[1:])
-            self._soup.keep_alive()
-        return history
-
-    def _reconnect(self, why: OSError) -> None:
-        """The venue ignores a number that it has seen, so requests can be sent again."""
-        logging.getLogger("rialto").warning("OUCH: %s; reconnecting", why)
-        deadline = time.monotonic() + self._patience
-        while time.monotonic() < deadline:
-            self._soup.socket.close()
-            time.sleep(RETRY_SECONDS)
-            try:
-                self._soup = Soup(self._address, self._login, self._soup.session, self._sequence)
-                for message in self._unanswered():
-                    self._soup.send(b"U" + message)
-                return
-            except OSError as again:
-                why = again
-        raise RialtoError(f"no session for {self._patience} s, and orders may still be open: {why}")
-
     def _now(self) -> int:
         return self._offset + time.monotonic_ns()
 
-    def items(self, timers: list[tuple[int, int, object]]) -> Iterator[Item]:
-        while True:
-            while self._soup.packets:
-                packet = self._soup.packets.popleft()
-                if packet[:1] == b"S":
-                    self._sequence += 1
-                    yield OUCH, self._now(), packet[1:]
-                elif packet == b"Z":
-                    yield from self._last_items()
-            for message in self.feed.poll():
-                yield FEED, self._now(), message
-            yield TIME, self._now(), b""
-            wait = max(timers[0][0] - self._now(), 0) / 1e9 if timers else POLL_SECONDS
-            sockets = [self._soup.socket, *self.feed.sockets]
-            try:
-                if sockets[0] in select.select(sockets, [], [], min(wait, POLL_SECONDS))[0]:
-                    self._soup.read()
-                self._soup.keep_alive()
-            except OSError as why:
-                self._reconnect(why)
+    def items(self, timers: Timers) -> Iterator[Item]:
+        session = self.session
+        while not session.has_ended or session.inbox:
+            was_marked = session.marks > 0
+            session.poll()
+            while session.inbox:
+                yield OUCH, self._now(), session.inbox.popleft()
+            if session.deadline is None:
+                if timers and not session.marks and (late := self._now() - timers[0][0]) >= 0:
+                    # Each missed timer waits for the answers to all that was sent before it.
+                    if was_marked or late < MISSED_NANOS:
+                        yield TIMER, self._now(), b""
+                    else:
+                        session.mark()
+                for message in [] if session.has_ended else self.feed.poll():
+                    yield FEED, self._now(), message
+            yield IDLE, 0, b""
+        yield from self._last_items()
+
+    def wait(self, timers: Timers) -> None:
+        """Until `items` may have more. It changes nothing, so it can be interrupted."""
+        session, seconds = self.session, POLL_SECONDS
+        sockets = [session.soup.socket] if session.retry is None else []
+        if session.deadline is None:
+            sockets += self.feed.sockets
+            if timers and not session.marks:
+                seconds = min(seconds, max(timers[0][0] - self._now(), 0) / 1e9)
+        if not (session.inbox or session.soup.packets):
+            select.select(sockets, [], [], seconds)
 
     def _last_items(self) -> Iterator[Item]:
         """The feed may lag behind OUCH, and its end has the closing auction."""
-        self._has_ended, heard = True, time.monotonic()
+        heard = time.monotonic()
         with suppress(RialtoError):
             while not self.feed.has_ended and time.monotonic() < heard + CLOSE_SECONDS:
                 select.select(self.feed.sockets, [], [], POLL_SECONDS)
@@ -109,30 +87,63 @@ class Live:
         yield END, self._now(), b""
 
     def send(self, _time: int, message: bytes) -> None:
-        if self._has_ended:
-            return
-        try:
-            self._soup.send(b"U" + message)
-        except OSError as why:
-            self._reconnect(why)
+        self._has_sent = True
+        self.session.send(message)
+
+    def reconnect(self) -> None:
+        """Waits for a connection, so that requests leave even if the program does not iterate."""
+        while self.session.retry is not None and not self.session.has_ended:
+            time.sleep(POLL_SECONDS)
+            with self._guard:
+                self.session.poll()
 
     def scale(self, symbol: str) -> int:
         """How many more decimals the symbol's prices have in OUCH than in the feed."""
-        while symbol not in self._scales and not self._has_ended:
-            try:
-                decimals = self._soup.ask(f"instrument {symbol}").get("price_decimals")
-            except OSError as why:
-                self._reconnect(why)
+        while symbol not in self._scales and not self.session.has_ended:
+            self.reconnect()
+            with self._guard:
+                answer = self.session.ask(f"instrument {symbol}")
+            if answer is None:
                 continue
-            if decimals is None:
+            if "price_decimals" not in answer:
                 return 0
-            self._scales[symbol] = int(decimals) - self._feed_decimals
+            self._scales[symbol] = int(answer["price_decimals"]) - self._feed_decimals
         return self._scales.get(symbol, 0)
 
+    def settle(self, learn: Callable[[bytes], None]) -> None:
+        """Hears the answers to all requests, or raises an error that names those in doubt."""
+        if self._guard.failure:
+            # The program has had its error.
+            self._warn_of_doubts()
+        elif self._has_sent:
+            try:
+                self._await_answers(learn)
+            except (KeyboardInterrupt, SystemExit):
+                self._warn_of_doubts()
+                raise
+
+    def _warn_of_doubts(self) -> None:
+        if doubts := self.session.doubts():
+            logging.getLogger("rialto").warning(doubts)
+
+    def _await_answers(self, learn: Callable[[bytes], None]) -> None:
+        session, end = self.session, time.monotonic() + self.session.patience
+        with self._guard:
+            session.mark()
+        while True:
+            with self._guard:
+                session.poll()
+                while session.inbox:
+                    learn(session.inbox.popleft())
+            is_lost, is_late = session.retry is not None, time.monotonic() > end
+            if session.has_ended or not (session.marks or is_lost):
+                return
+            if (is_lost or is_late) and not session.unanswered():
+                return
+            if is_late:
+                raise session.error(f"no answer for {session.patience} s")
+            select.select([] if is_lost else [session.soup.socket], [], [], POLL_SECONDS)
+
     def close(self) -> None:
-        """Reads to the end: a close with unread bytes could discard the last cancels."""
         self.feed.close()
-        with self._soup.socket, suppress(OSError):
-            self._soup.send(b"O")
-            while True:
-                self._soup.read()
+        self.session.close()

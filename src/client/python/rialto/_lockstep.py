@@ -1,4 +1,4 @@
-"""The link to `rialto replay --lockstep`: docs/connecting/lockstep.md has its protocol."""
+"""The link to `rialto replay --lockstep`: src/client/lockstep.rs has its protocol."""
 
 import os
 import socket
@@ -9,6 +9,10 @@ from contextlib import suppress
 from ._errors import RialtoError
 
 FEED, OUCH, TIME, END = b"FOTZ"
+# Kinds that only links yield: the first timer fires; nothing has arrived.
+TIMER, IDLE = 0, 1
+# A heap of due time, serial number and tag.
+Timers = list[tuple[int, int, object]]
 # Kind, time and message.
 Item = tuple[int, int, bytes]
 _HEADER = struct.Struct(">BQH")
@@ -27,19 +31,31 @@ class Lockstep:
         os.set_inheritable(self._socket.fileno(), False)
         self._answer, self._turn = bytearray(), self._read()
         self.start: int = _HEADER.unpack_from(self._turn)[1]
+        # The items of the first instant, which have the books.
+        self.opening: list[Item] = []
+        at = 0
+        while (head := _HEADER.unpack_from(self._turn, at))[0] in (FEED, OUCH):
+            kind, time, size = head
+            if time > self.start:
+                break
+            at += _HEADER.size + size
+            self.opening.append((kind, time, self._turn[at - size : at]))
+        self._turn = self._turn[at:]
 
     def _read(self) -> bytes:
         if turn := self._reader.read(int.from_bytes(self._reader.read(4), "big")):
             return turn
         raise RialtoError("the replay has ended")
 
-    def items(self, timers: list[tuple[int, int, object]]) -> Iterator[Item]:
+    def items(self, timers: Timers) -> Iterator[Item]:
         unpack, header = _HEADER.unpack_from, _HEADER.size
         while True:
             turn, at, end = self._turn, 0, len(self._turn)
             while at < end:
                 kind, time, size = unpack(turn, at)
                 at += header + size
+                while timers and timers[0][0] <= time:
+                    yield TIMER, timers[0][0], b""
                 yield kind, time, turn[at - size : at]
             if timers:
                 self._answer += _HEADER.pack(TIME, timers[0][0], 0)

@@ -11,6 +11,7 @@ from contextlib import ExitStack, suppress
 from . import itch
 from ._credentials import Credentials, Source
 from ._errors import RialtoError
+from ._events import Events, Guard
 from ._soup import Soup
 from .book import Books
 
@@ -49,11 +50,13 @@ class Feed:
                     f"cannot join {group} or read a snapshot at {snapshots}: {why}; "
                     "the venue needs a [recovery] table"
                 ) from None
+            self._guard = Guard()
+            opened.callback(self._guard.uninstall)
             self.close = opened.pop_all().close
         self._session = soup.session.encode()
         # The numbers of the next message, and of the first that is not known to exist.
         self._next = self._known = int(packet[2:])
-        self._messages = self._follow()
+        self._messages: Iterator[itch.Message] | None = None
         self._ahead: dict[int, bytes] = {}
         self._is_complete, self._asked, self._moved = False, (0, 0.0), time.monotonic()
 
@@ -112,15 +115,21 @@ class Feed:
                 self._ahead[number] = datagram[at + 2 : end]
             at = end
 
-    def _follow(self) -> Iterator[itch.Message]:
+    def _follow(self) -> Iterator[itch.Message | None]:
         yield from self.snapshot
         while not self.has_ended:
-            select.select(self.sockets, [], [], _RETRY_SECONDS)
+            yield None
             for message in map(itch.decode, self.poll()):
                 self.books.apply(message)
                 yield message
 
+    def _wait(self) -> None:
+        select.select(self.sockets, [], [], _RETRY_SECONDS)
+
     def __iter__(self) -> Iterator[itch.Message]:
+        if self._messages is None:
+            self._guard.install()
+            self._messages = Events(self._follow(), self._wait, self._guard)
         return self._messages
 
     def __enter__(self) -> "Feed":  # noqa: PYI034 (Python 3.10 lacks Self)

@@ -7,15 +7,18 @@ import operator
 import os
 import re
 import struct
+import warnings
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from enum import Enum
+from typing import Final, NamedTuple
 
 from . import itch, ouch
 from ._credentials import Source
+from ._events import Events, Guard
 from ._live import Live
-from ._lockstep import END, FEED, OUCH, Lockstep
+from ._lockstep import END, FEED, IDLE, OUCH, TIMER, Lockstep, Timers
 from .book import Books
 
 _ENTER = struct.Struct(">cIcI8sQcc3s14sH")
@@ -27,8 +30,16 @@ _SYMBOL = re.compile("[!-~][ -~]{0,7}")
 _POST_ONLY, _KEEP_ORIGINAL, _KEEP_PLACE, _STOP_PRICE = 12, 0x84, 0x86, 0x87
 
 
+class _Price(Enum):
+    MARKET = "market"
+
+
+# In place of a price, it makes a market order.
+MARKET: Final = _Price.MARKET
+
+
 class Timer(NamedTuple):
-    """The time of a `Venue.after` has come."""
+    """The time of a `Venue.after` has come. `time` is when it fired."""
 
     time: int
     tag: object
@@ -65,7 +76,8 @@ def connect(
     """Joins the lockstep replay that has started this program, or else a live venue.
 
     `credentials` is the file of `--credentials`, by default that in RIALTO_CREDENTIALS. `user`
-    chooses another of its ports. An outage of over `patience` seconds raises `RialtoError`.
+    chooses another of its ports. An outage of over `patience` seconds raises `RialtoError`,
+    and so does another program on the port.
     """
     return Venue(credentials, user, patience)
 
@@ -74,6 +86,16 @@ def _whole(name: str, value: int, end: int) -> int:
     if not hasattr(value, "__index__") or not 0 < operator.index(value) < end:
         raise ValueError(f"{name} must be an int from 1 to {end - 1:,}, not {value!r}")
     return operator.index(value)
+
+
+def _limit(price: int | _Price | None) -> int | None:
+    if price is None:
+        warnings.warn(
+            "a price of None, as of an empty side of a book, makes a market order; "
+            "pass rialto.MARKET if you mean that",
+            stacklevel=3,
+        )
+    return None if isinstance(price, _Price) else price
 
 
 def _appendage(options: Mapping[int, bytes]) -> bytes:
@@ -93,21 +115,28 @@ class Venue:
         self.positions: Counter[str] = Counter()
         self._fills: dict[tuple[int, int], tuple[Order, int]] = {}
         self._ended: list[int] = []
-        self._timers: list[tuple[int, int, object]] = []
+        self._timers: Timers = []
         self._timer_ids, self._number = itertools.count(), 1
         self._link: Live | Lockstep
+        self._guard, self._is_closed = Guard(), False
+        # Events that are applied already, so that the books are full from the start.
+        opening: list[Event] = []
         if descriptor := os.environ.get("RIALTO_LOCKSTEP"):
             self._link, self.books = Lockstep(descriptor), Books()
-            self._events = self._run()
+            for kind, _, message in self._link.opening:
+                if kind == FEED:
+                    self.books.apply(event := itch.decode(message))
+                    opening.append(event)
+                else:
+                    opening.append(self._learn(ouch.decode(message)))
         else:
-            self._link = live = Live(credentials, user, patience, self._unanswered)
-            self.books, self._events = (
-                live.feed.books,
-                itertools.chain(live.feed.snapshot, self._run()),
-            )
-            for message in live.history:
-                self._learn(ouch.decode(message))
-                self._forget()
+            self._link = Live(credentials, user, patience, self._unanswered, self._guard)
+            self.books = self._link.feed.books
+            opening += self._link.feed.snapshot
+            for message in self._link.history:
+                self._learn_unseen(message)
+        self._events: Iterator[Event] = Events(self._run(opening), self._wait, self._guard)
+        self._guard.install()
         # The venue's time of the current event's arrival, in nanoseconds since midnight.
         self.now = self._link.start
 
@@ -116,14 +145,14 @@ class Venue:
         side: str,
         shares: int,
         symbol: str,
-        price: int | None,
+        price: int | _Price | None,
         *,
         time_in_force: str = "day",
         hidden: bool = False,
         post_only: bool = False,
         options: Mapping[int, bytes] | None = None,
     ) -> Order:
-        """Sends an order: side B buys, S sells, T sells short. Without a price it is a market order.
+        """Sends an order: side B buys, S sells, T sells short. The price may be `MARKET`.
 
         `time_in_force` is day, ioc or gtc. `options` are further ones of OUCH, by their tags.
         """
@@ -134,6 +163,7 @@ class Venue:
         if not _SYMBOL.fullmatch(symbol):
             raise ValueError(f"a symbol has 1 to 8 ASCII characters, not {symbol!r}")
         options = {**(options or {}), **({_POST_ONLY: b"P"} if post_only else {})}
+        price = _limit(price)
         is_immediate = price is None and _STOP_PRICE not in options
         if is_immediate and time_in_force == "gtc":
             raise ValueError("a market order never rests: gtc needs a price or a stop price")
@@ -147,43 +177,61 @@ class Venue:
         order = Order(self._number, side, symbol, price, shares, _terms=(lasts, display, options))
         return self._send(order, request + more)
 
-    def replace(self, order: Order, shares: int, price: int) -> Order:
+    def replace(self, order: Order, shares: int, price: int | _Price) -> Order:
         """Returns the order's successor. `shares` includes those that are filled.
 
         If the replace is rejected or too late, the successor ends, and the order stays as it is.
         """
         if order._terms is None:
             raise ValueError("an earlier run entered this order; cancel it, and enter another")
-        lasts, display, options = order._terms
+        (lasts, display, options), limit = order._terms, _limit(price)
         more = _appendage({**options, _KEEP_ORIGINAL: b"Y", _KEEP_PLACE: b"Y"})
-        terms = _whole("shares", shares, 1_000_000), self._to_ouch(order.symbol, price), lasts
+        terms = _whole("shares", shares, 1_000_000), self._to_ouch(order.symbol, limit), lasts
         request = _REPLACE.pack(
             b"U", order.number, self._number, *terms, display, b"N", b" " * 14, len(more)
         )
-        new = Order(self._number, order.side, order.symbol, price, 0, _terms=order._terms)
+        new = Order(self._number, order.side, order.symbol, limit, 0, _terms=order._terms)
         if order._successor and order._successor.open and order.open:
             raise ValueError("this order is being replaced; replace its successor")
         if not order.open or shares <= order.filled:
             return new
-        order._successor, new.open = new, shares - order.filled
-        return self._send(new, request + more)
+        new.open = shares - order.filled
+        return self._send(new, request + more, order)
 
     def cancel(self, order: Order) -> None:
         """Cancels the rest of an order. It may trade until the cancel arrives."""
         if order.open and not order.is_canceling:
-            order.is_canceling, order._canceled_before = True, self._number
-            self._link.send(self.now, _CANCEL.pack(b"X", order.number, 0))
+            with self._guard:
+                order.is_canceling, order._canceled_before = True, self._number
+                self._link.send(self.now, _CANCEL.pack(b"X", order.number, 0))
+            self._deliver()
 
     def after(self, seconds: float, tag: object = None) -> None:
-        """Asks for a `Timer` after so much of the venue's time."""
+        """Asks for a `Timer` after so much of the venue's time, counted from `now`.
+
+        One that is missed, as in an outage, fires after the answers to all earlier requests.
+        """
         due = self.now + max(round(seconds * 1e9), 1)
         heapq.heappush(self._timers, (due, next(self._timer_ids), tag))
 
     def close(self) -> None:
-        """Logs out. Open orders stay, unless the port cancels on disconnect."""
+        """Waits for a live venue's answers, applies them, and logs out.
+
+        Raises `RialtoError` with the requests that are in doubt after `patience` seconds. Open
+        orders stay, unless the port cancels on disconnect.
+        """
+        if self._is_closed:
+            return
+        self._is_closed = True
         if unknown := self.books.keys() - {it.symbol for it in self.books.by_locate.values()}:
             logging.getLogger("rialto").warning("the feed never listed %s", sorted(unknown))
-        self._link.close()
+        try:
+            if isinstance(self._link, Live):
+                self._link.settle(self._learn_unseen)
+        finally:
+            self._forget()
+            self._guard.uninstall()
+            self._link.close()
 
     def __enter__(self) -> "Venue":  # noqa: PYI034 (Python 3.10 lacks Self)
         return self
@@ -194,12 +242,13 @@ class Venue:
     def __iter__(self) -> Iterator[Event]:
         return self._events
 
-    def _run(self) -> Iterator[Event]:
+    def _run(self, opening: list[Event]) -> Iterator[Event | None]:
+        yield from opening
         timers, decode, apply = self._timers, itch.decode, self.books.apply
         for kind, time, message in self._link.items(timers):
-            while timers and timers[0][0] <= time:
-                self.now, _, tag = heapq.heappop(timers)
-                yield Timer(self.now, tag)
+            if kind == IDLE:
+                yield None
+                continue
             self.now = time
             if kind == FEED:
                 apply(event := decode(message))
@@ -207,13 +256,27 @@ class Venue:
             elif kind == OUCH:
                 yield self._learn(ouch.decode(message))
                 self._forget()
+            elif kind == TIMER:
+                yield Timer(time, heapq.heappop(timers)[2])
             elif kind == END:
                 return
 
-    def _send(self, order: Order, request: bytes) -> Order:
-        self.orders[order.number], order._request = order, request
-        self._number += 1
-        self._link.send(self.now, request)
+    def _wait(self) -> None:
+        if isinstance(self._link, Live):
+            self._link.wait(self._timers)
+
+    def _deliver(self) -> None:
+        if isinstance(self._link, Live):
+            self._link.reconnect()
+
+    def _send(self, order: Order, request: bytes, original: Order | None = None) -> Order:
+        with self._guard:
+            if original:
+                original._successor = order
+            self.orders[order.number], order._request = order, request
+            self._number += 1
+            self._link.send(self.now, request)
+        self._deliver()
         return order
 
     def _unanswered(self) -> list[bytes]:
@@ -238,6 +301,10 @@ class Venue:
     def _to_feed(self, symbol: str, price: int) -> int:
         scale = 0 if price == _MARKET else self._link.scale(symbol)
         return int(price * 10 ** max(-scale, 0) // 10 ** max(scale, 0)) if scale else price
+
+    def _learn_unseen(self, message: bytes) -> None:
+        self._learn(ouch.decode(message))
+        self._forget()
 
     def _learn(self, it: ouch.Message) -> ouch.Message:
         """Applies an answer, and returns it with its price in the feed's unit."""
@@ -264,9 +331,17 @@ class Venue:
     def _accept(self, it: ouch.Accepted | ouch.Replaced) -> None:
         if not (order := self.orders.get(it.number)):
             order = self.orders[it.number] = Order(it.number, it.side, it.symbol, None, 0)
+        asked = order.price if order._request else it.price
         order.price, order.reference = None if it.price == _MARKET else it.price, it.reference
         if (old := self.orders.get(getattr(it, "original", 0))) and old is not order:
             order.filled, old._successor = old.filled, None
+            # An order that only shrinks keeps its place, and with it its name in the feed.
+            if (
+                asked == old.price
+                and it.shares < old.open
+                and it.reference not in self.books.orders
+            ):
+                order.reference = old.reference
             self._leave(old, 0)
         self._leave(order, 0 if it.state == "D" else it.shares)
 
