@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use axum::http::header::{ACCEPT, CACHE_CONTROL, SET_COOKIE};
-use axum::http::{HeaderMap, Method, StatusCode};
+use axum::http::{Extensions, HeaderMap, Method, StatusCode};
 use axum::response::{AppendHeaders, Html, IntoResponse, Redirect, Response};
 use rialto_broker::failure::Failure;
 use rialto_control_plane::sign_in::Token;
@@ -13,7 +13,7 @@ use rialto_runtime::agent::real_time;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::admission::Owner;
+use crate::admission::{Owner, caller};
 use crate::app::App;
 use crate::error::{ApiError, Problem};
 use crate::params::Params;
@@ -49,19 +49,25 @@ pub(crate) async fn invite(
     Ok((StatusCode::CREATED, Json(SignIn { path })))
 }
 
-/// Ends the calling browser's session.
+/// Ends the calling browser's session, also while its key is suspended or blocked.
 #[utoipa::path(delete, path = "/v1/session", tag = "trading", security(("session" = [])), responses(
     (status = 204),
 ))]
 pub(crate) async fn sign_out(
     State(app): State<Arc<App>>,
-    _: Owner,
+    request: Extensions,
     headers: HeaderMap,
 ) -> Result<impl IntoResponse, ApiError> {
-    if let Some(session) = cookie(&headers).map(str::to_owned) {
-        store(&app, move |sessions| sessions.sign_out(&session)).await?;
-    }
-    Ok((StatusCode::NO_CONTENT, [(SET_COOKIE, set_cookie(None, is_secure(&app, &headers)))]))
+    // A session needs no rights to end: it would get them back with its key.
+    let ended = match cookie(&headers).filter(|it| app.sessions.grantor(it).is_some()) {
+        Some(session) => {
+            let session = session.to_owned();
+            store(&app, move |sessions| sessions.sign_out(&session)).await?;
+            Ok(StatusCode::NO_CONTENT)
+        }
+        None => caller(&request).map(|_| StatusCode::NO_CONTENT),
+    };
+    Ok(([(SET_COOKIE, set_cookie(None, is_secure(&app, &headers)))], ended))
 }
 
 /// Whether the client uses HTTPS, perhaps up to a proxy. One that lies only loses its own cookie.

@@ -62,6 +62,22 @@ fn a_browser_and_its_stream_follow_the_scopes_networks_and_secret_of_their_key()
 }
 
 #[test]
+fn a_browser_that_signs_out_without_rights_does_not_get_them_back() {
+    let site = Site::separate(&VenuePlan::bare_node());
+    let (leaving, staying) = (browser(&site.trader), browser(&site.trader));
+    edit_keys(&site, "127.0.0.0/8", "192.0.2.0/24");
+    eventually("it has no rights", || leaving.get("/v1/account").status == 403);
+    for status in [204, 401] {
+        let answer = leaving.send("DELETE", "/v1/session", "");
+        assert_eq!(answer.status, status);
+        assert!(answer.headers["set-cookie"].contains("Max-Age=0"));
+    }
+    edit_keys(&site, "192.0.2.0/24", "127.0.0.0/8");
+    eventually("the key is back", || staying.get("/v1/account").status == 200);
+    assert_eq!(leaving.get("/v1/account").problem(), (401, "NOT_SIGNED_IN"));
+}
+
+#[test]
 fn a_broken_file_keeps_its_keys_and_a_deleted_one_ends_them() {
     let site = Site::separate(&VenuePlan::bare_node());
     let (_, secret) = site.reader.key.clone().unwrap();
