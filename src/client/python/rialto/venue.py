@@ -16,6 +16,7 @@ from typing import Final, NamedTuple
 
 from . import itch, ouch
 from ._credentials import Source
+from ._errors import RialtoError
 from ._events import Events, Guard
 from ._live import Live
 from ._lockstep import END, FEED, IDLE, OUCH, TIMER, Lockstep, Timers
@@ -118,7 +119,8 @@ class Venue:
         self._timers: Timers = []
         self._timer_ids, self._number = itertools.count(), 1
         self._link: Live | Lockstep
-        self._guard, self._is_closed = Guard(), False
+        self._events: Iterator[Event]
+        self._guard, self._is_closed, self._has_ended = Guard(), False, False
         # Events that are applied already, so that the books are full from the start.
         opening: list[Event] = []
         if descriptor := os.environ.get("RIALTO_LOCKSTEP"):
@@ -129,14 +131,16 @@ class Venue:
                     opening.append(event)
                 else:
                     opening.append(self._learn(ouch.decode(message)))
+            # Ctrl-C ends the replay too, so no event pays for the guard.
+            self._events = itertools.chain(filter(None, self._run(opening)), self._after_run())
         else:
-            self._link = Live(credentials, user, patience, self._unanswered, self._guard)
+            self._link = live = Live(credentials, user, patience, self._unanswered, self._guard)
             self.books = self._link.feed.books
             opening += self._link.feed.snapshot
             for message in self._link.history:
                 self._learn_unseen(message)
-        self._events: Iterator[Event] = Events(self._run(opening), self._wait, self._guard)
-        self._guard.install()
+            self._events = Events(self._run(opening), lambda: live.wait(self._timers), self._guard)
+            self._guard.install()
         # The venue's time of the current event's arrival, in nanoseconds since midnight.
         self.now = self._link.start
 
@@ -259,11 +263,13 @@ class Venue:
             elif kind == TIMER:
                 yield Timer(time, heapq.heappop(timers)[2])
             elif kind == END:
+                self._has_ended = True
                 return
 
-    def _wait(self) -> None:
-        if isinstance(self._link, Live):
-            self._link.wait(self._timers)
+    def _after_run(self) -> Iterator[Event]:
+        if not self._has_ended:
+            raise RialtoError("an exception has interrupted the replay; start it again")
+        yield from ()
 
     def _deliver(self) -> None:
         if isinstance(self._link, Live):
