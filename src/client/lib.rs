@@ -18,6 +18,7 @@ mod session;
 mod snapshot;
 mod soup_client;
 mod ufo_client;
+mod unanswered;
 mod venue;
 
 #[cfg(feature = "aeron")]

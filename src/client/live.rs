@@ -13,6 +13,7 @@ use rialto_runtime::sys::wait::any_readable;
 use serde_json::Value;
 
 use super::lockstep::{END, FEED, Item, OUCH, TIME};
+use super::unanswered::{MARK, Unanswered};
 use super::{
     ClientError, Credentials, FeedItem, FeedRecovery, FeedSocket, Incoming, SessionClient,
     read_snapshot,
@@ -23,6 +24,8 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(20);
 /// How long the feed's end may come after that of the OUCH session.
 const CLOSE: Duration = Duration::from_secs(1);
+/// A timer that is later than this was missed: the program stood still.
+const MISSED_NANOS: u64 = 50_000_000;
 
 #[derive(Debug)]
 pub(super) struct Live {
@@ -33,6 +36,12 @@ pub(super) struct Live {
     recovery: FeedRecovery,
     /// A time of the venue, and when it was heard.
     clock: (u64, Instant),
+    unanswered: Unanswered,
+    /// When the session was last read, and whether that brought the answer to a mark.
+    read: (u64, bool),
+    /// An error that waits until the strategy has seen the messages before it.
+    failure: Option<ClientError>,
+    has_sent: bool,
     has_ended: bool,
     has_feed_ended: bool,
 }
@@ -106,6 +115,10 @@ impl Live {
                 requests: setting(all, "feed", "requests")?,
                 recovery,
                 clock,
+                unanswered: Unanswered::default(),
+                read: (time, false),
+                failure: None,
+                has_sent: false,
                 has_ended: false,
                 has_feed_ended: false,
             },
@@ -115,36 +128,106 @@ impl Live {
 
     /// After the session's end a message is dropped, as one in flight would be.
     pub(super) fn send(&mut self, message: &[u8]) -> Result<(), ClientError> {
-        if self.has_ended { Ok(()) } else { self.session.send(message) }
+        if self.has_ended {
+            return Ok(());
+        }
+        self.has_sent = true;
+        self.unanswered.sent(message);
+        self.session.send(message)
+    }
+
+    fn mark(&mut self) -> Result<(), ClientError> {
+        self.unanswered.marked();
+        self.session.send(&MARK)
+    }
+
+    /// Appends the answers to all requests and the end, or names the requests that are in doubt.
+    pub(super) fn close(&mut self, items: &mut Vec<u8>) -> Result<(), ClientError> {
+        let heard =
+            if self.has_sent && !self.has_ended { self.await_answers(items) } else { Ok(()) };
+        self.has_ended = true;
+        Item { kind: END, time: self.now(), message: &[] }.append_to(items);
+        let names = self.unanswered.names().join(", ");
+        match heard {
+            Err(why) if !names.is_empty() => Err(ClientError::Io {
+                action: "hear the last answers",
+                source: io::Error::other(format!(
+                    "{why}. In doubt: {names}. The port's stream has their fate"
+                )),
+            }),
+            _ => Ok(()),
+        }
+    }
+
+    fn await_answers(&mut self, items: &mut Vec<u8>) -> Result<(), ClientError> {
+        let start = Instant::now();
+        self.read_session(Duration::ZERO, items)?;
+        if !self.has_ended {
+            self.mark()?;
+        }
+        while self.unanswered.has_mark() && !self.has_ended {
+            if start.elapsed() > TIMEOUT {
+                return Err(ClientError::Timeout { what: "answer", after: TIMEOUT });
+            }
+            self.read_session(POLL, items)?;
+        }
+        Ok(())
     }
 
     fn now(&self) -> u64 {
         self.clock.0 + u64::try_from(self.clock.1.elapsed().as_nanos()).unwrap_or(0)
     }
 
-    /// Waits a moment, at most until `timer`, and appends what has arrived.
+    /// Waits a moment, at most until `timer`, and appends what has arrived. An item of the kind
+    /// [`TIME`] lets that timer fire.
     pub(super) fn poll(
         &mut self,
         timer: Option<u64>,
         items: &mut Vec<u8>,
     ) -> Result<(), ClientError> {
+        self.failure.take().map_or(Ok(()), Err)?;
+        let now = self.now();
+        if let Some(due) = timer.filter(|due| *due <= self.read.0 && !self.unanswered.has_mark()) {
+            // Each missed timer waits for the answers to all that was sent before it.
+            if std::mem::take(&mut self.read.1) || now - due < MISSED_NANOS {
+                Item { kind: TIME, time: now, message: &[] }.append_to(items);
+                return Ok(());
+            }
+            self.mark()?;
+        }
+        self.failure = self.listen(timer.filter(|_| !self.unanswered.has_mark()), items).err();
+        Ok(())
+    }
+
+    fn listen(&mut self, timer: Option<u64>, items: &mut Vec<u8>) -> Result<(), ClientError> {
         let left = timer.map_or(POLL, |due| Duration::from_nanos(due.saturating_sub(self.now())));
         let [group, requests] = &self.sockets;
         any_readable([self.session.as_fd(), group.as_fd(), requests.as_fd()], left.min(POLL))
             .map_err(feed_failed)?;
         self.read_feed(items)?;
-        let time = self.now();
-        while let Some(incoming) = self.session.receive(Duration::ZERO)? {
-            let Incoming::Message { message, .. } = incoming else { return self.finish(items) };
-            Item { kind: OUCH, time, message }.append_to(items);
+        self.read_session(Duration::ZERO, items)?;
+        if self.has_ended { self.finish(items) } else { Ok(()) }
+    }
+
+    /// Waits so long for a first message, and appends all that have arrived.
+    fn read_session(&mut self, mut wait: Duration, items: &mut Vec<u8>) -> Result<(), ClientError> {
+        self.read = (self.now(), false);
+        while let Some(incoming) = self.session.receive(std::mem::take(&mut wait))? {
+            let Incoming::Message { message, .. } = incoming else {
+                self.has_ended = true;
+                break;
+            };
+            if self.unanswered.heard(message) {
+                self.read.1 = true;
+            } else {
+                Item { kind: OUCH, time: self.read.0, message }.append_to(items);
+            }
         }
-        Item { kind: TIME, time, message: &[] }.append_to(items);
         Ok(())
     }
 
     /// The feed may lag behind OUCH, and its end has the closing auction.
     fn finish(&mut self, items: &mut Vec<u8>) -> Result<(), ClientError> {
-        self.has_ended = true;
         let start = Instant::now();
         while !self.has_feed_ended && start.elapsed() < CLOSE {
             any_readable(self.sockets.each_ref().map(UdpSocket::as_fd), POLL)

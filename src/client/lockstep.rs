@@ -1,6 +1,24 @@
-//! The protocol between `rialto replay --lockstep` and its program. They take turns on a socket. A
-//! turn is a length of four bytes and that many bytes of items; `docs/connecting/lockstep.md` has
-//! the rules.
+//! The protocol between `rialto replay --lockstep` and its program.
+//!
+//! [`SOCKET`] has the descriptor of an inherited Unix stream socket. Replay and program take turns
+//! on it, and the replay begins. A turn is a length of 4 bytes and that many bytes of items. An
+//! item is a kind (1 byte), a time (8), a length (2) and a message. Integers are big-endian.
+//!
+//! | kind | from the replay | from the program |
+//! |---|---|---|
+//! | `F` | an ITCH message and its arrival time | |
+//! | `O` | an OUCH message and its arrival time | an OUCH message and its sending time |
+//! | `T` | the horizon: the turn's last item and last nanosecond | the time of its next timer |
+//! | `Z` | the end of the run, which needs no answer | |
+//!
+//! - Answer each turn with exactly one turn, which may be empty. `T` and `Z` have no message.
+//! - The items with the time of the very first one have the books at the start.
+//! - A turn spans the order latency, so no answer to its orders falls within it.
+//! - Handle items in order, and stamp an order with the time of the item or timer that caused it.
+//!   An earlier stamp would be look-ahead, which the replay cannot detect within a turn.
+//! - A stamp after the horizon is an error. One before the turn or the previous order is raised to
+//!   that time. At most 64 MiB of messages may be in flight.
+//! - Fire timers up to the horizon yourself, and repeat the next one in every answer.
 
 /// The environment variable with the number of the program's socket.
 pub const SOCKET: &str = "RIALTO_LOCKSTEP";

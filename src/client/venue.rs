@@ -20,7 +20,7 @@ use super::lockstep::{self, END, FEED, Item, OUCH, TIME};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Update<'a> {
-    /// An ITCH message. A live venue begins with those of a snapshot.
+    /// An ITCH message. The first ones have the books at the start, and precede every timer.
     Feed(&'a [u8]),
     /// An OUCH message of the strategy's port.
     Ouch(&'a [u8]),
@@ -83,7 +83,8 @@ impl Venue {
         Nanos(self.now)
     }
 
-    /// Asks for an [`Update::Timer`] after so much of the venue's time.
+    /// Asks for an [`Update::Timer`] after so much of the venue's time. Live, one that is missed
+    /// fires after the answers to all earlier requests, and the next counts from then.
     pub fn wake_after(&mut self, time: Duration) {
         let nanos = u64::try_from(time.as_nanos()).unwrap_or(u64::MAX).max(1);
         self.timers.push(Reverse(self.now.saturating_add(nanos)));
@@ -132,10 +133,28 @@ impl Venue {
         self.send(&message[..size])
     }
 
+    /// Ends trading at a live venue: waits up to 30 seconds for the answers to all requests, which
+    /// [`Venue::receive`] then returns before `None`. Dropping the
+    /// venue waits too, and prints the error. In lockstep no request is in doubt, and `receive`
+    /// returns `None` at once.
+    ///
+    /// # Errors
+    /// [`ClientError::Io`], which names the requests that are in doubt.
+    pub fn close(&mut self) -> Result<(), ClientError> {
+        self.timers.clear();
+        if let Link::Live(live) = &mut self.link {
+            return live.close(&mut self.items.0);
+        }
+        self.items.0.truncate(self.items.1);
+        Item { kind: END, time: self.now, message: &[] }.append_to(&mut self.items.0);
+        Ok(())
+    }
+
     /// Waits for the next update. `None` is the end of the record or of the trading day.
     ///
     /// # Errors
-    /// [`ClientError`], also for a lost connection or an unrecoverable gap: connect again.
+    /// [`ClientError`], also for a lost connection or an unrecoverable gap: connect again. The
+    /// venue closes the connection when a second program logs in to the port.
     pub fn receive(&mut self) -> Result<Option<Update<'_>>, ClientError> {
         loop {
             let timer = self.timers.peek().map(|timer| timer.0);
@@ -148,6 +167,12 @@ impl Venue {
                 // Timers that were set before the first update count from it.
                 self.timers =
                     self.timers.drain().map(|it| Reverse(it.0.saturating_add(time))).collect();
+            } else if matches!(self.link, Link::Live(_)) {
+                if kind == TIME {
+                    self.timers.pop();
+                    (self.now, self.items.1) = (time, self.items.1 + size);
+                    return Ok(Some(Update::Timer));
+                }
             } else if let Some(due) = timer.filter(|due| *due <= time) {
                 self.timers.pop();
                 self.now = due;
@@ -193,8 +218,11 @@ impl Venue {
 }
 
 impl Drop for Venue {
-    /// Answers the current turn, so that a strategy's last orders count.
+    /// Waits for answers, or answers the current turn, so that a strategy's last orders count.
     fn drop(&mut self) {
+        if let Err(why) = self.close() {
+            let _no_reader = writeln!(io::stderr(), "rialto: {why}");
+        }
         if let Link::Lockstep(socket, answer) = &mut self.link {
             lockstep::seal(answer);
             let _replay_has_ended = socket.get_mut().write_all(answer);

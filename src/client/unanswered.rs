@@ -1,0 +1,89 @@
+//! The requests of a strategy that the venue may not have processed yet.
+//!
+//! The venue answers in order, so an answer settles all earlier requests too. A cancel may get no
+//! answer; a [`MARK`] always gets one.
+
+use std::collections::VecDeque;
+
+use rialto_protocol::wire::ouch::{Inbound, Outbound};
+
+/// An Account Query in channel 255, which tells it from the one with which a program begins.
+pub(super) const MARK: [u8; 6] = [b'Q', 0, 3, 2, 28, 255];
+
+#[derive(Debug, Default)]
+pub(super) struct Unanswered {
+    requests: VecDeque<Request>,
+    marks: usize,
+}
+
+/// With its user reference number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Request {
+    Order(u32),
+    Cancel(u32),
+    Modify(u32),
+    /// A mass cancel, or a switch of order entry.
+    Other(u32),
+    Mark,
+}
+
+impl Unanswered {
+    pub(super) fn sent(&mut self, message: &[u8]) {
+        self.requests.push_back(match Inbound::parse(message) {
+            Ok(Inbound::Enter(it, _)) => Request::Order(it.user_ref_num.get()),
+            Ok(Inbound::Replace(it, _)) => Request::Order(it.user_ref_num.get()),
+            Ok(Inbound::Cancel(it, _)) => Request::Cancel(it.user_ref_num.get()),
+            Ok(Inbound::Modify(it, _)) => Request::Modify(it.user_ref_num.get()),
+            Ok(Inbound::MassCancel(it, _)) => Request::Other(it.user_ref_num.get()),
+            Ok(Inbound::DisableEntry(it, _) | Inbound::EnableEntry(it, _)) => {
+                Request::Other(it.user_ref_num.get())
+            }
+            Ok(Inbound::AccountQuery(_)) | Err(_) => return,
+        });
+    }
+
+    pub(super) fn marked(&mut self) {
+        self.marks += 1;
+        self.requests.push_back(Request::Mark);
+    }
+
+    /// Returns whether the message answers a mark, and so is not for the strategy.
+    pub(super) fn heard(&mut self, message: &[u8]) -> bool {
+        let request = match Outbound::parse(message) {
+            Ok(Outbound::Accepted(it, _)) => Request::Order(it.user_ref_num.get()),
+            Ok(Outbound::Replaced(it, _)) => Request::Order(it.user_ref_num.get()),
+            Ok(Outbound::Rejected(it, _)) => Request::Order(it.user_ref_num.get()),
+            Ok(Outbound::Canceled(it, _)) if it.reason == b'U' => {
+                Request::Cancel(it.user_ref_num.get())
+            }
+            Ok(Outbound::Modified(it, _)) => Request::Modify(it.user_ref_num.get()),
+            Ok(Outbound::MassCanceled(it, _)) => Request::Other(it.user_ref_num.get()),
+            Ok(Outbound::EntryAnswer(it, _)) => Request::Other(it.user_ref_num.get()),
+            Ok(Outbound::AccountAnswer(_, options)) if options == &MARK[3..] && self.has_mark() => {
+                self.marks -= 1;
+                Request::Mark
+            }
+            _ => return false,
+        };
+        if let Some(at) = self.requests.iter().position(|it| *it == request) {
+            self.requests.drain(..=at);
+        }
+        request == Request::Mark
+    }
+
+    pub(super) const fn has_mark(&self) -> bool {
+        self.marks > 0
+    }
+
+    /// The strategy's requests in words, oldest first.
+    pub(super) fn names(&self) -> Vec<String> {
+        let name = |request: &Request| match request {
+            Request::Order(number) => Some(format!("order {number}")),
+            Request::Cancel(number) => Some(format!("cancel of order {number}")),
+            Request::Modify(number) => Some(format!("modify of order {number}")),
+            Request::Other(number) => Some(format!("request {number}")),
+            Request::Mark => None,
+        };
+        self.requests.iter().filter_map(name).collect()
+    }
+}
