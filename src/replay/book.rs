@@ -16,6 +16,8 @@ pub(crate) struct Order {
     pub(crate) number: u32,
     /// Open and executed shares, which is the size that an OUCH Cancel names.
     pub(crate) total: u32,
+    /// Users' orders up to this reference are older than it.
+    pub(crate) after_user: u64,
     arrival: u64,
 }
 
@@ -45,12 +47,19 @@ pub(crate) const fn rank(side: Side, price: u32) -> u32 {
 impl Book {
     /// Adds an order, whose id must be new, after all others at its price.
     pub(crate) fn add(&mut self, id: u64, terms: Terms, number: u32) {
+        self.add_after(id, terms, number, 0);
+    }
+
+    /// As [`Book::add`], with [`Order::after_user`].
+    pub(crate) fn add_after(&mut self, id: u64, terms: Terms, number: u32, after_user: u64) {
         self.arrivals += 1;
         let (ladder, rank) = (&mut self.sides[terms.side as usize], rank(terms.side, terms.price));
         ladder.queue.insert((rank, self.arrivals), id);
         *ladder.levels.entry(rank).or_default() += u64::from(terms.shares);
-        self.orders
-            .insert(id, Order { terms, number, total: terms.shares, arrival: self.arrivals });
+        self.orders.insert(
+            id,
+            Order { terms, number, total: terms.shares, after_user, arrival: self.arrivals },
+        );
     }
 
     /// Takes up to so many shares from an order, and returns what is left of it.
@@ -73,6 +82,11 @@ impl Book {
             self.orders.remove(&id);
         }
         Some(order)
+    }
+
+    /// Makes an order count as older than those of all users.
+    pub(crate) fn backdate(&mut self, id: u64) {
+        self.orders.entry(id).and_modify(|order| order.after_user = 0);
     }
 
     pub(crate) fn get(&self, id: u64) -> Option<Order> {
@@ -120,6 +134,10 @@ impl Book {
 
     pub(crate) fn depth(&self, levels: usize) -> Depth {
         Side::BOTH.map(|side| self.levels(side).take(levels).collect())
+    }
+
+    pub(crate) fn is_crossed(&self) -> bool {
+        self.levels(Side::Buy).next().is_some_and(|(bid, _)| self.is_crossed_by(Side::Buy, bid))
     }
 
     /// Whether an order of this side and price would trade at once.

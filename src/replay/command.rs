@@ -48,18 +48,44 @@ const USELESS: &str = " that can be entered: it has only trades, or no price is 
 pub struct Args {
     /// LOBSTER's messages and books, Databento MBO as DBN or CSV, or ITCH 5.0 as binary file or
     /// pcap; plain, gzip or zstd. Several files of one session are merged by time.
+    ///
+    /// Text may be UTF-8 or UTF-16, with commas, semicolons or tabs, quotes, a title or a header.
+    /// Prices have at most four decimals, and symbols eight characters, which become capitals. A
+    /// time may go back by at most a second.
+    ///
+    /// LOBSTER: symbol and date come from the name, `SYMBOL_DATE_...`. The book file has the same
+    /// name with orderbook in place of message. Times are New York's.
+    ///
+    /// Databento: one publisher and one instrument for each symbol. Times are `ts_recv`, in UTC
+    /// unless the first row has an offset. Files of consecutive days are one session, in which
+    /// 25:00 is 01:00 of the second day.
+    ///
+    /// ITCH: each message after its length in two bytes, which may be 0; or a capture of one
+    /// MoldUDP64 session over IPv4, in which duplicates and other traffic are skipped.
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
     #[command(flatten)]
     selection: Selection,
     /// Compare the node's executions and books with the record, and with the vendor's books if
     /// those are among the files. Exit status 1 if they differ.
+    ///
+    /// Fills and the best bid and offer are compared after each message; every order's place, and
+    /// the shares traded at each price, at the end. Trades and orders that the record lacks are a
+    /// difference, yours and stale ones too. What a mending leaves out only lowers the percentages.
+    ///
+    /// A vendor's books are LOBSTER's orderbook file or the first symbol of Databento's MBP, and
+    /// exclude --from. Their changes are aligned as diff aligns lines: 99 % must be equal, and the
+    /// node may have 1 % more. A book file that has corrected the messages is no independent check.
     #[arg(long)]
     verify: bool,
     /// Print the summary as a JSON object in the last line.
     #[arg(long)]
     json: bool,
     /// Drive the node with this order-entry address, instead of starting one.
+    ///
+    /// It must list the symbols. Give the replay a port without open orders, a firm without
+    /// self-match prevention, and enough cash and shares. The summary counts the orders that tick,
+    /// lot or limits reject. The others stay at the end, unless the port cancels on disconnect.
     #[arg(long, value_name = "ADDRESS:PORT", requires = "user")]
     #[arg(conflicts_with_all = ["listen", "port_base", "feed", "dir", "no_page", "stay"])]
     #[arg(conflicts_with = "credentials")]
@@ -83,12 +109,16 @@ pub struct Args {
 #[derive(Clone, Debug, clap::Args)]
 pub struct Selection {
     /// A multiple of the record's speed, or max.
+    ///
+    /// More than a minute of silence before the first order is skipped.
     #[arg(long, value_name = "FACTOR", default_value = "1")]
     speed: Speed,
     /// Start at this time of the record, with the orders that rest then.
     #[arg(long, value_name = "HH:MM[:SS]", value_parser = time)]
     from: Option<u64>,
-    /// End before this time of the record.
+    /// Run until this time of the record, and play the messages before it.
+    ///
+    /// If the files end earlier, so does a live replay; lockstep goes on with their last books.
     #[arg(long, value_name = "HH:MM[:SS]", value_parser = time)]
     to: Option<u64>,
     /// Play only these symbols.
@@ -148,7 +178,7 @@ impl Selection {
             let why = if survey.first.is_some() { USELESS } else { "" };
             return Err(format!("the record has no order{before}{why}").into());
         };
-        if from > survey.last {
+        if from > survey.end {
             return Err(format!("the record ends at {}, before --from", clock(survey.last)).into());
         }
         let record = open(survey.symbols.clone())?;
@@ -232,7 +262,7 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
         if let Some(from) = args.selection.from {
             cursor.skip_to(from, |_| Ok(()))?;
         }
-        let summary = lockstep::run(&args.lockstep, &args.files, cursor, &stop)?;
+        let summary = lockstep::run(&args.lockstep, &args.files, cursor, args.selection.to, &stop)?;
         if args.json {
             println!("{}", summary.json);
         } else {

@@ -1,6 +1,6 @@
 //! Turns a record's messages into OUCH requests that make a matching engine repeat them.
 //!
-//! A record has no incoming orders, so each execution becomes an immediate order at its price and
+//! A record has no incoming orders, so each trade becomes an immediate order at its price and
 //! size. That order names no resting order: whoever is first in the queue gets the fill, a user's
 //! order too. The conversion reads no answers. It cancels every order that the record has finished
 //! with, so the node's book returns to the record's after a user has traded.
@@ -8,21 +8,23 @@
 //! An order can only join the back of a queue. Where that would put a user ahead of a recorded
 //! order, its execution becomes a cancel, so that the user gains nothing.
 
+mod crossed;
+mod queue;
 #[cfg(test)]
 mod tests;
+mod trade;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use rialto_protocol::types::Symbol;
 
+use self::crossed::Phase;
+use self::queue::Queue;
 use crate::book::{Book, Order, rank};
 use crate::mending::{Mend, Mendings};
 use crate::record::{Action, Event, Format, Message, Place, Removal, Side, Terms, is_in_range};
 use crate::survey::Survey;
 use crate::users::Users;
-
-/// The most orders that are entered again to bring one to the front of its level.
-const REQUEUED_MAX: usize = 256;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Request {
@@ -54,13 +56,31 @@ pub(crate) struct Fill {
     pub(crate) shares: u32,
 }
 
+/// Traded shares by book and price.
+pub(crate) type Volume = HashMap<(usize, u32), u64>;
+
+/// What the requests of a message are to cause, if no user interferes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Expected {
+    pub(crate) fills: Vec<Fill>,
+    /// The numbers of the orders that they fill completely.
+    pub(crate) ended: Vec<u32>,
+    /// How many executions of displayed and of hidden orders they repeat exactly.
+    pub(crate) exact: [u64; 2],
+}
+
 /// The record's book of one symbol.
 #[derive(Debug, Default)]
 pub(crate) struct Recorded {
     /// The orders that are at the node.
     pub(crate) entered: Book,
-    /// Orders that would trade at the node but rest in the record, as they do before an auction.
+    /// Orders that are kept from the node because the book is crossed, as before an auction.
     pub(crate) held: Book,
+    phase: Phase,
+    /// The levels whose shares the node divides among its orders otherwise than the record.
+    shifted: HashMap<(Side, u32), Queue>,
+    /// Order and shares of the fills whose trade comes next.
+    fills: Vec<(u64, u32)>,
     /// Orders that the record never adds. Each is entered before the first with a higher id.
     earlier: BTreeMap<u64, Terms>,
     /// Those of them that would have traded then. They wait for their first message.
@@ -75,11 +95,29 @@ pub(crate) struct Recorded {
     tick: u32,
 }
 
+impl Recorded {
+    /// Number and terms of the orders that the node is to have on a side, in their priority.
+    pub(crate) fn at_node(&self, side: Side) -> Vec<(u32, Terms)> {
+        let mut orders = Vec::new();
+        for (price, _) in self.entered.levels(side) {
+            if let Some(queue) = self.shifted.get(&(side, price)) {
+                orders
+                    .extend(queue.orders().map(|(it, shares)| (it, Terms { side, price, shares })));
+            } else {
+                orders.extend(self.entered.level(side, price).map(|(_, it)| (it.number, it.terms)));
+            }
+        }
+        orders
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct Converter {
     pub(crate) books: Vec<Recorded>,
     pub(crate) out: Output,
     pub(crate) users: Users,
+    /// The books whose phase may change at the end of this instant.
+    crossed: BTreeSet<usize>,
 }
 
 /// What messages have led to.
@@ -87,8 +125,10 @@ pub(crate) struct Converter {
 pub(crate) struct Output {
     /// The caller takes these after each message.
     pub(crate) requests: Vec<Request>,
-    /// The fill that the last message's requests are to cause, and whether its order is hidden.
-    pub(crate) expected: Option<(Fill, bool)>,
+    /// Of the last message.
+    pub(crate) expected: Expected,
+    /// The record's trades before any mending. The price is 0 where it is not known.
+    pub(crate) volume: Volume,
     pub(crate) mendings: Mendings,
     /// The record's executions of displayed and of hidden orders.
     pub(crate) executions: [u64; 2],
@@ -110,12 +150,13 @@ impl Converter {
         Self {
             books,
             users: Users::default(),
+            crossed: BTreeSet::new(),
             out: Output { is_partial: format == Format::Lobster, ..Output::default() },
         }
     }
 
     pub(crate) fn take(&mut self, event: &Event) {
-        (self.out.place, self.out.expected) = (event.place, None);
+        (self.out.place, self.out.expected) = (event.place, Expected::default());
         if event.went_back {
             self.out.note(Mend::Backwards);
         }
@@ -130,22 +171,39 @@ impl Converter {
                     if let Message::Correction(_, Action::Add { id, terms }) = event.message {
                         step.note_late(id, terms);
                     }
+                    if !book.held.is_empty() || book.phase != Phase::Continuous {
+                        self.crossed.insert(index);
+                    }
                 }
             }
             Message::LeftOut(mend) => self.out.note(mend),
+            Message::Cross(shares) => {
+                self.out.note(Mend::Cross);
+                self.out.traded(0, 0, u32::try_from(shares).unwrap_or(u32::MAX));
+            }
             Message::Other => {}
+        }
+        while event.ends_instant
+            && let Some(index) = self.crossed.pop_first()
+        {
+            let book = &mut self.books[index];
+            Step { index, book, out: &mut self.out, users: &mut self.users }.settle_phase();
         }
     }
 
     /// Starts a replay after messages whose requests were not sent: enters all resting orders.
     pub(crate) fn start_here(&mut self) {
-        self.out = Output { is_partial: self.out.is_partial, ..Output::default() };
+        // Orders that were inferred from later messages may still rest.
+        let mut mendings = std::mem::take(&mut self.out.mendings);
+        mendings.0.retain(|mend, _| *mend == Mend::Earlier);
+        self.out = Output { is_partial: self.out.is_partial, mendings, ..Output::default() };
         for (index, book) in self.books.iter_mut().enumerate() {
             let resting = std::mem::take(&mut book.entered);
             book.overtaken.clear();
+            book.shifted.clear();
             let mut step = Step { index, book, out: &mut self.out, users: &mut self.users };
             for (id, order) in Side::BOTH.into_iter().flat_map(|side| resting.queue(side)) {
-                step.enter(id, order.terms);
+                step.enter(id, order.terms, 0);
             }
         }
     }
@@ -154,6 +212,10 @@ impl Converter {
 impl Output {
     fn note(&mut self, mend: Mend) {
         self.mendings.note(mend, self.place);
+    }
+
+    fn traded(&mut self, book: usize, price: u32, shares: u32) {
+        *self.volume.entry((book, price)).or_default() += u64::from(shares);
     }
 
     fn enter(&mut self, book: usize, terms: Terms, kind: Kind) -> u32 {
@@ -181,12 +243,7 @@ impl Step<'_> {
                 self.enter_earlier(id);
                 self.add(id, terms);
             }
-            Action::Remove { id, how: Removal::Execute, shares, was: Some(was) }
-                if self.find(id).is_some_and(|it| (it.terms.side, it.terms.price) != was) =>
-            {
-                self.remove(id, Removal::ExecuteElsewhere, shares);
-            }
-            Action::Remove { id, how, shares, .. } => self.remove(id, how, shares),
+            Action::Remove { id, how, shares, was } => self.remove(id, how, shares, was),
             Action::Replace { id, new_id, price, shares } => match self.find(id) {
                 Some(order) => {
                     self.cancel(id, u32::MAX);
@@ -211,14 +268,17 @@ impl Step<'_> {
                     self.end_snapshot();
                 }
             }
-            Action::Hidden { side, price, shares } => self.trade_hidden(side, price, shares),
+            Action::Hidden { side, price, shares } => {
+                self.out.executions[1] += 1;
+                self.trade(side, price, shares, &[]);
+            }
+            Action::Trade { side, price, shares } => {
+                let fills = std::mem::take(&mut self.book.fills);
+                self.trade(side, price, shares, &fills);
+            }
             Action::Clear => {
+                self.withdraw();
                 self.book.held = Book::default();
-                let resting = std::mem::take(&mut self.book.entered);
-                let orders = Side::BOTH.into_iter().flat_map(|side| resting.queue(side));
-                let cancel =
-                    |(_, order): (_, Order)| Request::Cancel { number: order.number, total: 0 };
-                self.out.requests.extend(orders.map(cancel));
             }
         }
         self.release();
@@ -245,11 +305,13 @@ impl Step<'_> {
     }
 
     fn has_user(&mut self, Terms { side, price, .. }: Terms) -> bool {
-        self.users.wait_at(self.book.symbol, side, price)
+        self.users.newest_at(self.book.symbol, side, price).is_some()
     }
 
     /// An order was just entered that may have rested for longer.
     fn note_late(&mut self, id: u64, terms: Terms) {
+        self.book.entered.backdate(id);
+        self.book.held.backdate(id);
         if self.has_user(terms) {
             self.book.overtaken.insert(id);
         }
@@ -263,9 +325,12 @@ impl Step<'_> {
         self.book.entered.queue(side).next()
     }
 
-    fn enter(&mut self, id: u64, terms: Terms) {
+    fn enter(&mut self, id: u64, terms: Terms, after_user: u64) {
         let number = self.out.enter(self.index, terms, Kind::Displayed);
-        self.book.entered.add(id, terms, number);
+        self.book.entered.add_after(id, terms, number, after_user);
+        if let Some(queue) = self.book.shifted.get_mut(&(terms.side, terms.price)) {
+            queue.push(number, terms.shares, terms.shares);
+        }
     }
 
     /// Cancels up to so many shares of an order, if it rests.
@@ -273,14 +338,34 @@ impl Step<'_> {
         if shares == 0 {
             return;
         }
-        if let Some(left) = self.book.entered.reduce(id, shares, false) {
-            let total = if left.terms.shares == 0 { 0 } else { left.total };
-            if total == 0 {
-                self.book.overtaken.remove(&id);
-            }
-            self.out.requests.push(Request::Cancel { number: left.number, total });
-        } else {
+        let Some(Order { terms, number, total, .. }) = self.book.entered.get(id) else {
             self.book.held.reduce(id, shares, false);
+            return;
+        };
+        let (level, shares) = ((terms.side, terms.price), shares.min(terms.shares));
+        self.reduce(id, shares, false);
+        if let Some(queue) = self.book.shifted.get_mut(&level) {
+            queue.cancel(number, shares, &mut self.out.requests);
+            if queue.is_empty() {
+                self.book.shifted.remove(&level);
+            }
+        } else {
+            let total = if shares == terms.shares { 0 } else { total - shares };
+            self.out.requests.push(Request::Cancel { number, total });
+        }
+    }
+
+    /// Takes shares from an entered order in the record's book alone.
+    fn reduce(&mut self, id: u64, shares: u32, is_executed: bool) {
+        let Some(Order { terms, number, .. }) = self.book.entered.reduce(id, shares, is_executed)
+        else {
+            return;
+        };
+        if terms.shares == 0 {
+            self.book.overtaken.remove(&id);
+        }
+        if let Some(queue) = self.book.shifted.get_mut(&(terms.side, terms.price)) {
+            queue.set_recorded(number, terms.shares);
         }
     }
 
@@ -296,11 +381,12 @@ impl Step<'_> {
         self.cancel_stale(side.other(), |other| {
             rank(side.other(), other) <= rank(side.other(), price)
         });
-        if self.book.entered.is_crossed_by(side, price) {
+        if self.book.phase == Phase::Call || self.book.entered.is_crossed_by(side, price) {
             self.out.note(Mend::Held);
-            self.book.held.add(id, terms, 0);
+            self.users.catch_up();
+            self.book.held.add_after(id, terms, 0, self.users.newest);
         } else {
-            self.enter(id, terms);
+            self.enter(id, terms, self.users.newest);
         }
     }
 
@@ -312,19 +398,6 @@ impl Step<'_> {
         {
             self.out.note(Mend::Stale);
             self.cancel(id, u32::MAX);
-        }
-    }
-
-    /// Enters the held orders that no longer cross the book.
-    fn release(&mut self) {
-        for side in Side::BOTH {
-            while let Some((id, Order { terms, .. })) = self.book.held.first_of_worst(side)
-                && !self.book.entered.is_crossed_by(side, terms.price)
-            {
-                self.book.held.reduce(id, u32::MAX, false);
-                self.enter(id, terms);
-                self.note_late(id, terms);
-            }
         }
     }
 
@@ -344,8 +417,8 @@ impl Step<'_> {
         }
     }
 
-    fn remove(&mut self, id: u64, how: Removal, shares: u32) {
-        self.out.executions[0] += u64::from(how == Removal::Execute);
+    fn remove(&mut self, id: u64, how: Removal, shares: u32, was: Option<(Side, u32)>) {
+        self.out.executions[0] += u64::from(matches!(how, Removal::Execute | Removal::Fill));
         if self.find(id).is_none()
             && let Some(terms) =
                 self.book.earlier.remove(&id).or_else(|| self.book.postponed.remove(&id))
@@ -354,118 +427,35 @@ impl Step<'_> {
             self.add(id, terms);
             self.note_late(id, terms);
         }
-        let Some(order) = self.find(id) else { return self.out.note(Mend::UnknownOrder) };
-        if how != Removal::Delete && shares > order.terms.shares {
-            self.out.note(Mend::Excess);
+        let found = self.find(id).map(|order| order.terms);
+        match found {
+            None => self.out.note(Mend::UnknownOrder),
+            // The fill of an iceberg can exceed what it displays.
+            Some(terms)
+                if shares > terms.shares && !matches!(how, Removal::Delete | Removal::Fill) =>
+            {
+                self.out.note(Mend::Excess);
+            }
+            Some(_) => {}
         }
-        match how {
-            Removal::Cancel => self.cancel(id, shares),
-            Removal::Delete => self.cancel(id, u32::MAX),
-            Removal::Execute if shares == 0 => self.out.note(Mend::OutOfRange),
-            Removal::Execute if self.would_favour_user(id, order.terms) => {
-                self.out.note(Mend::Withheld);
+        match (how, was.or(found.map(|terms| (terms.side, terms.price)))) {
+            (Removal::Cancel, _) => self.cancel(id, shares),
+            (Removal::Delete, _) => self.cancel(id, u32::MAX),
+            (Removal::Fill, _) => self.book.fills.push((id, shares)),
+            (Removal::Execute, Some((side, price))) => {
+                self.trade(Some(side), price, shares, &[(id, shares)]);
+            }
+            (Removal::Execute, None) => self.out.traded(self.index, 0, shares),
+            (Removal::ExecuteAt(price), _) => {
+                self.trade(None, price, shares, &[(id, shares)]);
+                // It is not among the executions that `--verify` counts.
+                self.out.expected.exact = [0; 2];
+            }
+            (Removal::ExecuteElsewhere, Some(_)) => {
+                self.out.note(Mend::OtherPrice);
                 self.cancel(id, shares);
-                self.reach_better_prices(Terms {
-                    shares: shares.min(order.terms.shares),
-                    ..order.terms
-                });
             }
-            Removal::Execute if self.bring_to_front(id, order.terms) => {
-                self.execute(id, shares.min(order.terms.shares));
-            }
-            Removal::Execute | Removal::ExecuteElsewhere => {
-                self.out.note(if how == Removal::Execute {
-                    Mend::OutOfTurn
-                } else {
-                    Mend::OtherPrice
-                });
-                self.cancel(id, shares);
-            }
+            (Removal::ExecuteElsewhere, None) => {}
         }
-    }
-
-    /// Whether an execution needs a mending at a price where a user waits, or has taken shares
-    /// that it would bring back.
-    fn would_favour_user(&mut self, id: u64, terms: Terms) -> bool {
-        let Terms { side, price, .. } = terms;
-        self.cancel_stale(side, |other| rank(side, other) < rank(side, price));
-        let is_in_turn = self.first(side).is_some_and(|(first, _)| first == id);
-        if is_in_turn {
-            return self.book.overtaken.contains(&id) && self.has_user(terms);
-        }
-        let waits = self.has_user(terms);
-        let mut level = self.book.entered.level(side, price).take(REQUEUED_MAX);
-        waits || level.any(|(_, order)| self.users.took_from(order.number))
-    }
-
-    /// The incoming order of a withheld execution still meets users with a better price.
-    fn reach_better_prices(&mut self, Terms { side, price, shares }: Terms) {
-        let price = rank(side, rank(side, price).saturating_sub(self.book.tick));
-        if is_in_range(price, shares) && !self.book.entered.is_crossed_by(side.other(), price) {
-            self.out.enter(
-                self.index,
-                Terms { side: side.other(), price, shares },
-                Kind::Immediate,
-            );
-        }
-    }
-
-    /// Makes an order the next to trade on its side, if it has the best price.
-    fn bring_to_front(&mut self, id: u64, Terms { side, price, .. }: Terms) -> bool {
-        if self.first(side).is_some_and(|(first, _)| first == id) {
-            return true;
-        }
-        let level =
-            self.book.entered.queue(side).take_while(|(_, order)| order.terms.price == price);
-        let mut level: Vec<_> = level.take(REQUEUED_MAX + 1).collect();
-        let at = level.iter().position(|(other, _)| *other == id);
-        let Some(at) = at.filter(|_| level.len() <= REQUEUED_MAX) else { return false };
-        level.remove(at);
-        self.out.note(Mend::Requeued);
-        for (other, order) in level {
-            self.cancel(other, u32::MAX);
-            self.enter(other, order.terms);
-        }
-        true
-    }
-
-    fn execute(&mut self, id: u64, shares: u32) {
-        let Some(Order { terms, number, .. }) = self.book.entered.reduce(id, shares, true) else {
-            return;
-        };
-        self.take_from(number, Terms { shares, ..terms }, false);
-        // If a user's order got the fill, the recorded one is still there.
-        self.out
-            .requests
-            .extend((terms.shares == 0).then_some(Request::Cancel { number, total: 0 }));
-    }
-
-    /// Sends the immediate order that causes a fill with these terms of a resting order.
-    fn take_from(&mut self, number: u32, resting: Terms, is_hidden: bool) {
-        let Terms { side, price, shares } = resting;
-        self.book.last_trade = Some(price);
-        self.out.enter(self.index, Terms { side: side.other(), ..resting }, Kind::Immediate);
-        self.out.expected = Some((Fill { number, price, shares }, is_hidden));
-    }
-
-    /// Enters a hidden order just before the order that takes it. Displayed orders trade first, so
-    /// this works only inside the spread.
-    fn trade_hidden(&mut self, side: Option<Side>, price: u32, shares: u32) {
-        self.out.executions[1] += 1;
-        if !is_in_range(price, shares) {
-            return self.out.note(Mend::OutOfRange);
-        }
-        let book = &self.book.entered;
-        if Side::BOTH.into_iter().any(|side| book.is_crossed_by(side, price)) {
-            return self.out.note(Mend::HiddenLeftOut);
-        }
-        // The quote rule: a trade nearer to the bid had a resting buyer.
-        let [to_bid, to_ask] =
-            book.top().map(|best| best.map_or(u32::MAX, |(at, _)| at.abs_diff(price)));
-        let side = side.unwrap_or(if to_bid <= to_ask { Side::Buy } else { Side::Sell });
-        let terms = Terms { side, price, shares };
-        let number = self.out.enter(self.index, terms, Kind::Hidden);
-        self.take_from(number, terms, true);
-        self.out.requests.push(Request::Cancel { number, total: 0 });
     }
 }

@@ -19,7 +19,7 @@ pub(crate) struct Cursor<'a> {
     /// that far.
     pub(crate) skipped: u64,
     pub(crate) played: u64,
-    /// The record's times at the start and at the last message.
+    /// The record's times at the start, and up to which it is played.
     pub(crate) span: (u64, u64),
 }
 
@@ -65,6 +65,13 @@ impl<'a> Cursor<'a> {
         self.played += u64::from(!matches!(event.message, Message::Correction(..)));
         self.span.1 = self.span.1.max(event.time);
         self.converter.take(&event);
+    }
+
+    /// The run has lasted until `end`, unless it was stopped.
+    pub(crate) fn reach(&mut self, end: u64) {
+        if !self.is_stopped() {
+            self.span.1 = self.span.1.max(end);
+        }
     }
 
     /// Skips the messages before `from`, calling `meanwhile` with their count, and leaves the

@@ -7,7 +7,7 @@ use rialto_lab::workloads::{
     BookSide, Flow, Kind as Does, Listing, Operation, Style, Trade, TradeHash,
 };
 
-use crate::convert::{Converter, Fill, Kind, Request};
+use crate::convert::{Converter, Expected, Kind, Request};
 use crate::error::Result;
 use crate::record::{Record, Side};
 use crate::survey::Survey;
@@ -29,8 +29,7 @@ fn flow_of(open: impl Fn() -> Result<Record>, most: usize) -> Result<Flow> {
         && let Some(event) = record.next()?
     {
         converter.take(&event);
-        let expected = converter.out.expected.map(|(fill, _)| fill);
-        writer.write(converter.out.requests.drain(..), expected)?;
+        writer.write(converter.out.requests.drain(..), &converter.out.expected)?;
     }
     let Writer { listed, operations, trades, .. } = writer;
     if operations.is_empty() {
@@ -63,23 +62,21 @@ impl Writer {
         Self { books, listed, orders, operations, trades: TradeHash::default() }
     }
 
-    /// Adds the requests of a message, whose immediate order is to cause the fill `expected`.
+    /// Adds the requests of a message, whose immediate order is to cause the fills `expected`.
     fn write(
         &mut self,
         requests: impl Iterator<Item = Request>,
-        expected: Option<Fill>,
+        expected: &Expected,
     ) -> Result<()> {
         // A replay cancels a filled order, in case a user's order got the fill. Here none does.
-        let mut filled = None;
         for request in requests {
             let operation = match request {
                 Request::Enter { number, book, terms, kind } => {
-                    if let (Kind::Immediate, Some(fill)) = (kind, expected) {
+                    for fill in expected.fills.iter().filter(|_| kind == Kind::Immediate) {
                         let (resting, price) = (fill.number, fill.price.into());
                         let trade =
                             Trade { resting, incoming: number, price, quantity: fill.shares };
                         self.trades.add(&trade);
-                        filled = Some(resting);
                     }
                     self.orders.push(self.operations.len());
                     let order = Operation {
@@ -99,7 +96,9 @@ impl Writer {
                     };
                     (order, style)
                 }
-                Request::Cancel { number, .. } if filled == Some(number) => continue,
+                Request::Cancel { number, total: 0 } if expected.ended.contains(&number) => {
+                    continue;
+                }
                 Request::Cancel { number: target, total: quantity } => {
                     let (order, _) = self.operations[self.orders[target as usize - 1]];
                     let cancel =

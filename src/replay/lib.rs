@@ -38,7 +38,7 @@ use rialto_lab::local::error::{self, Result};
 pub use self::command::{Args, Playback, Selection, run};
 use self::convert::Converter;
 pub use self::flow::flow;
-use self::record::{Input, Record, Side, Symbols};
+use self::record::{Input, Record, Symbols};
 use self::survey::Survey;
 
 /// Only reads a record, and counts its messages: the baseline of `rialto bench replay`.
@@ -75,8 +75,7 @@ pub fn dry_run(name: &Path, bytes: &[u8]) -> Result<(), CliError> {
         converter.take(&event);
         converter.out.requests.clear();
         for book in &converter.books {
-            let [bid, _] = book.entered.top();
-            assert!(bid.is_none_or(|(bid, _)| !book.entered.is_crossed_by(Side::Buy, bid)));
+            assert!(!book.entered.is_crossed());
         }
     }
     Ok(())

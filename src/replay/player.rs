@@ -119,7 +119,7 @@ impl<'a> Player<'a> {
             }
             progress.show(|| {
                 let Cursor { record, survey, played, skipped, .. } = &self.cursor;
-                let by_time = (time.saturating_sub(first), survey.last - first);
+                let by_time = (time.saturating_sub(first), survey.end - first);
                 let done = if speed == Speed::Max {
                     (*played, survey.messages - skipped)
                 } else {
@@ -128,6 +128,17 @@ impl<'a> Player<'a> {
                 (done, format!("{}  {} messages", record.moment(time, clock), grouped(*played)))
             });
         }
+        let end = self.cursor.survey.end;
+        if let Speed::Permille(permille) = speed
+            && end > self.cursor.survey.last
+        {
+            let lasts =
+                Duration::from_micros((end - origin.unwrap_or(self.cursor.span.0)) / permille);
+            while start.elapsed() < lasts && !self.cursor.is_stopped() {
+                self.session.listen(lasts.saturating_sub(start.elapsed()).min(TURN))?;
+            }
+        }
+        self.cursor.reach(end);
         self.session.drain()?;
         self.announce("ended at", self.cursor.span.1);
         let verifier = self.session.verifier.as_mut();
@@ -154,8 +165,8 @@ impl<'a> Player<'a> {
                 Message::Correction(..) | Message::Book(_, Action::Restate { is_last: false, .. })
             );
             let top = (is_whole && recorded.held.is_empty()).then(|| recorded.entered.top());
-            let (place, fill) = (event.place, converter.out.expected);
-            self.session.mark(Some(Check { book, place, is_whole, top, fill }))?;
+            let (place, expected) = (event.place, converter.out.expected.clone());
+            self.session.mark(Some(Check { book, place, is_whole, top, expected }))?;
         }
         keep_alive(&mut self.session, self.cursor.played)
     }

@@ -247,7 +247,7 @@ impl Session {
                         book.filter(|_| executed.liquidity != Liquidity::Removed.byte())
                     {
                         let price = ours(executed.price.get(), self.instruments[book].1);
-                        verifier.filled(Fill { number, price, shares });
+                        verifier.filled(book, Fill { number, price, shares });
                     }
                 }
             }

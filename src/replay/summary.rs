@@ -6,6 +6,7 @@ use serde_json::{Map, Value, json};
 
 use crate::cursor::Cursor;
 use crate::mending::Mend;
+use crate::record::Format;
 use crate::session::{Answers, SELF_MATCH};
 use crate::units::{clock, grouped};
 use crate::verify::{Tally, Verifier};
@@ -70,6 +71,18 @@ impl Summary {
             summary.json["mended"][key] =
                 json!({"count": count, "first": cursor.record.describe(first), "favours": favours});
         }
+        if out.mendings.0.contains_key(&Mend::Earlier) {
+            let remedy = match cursor.record.format {
+                Format::Lobster => "name LOBSTER's orderbook file of the same levels too",
+                _ => "use a record that begins with a snapshot or with the day, and --from",
+            };
+            let _infallible = writeln!(
+                summary.text,
+                "look-ahead in your favour: of the older orders, the book shows just those that \
+                 the record will touch later; {remedy}"
+            );
+            summary.json["mended"][Mend::Earlier.names().0]["remedy"] = remedy.into();
+        }
         if out.mendings.0.contains_key(&Mend::Stale) {
             summary.text += "these messages lack cancels: name LOBSTER's orderbook file of the \
                 same levels too\n";
@@ -96,7 +109,7 @@ impl Summary {
         // Out of all recorded executions, those that could not be sent included.
         let [visible, hidden] = [0, 1].map(|at| Tally {
             all: cursor.converter.out.executions[at],
-            ..verifier.executions[at]
+            equal: verifier.executions[at],
         });
         let mut json = Map::new();
         for (key, tally, words) in [
@@ -111,6 +124,10 @@ impl Summary {
         ] {
             json.insert(key.to_owned(), self.tally(tally, words));
         }
+        self.json["volume"] =
+            self.tally(verifier.volume, "shares of the unmended record traded at their price");
+        self.line(verifier.extra_volume, "further shares traded at the node");
+        self.json["volume"]["extra"] = verifier.extra_volume.into();
         let mut books = Vec::new();
         for comparison in &verifier.comparisons {
             let (file, levels) =

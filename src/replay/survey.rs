@@ -24,6 +24,8 @@ pub(crate) struct Survey {
     /// The times of the first order and of the last message.
     pub(crate) first: Option<u64>,
     pub(crate) last: u64,
+    /// Up to when the books are known: `--to` if the record goes on after it, or else `last`.
+    pub(crate) end: u64,
     /// Messages that change a book, from the start of the replay on.
     pub(crate) actions: u64,
     /// The most orders that rest at one time.
@@ -74,6 +76,7 @@ impl Survey {
             }
             progress.show(|| (record.bytes(), "checking the record".to_owned()));
         }
+        survey.end = record.cut_at.unwrap_or(survey.last);
         survey.symbols = record.symbols.clone();
         survey.books.resize_with(survey.symbols.names.len(), BookSurvey::default);
         for book in &mut survey.books {
@@ -170,17 +173,18 @@ impl BookSurvey {
                     self.note_displayed(price);
                     price
                 };
-                traded = (how == Removal::Execute).then_some(price);
+                traded = match how {
+                    Removal::Execute => Some(was.map_or(price, |(_, price)| price)),
+                    Removal::ExecuteAt(price) => Some(price),
+                    _ => None,
+                };
             }
-            Action::Hidden { price, .. } => {
-                self.note(price);
-                traded = Some(price);
-            }
+            Action::Hidden { price, .. } | Action::Trade { price, .. } => traded = Some(price),
             Action::Clear | Action::Snapshot => (self.open, self.is_whole) = (HashMap::new(), true),
         }
-        if let Some(price) = traded.filter(|price| is_in_range(*price, 1))
-            && (is_before_start || self.trade.is_none())
-        {
+        let Some(price) = traded.filter(|price| is_in_range(*price, 1)) else { return };
+        self.note(price);
+        if is_before_start || self.trade.is_none() {
             self.trade = Some(price);
         }
     }

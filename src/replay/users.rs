@@ -1,7 +1,7 @@
 //! The open orders of everybody but the replay, from the engine's events. A mending that could move
 //! one of them ahead in its queue is not made.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use rialto_event_store::Reader;
 use rialto_protocol::types::event::LogEvent;
@@ -20,7 +20,9 @@ pub(crate) struct Users {
     is_blind: bool,
     /// By order reference.
     orders: HashMap<u64, Level>,
-    counts: HashMap<Level, u32>,
+    levels: HashMap<Level, BTreeSet<u64>>,
+    /// The reference of the newest order that is known.
+    pub(crate) newest: u64,
     /// The numbers of the replay's orders that have traded with a user.
     taken: HashSet<u32>,
     /// The first side of the last trade, with its number if it is the replay's.
@@ -36,10 +38,13 @@ impl Users {
         Self { is_blind: true, ..Self::default() }
     }
 
-    pub(crate) fn wait_at(&mut self, symbol: Symbol, side: Side, price: u32) -> bool {
+    /// The reference of the newest order that waits at a price.
+    pub(crate) fn newest_at(&mut self, symbol: Symbol, side: Side, price: u32) -> Option<u64> {
         self.catch_up();
-        self.is_blind
-            || self.counts.get(&(symbol, side, price.into())).is_some_and(|count| *count > 0)
+        if self.is_blind {
+            return Some(u64::MAX);
+        }
+        self.levels.get(&(symbol, side, price.into()))?.last().copied()
     }
 
     pub(crate) fn took_from(&self, number: u32) -> bool {
@@ -51,7 +56,7 @@ impl Users {
         self.orders.len() as u64
     }
 
-    fn catch_up(&mut self) {
+    pub(crate) fn catch_up(&mut self) {
         let Some(mut log) = self.log.take() else { return };
         loop {
             match log.next_frame() {
@@ -99,12 +104,13 @@ impl Users {
     fn open(&mut self, reference: u64, symbol: Symbol, side: u8, price: Price) {
         let level = (symbol, if side == b'B' { Side::Buy } else { Side::Sell }, price.0);
         self.orders.insert(reference, level);
-        *self.counts.entry(level).or_default() += 1;
+        self.levels.entry(level).or_default().insert(reference);
+        self.newest = reference;
     }
 
     fn close(&mut self, reference: u64) {
         if let Some(level) = self.orders.remove(&reference) {
-            self.counts.entry(level).and_modify(|count| *count -= 1);
+            self.levels.entry(level).or_default().remove(&reference);
         }
     }
 }

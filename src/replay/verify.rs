@@ -6,7 +6,7 @@ use std::collections::{HashMap, VecDeque};
 use rialto_protocol::types::Symbol;
 
 use crate::book::{Book, Top};
-use crate::convert::{Converter, Fill};
+use crate::convert::{Converter, Expected, Fill, Volume};
 use crate::error::{Error, Result};
 use crate::mending::Mend;
 use crate::record::{Depth, DepthFile, Place, Side, Symbols, Terms};
@@ -18,7 +18,7 @@ const WINDOW: usize = 256;
 const RUN: usize = 3;
 
 /// What the record says after one message.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Check {
     pub(crate) book: usize,
     pub(crate) place: Place,
@@ -26,8 +26,7 @@ pub(crate) struct Check {
     pub(crate) is_whole: bool,
     /// `None` while the record's book is crossed, which the node's cannot be.
     pub(crate) top: Option<Top>,
-    /// The fill that the message causes, and whether its order is hidden.
-    pub(crate) fill: Option<(Fill, bool)>,
+    pub(crate) expected: Expected,
 }
 
 /// How many of some things are equal.
@@ -55,8 +54,13 @@ pub(crate) struct Verifier {
     fills: Vec<Fill>,
     /// The record's last best bid and offer, by book.
     tops: Vec<Top>,
-    /// Executions of displayed and of hidden orders that were sent.
-    pub(crate) executions: [Tally; 2],
+    /// Executions of displayed and of hidden orders that were repeated exactly.
+    pub(crate) executions: [u64; 2],
+    traded: Volume,
+    /// The unmended record's shares, and those of them that the node traded at their price.
+    pub(crate) volume: Tally,
+    /// Shares that the node traded at a price beyond those of the record.
+    pub(crate) extra_volume: u64,
     /// Changes of the best bid and offer.
     pub(crate) quotes: Tally,
     /// The orders that rest at the end, each at its place in the queue.
@@ -77,6 +81,9 @@ impl Verifier {
             fills: Vec::new(),
             tops: vec![Top::default(); survey.books.len()],
             executions: Default::default(),
+            traded: Volume::new(),
+            volume: Tally::default(),
+            extra_volume: 0,
             quotes: Tally::default(),
             resting: Tally::default(),
             first_difference: None,
@@ -104,22 +111,20 @@ impl Verifier {
         Some(book)
     }
 
-    pub(crate) fn filled(&mut self, fill: Fill) {
+    pub(crate) fn filled(&mut self, book: usize, fill: Fill) {
+        *self.traded.entry((book, fill.price)).or_default() += u64::from(fill.shares);
         self.fills.push(fill);
     }
 
     /// The node has answered all requests of a message, and none of the next.
     pub(crate) fn check(&mut self, check: &Check) -> Result<()> {
         let [book, _] = &self.books[check.book];
-        let mut is_equal = match check.fill {
-            Some((fill, is_hidden)) => {
-                self.executions[usize::from(is_hidden)].count(self.fills == [fill])
-            }
-            None => self.fills.is_empty(),
-        };
-        let recorded = check.fill.map(|(fill, _)| fill);
-        self.surplus[0] +=
-            self.fills.drain(..).filter(|fill| Some(*fill) != recorded).count() as u64;
+        let Expected { fills, exact, .. } = &check.expected;
+        let mut is_equal = self.fills == *fills;
+        if is_equal {
+            self.executions = [0, 1].map(|at| self.executions[at] + exact[at]);
+        }
+        self.surplus[0] += self.fills.drain(..).filter(|fill| !fills.contains(fill)).count() as u64;
         if let Some(top) = check.top {
             if std::mem::replace(&mut self.tops[check.book], top) != top {
                 self.quotes.count(book.top() == top);
@@ -135,17 +140,22 @@ impl Verifier {
     /// Compares the whole books, after the last answer.
     pub(crate) fn finish(&mut self, record: &mut Converter) -> Result<()> {
         self.surplus[0] += self.fills.len() as u64;
+        for (level, &shares) in &record.out.volume {
+            self.volume.all += shares;
+            self.volume.equal += self.traded.get(level).map_or(0, |traded| shares.min(*traded));
+        }
+        self.extra_volume = self.traded.values().sum::<u64>() - self.volume.equal;
         // A stale order was quoted after its cancel.
         let stale = record.out.mendings.0.get(&Mend::Stale).map_or(0, |(count, _)| *count);
         self.surplus[1] = stale + record.users.open_orders();
         for ([node, hidden], recorded) in self.books.iter().zip(&record.books) {
-            self.surplus[1] +=
-                (hidden.len() + node.len().saturating_sub(recorded.entered.len())) as u64;
-            self.resting.all += node.len().max(recorded.entered.len()) as u64;
+            let wanted = Side::BOTH.map(|side| recorded.at_node(side));
+            let count = wanted[0].len() + wanted[1].len();
+            self.surplus[1] += (hidden.len() + node.len().saturating_sub(count)) as u64;
+            self.resting.all += node.len().max(count) as u64;
             for side in Side::BOTH {
-                let pairs = node.queue(side).zip(recorded.entered.queue(side));
-                let equal =
-                    pairs.filter(|((_, a), (_, b))| (a.number, a.terms) == (b.number, b.terms));
+                let pairs = node.queue(side).zip(&wanted[side as usize]);
+                let equal = pairs.filter(|((_, it), wanted)| (it.number, it.terms) == **wanted);
                 self.resting.equal += equal.count() as u64;
             }
         }
@@ -159,6 +169,7 @@ impl Verifier {
             changes.all > 0 && changes.equal * 100 >= changes.all * 99 && extra * 100 <= changes.all
         };
         self.first_difference.is_none()
+            && self.extra_volume == 0
             && self.surplus == [0; 2]
             && self.resting.equal == self.resting.all
             && self.comparisons.iter().all(fits)

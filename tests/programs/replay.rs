@@ -235,8 +235,8 @@ fn a_user_gains_nothing_by_a_skipped_order_or_a_midpoint_trade() {
     user.enters(between_ticks);
     assert!(user.hears().starts_with("rejected #2"));
     let result = summary(&replay.finish());
-    assert_eq!([&result["trades"], &result["trades_with_others"]], [2, 0], "{result}");
-    assert_eq!(result["mended"]["executions_withheld"]["favours"], "record");
+    assert_eq!([&result["trades"], &result["trades_with_others"]], [3, 0], "{result}");
+    assert_eq!(result["mended"]["executions_shifted"]["count"], 1);
 }
 
 #[test]

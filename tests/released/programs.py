@@ -80,6 +80,8 @@ RELEASES: dict[str, list[str]] = {}
 RELEASES["cd49a822"] = [
     # These make an earlier schema by dropping a table that one more view uses now.
     "test(a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_version)",
+    # It expects a replay to lose the volume of an execution out of turn.
+    "test(a_user_gains_nothing_by_a_skipped_order_or_a_midpoint_trade)",
     # It clones the release's own tree, which is unpacked without git.
     "test(the_package_installs_from_a_wheel_and_from_git_and_trades)",
 ]

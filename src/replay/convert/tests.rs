@@ -186,3 +186,39 @@ fn the_snapshot_of_the_next_file_keeps_the_queues() {
     let (requests, _) = convert_all(&[("b", &night), ("a", &evening)], 0, Users::anywhere());
     assert_eq!(requests[2..], ["3: Buy 7 at 10000", "3 to 4", "2 to 0"]);
 }
+
+#[test]
+fn where_a_user_waits_the_filled_order_stands_in_for_the_front_of_the_queue() {
+    let rows = ["1,7,10,500,1", "1,8,20,500,1", "4,8,6,500,1", "3,8,14,500,1", "3,7,10,500,1"];
+    let (requests, mended) = convert_all(&[("A.csv", &lobster(&rows))], 0, Users::anywhere());
+    assert_eq!(requests[2..], ["3: Sell 6 at 500 Immediate", "2 to 6", "1 to 0", "2 to 0"]);
+    assert_eq!(mended, ["executions_shifted"]);
+}
+
+#[test]
+fn a_trade_is_one_order_of_its_size_also_beyond_the_displayed_shares() {
+    let rows =
+        ["A,A,2.0,2,1,0", "A,A,2.0,3,2,0", "T,B,2.0,12,0,0", "F,A,2.0,9,1,0", "F,A,2.0,3,2,0"];
+    let (requests, mended) = convert(&cme("2026-03-02T15", &rows), 0);
+    let expected =
+        "3: Sell 7 at 20000 Hidden, 4: Buy 12 at 20000 Immediate, 1 to 0, 2 to 0, 3 to 0";
+    assert_eq!((&*requests[2..].join(", "), mended), (expected, vec![]));
+}
+
+#[test]
+fn a_printable_execution_with_a_price_trades_at_that_price() {
+    let (id, shares, price) = (1_u64.to_be_bytes(), 4_u32.to_be_bytes(), 450_u32.to_be_bytes());
+    let executed = itch(b'C', 1, 11, &[&id, &shares, &[0; 8], b"Y", &price]);
+    let (requests, _) = convert(&[itch_add(1, 1, b'S', 10, 500), executed].concat(), 0);
+    assert_eq!(
+        requests[1..],
+        ["1 to 6", "2: Sell 4 at 450 Hidden", "3: Buy 4 at 450 Immediate", "2 to 0"]
+    );
+}
+
+#[test]
+fn a_crossed_book_returns_if_the_record_trades_on_in_it() {
+    let rows = ["A,B,3.0,5,1,0", "A,A,2.0,5,2,0", "T,B,2.0,1,0,0", "F,A,2.0,1,2,0"];
+    let (requests, _) = convert(&cme("2026-03-02T15", &rows), 0);
+    assert_eq!(requests[1..], ["1 to 0", "2: Sell 5 at 20000", "3: Buy 1 at 20000 Immediate"]);
+}

@@ -63,10 +63,10 @@ impl Position {
 }
 
 impl Account {
-    pub(super) fn new(fills: Option<&Path>, cursor: &Cursor<'_>) -> Result<Self> {
+    pub(super) fn new(fills: Option<&Path>, duration: u64) -> Result<Self> {
         let mut file = fills.map(csv::Writer::from_path).transpose().map_err(io::Error::from)?;
         file.iter_mut().try_for_each(|file| file.write_record(COLUMNS)).map_err(io::Error::from)?;
-        let interval = (cursor.survey.last - cursor.span.0) / SAMPLES;
+        let interval = duration / SAMPLES;
         Ok(Self { file, interval, ..Self::default() })
     }
 

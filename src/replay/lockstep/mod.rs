@@ -59,11 +59,15 @@ pub(crate) struct Options {
     #[arg(long, value_name = "BP", default_value = "0", allow_negative_numbers = true)]
     #[arg(requires = "lockstep")]
     maker_bp: String,
-    /// The fee of an incoming order in basis points.
+    /// The fee of an incoming order in basis points; it cannot be negative.
     #[arg(long, value_name = "BP", default_value = "0", allow_negative_numbers = true)]
     #[arg(requires = "lockstep")]
     taker_bp: String,
     /// Write the program's fills to this CSV file.
+    ///
+    /// The file is overwritten. Its columns are time (the record's, at the engine), symbol, side,
+    /// shares, price, fee, liquidity, order (the user reference number), match and position (after
+    /// the fill).
     #[arg(long, value_name = "FILE", requires = "lockstep")]
     fills: Option<PathBuf>,
     /// Plot its profit and position in this SVG file.
@@ -74,6 +78,9 @@ pub(crate) struct Options {
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     timeout: u32,
     /// The strategy and its arguments.
+    ///
+    /// If it exits early with status 0, the run ends there with a summary. Only the program itself
+    /// is killed, so a wrapper script should exec it. PYTHONHASHSEED is 0 unless you set it.
     #[arg(last = true, requires = "lockstep")]
     program: Vec<OsString>,
 }
@@ -94,9 +101,10 @@ pub(crate) fn run(
     options: &Options,
     files: &[PathBuf],
     mut cursor: Cursor<'_>,
+    to: Option<u64>,
     stop: &AtomicBool,
 ) -> Result<Summary> {
-    if cursor.survey.last > RECORD_MAX {
+    if cursor.survey.last.max(cursor.span.0) > RECORD_MAX {
         return Err("lockstep plays at most three days; add --to 72:00".to_owned().into());
     }
     let identity = |path: &PathBuf| fs::metadata(path).ok().map(|it| (it.dev(), it.ino()));
@@ -111,13 +119,16 @@ pub(crate) fn run(
     }
     let mut market = of_record(cursor.survey, &[USER]);
     market.charge(&options.maker_bp, &options.taker_bp);
-    let account = Account::new(options.fills.as_deref(), &cursor)?;
+    let end = to.unwrap_or(cursor.survey.last).min(RECORD_MAX);
+    let account = Account::new(options.fills.as_deref(), end - cursor.span.0)?;
     let latencies = [options.feed_latency, options.order_latency];
     let exchange = Exchange::open(&market, latencies.map(Wire::new), account, &mut cursor)?;
     let program =
         Program::start(&options.program, Duration::from_secs(options.timeout.into()), stop)?;
-    let (orders, now) = (Wire::new(options.order_latency), cursor.span.0);
-    let mut run = Run { cursor, exchange, program, orders, timer: None, now, turn: Vec::new() };
+    // The program starts when the books reach it.
+    let (orders, now) = (Wire::new(options.order_latency), cursor.span.0 + options.feed_latency);
+    let mut run =
+        Run { cursor, exchange, program, orders, timer: None, now, end, turn: Vec::new() };
     if let Err(why) = run.play().and_then(|()| run.program.finish())
         && !run.cursor.is_stopped()
     {
@@ -146,6 +157,8 @@ struct Run<'a> {
     timer: Option<u64>,
     /// The program's time at the start of the current turn.
     now: u64,
+    /// The last time at which the engine takes an input.
+    end: u64,
     turn: Vec<u8>,
 }
 
@@ -164,6 +177,7 @@ impl Run<'_> {
             progress.show(|| ((*played, survey.messages - skipped), record.moment(wake, clock)));
         }
         self.turn.clear();
+        self.cursor.reach(self.end);
         let time = self.cursor.span.1.max(self.horizon());
         Item { kind: END, time, message: &[] }.append_to(&mut self.turn);
         self.program.tell(&mut self.turn).map(drop)
@@ -171,10 +185,10 @@ impl Run<'_> {
 
     /// Runs the engine until all messages of the next turn are sent. Returns when that begins.
     fn next_turn(&mut self) -> Result<Option<u64>> {
-        let timer = self.timer.filter(|time| *time <= self.cursor.survey.last);
+        let timer = self.timer.filter(|time| *time <= self.end);
         loop {
             let [feed, ouch] = &self.exchange.wires;
-            let wake = earliest([feed.arrival(), ouch.arrival(), timer]);
+            let wake = earliest([feed.arrival(), ouch.arrival(), timer]).map(|it| it.max(self.now));
             let lead = self.orders.latency.saturating_sub(feed.latency);
             if !self.step(wake.map_or(u64::MAX, |wake| wake + lead))? {
                 return Ok(wake.filter(|_| !self.cursor.is_stopped()));
@@ -186,9 +200,8 @@ impl Run<'_> {
     fn step(&mut self, limit: u64) -> Result<bool> {
         let recorded = self.cursor.peek()?.map(|event| event.time);
         let ordered = self.orders.arrival();
-        let input = earliest([recorded, ordered, Some(self.exchange.timer())]).filter(|time| {
-            *time <= limit.min(self.cursor.survey.last) && !self.cursor.is_stopped()
-        });
+        let input = earliest([recorded, ordered, Some(self.exchange.timer())])
+            .filter(|time| *time <= limit.min(self.end) && !self.cursor.is_stopped());
         let Some(time) = input else { return Ok(false) };
         // At the same time, the record comes first.
         if input == recorded {
@@ -216,7 +229,7 @@ impl Run<'_> {
             let Some(item) = due.min_by_key(|wire| wire.arrival()).and_then(Wire::pop) else {
                 break;
             };
-            item.append_to(&mut self.turn);
+            Item { time: item.time.max(self.now), ..item }.append_to(&mut self.turn);
         }
         Item { kind: TIME, time: horizon, message: &[] }.append_to(&mut self.turn);
         self.program.tell(&mut self.turn)

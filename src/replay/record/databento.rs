@@ -3,6 +3,10 @@
 //! An execution takes three rows: `T` for the trade, `F` for the resting order's fill, and the `C`
 //! or `M` that takes its shares from the book. A `T` that no `F` follows was hidden. On CME the `C`
 //! may come in a later packet, and an order that is amended into the market has an `F` too.
+//! The `T` has the trade's price and size, and is passed on after its fills.
+//!
+//! A snapshot leaves unchanged orders in their queues, enters new ones and cancels the others. Rows
+//! that are flagged as price levels are refused, and negative prices are left out.
 
 use std::collections::{HashMap, HashSet};
 
@@ -26,12 +30,12 @@ pub(super) struct Databento {
     books: HashSet<Option<usize>>,
     /// The UTC offset of the first row, in which all times count.
     offset: Option<i64>,
-    /// The row after a trade.
+    /// The `T` whose fills are being read, and whether a resting order was among them.
+    trade: Option<(Row, bool)>,
+    /// The row after those fills.
     ahead: Option<Row>,
     /// Filled shares by book and order that no `C` or `M` has removed yet.
     filled: HashMap<(usize, u64), u32>,
-    /// By book: the side of the incoming order, while its fills follow.
-    aggressors: HashMap<usize, Side>,
     number: u64,
 }
 
@@ -120,7 +124,7 @@ impl Databento {
             publisher: table.column("publisher_id"),
             flags: table.column("flags"),
         };
-        let (instruments, filled, aggressors) = Default::default();
+        let (instruments, filled) = Default::default();
         Ok(Self {
             table,
             columns,
@@ -130,7 +134,7 @@ impl Databento {
             books: HashSet::new(),
             ahead: None,
             filled,
-            aggressors,
+            trade: None,
             number: 0,
         })
     }
@@ -197,11 +201,7 @@ impl Databento {
 
     fn action(&mut self, book: usize, row: Row) -> Option<Action> {
         let Row { side, price, shares, id, flags, .. } = row;
-        let aggressor = match (row.action, side) {
-            (b'F', _) => self.aggressors.get(&book).copied(),
-            (b'T', Some(side)) => self.aggressors.insert(book, side),
-            _ => self.aggressors.remove(&book),
-        };
+        let aggressor = self.trade.and_then(|(trade, _)| trade.side);
         let (filled, was) = (&mut self.filled, side.map(|side| (side, price)));
         if b"AM".contains(&row.action) {
             filled.remove(&(book, id));
@@ -219,7 +219,11 @@ impl Databento {
             b'F' => {
                 let sum = filled.entry((book, id)).or_default();
                 *sum = sum.saturating_add(shares);
-                Action::Remove { id, how: Removal::Execute, shares, was }
+                let how = self.trade.as_mut().map_or(Removal::Execute, |(_, has_fills)| {
+                    *has_fills = true;
+                    Removal::Fill
+                });
+                Action::Remove { id, how, shares, was }
             }
             b'C' => {
                 let rest = shares.saturating_sub(filled.remove(&(book, id)).unwrap_or(0));
@@ -230,9 +234,6 @@ impl Databento {
                     was,
                 })?
             }
-            b'T' if self.ahead.is_none_or(|next| next.action != b'F') => {
-                Action::Hidden { side: side.map(Side::other), price, shares }
-            }
             b'R' => Action::Clear,
             _ => return None,
         })
@@ -242,12 +243,30 @@ impl Databento {
 impl Parser for Databento {
     fn next(&mut self, symbols: &mut Symbols) -> Result<Option<(u64, Message)>, String> {
         let ahead = self.ahead.take();
-        let Some(row) = ahead.map_or_else(|| self.row(symbols), |row| Ok(Some(row)))? else {
-            return Ok(None);
-        };
-        if row.action == b'T' {
-            self.ahead = self.row(symbols)?;
+        let mut row = ahead.map_or_else(|| self.row(symbols), |row| Ok(Some(row)))?;
+        if let Some(trade) = row.filter(|row| row.action == b'T' && self.trade.is_none()) {
+            self.trade = Some((trade, false));
+            row = self.row(symbols)?;
         }
+        if let Some((Row { number, time, book, side, price, shares, .. }, has_fills)) = self.trade {
+            if let Some(fill) = row.as_mut().filter(|row| row.action == b'F' && row.book == book) {
+                // So `--from` and `--to` never part a trade from its fills.
+                fill.time = time;
+            } else {
+                (self.trade, self.ahead, self.number) = (None, row, number);
+                let side = side.map(Side::other);
+                let action = if has_fills {
+                    Action::Trade { side, price, shares }
+                } else {
+                    Action::Hidden { side, price, shares }
+                };
+                return Ok(Some((
+                    time,
+                    book.map_or(Message::Other, |it| Message::Book(it, action)),
+                )));
+            }
+        }
+        let Some(row) = row else { return Ok(None) };
         self.number = row.number;
         let message = row.book.and_then(|book| Some(Message::Book(book, self.action(book, row)?)));
         Ok(Some((row.time, message.unwrap_or(Message::Other))))

@@ -126,11 +126,13 @@ impl Locates {
             Itch::OrderExecuted(m) => {
                 (m.header, None, remove(m.order_ref.get(), Removal::Execute, m.shares.get()))
             }
-            Itch::OrderExecutedWithPrice(m) => (
-                m.header,
-                None,
-                remove(m.order_ref.get(), Removal::ExecuteElsewhere, m.shares.get()),
-            ),
+            Itch::OrderExecutedWithPrice(m) => {
+                let how = match m.printable {
+                    b'Y' => Removal::ExecuteAt(m.price.get()),
+                    _ => Removal::ExecuteElsewhere,
+                };
+                (m.header, None, remove(m.order_ref.get(), how, m.shares.get()))
+            }
             Itch::OrderCancel(m) => {
                 (m.header, None, remove(m.order_ref.get(), Removal::Cancel, m.shares.get()))
             }
@@ -146,12 +148,12 @@ impl Locates {
                 (m.header, Some(m.symbol), Ok(Action::Hidden { side: None, price, shares }))
             }
             Itch::CrossTrade(m) if m.shares.get() > 0 => {
-                (m.header, Some(m.symbol), Err(Mend::Cross))
+                (m.header, Some(m.symbol), Err(Message::Cross(m.shares.get())))
             }
             Itch::TradingAction(m) if m.state != b'T' => {
-                (m.header, Some(m.symbol), Err(Mend::Halt))
+                (m.header, Some(m.symbol), Err(Message::LeftOut(Mend::Halt)))
             }
-            Itch::BrokenTrade(m) => (m.header, None, Err(Mend::Bust)),
+            Itch::BrokenTrade(m) => (m.header, None, Err(Message::LeftOut(Mend::Bust))),
             Itch::StockDirectory(m) => {
                 return self.name(m.header, m.symbol, symbols).map(|()| Message::Other);
             }
@@ -162,7 +164,7 @@ impl Locates {
         }
         Ok(match (self.0.get(usize::from(header.locate.get())).copied().flatten(), action) {
             (Some((_, None)), _) => Message::Other,
-            (_, Err(mend)) => Message::LeftOut(mend),
+            (_, Err(left_out)) => left_out,
             (Some((_, Some(book))), Ok(action)) => Message::Book(book, action),
             (None, Ok(_)) => Message::LeftOut(Mend::UnknownOrder),
         })

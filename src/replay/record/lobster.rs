@@ -81,7 +81,7 @@ impl Parser for Lobster {
             4 => self.action(Some(Removal::Execute), false)?,
             5 => self.action(None, true)?,
             6 | 7 if self.book.1.is_none() => return Ok(Some((time, Message::Other))),
-            6 => return Ok(Some((time, Message::LeftOut(Mend::Cross)))),
+            6 => return Ok(Some((time, Message::Cross(row.whole(3, "size").unwrap_or(0))))),
             7 => return Ok(Some((time, Message::LeftOut(Mend::Halt)))),
             _ => return Err(row.wrong(1, "type", "1 to 7")),
         };

@@ -67,8 +67,12 @@ pub(crate) enum Removal {
     /// All open shares are canceled, however many the message names.
     Delete,
     Execute,
-    /// An execution at another price than the order's, mostly in an auction.
+    /// An execution at this price, which need not be the order's.
+    ExecuteAt(u32),
+    /// An execution that is no trade of its own, as in an auction.
     ExecuteElsewhere,
+    /// A part of the [`Action::Trade`] that follows.
+    Fill,
 }
 
 /// What a message does to a book.
@@ -103,6 +107,12 @@ pub(crate) enum Action {
         price: u32,
         shares: u32,
     },
+    /// The trade of the fills before it. `side` is that of the resting orders; an auction has none.
+    Trade {
+        side: Option<Side>,
+        price: u32,
+        shares: u32,
+    },
     Clear,
     /// All resting orders are about to be restated.
     Snapshot,
@@ -120,6 +130,8 @@ pub(crate) enum Message {
     Book(usize, Action),
     /// An action that the vendor's books imply. It belongs to the next message.
     Correction(usize, Action),
+    /// An auction traded so many shares of orders that the record does not show.
+    Cross(u64),
     /// It cannot be replayed.
     LeftOut(Mend),
     /// It changes none of the wanted books.
@@ -139,6 +151,8 @@ pub(crate) struct Event {
     pub(crate) time: u64,
     /// Whether the file has an earlier time than that.
     pub(crate) went_back: bool,
+    /// Whether no further message has this time.
+    pub(crate) ends_instant: bool,
     pub(crate) place: Place,
     pub(crate) message: Message,
 }
@@ -240,6 +254,8 @@ pub(crate) struct Record {
     ready: BinaryHeap<Reverse<(u64, usize)>>,
     /// Messages from this time on are not read.
     to: u64,
+    /// That time, once a message was found that it cuts off.
+    pub(crate) cut_at: Option<u64>,
     /// Whether the command has the option `--to`, which errors then advise.
     has_to: bool,
 }
@@ -297,8 +313,17 @@ impl Record {
             Source { input, parser, next: None, time: 0, offset: 0 }
         });
         let (sources, ready, to) = (sources.collect(), BinaryHeap::new(), to.unwrap_or(u64::MAX));
-        let mut record =
-            Self { format, symbols, date: None, depth_files, sources, ready, to, has_to: true };
+        let mut record = Self {
+            format,
+            symbols,
+            date: None,
+            depth_files,
+            sources,
+            ready,
+            to,
+            cut_at: None,
+            has_to: true,
+        };
         (0..record.sources.len()).try_for_each(|file| record.advance(file))?;
         record.join_days()?;
         for (path, date) in dated {
@@ -336,6 +361,8 @@ impl Record {
             if let Some(event) = source.next.as_mut().filter(|_| source.time < self.to) {
                 event.time = source.time;
                 self.ready.push(Reverse((source.time, file)));
+            } else if source.next.is_some() {
+                self.cut_at = Some(self.to);
             }
         }
         Ok(())
@@ -373,7 +400,8 @@ impl Record {
         let Some(Reverse((_, file))) = self.ready.pop() else { return Ok(None) };
         let event = self.sources[file].next.take();
         self.advance(file)?;
-        Ok(event)
+        let next = self.ready.peek().map(|Reverse((time, _))| *time);
+        Ok(event.map(|event| Event { ends_instant: next != Some(event.time), ..event }))
     }
 
     fn advance(&mut self, file: usize) -> Result<()> {
@@ -389,13 +417,21 @@ impl Record {
             ),
             Ok(Some((time, message))) if time < self.to => {
                 source.time = time.max(last);
-                source.next =
-                    Some(Event { time: source.time, went_back: time < last, place, message });
+                source.next = Some(Event {
+                    time: source.time,
+                    went_back: time < last,
+                    ends_instant: true,
+                    place,
+                    message,
+                });
                 self.ready.push(Reverse((source.time, file)));
                 return Ok(());
             }
-            Ok(_) => match source.parser.check() {
-                Ok(()) => return Ok(()),
+            Ok(later) => match source.parser.check() {
+                Ok(()) => {
+                    self.cut_at = self.cut_at.or(later.map(|_| self.to));
+                    return Ok(());
+                }
                 Err(cause) => cause,
             },
             Err(cause) => cause,

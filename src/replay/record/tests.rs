@@ -166,8 +166,8 @@ fn databento_has_an_execution_in_three_rows_and_readable_or_raw_numbers() {
     let was = Some((Side::Sell, 134_000));
     let expected = [
         add(7, Side::Sell, 24, 134_000),
-        Message::Other,
-        remove(7, Removal::Execute, 1, was),
+        remove(7, Removal::Fill, 1, was),
+        Message::Book(0, Action::Trade { side: Some(Side::Sell), price: 134_000, shares: 1 }),
         Message::Other,
         Message::Book(0, Action::Hidden { side: None, price: 134_000, shares: 5 }),
         remove(7, Removal::Cancel, 23, was),
