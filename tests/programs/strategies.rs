@@ -17,10 +17,10 @@ use crate::replay::{MESSAGES, Place, Started, summary};
 #[path = "../../examples/strategy.rs"]
 mod strategy;
 
-const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+pub(crate) const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const MARKET_MAKER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/market_maker.py");
 
-fn within(place: &Place, mut command: Command) -> Command {
+pub(crate) fn within(place: &Place, mut command: Command) -> Command {
     command
         .env("PYTHONPATH", format!("{ROOT}/src/client/python"))
         .env("PYTHONDONTWRITEBYTECODE", "1");
@@ -31,14 +31,14 @@ fn within(place: &Place, mut command: Command) -> Command {
     command
 }
 
-fn lockstep(place: &Place, options: &str, program: &[&str]) -> Command {
+pub(crate) fn lockstep(place: &Place, options: &str, program: &[&str]) -> Command {
     let mut command = within(place, rialto());
     command.args(["replay", MESSAGES, "--lockstep", "--json"]).args(options.split_whitespace());
     command.arg("--").args(program);
     command
 }
 
-fn sandbox(place: &Place, options: &str) -> Started {
+pub(crate) fn sandbox(place: &Place, options: &str) -> Started {
     let mut command = within(place, rialto());
     command.args(["sandbox", "--credentials", "venue.json", "--feed", &place.feed, "--listen"]);
     Started::new(command.arg(place.host.to_string()).args(options.split_whitespace()))
@@ -129,7 +129,10 @@ fn a_program_that_fails_ends_the_run_with_the_cause_and_the_time() {
         format!("os.write(int(os.environ['RIALTO_LOCKSTEP']), {bytes}); time.sleep(99)")
     };
     let crashes = "[1 / (it.time < 34201e9) for it in rialto.connect()]";
+    let goes_on = "venue = rialto.connect(); rialto.itch.decode = None\n\
+        try: list(venue)\nexcept TypeError: list(venue)";
     for (options, code, words) in [
+        ("", goes_on, "RialtoError: an exception has interrupted the replay"),
         ("", crashes, "2026-11-23 09:30:01.100100000 of the record: the program ended with exit"),
         ("", "os.kill(os.getpid(), 9)", "SIGKILL"),
         ("", "pass", "ended before it answered"),

@@ -1,22 +1,11 @@
 """Trades through the faults of a sandbox with empty books."""
 
-import json
-import os
-import socket
-from pathlib import Path
-
 import rialto
 from rialto import itch, ouch
 
-faults = json.loads(Path(os.environ["RIALTO_CREDENTIALS"]).read_text())["faults"]
+from sandbox import fault
+
 heard = []
-
-
-def fault(words):
-    host, port = faults["address"].split(":")
-    with socket.create_connection((host, int(port))) as control:
-        control.sendall(f"{faults['secret']} {words}\n".encode())
-        assert control.recv(1000).startswith(b"ok")
 
 
 def until(is_true):

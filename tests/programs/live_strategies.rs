@@ -1,0 +1,135 @@
+//! A live strategy's view is true, or it gets an error: in Python and in Rust.
+
+use std::process::Command;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use std::{env, thread};
+
+use rialto::client::{Update, Venue};
+use rialto::types::Side;
+use rialto::wire::ouch::{Options, Outbound};
+use rialto_site::{Random, must_say, order, rialto, succeeds};
+
+use crate::replay::Place;
+use crate::strategies::{ROOT, sandbox, within};
+
+fn python(place: &Place, script: &str) -> Command {
+    let mut python = within(place, Command::new("python3"));
+    python.arg(format!("{ROOT}/tests/programs/python/{script}"));
+    python
+}
+
+/// Calls functions of `sandbox.py`.
+fn prepare(place: &Place, calls: &str) {
+    let code = format!("import sys; sys.path += sys.argv[1:]; from sandbox import *; {calls}");
+    let folder = format!("{ROOT}/tests/programs/python");
+    succeeds(within(place, Command::new("python3")).args(["-c", &code, &folder]));
+}
+
+fn must_agree_with_the_reporter(program: &[&str]) {
+    let (place, seed) = (Place::new(), Random::seed().to_string());
+    let _venue = sandbox(&place, "--no-page --rate 0 --dir site");
+    succeeds(python(&place, "seeded.py").arg(rialto().get_program()).arg(seed).args(program));
+}
+
+fn buy(venue: &mut Venue, shares: u32) {
+    let mut order = order(Side::Buy, shares, "GLAS", "84.00");
+    order.user_ref_num = venue.number().0.into();
+    venue.enter(&order, &Options::default()).unwrap();
+}
+
+fn filled(update: Update<'_>) -> u32 {
+    let Update::Ouch(message) = update else { return 0 };
+    match Outbound::parse(message).unwrap() {
+        Outbound::Executed(fill, _) => fill.quantity.get(),
+        _ => 0,
+    }
+}
+
+/// Returns the shares of the last fills.
+fn leave(mut venue: Venue) -> u32 {
+    venue.close().unwrap();
+    std::iter::from_fn(|| venue.receive().unwrap().map(filled)).sum()
+}
+
+#[test]
+fn a_python_strategy_has_a_true_view_or_an_error() {
+    let place = Place::new();
+    let _venue = sandbox(&place, "--no-page --rate 0");
+    succeeds(&mut python(&place, "true_view.py"));
+}
+
+#[test]
+fn a_seeded_python_strategy_agrees_with_the_reporter_after_faults_and_signals() {
+    must_agree_with_the_reporter(&[]);
+}
+
+#[test]
+fn a_seeded_rust_strategy_agrees_with_the_reporter_after_faults_and_signals() {
+    let Ok(seed) = env::var("STRATEGY_SEED") else {
+        let this = env::current_exe().unwrap();
+        return must_agree_with_the_reporter(&[
+            this.to_str().unwrap(),
+            "--nocapture",
+            "a_seeded_rust_strategy",
+        ]);
+    };
+    let stop = rialto_lab::local::stop_flag().unwrap();
+    let (mut venue, mut random) = (Venue::connect().unwrap(), Random(seed.parse().unwrap()));
+    let mut position = 0;
+    venue.wake_after(Duration::ZERO);
+    while !stop.load(Ordering::Relaxed) {
+        match venue.receive().unwrap().unwrap() {
+            Update::Timer => {
+                buy(&mut venue, 1 + u32::try_from(random.below(50)).unwrap());
+                venue.wake_after(Duration::from_millis(20));
+            }
+            Update::Ouch([b'A', ..]) => println!("step"),
+            update => position += filled(update),
+        }
+    }
+    buy(&mut venue, 7);
+    println!("position {}", position + leave(venue));
+}
+
+#[test]
+fn each_timer_that_a_rust_strategy_misses_fires_after_the_fills_before_it() {
+    let place = Place::new();
+    let _venue = sandbox(&place, "--no-page --rate 0");
+    prepare(&place, "quote(); fault('delay USER 10')");
+    let mut venue = Venue::open(&place.directory.join("venue.json")).unwrap();
+    venue.receive().unwrap();
+    let (start, mut timers, mut position) = (venue.now(), 20, 0);
+    (0..timers).for_each(|_| venue.wake_after(Duration::ZERO));
+    thread::sleep(Duration::from_millis(100));
+    while timers > 0 {
+        let update = venue.receive().unwrap().unwrap();
+        position += filled(update);
+        assert!(!matches!(update, Update::Ouch([b'Q', ..])), "the strategy has sent no query");
+        if update == Update::Timer {
+            assert!(venue.now().since(start).0 >= 100_000_000, "the next timer counts from now");
+            timers -= 1;
+            if position < 500 {
+                buy(&mut venue, 100);
+            }
+        }
+    }
+    assert_eq!(position + leave(venue), 500);
+}
+
+#[test]
+fn a_rust_strategy_that_loses_its_port_gets_an_error_and_the_requests_in_doubt() {
+    let place = Place::new();
+    let _venue = sandbox(&place, "--no-page --rate 0");
+    let open = || Venue::open(&place.directory.join("venue.json")).unwrap();
+    let (mut first, mut second) = (open(), open());
+    while let Ok(update) = first.receive() {
+        assert!(matches!(update, Some(Update::Feed(_))), "{update:?}");
+    }
+    buy(&mut second, 1);
+    while !matches!(second.receive().unwrap(), Some(Update::Ouch([b'A', ..]))) {}
+    prepare(&place, "fault('delay USER 60000')");
+    buy(&mut second, 1);
+    prepare(&place, "fault('cut USER')");
+    must_say(&second.close().unwrap_err().to_string(), &["In doubt: order 2."]);
+}

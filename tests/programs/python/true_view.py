@@ -1,0 +1,106 @@
+"""A live strategy's view is true, or it gets an error."""
+
+import signal
+import time
+import unittest
+import warnings
+from unittest import mock
+
+import rialto
+
+from sandbox import ASK, BID, fault, quote
+
+
+class TrueView(unittest.TestCase):
+    def setUp(self) -> None:
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+        fault("delay USER 0")
+        self.venue = rialto.connect()
+        self.addCleanup(self.venue.close)
+        self.before = self.venue.positions["GLAS"]
+
+    def bought(self) -> int:
+        return self.venue.positions["GLAS"] - self.before
+
+    def test_each_missed_timer_fires_after_the_fills_before_it(self) -> None:
+        start = self.venue.now
+        for _ in range(20):
+            self.venue.after(0)
+        fault("delay USER 10")
+        fault("cut USER")
+        time.sleep(0.1)
+        timers = (it for it in self.venue if isinstance(it, rialto.Timer))
+        for _ in range(20):
+            self.assertGreater(next(timers).time, start + 100_000_000)
+            if self.bought() < 500:
+                self.venue.enter("B", 100, "GLAS", ASK)
+        self.venue.close()
+        self.assertEqual(self.bought(), 500)
+
+    def test_ctrl_c_within_an_update_loses_no_event(self) -> None:
+        decode = rialto.ouch.decode
+
+        def interrupted(message: bytes) -> rialto.ouch.Message:
+            signal.raise_signal(signal.SIGINT)
+            return decode(message)
+
+        self.venue.enter("B", 100, "GLAS", ASK)
+        for kind in rialto.ouch.Accepted, rialto.ouch.Executed:
+            with mock.patch("rialto.ouch.decode", interrupted):
+                self.assertRaises(KeyboardInterrupt, list, self.venue)
+            self.assertIsInstance(next(iter(self.venue)), kind)
+        self.assertEqual(self.bought(), 100)
+        self.venue.close()
+        self.assertIs(signal.getsignal(signal.SIGINT), signal.default_int_handler)
+
+    def test_a_torn_update_is_an_error_and_not_the_end_of_the_day(self) -> None:
+        self.venue.enter("B", 100, "GLAS", ASK)
+        with mock.patch("rialto.ouch.decode", side_effect=KeyboardInterrupt):
+            self.assertRaises(KeyboardInterrupt, list, self.venue)
+        self.assertRaisesRegex(rialto.RialtoError, "connect again", list, self.venue)
+        with self.assertLogs("rialto") as logs:
+            self.venue.close()
+        self.assertIn("In doubt: order", logs.output[0])
+
+    def test_leaving_sends_again_what_a_cut_has_lost(self) -> None:
+        resting = self.venue.enter("B", 100, "GLAS", BID)
+        fault("cut USER")
+        self.venue.cancel(resting)
+        self.venue.enter("B", 100, "GLAS", ASK)
+        self.venue.close()
+        self.assertEqual((resting.open, self.bought()), (0, 100))
+
+    def test_leaving_names_the_requests_in_doubt(self) -> None:
+        venue = rialto.connect(patience=0.2)
+        venue.enter("B", 1, "GLAS", BID)
+        fault("delay USER 60000")
+        venue.cancel(order := venue.enter("B", 1, "GLAS", BID))
+        words = f"In doubt: .*order {order.number}, cancel of order {order.number}"
+        self.assertRaisesRegex(rialto.RialtoError, words, venue.close)
+
+    def test_the_first_of_two_programs_on_a_port_gets_an_error(self) -> None:
+        with rialto.connect() as second:
+            self.assertRaisesRegex(rialto.RialtoError, "another program", list, self.venue)
+            self.assertRaises(rialto.RialtoError, self.venue.enter, "B", 1, "GLAS", ASK)
+            order = second.enter("B", 100, "GLAS", ASK)
+        self.assertEqual(order.filled, 100)
+
+    def test_only_a_price_of_none_warns_of_its_market_order(self) -> None:
+        with self.assertWarnsRegex(UserWarning, "rialto.MARKET"):
+            self.venue.enter("B", 1, "GLAS", None)
+        with warnings.catch_warnings():
+            warnings.simplefilter("error")
+            self.venue.enter("B", 2, "GLAS", rialto.MARKET)
+        self.venue.close()
+        self.assertEqual(self.bought(), 3)
+
+    def test_the_reference_names_the_order_in_the_feed_after_each_replace(self) -> None:
+        order, book = self.venue.enter("B", 200, "GLAS", 810000), self.venue.books["GLAS"]
+        for shares, price in (100, 810000), (50, 810000), (60, 810000), (10, 820000):
+            order = self.venue.replace(order, shares, price)
+            next(it for it in self.venue if order.reference and book.bids.get(price) == shares)
+            self.assertEqual(self.venue.books.orders[order.reference], (book, "B", price, shares))
+
+
+quote()
+unittest.main()
