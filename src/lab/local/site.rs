@@ -16,12 +16,20 @@ pub struct SiteArgs {
     #[arg(long, value_name = "ADDRESS", default_value_t = Ipv4Addr::LOCALHOST)]
     pub listen: Ipv4Addr,
     /// Use the 10 ports from this one on, instead of the usual ones.
+    ///
+    /// Offsets: OUCH 0, feed and desk 2, retransmission and metrics 3, snapshots 4, FIX 5, REST 6,
+    /// faults 9. The exchange itself uses 1, 7 and 8 on loopback, usually 9002, 9011 and 9012.
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1_024..=65_525))]
     port_base: Option<u16>,
     /// Send the feed there [default: 239.9.9.9:9100].
     #[arg(long, value_name = "GROUP:PORT")]
     feed: Option<SocketAddrV4>,
     /// Keep configuration, secrets and logs in this new directory [default: a temporary one].
+    ///
+    /// It has the ports' secrets in secrets, the REST key in keys.toml, the desk's secrets in
+    /// staff/ and the programs' output in node.log. On a tmpfs, the node's control directory goes
+    /// to the first of TMPDIR, /var/tmp and your home that is on a disk. A start removes the
+    /// temporary files of a run that was killed.
     #[arg(long, value_name = "DIR")]
     pub(super) dir: Option<PathBuf>,
     /// Write addresses and secrets to this JSON file, which the client libraries read.
