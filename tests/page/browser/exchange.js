@@ -96,6 +96,8 @@ export class TestExchange {
   };
   /** @type {Map<string, Order>} */
   orders = new Map();
+  /** Orders that have ended, which only REST has. @type {Order[]} */
+  ended = [];
   /** All that the page asked for, oldest first. @type {Request[]} */
   requests = [];
   /** Bodies of orders, repeated ones too. @type {(NewOrder & { clientOrderId: string })[]} */
@@ -310,6 +312,12 @@ export class TestExchange {
       return answer(401, { code: 'NOT_SIGNED_IN', message: 'this needs an account' });
     }
     if (pathname === '/v1/account') return answer(200, { readOnly: this.isReadOnly });
+    if (request.method === 'GET' && pathname === '/v1/orders') {
+      // One order a page, so that every reader has to follow `next`.
+      const at = Number(searchParams.get('after'));
+      const next = at + 1 < this.ended.length ? String(at + 1) : null;
+      return answer(200, { orders: this.ended.slice(at, at + 1), next });
+    }
     if (request.method === 'POST' && pathname === '/v1/order') {
       const chunks = await request.toArray();
       const order = this.#enter(JSON.parse(Buffer.concat(chunks).toString()));

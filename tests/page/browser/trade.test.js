@@ -27,7 +27,7 @@ test('sell 250 one tick above the best price, see the order, cancel it', () =>
     await page.keyboard.press('ArrowUp');
     await sees(page, '#send', 'Sell 250 at 25.00');
     await page.keyboard.press('Enter');
-    await sees(page, '#orders tr', /ACME\s*Sell\s*25\.00\s*250\s*0/);
+    await sees(page, '#orders tr', /ACME Acme Corp\s*Sell\s*25\.00\s*250\s*0/);
     await sees(page, '#ladder .mine', /25\.00\s*250/);
     await sees(page, '#answer', '9.27 µs of it inside the exchange');
     assert.equal(exchange.received[0].price, '25.00');
@@ -143,7 +143,7 @@ test('a cancel is repeated while order entry is unavailable, but not for ever', 
       await sees(page, '#cancel-problem', 'Order entry is unavailable.');
       await sees(page, '#lists', 'Open orders 1');
     },
-    { mayWrite: /50[34]/ },
+    { mayWrite: /\b50[34]\b/ },
   ));
 
 test('an order that is canceled at once says so', () =>
@@ -168,7 +168,7 @@ test('fills have a fee, and nothing to cancel', () =>
   visit(address, async (page) => {
     await sees(page, '#lists', 'Fills 1');
     await page.getByText('Fills 1').click();
-    await sees(page, '#orders tr', /ACME\s*Buy\s*24\.80\s*900\s*0\.67/);
+    await sees(page, '#orders tr', /ACME Acme Corp\s*Buy\s*24\.80\s*900\s*0\.67/);
     assert.equal(await page.locator('#orders button:visible').count(), 0);
   }));
 
@@ -300,8 +300,7 @@ test('an order that ended in an outage is looked up, and its outcome is told', (
     await page.locator('#send').click();
     await sees(page, '#lists', 'Open orders 1');
     const [order] = exchange.orders.values();
-    const json = { ...order, status: 'CANCELED', cancelReason: 'CORPORATE_ACTION' };
-    await page.route(`**/v1/order/${order.orderId}`, (route) => route.fulfill({ json }));
+    exchange.ended = [{ ...order, status: 'CANCELED', cancelReason: 'CORPORATE_ACTION' }];
     exchange.orders.clear();
     exchange.disconnect();
     await sees(page, '#news', 'Canceled: corporate action');
@@ -324,17 +323,48 @@ test('of very many open orders, those of the selected symbol are listed', () =>
     await sees(page, '#orders tr:first-child', 'ACME');
   }));
 
-test('signing out in one tab signs out the others', () =>
+test('only a limit order is offered a price, and a price from the book makes one', () =>
   visit(address, async (page) => {
-    const other = await page.context().newPage();
-    await other.route('**/v1/session', (route) => {
-      exchange.account = null;
-      return route.fulfill({ status: 204 });
-    });
-    await other.route('**/v1/{account/holdings,orders}*', (route) => route.abort());
-    await sees(page, '#account', 'Account 1001');
-    await other.goto(`${address}#me`);
-    await other.getByRole('button', { name: 'Sign out' }).click();
-    await page.bringToFront();
-    await sees(page, '#send', 'Sign in to trade');
+    await sees(page, '#send', 'Buy 100 at 25.05');
+    const [type, price] = ['type', 'price'].map((name) => page.locator(`#ticket [name=${name}]`));
+    await type.selectOption('STOP_LIMIT');
+    assert.equal(await price.inputValue(), '');
+    await type.selectOption('LIMIT');
+    assert.equal(await price.inputValue(), '25.05');
+    for (const earlier of ['MARKET', 'STOP', 'STOP_LIMIT']) {
+      await type.selectOption(earlier);
+      await page.locator('#ladder .bids [data-price]').first().click();
+      await sees(page, '#send', /^Buy 100 at 24\.95$/);
+    }
+    await price.fill('24,50');
+    await price.press('Enter');
+    await sees(page, '#lists', 'Open orders 1');
+    assert.deepEqual(
+      exchange.received.map((it) => [it.type, it.price]),
+      [['LIMIT', '24.50']],
+    );
+  }));
+
+test('no phase that collects orders offers an immediate one', () =>
+  visit(address, async (page) => {
+    await sees(page, '#send', 'Buy 100 at 25.05');
+    await page.locator('#ticket [name=type]').selectOption('MARKET');
+    const disabled = page.locator('#ticket option[disabled]');
+    for (const phase of /** @type {const} */ ([
+      'PRE_OPEN',
+      'OPENING_AUCTION',
+      'VOLATILITY_AUCTION',
+      'REOPENING_AUCTION',
+      'CLOSING_AUCTION',
+    ])) {
+      exchange.send({ channel: 'instruments', type: 'change', rows: [{ symbol: 'ACME', phase }] });
+      await sees(page, '#send:disabled', 'The auction needs an order that can wait');
+      assert.deepEqual(await disabled.allTextContents(), ['Market', 'IOC', 'FOK']);
+      exchange.send({
+        channel: 'instruments',
+        type: 'change',
+        rows: [{ symbol: 'ACME', phase: 'CONTINUOUS' }],
+      });
+      await sees(page, '#send:enabled', 'Buy 100 at market');
+    }
   }));

@@ -34,7 +34,8 @@ export function useBrowser() {
     /** @type {string[]} */
     const complaints = [];
     page.on('console', (message) => {
-      if (!mayWrite?.test(message.text())) complaints.push(message.text());
+      const text = `${message.text()} ${message.location().url}`;
+      if (!mayWrite?.test(text)) complaints.push(text);
     });
     page.on('pageerror', (error) => complaints.push(String(error.stack)));
     page.on('request', (request) => {

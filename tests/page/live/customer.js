@@ -77,6 +77,15 @@ async function inspect(name) {
   assert.deepEqual([...wide, ...(await violations(page))], [], name);
 }
 
+/** Signs out, which must leave nothing in the browser. */
+async function leave() {
+  await open('me');
+  await Promise.all([page.waitForEvent('load'), press('Sign out')]);
+  await page.locator('#sign-in').waitFor();
+  assert.deepEqual(await page.context().storageState(), { cookies: [], origins: [] });
+  assert.equal(await page.locator('#receipt').inputValue(), '');
+}
+
 await page.goto(address);
 await open('me');
 await fill('#apply', {
@@ -107,7 +116,9 @@ await open('trade');
 await sees(page, '#ticket', /Free cash\s*500,000,000 KRW/);
 assert.ok(!JSON.stringify(await page.context().storageState()).includes(secret));
 await order({ type: 'MARKET', quantity: '30' });
-await sees(page, '#news', '005930 Test Electronics: Bought 30 at 201,000');
+await sees(page, '#news', '005930 Test Electronics: Bought 30 at 201,000 on average.');
+await sees(page, '#lists', 'Fills 3');
+await inspect('pieces');
 await order({ type: 'STOP', stopPrice: '205,000', quantity: '5' });
 await sees(page, '#orders', 'stop 205,000');
 await order({ type: 'LIMIT', timeInForce: 'GTC', price: '199,500', quantity: '100' });
@@ -141,23 +152,67 @@ await sees(page, '#lists', 'Open orders 1');
 await exchange('day-start');
 await sees(page, '#send', 'Buy 100 at 199,500');
 await sees(page, '#lists', /Open orders\s+1\s+Fills\s+0/);
-assert.doesNotMatch(await page.locator('#news').innerText(), /No longer open/);
+await sees(page, '#news', /Buy 5 at market, stop 205,000\. Expired/);
+assert.doesNotMatch(await page.locator('#news').innerText(), /Buy 100.*(Expired|Canceled)/);
+await press('Got it');
 
 await open('me');
 await page.locator('#palette').selectOption('red');
-await sees(page, '#holdings', /30\s*at 201,000\s*6,030,000 KRW\s*cost 6,030,603 KRW\s*−603/);
+await sees(page, '#holdings', /30\s*at 201,500\s*6,045,000 KRW\s*cost 6,030,603 KRW\s*\+14,397/);
 await fill('#history', { date: await exchange('date'), kind: 'execution' });
-await sees(page, '#past', /005930\s*Buy\s*201,000\s*30\s*603/);
+await sees(page, '#past', /005930 Test Electronics\s*Buy\s*201,000\s*10\s*201/);
 const [file] = await Promise.all([page.waitForEvent('download'), press('Download the statement')]);
-assert.match(await readFile(await file.path(), 'utf8'), /\(Seoul\)[^]*"KRW",.*,trade,-6030000,/);
+assert.match(await readFile(await file.path(), 'utf8'), /\(Seoul\)[^]*"KRW",.*,trade,-2010000,/);
 await inspect('account');
 
 await open('trade');
 await press('Cancel all');
 await sees(page, '#lists', 'Open orders 0');
+
+// A stop-loss order, which a dividend cancels while the customer is signed out.
+await exchange('dividend');
+await page.reload();
+await open('trade');
+await sees(page, '#announcements', 'Dividend of 500 KRW a share');
+await page.locator('#ticket .sell').click();
+await fill('#ticket', { type: 'STOP_LIMIT', timeInForce: 'GTC', quantity: '30' });
+assert.equal(await page.locator('#ticket [name=price]').inputValue(), '');
+await order({ stopPrice: '196000', price: '195000' });
+await sees(page, '#news', /^[^.]*Sell 30 at 195,000, stop 196,000\. Accepted\.$/);
+await inspect('stop-limit');
 await open('me');
-await press('Sign out');
-await page.locator('#sign-in').waitFor();
+await sees(page, '#my-announcements', '005930 Test Electronics: Dividend of 500 KRW');
+await inspect('announced');
+await leave();
+await inspect('left');
+await exchange('day-end');
+await exchange('day-start');
+
+// A second person at the same browser finds nothing of the first.
+await page.goto(address + (await exchange('neighbour')));
+await page.waitForURL(`${address}/`);
+await open('trade');
+await sees(page, '#account', 'Account 1001');
+await sees(page, '#news', 'Sold 10 of 30 at 201,500. The rest is expired');
+assert.doesNotMatch(String(await page.locator('body').textContent()), /Account 1017|196,000/);
+await inspect('second');
+await press('Got it');
+await leave();
+
+await fill('#sign-in', { key, secret });
+await press('Sign in');
+await page.waitForURL(`${address}/`);
+await open('trade');
+await sees(page, '#lists', 'Ended 5');
+await sees(page, '#news p:first-child', /stop 196,000\. Canceled: corporate action\./);
+await sees(page, '#ticket', /Free cash\s*493,984,397 KRW/);
+await inspect('morning');
+await press('Got it');
+await page.locator('#lists label', { hasText: 'Ended' }).click();
+await sees(page, '#orders tr', /Test Electronics\s*Sell\s*195,000.*corporate action/s);
+await page.locator('#orders tr').first().scrollIntoViewIfNeeded();
+await inspect('ended');
+await leave();
 await open('trade');
 await sees(page, '#lists', 'Open orders –');
 await browser.close();

@@ -13,42 +13,47 @@ const visit = useBrowser();
 const link = process.env.RIALTO_PAGE ?? '';
 
 test('buy from another broker, leave an order in the book, cancel it', () =>
-  visit(link, async (page) => {
-    await sees(page, '#link', 'Live');
-    await sees(page, '#account', 'Account 1001');
-    await sees(page, '#symbols', 'ACME');
-    await page.keyboard.press('/');
-    await page.keyboard.type('Acme');
-    await page.keyboard.press('Enter');
-    await sees(page, '#head', 'Acme Corp');
+  visit(
+    link,
+    async (page) => {
+      await sees(page, '#link', 'Live');
+      await sees(page, '#account', 'Account 1001');
+      await sees(page, '#symbols', 'ACME');
+      await page.keyboard.press('/');
+      await page.keyboard.type('Acme');
+      await page.keyboard.press('Enter');
+      await sees(page, '#head', 'Acme Corp');
 
-    await sees(page, '#send', 'Buy 100 at 25.00');
-    await page.keyboard.press('b');
-    await page.keyboard.type('60');
-    await page.keyboard.press('Enter');
-    await sees(page, '#lists', 'Fills 1');
-    await sees(page, '#tape', /25\.00\s*60/);
-    await sees(page, '#head', '25.00');
-    await sees(page, '#answer', 'inside the exchange');
+      await sees(page, '#send', 'Buy 100 at 25.00');
+      await page.keyboard.press('b');
+      await page.keyboard.type('60');
+      await page.keyboard.press('Enter');
+      await sees(page, '#lists', 'Fills 1');
+      await sees(page, '#tape', /25\.00\s*60/);
+      await sees(page, '#head', '25.00');
+      await sees(page, '#answer', 'inside the exchange');
 
-    await page.keyboard.press('b');
-    await page.keyboard.type('40');
-    await page.keyboard.press('Tab');
-    await page.keyboard.type('23.00');
-    await page.keyboard.press('Enter');
-    await sees(page, '#orders tr', /ACME\s*Buy\s*23\.00\s*40\s*0/);
-    await sees(page, '#ticket', /Free cash\s*997,5\d\d\.\d\d USD/);
-    await sees(page, '#ladder .mine', /23\.00\s*40/);
-    assert.deepEqual(await bookOf(page), await bookOverRest(page));
+      await page.keyboard.press('b');
+      await page.keyboard.type('40');
+      await page.keyboard.press('Tab');
+      await page.keyboard.type('23.00');
+      await page.keyboard.press('Enter');
+      await sees(page, '#orders tr', /ACME Acme Corp\s*Buy\s*23\.00\s*40\s*0/);
+      await sees(page, '#ticket', /Free cash\s*997,5\d\d\.\d\d USD/);
+      await sees(page, '#ladder .mine', /23\.00\s*40/);
+      assert.deepEqual(await bookOf(page), await bookOverRest(page));
 
-    await page.getByRole('button', { name: 'Cancel buy 40 ACME' }).click();
-    await sees(page, '#orders-empty', 'No open orders');
-    await sees(page, '#spread', 'no orders');
-    assert.deepEqual(await bookOf(page), await bookOverRest(page));
-    await page.locator('#lists label', { hasText: 'Ended' }).click();
-    await sees(page, '#orders tr', /23\.00\s*40\s*0[^]*Canceled: \w/);
-    await sees(page, '#orders tr', /25\.00\s*60\s*60\s*25\.00[^]*Filled/);
-  }));
+      await page.getByRole('button', { name: 'Cancel buy 40 ACME' }).click();
+      await sees(page, '#orders-empty', 'No open orders');
+      await sees(page, '#spread', 'no orders');
+      assert.deepEqual(await bookOf(page), await bookOverRest(page));
+      await page.locator('#lists label', { hasText: 'Ended' }).click();
+      await sees(page, '#orders tr', /23\.00\s*40\s*0[^]*Canceled: \w/);
+      await sees(page, '#orders tr', /25\.00\s*60\s*60\s*25\.00[^]*Filled/);
+      await sees(page, '#orders-empty', 'Some may be missing. This server has no history');
+    },
+    { mayWrite: /\b404\b.*\/v1\/orders.*startTime/ },
+  ));
 
 test('an anonymous user sees the market and cannot trade', () =>
   visit(new URL('/', link).href, async (page) => {

@@ -162,25 +162,6 @@ test('the selected symbol has a successor after a rename, until that is selected
   assert.equal(model.successor, null);
 });
 
-test('fills of an outage are news, and those of the first snapshot are not', () => {
-  const model = newModel();
-  const side = /** @type {const} */ ('BUY');
-  const first = {
-    orderId: '7',
-    time: 1,
-    symbol: 'GLAS',
-    side,
-    price: '1',
-    quantity: '1',
-    fee: '0',
-  };
-  const missed = { ...first, time: 2 };
-  model.apply({ channel: 'fills', type: 'snapshot', fills: [first] });
-  model.apply({ channel: 'fills', type: 'snapshot', fills: [first, missed] });
-  model.apply({ channel: 'fills', type: 'snapshot', fills: [first, missed] });
-  assert.deepEqual(model.news, [missed]);
-});
-
 test('a busted fill stays in the list until its date is over', () => {
   const model = newModel();
   const side = /** @type {const} */ ('BUY');

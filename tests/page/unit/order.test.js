@@ -7,6 +7,7 @@ import {
   parseDecimal,
   stepPrice,
   stepQuantity,
+  termsOf,
 } from '../../../src/services/api/page/app/order.js';
 
 /** @type {import('../../../src/services/api/page/messages').Instrument} */
@@ -48,7 +49,7 @@ test('a validation error names the field and the rule', () => {
   assert.equal(violation('0', '85.05'), 'quantity Quantity must be a positive integer.');
   assert.equal(violation('1.5', '85.05'), 'quantity Quantity must be a positive integer.');
   assert.equal(violation('100', ''), 'price An order needs a price.');
-  assert.equal(violation('100', '85,05'), 'price Write a price like 85.50.');
+  assert.equal(violation('100', '8,5,05'), 'price Write a price like 85.50.');
   assert.equal(violation('100', '85.06'), 'price The tick size is 0.05.');
   assert.equal(violation('100', '85.051'), 'price The tick size is 0.05.');
 });
@@ -132,5 +133,22 @@ test('a buy without a limit warns of the cash that it holds', () => {
 test('a hint names only numbers that the instrument can have', () => {
   const won = { ...GLAS, tick: 1, decimals: 0 };
   assert.match(validateOrder(won, '10', '199.400')?.text ?? '', /Write 199400\.$/);
-  assert.match(validateOrder(GLAS, '10', '1,250')?.text ?? '', /Write 1250 or 1\.25\.$/);
+  assert.match(validateOrder(GLAS, '10', '1,250')?.text ?? '', /Write 1250 or 1,25\.$/);
+});
+
+test('a keypad that has only a comma can type every price', () => {
+  const penny = { ...GLAS, tick: 0.001, decimals: 3, lot: 1 };
+  for (const [price, sent] of [
+    ['24,50', '24.50'],
+    [',5', '0.5'],
+    ['0,125', '0.125'],
+    ['1,1250', '1.125'],
+  ]) {
+    assert.equal(validateOrder(penny, '1', price, price), null);
+    const terms = termsOf(penny, { quantity: '1', price, stopPrice: price });
+    assert.deepEqual(terms, { quantity: '1', price: sent, stopPrice: sent });
+  }
+  assert.match(validateOrder(penny, '1', '1,125')?.text ?? '', /Write 1125 or 1,1250\.$/);
+  assert.equal(validateOrder(penny, '1,00', '1')?.field, 'quantity');
+  assert.equal(validateOrder({ ...penny, tick: 1, decimals: 0 }, '1', '200,00')?.field, 'price');
 });

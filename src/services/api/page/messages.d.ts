@@ -34,7 +34,7 @@ export type Message = { type: 'snapshot' | 'change' } &
     /** Requires a session, like the next two channels. */
     | { channel: 'account'; account: Account | null }
     /** A change has the orders that changed, also those that have ended. */
-    | { channel: 'orders'; orders: Order[] }
+    | { channel: 'orders'; orders: Order[]; lost?: unknown }
     /** Oldest first; a change has the new ones. */
     | { channel: 'fills'; fills: Fill[]; amended?: Fill[] }
     /** Empty until the server has read the node's counters. */
@@ -157,6 +157,7 @@ export type Order = {
   orderId: string;
   time: number;
   symbol: string;
+  instrumentId?: string;
   side: Side;
   /** `null` for a market order. */
   price: string | null;
@@ -181,6 +182,7 @@ export type Fill = {
   price: string;
   quantity: string;
   fee: string;
+  instrumentId?: string;
   executionId?: string;
   busted?: boolean;
 };
@@ -265,7 +267,13 @@ export type OrderResponse = Pick<
 };
 
 /** One of the `products` of `GET /v1/products?query=`, which have that text in symbol or name. */
-export type Product = { symbol: string; displaySymbol: string };
+export type Product = {
+  symbol: string;
+  displaySymbol: string;
+  instrumentId?: string;
+  settlementCurrency?: string;
+  corporateActions?: { type: string; date: string; terms: string | null }[];
+};
 
 /** A row of `GET /v1/account/holdings`. */
 export type Holding = Record<

@@ -30,6 +30,13 @@ class Refusal extends Error {
   }
 }
 
+/**
+ * The HTTP status with which a call was refused; null if it got no answer.
+ *
+ * @param {unknown} error
+ */
+export const statusOf = (error) => (error instanceof Refusal ? error.status : null);
+
 export class Exchange {
   #model;
   #stream;

@@ -1,8 +1,8 @@
-// Client-side validation of the order ticket. The exchange validates every order again.
+// Orders in words, and the ticket's validation. The exchange validates every order again.
 
 import { exact, price as shown, words } from './format.js';
 
-/** @import { Instrument, Side, Terms } from '../messages' */
+/** @import { Instrument, Order, Side, Terms } from '../messages' */
 /** @typedef {{ field?: keyof Terms, text: string }} ValidationError */
 
 /** An order asks first beyond this distance from the market: to a worse price, to a better one. */
@@ -24,6 +24,18 @@ export function parseDecimal(text) {
 
 /** @param {string} text */
 export const numberIn = (text) => Number(parseDecimal(text) ?? NaN);
+
+/**
+ * A typed price with a point for its decimal comma, which is the only separator on the keypad of
+ * many phones. A comma that may separate thousands stays, as does any where prices are whole.
+ *
+ * @param {Instrument} instrument
+ * @param {string} text
+ */
+export function withPoint({ decimals, finest = decimals }, text) {
+  const isDecimalComma = finest > 0 && /^\d*,\d+$/.test(text.trim()) && !parseDecimal(text);
+  return isDecimalComma ? text.replace(',', '.').replace(/(\.\d{3})0$/, '$1') : text;
+}
 
 /**
  * The tick size at a price.
@@ -94,7 +106,11 @@ function ambiguity(typed, decimals) {
   const isPlain = separator === ',' ? decimals === 0 : decimals >= 3 || !tail?.endsWith('0');
   if (!text || isPlain) return null;
   const small = Number(`${head}.${tail}`);
-  const other = Number(small.toFixed(decimals)) === small ? ` or ${small}` : '';
+  // With the same separator, which may be the keypad's only one, and never with three decimals.
+  const plain = String(small)
+    .replace('.', separator)
+    .replace(/,\d{3}$/, '$&0');
+  const other = Number(small.toFixed(decimals)) === small ? ` or ${plain}` : '';
   return `${text} can be read in two ways. Write ${head}${tail}${other}.`;
 }
 
@@ -135,7 +151,7 @@ function quantityProblem({ lot }, shares, odd) {
  */
 function priceProblem(instrument, typed) {
   const { limits } = instrument;
-  const limit = numberIn(typed);
+  const limit = numberIn(withPoint(instrument, typed));
   const decimals = limit ? decimalsAt(instrument, limit) : instrument.decimals;
   const doubt = ambiguity(typed, decimals);
   if (!typed.trim()) return 'An order needs a price.';
@@ -167,11 +183,13 @@ function isOnTick({ tick, decimals }, price) {
 /**
  * The numbers of a form as the server takes them.
  *
+ * @param {Instrument} instrument
  * @param {Record<string, string>} typed
  * @returns {Terms}
  */
-export function termsOf({ quantity, price, stopPrice }) {
-  const plain = (/** @type {string | undefined} */ text) => text && (parseDecimal(text) ?? '');
+export function termsOf(instrument, { quantity, price, stopPrice }) {
+  const plain = (/** @type {string | undefined} */ text) =>
+    text && (parseDecimal(withPoint(instrument, text)) ?? '');
   return {
     quantity: String(numberIn(quantity) || ''),
     price: plain(price),
@@ -188,6 +206,15 @@ export function describe({ side, quantity, price, stopPrice }) {
   const stop = stopPrice === undefined ? '' : `, stop ${exact(stopPrice || null)}`;
   const limit = price == null ? 'market' : exact(price || null);
   return `${words(side)} ${exact(quantity || null)} at ${limit}${stop}`;
+}
+
+/** @param {Order} order */
+export const isOpen = ({ status }) => status === 'NEW' || status === 'PARTIALLY_FILLED';
+
+/** @param {Order} order */
+export function outcomeOf({ status, cancelReason }) {
+  if (status === 'NEW') return 'Open';
+  return cancelReason ? `${words(status)}: ${words(cancelReason).toLowerCase()}` : words(status);
 }
 
 /**

@@ -1,4 +1,6 @@
-// Settings that outlive the page. `localStorage` throws if the browser blocks it.
+// What outlives the page. `localStorage` throws if the browser blocks it.
+
+let isForgotten = false;
 
 /** @param {string} name */
 export function stored(name) {
@@ -15,8 +17,18 @@ export function stored(name) {
  */
 export function store(name, value) {
   try {
-    localStorage.setItem(name, value);
+    if (!isForgotten) localStorage.setItem(name, value);
   } catch {
     // The setting then lasts only until the page is closed.
+  }
+}
+
+/** Removes everything, and stores nothing more until the page is loaded again. */
+export function forget() {
+  isForgotten = true;
+  try {
+    localStorage.clear();
+  } catch {
+    // Then nothing was stored either.
   }
 }

@@ -56,14 +56,16 @@ const KOREA: &str = "time_zone = 'Asia/Seoul'
 [[firm]]\ncode = 'ALFA'
 [[instrument]]\nsymbol = '005930'\ndisplay_symbol = 'Test Electronics'\ncurrency = 'KRW'
 price_decimals = 0\ntick_size = '500'\nreference_price = '200000'
+issuer_account = 1001
 [[account]]\nnumber = 1001\nfirm = 'ALFA'\nstatus = 'approved'\nshares = { 005930 = 1000 }
+cash = { KRW = '1000000' }
 [[account]]\nnumber = 9001\nfirm = 'ALFA'\nstatus = 'pending'
 [[fee]]\naccount = 9001\nmaker_bp = '0'\ntaker_bp = '1'
 [[port]]\nname = 'ALFA01'\nfirm = 'ALFA'\nkind = 'order_entry'\ndefault_account = 1001
 disconnect = 'keep'
 [[port]]\nname = 'OPER01'\nfirm = 'ALFA'\nkind = 'admin'\n";
 
-/// Admits the applicant, and gives it cash and an offer. Returns a link, a key and its secret.
+/// Admits the applicant, and gives it cash and offers. Returns a link, a key and its secret.
 fn admit(venue: &Venue, host: u32) -> String {
     let desk = |person: &str, words: &str| {
         let mut desk = venue.command(host, &["desk"]);
@@ -89,7 +91,9 @@ fn admit(venue: &Venue, host: u32) -> String {
         "ALFA01",
         "--secret",
         &venue.secret("ALFA01"),
-        "sell 50 005930 201000",
+        "sell 10 005930 200500",
+        "sell 10 005930 201000",
+        "sell 30 005930 201500",
     ]));
     let words: Vec<_> =
         said[said.find("/sign-in").unwrap()..].split_whitespace().step_by(2).collect();
@@ -123,6 +127,13 @@ fn a_customers_story(width: &str) {
                 date = prints(std::process::Command::new("date").arg("+%F").env("TZ", "KST-9"));
             }
             "date" => date.trim().clone_into(&mut answer),
+            "dividend" => {
+                venue.operate(&["dividend", "005930", "500", "--date", date.trim(), "--late"]);
+            }
+            "neighbour" => {
+                let said = prints(&mut venue.command(host, &["api", "link", "--account", "1001"]));
+                said[said.find("/sign-in").unwrap()..].trim().clone_into(&mut answer);
+            }
             "failover" => venue.kill(venue.leader()),
             day => eventually("the leader answers", || venue.run(host, &["market", day]).0),
         }

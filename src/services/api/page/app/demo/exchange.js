@@ -192,7 +192,7 @@ export class DemoExchange {
     this.model.apply({
       channel: 'orders',
       type: 'change',
-      orders: [{ ...order, status: 'CANCELED' }],
+      orders: [{ ...order, status: 'CANCELED', cancelReason: 'USER' }],
     });
     this.#publish('book', 'snapshot');
   }

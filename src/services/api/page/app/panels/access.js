@@ -1,7 +1,9 @@
 // Signing in with an API key, and out. The secret signs one request, and is neither sent nor kept.
 
-import { byId, onSubmit, write } from '../dom.js';
+import { byId, messageOf, onSubmit, write } from '../dom.js';
+import { statusOf } from '../exchange.js';
 import { hex } from '../format.js';
+import { forget } from '../storage.js';
 
 const REINSTATED_POLL_MS = 5_000;
 /** Why a sign-in link has failed. @type {Record<string, string>} */
@@ -20,8 +22,12 @@ export function mountAccess(model, actions) {
   // All tabs share one cookie, but the stream of a tab stays that of its first session.
   const tabs = new BroadcastChannel('account');
   tabs.onmessage = ({ data }) => {
-    if (model.account && !model.isDemo && data !== model.account.number) location.reload();
+    if (model.isDemo) return;
+    if (data === null) leave();
+    else if (model.account && data !== model.account.number) location.reload();
   };
+  // The Back button must not bring back a page that was frozen before the sign-out.
+  addEventListener('pageshow', ({ persisted }) => persisted && location.reload());
   let isTold = model.isDemo;
   const form = byId('sign-in', HTMLFormElement);
   const failure = new URLSearchParams(location.search).get('link') ?? '';
@@ -49,9 +55,15 @@ export function mountAccess(model, actions) {
     location.assign(path);
   });
   onSubmit(byId('sign-out', HTMLFormElement), async () => {
-    await actions.call('DELETE', '/v1/session');
+    forget();
+    await actions.call('DELETE', '/v1/session').catch((error) => {
+      // There was no session to end.
+      if (statusOf(error) === 401 || model.isDemo) return;
+      const remedy = "Try again, or delete this site's cookies.";
+      throw new Error(`You may still be signed in. ${messageOf(error)} ${remedy}`);
+    });
     tabs.postMessage(null);
-    location.reload();
+    leave();
   });
 
   return {
@@ -60,9 +72,18 @@ export function mountAccess(model, actions) {
       if (model.account && !isTold) tabs.postMessage(model.account.number);
       isTold ||= model.account !== null;
       byId('me').dataset.access = model.account ? 'in' : model.signedOut === null ? '' : 'out';
-      write(byId('cash-title'), `Account ${model.account?.number ?? ''}`);
+      write(byId('cash-title'), model.account ? `Account ${model.account.number}` : 'This browser');
+      write(byId('leave'), model.signedOut === '' ? 'Clear this browser' : 'Sign out');
     },
   };
+}
+
+/** Loads the page as for a new visitor. Some browsers keep a form's entries over a reload. */
+function leave() {
+  forget();
+  for (const form of document.forms) form.reset();
+  history.replaceState(null, '', location.pathname + location.hash);
+  location.reload();
 }
 
 /**

@@ -24,7 +24,7 @@ export function mountChange(model, actions) {
     const odd = [old.quantity, old.executedQuantity].map(Number);
     const violation = validateOrder(instrument, typed.quantity, typed.price, typed.stopPrice, odd);
     if (violation) throw new Error(violation.text);
-    const terms = termsOf(typed);
+    const terms = termsOf(instrument, typed);
     const changed = /** @type {const} */ (['quantity', 'price', 'stopPrice']).filter(
       (name) => terms[name] && Number(terms[name]) !== Number(old[name]),
     );

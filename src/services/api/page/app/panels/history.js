@@ -33,8 +33,9 @@ export function mountHistory(model, actions) {
   });
 
   return {
-    shows: ['account', 'stats', 'fills', 'orders'],
+    shows: ['account', 'stats', 'fills', 'orders', 'products'],
     draw(changed) {
+      if (changed.has('products')) drawRows();
       isDue ||= changed.has('view');
       // With the next heartbeat, and not while somebody reads further pages.
       isStale ||= changed.has('fills') || changed.has('orders');
@@ -46,13 +47,20 @@ export function mountHistory(model, actions) {
     },
   };
 
+  function drawRows() {
+    rows.fill(shown.items, (cells, item) => {
+      const name = model.nameOf(item.symbol, item.instrumentId);
+      fillOrderRow(cells, item, name, midnight(dateField.value || '1970'));
+    });
+  }
+
   /** @param {typeof shown} list */
   async function load(list) {
     shown = list;
     const { date, kind } = valuesOf(form);
     const show = (/** @type {string} */ note) => {
       if (shown !== list) return;
-      rows.fill(list.items, (cells, item) => fillOrderRow(cells, item, midnight(date)));
+      drawRows();
       write(byId('past-note'), note);
       byId('more').hidden = !list.next || note !== '';
     };

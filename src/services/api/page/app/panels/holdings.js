@@ -1,5 +1,6 @@
 // The account's cash, and its holdings with cost and profit.
 
+import { announcementsOf } from '../corporate-actions.js';
 import { Rows, byId, messageOf, write } from '../dom.js';
 import { decimalsOf, exact, money, signed } from '../format.js';
 
@@ -17,7 +18,7 @@ export function mountHoldings(model, actions) {
   let due = 0;
 
   return {
-    shows: ['account', 'stats'],
+    shows: ['account', 'stats', 'products'],
     draw(changed) {
       if (!model.account) return;
       cash.fill(model.account.balances, (cells, { currency, amount, free }) => {
@@ -25,9 +26,23 @@ export function mountHoldings(model, actions) {
         write(cells.held, money(Number(amount) - Number(free), currency));
         write(cells.free, money(Number(free), currency));
       });
+      drawAnnouncements([
+        ...model.account.positions.filter(({ quantity }) => Number(quantity) !== 0),
+        ...model.orders.values(),
+      ]);
       if (changed.has('view') || performance.now() >= due) refresh();
     },
   };
+
+  /** @param {{ symbol: string }[]} stakes */
+  function drawAnnouncements(stakes) {
+    const lines = [...new Set(stakes.map(({ symbol }) => symbol))].flatMap((symbol) => {
+      const text = announcementsOf(model.product(symbol));
+      return text ? [`${model.titleOf(symbol)}: ${text}`] : [];
+    });
+    write(byId('my-announcements'), lines.join('\n'));
+    byId('my-announcements').hidden = lines.length === 0;
+  }
 
   async function refresh() {
     due = Infinity;

@@ -1,56 +1,77 @@
-// Tells of fills, busts and orders that the exchange has ended, in every view.
+// Shows the notices in every view.
 
-import { byId, write } from '../dom.js';
-import { exact } from '../format.js';
-import { FILLS_MAX, isOpen } from '../model.js';
-import { describe } from '../order.js';
-import { outcomeOf } from './order-row.js';
+import { byId } from '../dom.js';
+import { day } from '../format.js';
+import { NOTICES_MAX, byUrgency, noticeOf } from '../news.js';
+import { store, stored } from '../storage.js';
+
+/** @import { Fill, Order } from '../../messages' */
 
 const SHOWN_MS = 8_000;
-/** Orders that ended unseen, and are looked up. More would use up the rate limit of the key. */
-const LOOKUPS_MAX = 10;
-/** Time for the history to learn of their end. */
-const LOOKUP_DELAY_MS = 2_000;
+/** Of each kind of notice. More would cover a phone's screen. */
+const LINES_MAX = 3;
 
 /** @type {import('./panel').Mount} */
-export function mountNews(model, actions) {
+export function mountNews(model) {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let timer;
-  return {
-    shows: ['news'],
-    draw() {
-      const all = model.news.splice(0);
-      const unseen = all.filter((one) => !('fee' in one) && isOpen(one));
-      if (unseen.length > 0) setTimeout(lookUp, LOOKUP_DELAY_MS, unseen.slice(-LOOKUPS_MAX));
-      // A fill says why its order is gone.
-      const filled = new Set(all.filter((one) => 'fee' in one).map(({ orderId }) => orderId));
-      const items = all.filter((one) => !(unseen.includes(one) && filled.has(one.orderId)));
-      const item = items.findLast((one) => 'isAmended' in one) ?? items.at(-1);
-      if (!item) return;
-      const others = all.length < FILLS_MAX ? items.length - 1 : 'many';
-      const text = `${model.titleOf(item.symbol)}: ${textOf(item)}`;
-      write(byId('news'), others ? `${text}, and ${others} more` : text);
+  /** @type {Order[]} */
+  let passing = [];
+
+  if (!model.isDemo) model.news.restore(stored('told') ?? '');
+  // The last event that a phone's browser reliably gives a page.
+  document.addEventListener('visibilitychange', save);
+  byId('close-news').addEventListener('click', () => {
+    model.news.lasting.clear();
+    save();
+    expire();
+  });
+
+  return { shows: ['orders', 'fills', 'products'], draw };
+
+  function save() {
+    if (model.account && !model.isDemo) store('told', model.news.save());
+  }
+
+  function expire() {
+    passing = [];
+    draw();
+  }
+
+  function draw() {
+    const { news } = model;
+    if (news.passing.size > 0) {
+      passing = [...news.passing.values()];
+      news.passing.clear();
       clearTimeout(timer);
-      timer = setTimeout(() => write(byId('news'), ''), SHOWN_MS);
-    },
-  };
-
-  /** @param {{ orderId: string }[]} orders */
-  async function lookUp(orders) {
-    const answers = await Promise.allSettled(
-      orders.map(({ orderId }) => actions.call('GET', `/v1/order/${encodeURIComponent(orderId)}`)),
-    );
-    for (const answer of answers) if (answer.status === 'fulfilled') model.learnEnd(answer.value);
+      timer = setTimeout(expire, SHOWN_MS);
+    }
+    passing = passing.filter((item) => model.order(item.orderId)?.status === item.status);
+    const lasting = [...news.lasting.values()].sort(byUrgency);
+    const lines = [passing, lasting].flatMap(linesOf);
+    // A screen reader would read the same lines out again.
+    if (byId('news').textContent !== lines.join('')) {
+      byId('news').replaceChildren(
+        ...lines.map((textContent) => Object.assign(document.createElement('p'), { textContent })),
+      );
+    }
+    byId('close-news').hidden = lasting.length === 0;
   }
-}
 
-/** @param {import('../../messages').Fill | import('../../messages').Order} item */
-function textOf(item) {
-  if (!('fee' in item)) {
-    const outcome = isOpen(item) ? 'No longer open: see the history' : outcomeOf(item);
-    return `${describe(item)}. ${outcome}`;
+  /** @param {(Order | Fill)[]} items the most important last */
+  function linesOf(items) {
+    const lines = items.slice(-LINES_MAX).map((item) => {
+      const date = day(item.time);
+      const age =
+        date === day(model.time || item.time)
+          ? ''
+          : `, ${'fee' in item ? 'fill' : 'order'} of ${date}`;
+      return `${model.titleOf(item.symbol, item.instrumentId)}${age}: ${noticeOf(item)}`;
+    });
+    const more = items.length < NOTICES_MAX ? items.length - lines.length : 'many';
+    return [
+      ...lines.reverse(),
+      ...(more ? [`Other orders with news: ${more}. See your lists of orders.`] : []),
+    ];
   }
-  const cause = item.busted ? 'Busted by the exchange: ' : 'isAmended' in item ? 'Corrected: ' : '';
-  const action = item.side === 'BUY' ? 'Bought' : 'Sold';
-  return `${cause}${action} ${exact(item.quantity)} at ${exact(item.price)}`;
 }

@@ -2,20 +2,24 @@
 
 import { write } from '../dom.js';
 import { clock, day, exact, words } from '../format.js';
+import { outcomeOf } from '../order.js';
 
 /** @import { Fill, Order } from '../../messages' */
 
 /**
  * @param {import('../dom.js').Cells} cells
  * @param {Order | Fill} item
+ * @param {string} name of its instrument
  * @param {number} today an item of another day shows its date
  */
-export function fillOrderRow(cells, item, today) {
+export function fillOrderRow(cells, item, name, today) {
   const { time, symbol, side, price, quantity } = item;
   const isFill = 'fee' in item;
   const stop = !isFill && item.triggered === false ? `stop ${exact(item.stopPrice)} ` : '';
   write(cells.time, day(time) === day(today || time) ? clock(time) : day(time));
   write(cells.symbol, symbol);
+  write(cells.name, name);
+  cells.name.title = name;
   write(cells.side, words(side));
   cells.side.className = side === 'BUY' ? 'buys' : 'sells';
   write(cells.price, price === null ? 'market' : exact(price));
@@ -28,10 +32,4 @@ export function fillOrderRow(cells, item, today) {
   cells.average.hidden = isFill;
   write(cells.average, isFill ? '' : exact(item.averagePrice));
   write(cells.outcome, isFill ? (item.busted ? 'Busted' : '') : outcomeOf(item));
-}
-
-/** @param {Order} order */
-export function outcomeOf({ status, cancelReason }) {
-  if (status === 'NEW') return 'Open';
-  return cancelReason ? `${words(status)}: ${words(cancelReason).toLowerCase()}` : words(status);
 }

@@ -1,0 +1,67 @@
+// Reads the orders that ended while the page was not listening: a snapshot has only open ones.
+
+import { messageOf } from '../dom.js';
+import { statusOf } from '../exchange.js';
+
+/** @import { Order } from '../../messages' */
+
+/** How far back the entry of an order may be that ended before this trading day. */
+const PAST_MS = 90 * 86_400_000;
+/** Of 1,000 orders each. An account that a program trades for can have millions. */
+const PAGES_MAX = 5;
+/** The first and the longest pause after a failure. */
+const [RETRY_MS, RETRY_MAX_MS] = [2_000, 60_000];
+
+/** @type {import('./panel').Mount} */
+export function mountAbsence(model, actions) {
+  let latest = 0;
+
+  return {
+    shows: ['orders', 'account'],
+    draw() {
+      if (latest === model.absences || !model.account) return;
+      latest = model.absences;
+      catchUp(latest, RETRY_MS);
+    },
+  };
+
+  /**
+   * @param {number} absence
+   * @param {number} pause before the next attempt
+   */
+  async function catchUp(absence, pause) {
+    if (absence !== latest || !model.account) return;
+    /** @type {Map<string, Order>} */
+    const orders = new Map();
+    let gap = '';
+    try {
+      // Today's come first: they need no database, and include carried orders of any age.
+      const past = `&startTime=${Math.max(0, (model.time || Date.now()) - PAST_MS)}`;
+      if (!(await read('', orders)) || !(await read(past, orders))) {
+        gap = 'You have too many orders to list all. See the history under Account.';
+      }
+    } catch (error) {
+      gap = `Some may be missing. ${messageOf(error)}`;
+      const longer = Math.min(2 * pause, RETRY_MAX_MS);
+      if (statusOf(error) !== 404) setTimeout(catchUp, pause, absence, longer);
+    }
+    if (absence === latest && model.account) model.catchUp([...orders.values()], gap);
+  }
+
+  /**
+   * Adds the orders of a query to `found`. Returns whether those are all.
+   *
+   * @param {string} query
+   * @param {Map<string, Order>} found
+   */
+  async function read(query, found) {
+    for (let page = 0, after = '0'; page < PAGES_MAX; page += 1) {
+      const path = `/v1/orders?limit=1000&after=${after}${query}`;
+      const { orders, next } = await actions.call('GET', path);
+      for (const order of orders) found.set(order.orderId, order);
+      if (!next) return true;
+      after = next;
+    }
+    return false;
+  }
+}

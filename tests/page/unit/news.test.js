@@ -1,0 +1,99 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { announcementsOf } from '../../../src/services/api/page/app/corporate-actions.js';
+import { Model } from '../../../src/services/api/page/app/model.js';
+import { noticeOf } from '../../../src/services/api/page/app/news.js';
+
+/** @import { Order } from '../../../src/services/api/page/messages' */
+
+const DAY_MS = 86_400_000;
+/** @type {Order} */
+const OPEN = {
+  orderId: '7',
+  time: 0,
+  symbol: 'GLAS',
+  side: 'BUY',
+  price: '25.03',
+  quantity: '251',
+  executedQuantity: '0',
+  averagePrice: null,
+  cancelReason: null,
+  status: 'NEW',
+};
+/** @type {Order} */
+const PART = { ...OPEN, status: 'PARTIALLY_FILLED', executedQuantity: '50', averagePrice: '25.03' };
+/** @type {Order} */
+const FILLED = { ...OPEN, status: 'FILLED', executedQuantity: '251', averagePrice: '25.018' };
+/** @type {Order} */
+const LAPSED = {
+  ...OPEN,
+  timeInForce: 'GTC',
+  status: 'CANCELED',
+  cancelReason: 'CORPORATE_ACTION',
+};
+
+/** @param {Model['news']['lasting']} notices */
+const texts = (notices) => [...notices.values()].map(noticeOf);
+
+test('an order has one notice, with its total', () => {
+  const model = new Model(() => {});
+  const told = [OPEN, PART, FILLED].flatMap((order) => {
+    model.apply({ channel: 'orders', type: 'change', orders: [order] });
+    return texts(model.news.passing);
+  });
+  assert.deepEqual(told, [
+    'Buy 251 at 25.03. Accepted.',
+    'Bought 50 of 251 at 25.03. The rest is open.',
+    'Bought 251 at 25.018 on average.',
+  ]);
+});
+
+test('fills of an outage are news once, and an order that only waits is none', () => {
+  const model = new Model(() => {});
+  const told = [OPEN, PART, PART].map((order) => {
+    model.news.lasting.clear();
+    model.apply({ channel: 'orders', type: 'snapshot', orders: [order] });
+    return texts(model.news.lasting);
+  });
+  assert.deepEqual(told, [[], ['Bought 50 of 251 at 25.03. The rest is open.'], []]);
+});
+
+test('an answer that is older than the stream reopens no order', () => {
+  const model = new Model(() => {});
+  model.apply({ channel: 'orders', type: 'change', orders: [FILLED] });
+  model.catchUp([PART], '');
+  assert.deepEqual([model.orders.size, model.ended], [0, [FILLED]]);
+});
+
+test('an old order that the exchange canceled is told, however many orders came after it', () => {
+  const model = new Model(() => {});
+  const later = Array.from({ length: 300 }, (_, at) => ({
+    ...FILLED,
+    orderId: `a${at}`,
+    time: DAY_MS,
+  }));
+  model.catchUp([LAPSED, ...later, { ...OPEN, orderId: '8', time: 2 * DAY_MS }], '');
+  assert.deepEqual(texts(model.news.lasting), ['Buy 251 at 25.03. Canceled: corporate action.']);
+  assert.equal(model.ended.at(-1), LAPSED);
+  model.signOut();
+  assert.deepEqual([model.news.lasting.size, model.news.save()], [0, '']);
+});
+
+test('an old row does not get the name of the instrument that has taken its symbol', () => {
+  const model = new Model(() => {});
+  model.setProduct('GLAS', { symbol: 'GLAS', displaySymbol: 'Glassworks', instrumentId: '2' });
+  assert.deepEqual(
+    [model.titleOf('GLAS', '1'), model.titleOf('GLAS', '2')],
+    ['GLAS', 'GLAS Glassworks'],
+  );
+});
+
+test('an announcement has its terms, its date and what it does to orders', () => {
+  const product = { symbol: 'GLAS', displaySymbol: '' };
+  const corporateActions = [{ type: 'SPLIT', date: '2027-01-04', terms: '1:10' }];
+  assert.equal(announcementsOf(product), '');
+  assert.equal(
+    announcementsOf({ ...product, corporateActions }),
+    'Split 1 for 10 on 2027-01-04. Open orders are canceled as that day begins.',
+  );
+});
