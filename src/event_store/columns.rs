@@ -2,7 +2,7 @@
 //!
 //! Lines of one class, such as the second lines of all `Accepted` events, are stored word by word,
 //! and each word byte by byte. The reader knows no record, so new kinds need no new format.
-//! `docs/reference/formats/log.md` has the layout.
+//! `docs/reference/formats/parquet.md` has the layout.
 
 use std::io::{self, Read, Write};
 
