@@ -265,10 +265,14 @@ mod long {
         done(&venue, 2, "market day-start");
         // The newest snapshot then lies several segments after the beginning of the day.
         let mut broker = venue.broker("BETA01");
-        while !segments(1, 6) {
+        // The archiver gives way, so under load this day would grow without bound meanwhile.
+        eventually("the first day is released", || {
+            [1, 2].iter().all(|host| venue.log_text(*host).contains("released the segments"))
+        });
+        eventually("the first day leaves the logs", || {
             burst(&mut broker);
-        }
-        eventually("the first day leaves the logs", || !segments(1, 0) && !segments(2, 0));
+            !segments(1, 0) && !segments(2, 0) && segments(1, 6)
+        });
         venue.join(3);
         venue.start_host(3);
         eventually("the image", || venue.log_text(3).contains("begins with an image"));
