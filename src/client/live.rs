@@ -2,6 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::AsFd as _;
+use std::panic::AssertUnwindSafe;
 use std::path::Path;
 use std::str::FromStr;
 use std::time::{Duration, Instant};
@@ -40,7 +41,8 @@ pub(super) struct Live {
     /// When the session was last read, and whether that brought the answer to a mark.
     read: (u64, bool),
     /// An error that waits until the strategy has seen the messages before it.
-    failure: Option<ClientError>,
+    /// The wrapper keeps `Venue` unwind safe, as it was released.
+    failure: AssertUnwindSafe<Option<ClientError>>,
     has_sent: bool,
     has_ended: bool,
     has_feed_ended: bool,
@@ -117,7 +119,7 @@ impl Live {
                 clock,
                 unanswered: Unanswered::default(),
                 read: (time, false),
-                failure: None,
+                failure: AssertUnwindSafe(None),
                 has_sent: false,
                 has_ended: false,
                 has_feed_ended: false,
@@ -195,7 +197,7 @@ impl Live {
             }
             self.mark()?;
         }
-        self.failure = self.listen(timer.filter(|_| !self.unanswered.has_mark()), items).err();
+        *self.failure = self.listen(timer.filter(|_| !self.unanswered.has_mark()), items).err();
         Ok(())
     }
 
