@@ -266,8 +266,8 @@ mod long {
         // The newest snapshot then lies several segments after the beginning of the day.
         let mut broker = venue.broker("BETA01");
         // The archiver gives way, so under load this day would grow without bound meanwhile.
-        eventually("the first day is released", || {
-            [1, 2].iter().all(|host| venue.log_text(*host).contains("released the segments"))
+        eventually("the first day is archived", || {
+            [1, 2].iter().all(|host| venue.log_text(*host).contains("and verified"))
         });
         eventually("the first day leaves the logs", || {
             burst(&mut broker);
