@@ -37,7 +37,7 @@ impl ColumnWriter {
     /// Adds a frame.
     ///
     /// # Errors
-    /// Those of `out`.
+    /// If writing to `out` fails.
     pub fn put(&mut self, frame: &Frame<'_>, out: &mut impl Write) -> io::Result<()> {
         self.push(None, frame.header.as_bytes());
         let mut rest = frame.payload;
@@ -69,7 +69,7 @@ impl ColumnWriter {
     /// Writes the frames that were added. `out` is flushed where the nature of the bytes changes.
     ///
     /// # Errors
-    /// Those of `out`.
+    /// If writing to `out` fails.
     pub fn end_block(&mut self, out: &mut impl Write) -> io::Result<()> {
         if self.classes.is_empty() {
             return Ok(());

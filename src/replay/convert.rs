@@ -59,7 +59,7 @@ pub(crate) struct Fill {
 /// Traded shares by book and price.
 pub(crate) type Volume = HashMap<(usize, u32), u64>;
 
-/// What the requests of a message are to cause, if no user interferes.
+/// The expected result of a message's requests, if no user interferes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Expected {
     pub(crate) fills: Vec<Fill>,

@@ -17,7 +17,7 @@ struct Shares {
     open: u32,
     /// Open and executed.
     total: u32,
-    /// What the record has left of this order. Open shares beyond that stand in for others.
+    /// The order's remaining shares in the record. Open shares beyond that stand in for others.
     recorded: u32,
 }
 

@@ -95,8 +95,8 @@ const ORDER_CONDITIONS: &str = ", COALESCE((
     ), 0) AS stop";
 
 /// An index of executions finds the trades of an account.
-const TRADES_OF_ACCOUNT: &str = "match_number IN (SELECT e.match_number FROM executions e WHERE e.account = ? \
-     AND e.sequence BETWEEN ? AND ?)";
+const TRADES_OF_ACCOUNT: &str = "match_number IN (SELECT e.match_number FROM executions e \
+     WHERE e.account = ? AND e.sequence BETWEEN ? AND ?)";
 /// PostgreSQL has no statistics of a partitioned table as a whole, expects that half of all trades
 /// match, and reads them all. With an array it uses their index.
 const TRADES_OF_ACCOUNT_ON_SERVER: &str = "match_number = ANY \
