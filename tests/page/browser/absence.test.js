@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, test } from 'node:test';
 import { TestExchange } from './exchange.js';
-import { sees, useBrowser } from './visitor.js';
+import { SESSION_ENDS, sees, useBrowser } from './visitor.js';
 
 const visit = useBrowser();
 let exchange = new TestExchange();
@@ -19,19 +19,23 @@ beforeEach(async () => {
 });
 
 test('signing out in one tab signs out the others', () =>
-  visit(address, async (page) => {
-    const other = await page.context().newPage();
-    await other.route('**/v1/session', (route) => {
-      exchange.account = null;
-      return route.fulfill({ status: 204 });
-    });
-    await other.route('**/v1/{account/holdings,orders}*', (route) => route.abort());
-    await sees(page, '#account', 'Account 1001');
-    await other.goto(`${address}#me`);
-    await other.getByRole('button', { name: 'Sign out' }).click();
-    await page.bringToFront();
-    await sees(page, '#send', 'Sign in to trade');
-  }));
+  visit(
+    address,
+    async (page) => {
+      const other = await page.context().newPage();
+      await other.route('**/v1/session', (route) => {
+        exchange.account = null;
+        return route.fulfill({ status: 204 });
+      });
+      await other.route('**/v1/{account/holdings,orders}*', (route) => route.abort());
+      await sees(page, '#account', 'Account 1001');
+      await other.goto(`${address}#me`);
+      await other.getByRole('button', { name: 'Sign out' }).click();
+      await page.bringToFront();
+      await sees(page, '#send', 'Sign in to trade');
+    },
+    SESSION_ENDS,
+  ));
 
 test('an absence is told until it is read, also while the history is away', () =>
   visit(
@@ -86,3 +90,28 @@ test('somebody without an account clears the browser, and is told if that fails'
     { mayWrite: /\b401\b|ERR_FAILED/ },
   );
 });
+
+test('a venue that keeps few days still lists their orders, and says that older ones are gone', () =>
+  visit(
+    address,
+    async (page) => {
+      await sees(page, '#send', 'Buy 100 at 25.05');
+      await page.locator('#send').click();
+      await sees(page, '#lists', 'Open orders 1');
+      const [order] = exchange.orders.values();
+      exchange.orders.clear();
+      await page.goto('about:blank');
+      let refusals = 3;
+      await page.route(/startTime/, (route) => {
+        refusals -= 1;
+        const json = { code: 'HISTORY_REMOVED', message: 'the history of 2026-01-02 was removed' };
+        if (refusals >= 0) return route.fulfill({ status: 404, json });
+        const orders = [{ ...order, status: 'CANCELED', cancelReason: 'USER' }];
+        return route.fulfill({ json: { orders, next: null } });
+      });
+      await page.goto(address);
+      await page.getByText('Ended 1').click();
+      await sees(page, '#orders-empty', 'The history of 2026-01-02 was removed');
+    },
+    { mayWrite: /\b404\b/ },
+  ));

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { TestExchange } from './exchange.js';
-import { sees, useBrowser } from './visitor.js';
+import { SESSION_ENDS, sees, useBrowser } from './visitor.js';
 
 const visit = useBrowser();
 const exchange = new TestExchange();
@@ -122,14 +122,18 @@ test('free cash and shares, the average price and the reason of a cancel are sho
   }));
 
 test('a session that ended while the connection was lost signs the trader out', () =>
-  visit(address, async (page) => {
-    await sees(page, '#account', 'Account 1001');
-    const { account } = exchange;
-    exchange.account = null;
-    exchange.disconnect();
-    await sees(page, '#send', 'Sign in to trade');
-    exchange.account = account;
-  }));
+  visit(
+    address,
+    async (page) => {
+      await sees(page, '#account', 'Account 1001');
+      const { account } = exchange;
+      exchange.account = null;
+      exchange.disconnect();
+      await sees(page, '#send', 'Sign in to trade');
+      exchange.account = account;
+    },
+    SESSION_ENDS,
+  ));
 
 test('a read-only key is told so before it tries to trade', async (context) => {
   exchange.isReadOnly = true;

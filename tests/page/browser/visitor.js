@@ -10,6 +10,9 @@ const DESKTOP = { viewport: { width: 1440, height: 900 } };
 /** Longer than anything takes that is going to happen at all, on a busy machine too. */
 const SOON_MS = 60_000;
 
+/** A page may be reading its account when the session ends, and the browser logs each refusal. */
+export const SESSION_ENDS = { mayWrite: /status of 401 .*\/v1\/(orders|account)/ };
+
 /** Opens a browser before the checks of the file and closes it after them. */
 export function useBrowser() {
   /** @type {Browser} */

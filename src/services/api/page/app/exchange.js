@@ -24,8 +24,9 @@ class Refusal extends Error {
    * @param {number} status
    * @param {Problem} problem
    */
-  constructor(status, { message }) {
+  constructor(status, { code, message }) {
     super(sentence(message));
+    this.code = code;
     this.status = status;
   }
 }
@@ -36,6 +37,9 @@ class Refusal extends Error {
  * @param {unknown} error
  */
 export const statusOf = (error) => (error instanceof Refusal ? error.status : null);
+
+/** @param {unknown} error */
+export const isRemoved = (error) => error instanceof Refusal && error.code === 'HISTORY_REMOVED';
 
 export class Exchange {
   #model;

@@ -1,7 +1,7 @@
 // Reads the orders that ended while the page was not listening: a snapshot has only open ones.
 
 import { messageOf } from '../dom.js';
-import { statusOf } from '../exchange.js';
+import { isRemoved, statusOf } from '../exchange.js';
 
 /** @import { Order } from '../../messages' */
 
@@ -36,8 +36,7 @@ export function mountAbsence(model, actions) {
     let gap = '';
     try {
       // Today's come first: they need no database, and include carried orders of any age.
-      const past = `&startTime=${Math.max(0, (model.time || Date.now()) - PAST_MS)}`;
-      if (!(await read('', orders)) || !(await read(past, orders))) {
+      if (!(await read('', orders)) || !(await readPast(PAST_MS, orders))) {
         gap = 'You have too many orders to list all. See the history under Account.';
       }
     } catch (error) {
@@ -46,6 +45,22 @@ export function mountAbsence(model, actions) {
       if (statusOf(error) !== 404) setTimeout(catchUp, pause, absence, longer);
     }
     if (absence === latest && model.account) model.catchUp([...orders.values()], gap);
+  }
+
+  /**
+   * As `read`, for the last `ms`. If the venue keeps fewer days, it reads those, and then throws.
+   *
+   * @param {number} ms
+   * @param {Map<string, Order>} found
+   * @returns {Promise<boolean>}
+   */
+  async function readPast(ms, found) {
+    try {
+      return await read(`&startTime=${Math.max(0, (model.time || Date.now()) - ms)}`, found);
+    } catch (error) {
+      if (isRemoved(error) && ms > PAST_MS / 128) await readPast(ms / 2, found);
+      throw error;
+    }
   }
 
   /**
