@@ -7,9 +7,10 @@
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs;
-use std::io::{self, ErrorKind};
+use std::io::{self, BufRead as _, ErrorKind};
 use std::path::{Path, PathBuf};
 
+use rialto_protocol::types::Date;
 use rialto_text::hex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -20,6 +21,10 @@ use crate::Passed;
 
 /// Name of the manifest's file.
 pub const MANIFEST: &str = "manifest.json";
+
+/// The file of a day from which a reporter's database can go on. It is added when the next date has
+/// begun, so the manifest does not list it.
+pub const CLOSING: &str = "closing.jsonl.zst";
 
 /// The directory at the top of a file system that only root may enter.
 pub const LOST: &str = "lost+found";
@@ -44,6 +49,9 @@ pub struct Part {
     #[serde(default)]
     pub first_sequence: u64,
     pub last_sequence: u64,
+    /// Position of the frame with the first record; zero in the reporter's file.
+    #[serde(default)]
+    pub first_frame: u64,
     /// Position of the frame with the last record.
     pub sealed_below: u64,
     /// The chain hash after that frame.
@@ -55,6 +63,62 @@ pub struct Part {
 pub struct Entry {
     pub name: String,
     pub rows: u64,
+    #[serde(default)]
+    pub bytes: u64,
+    #[serde(default)]
+    pub sha256: String,
+}
+
+impl Summary {
+    /// Reads the manifest in the directory of a day.
+    ///
+    /// # Errors
+    /// Why it cannot be read.
+    pub fn read(day: &Path) -> Result<Self, String> {
+        let file = fs::read(day.join(MANIFEST)).map_err(|error| error.to_string())?;
+        Sealed::parse(&file)?.checked(&file)
+    }
+}
+
+/// Checks the wanted files in the directory of a day against the hashes of its manifest.
+///
+/// # Errors
+/// The first file that is missing or differs; or that none is wanted.
+pub fn verify_copy(day: &Path, is_wanted: fn(&str) -> bool) -> Result<Summary, String> {
+    let summary = Summary::read(day).map_err(|why| format!("{MANIFEST}: {why}"))?;
+    let hash = |name| {
+        let mut file = io::BufReader::with_capacity(1 << 20, fs::File::open(day.join(name))?);
+        let mut hash = Sha256::new();
+        while !file.fill_buf()?.is_empty() {
+            hash.update(file.buffer());
+            file.consume(file.buffer().len());
+        }
+        io::Result::Ok(hex::encode(&hash.finalize()))
+    };
+    let mut files = summary.files.iter().filter(|file| is_wanted(&file.name)).peekable();
+    files.peek().ok_or("an earlier release wrote it, without the logs")?;
+    for Entry { name, sha256, .. } in files {
+        if hash(name).map_err(|why| format!("{name}: {why}"))? != *sha256 {
+            return Err(format!("{name} does not match its SHA-256"));
+        }
+    }
+    Ok(summary)
+}
+
+/// The directories in `archive` that are named after a session, with their dates, oldest first.
+///
+/// # Errors
+/// If the directory cannot be read.
+pub fn sessions(archive: &Path) -> io::Result<Vec<(Date, PathBuf)>> {
+    let mut days = Vec::new();
+    for entry in fs::read_dir(archive)? {
+        let path = entry?.path();
+        let name = path.file_name().filter(|_| is_session(&path)).and_then(|name| name.to_str());
+        let date = name.and_then(|it| Date::from_number(20_000_000 + it[..6].parse::<u32>().ok()?));
+        days.extend(date.map(|date| (date, path)));
+    }
+    days.sort();
+    Ok(days)
 }
 
 /// A manifest as its file contains it.

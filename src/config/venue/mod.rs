@@ -144,6 +144,11 @@ pub struct Venue {
     pub applications: Option<String>,
     /// The directory of the archived days.
     pub archive: PathBuf,
+    /// The number of dates that archive and database keep, and the directory that must have a copy
+    /// of a day before they remove it; `None` keeps all.
+    pub kept_days: Option<(usize, PathBuf)>,
+    /// The firms whose orders and executions the reporter stores; `None` for all.
+    pub reported_firms: Option<Vec<String>>,
     /// `[api]`.
     pub api: Api,
     /// `[fix]`.
@@ -255,6 +260,16 @@ impl Venue {
     #[must_use]
     pub fn state(&self, program: Program) -> PathBuf {
         self.directory.join(program.name())
+    }
+
+    /// The directory in which the reporter leaves closing files for the archive. Only a venue whose
+    /// database lacks rows needs them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn closings(&self) -> Option<PathBuf> {
+        let lacks_rows = self.kept_days.is_some() || self.reported_firms.is_some();
+        let is_needed = lacks_rows && self.runs(Program::Reporter);
+        is_needed.then(|| self.state(Program::Reporter).join("closings"))
     }
 
     /// The file in which a companion tells the node its status.

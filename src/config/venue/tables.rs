@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddrV4};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use rialto_net::ipv4::Ipv4Network;
 use rialto_protocol::types::PortName;
@@ -39,6 +39,7 @@ pub(crate) struct ReporterTable {
     database: Option<String>,
     /// Default: `true`.
     reconcile: Option<bool>,
+    firms: Option<Vec<String>>,
 }
 
 #[derive(Debug, Default, PartialEq, Deserialize)]
@@ -88,6 +89,26 @@ pub(crate) struct DeskTable {
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct ArchiveTable {
     directory: Option<PathBuf>,
+    keep_days: Option<usize>,
+    copies: Option<PathBuf>,
+}
+
+impl ArchiveTable {
+    fn kept_days(
+        self,
+        source: &Source,
+        own: &Path,
+    ) -> Result<Option<(usize, PathBuf)>, ConfigError> {
+        let Some(days) = self.keep_days else { return Ok(None) };
+        let rule = "must be at least 2, because the reports of a day read the one before it";
+        source.rule(days >= 2, "archive.keep_days", days, rule)?;
+        let rule = "needs archive.copies, because a day is removed only if that has a copy";
+        let copies = self.copies.ok_or_else(|| source.broken("archive.keep_days", days, rule))?;
+        let copies = whole(source, "archive.copies", copies)?;
+        let rule = "must be outside this host's archive";
+        source.rule(!copies.starts_with(own), "archive.copies", copies.display(), rule)?;
+        Ok(Some((days, copies)))
+    }
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -159,6 +180,7 @@ impl Tables {
             ("fix", self.fix.is_some()),
             ("desk", self.desk.is_some()),
             ("archive", self.archive.is_some()),
+            ("reporter.firms", self.reporter.as_ref().is_some_and(|it| it.firms.is_some())),
             ("metrics", self.metrics.is_some()),
         ] {
             let rule = "these keys are only for a venue, whose file has [venue]: see `rialto init` \
@@ -194,7 +216,8 @@ impl Tables {
             Retention::Needed(kept) => kept.archive.clone(),
             Retention::All => None,
         };
-        let archive = self.archive.and_then(|table| table.directory).or(retained.clone());
+        let days = self.archive.unwrap_or_default();
+        let archive = days.directory.clone().or(retained.clone());
         let archive = archive.unwrap_or_else(|| directory.join("archive"));
         let is_same = retained.is_none_or(|retained| retained == archive);
         source.rule(
@@ -238,6 +261,8 @@ impl Tables {
             host_address,
             lease,
             applications: table.applications.or(own_file),
+            kept_days: days.kept_days(source, &archive)?,
+            reported_firms: self.reporter.as_ref().and_then(|table| table.firms.clone()),
             archive,
             api: api.prove(source)?,
             fix: fix.prove(source, &allow.collect::<Vec<_>>())?,

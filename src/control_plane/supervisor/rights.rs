@@ -93,6 +93,16 @@ impl Rights {
         rights.folder(&venue.archive, matches!(program, Program::Days | Program::Link))?;
         rights.folder(&venue.state(program), true)?;
         rights.read.extend(venue.root_certificates());
+        if matches!(program, Program::Days | Program::Reporter) {
+            if let Some(closings) = venue.closings() {
+                rights.folder(&closings, false)?;
+            }
+            if let Some((_, copies)) = &venue.kept_days {
+                // Without the copies the days only stay, and the companions say why.
+                let _may_be_read_only = create_directory(copies);
+                rights.read_around_private(copies);
+            }
+        }
         let reports = file_of(&venue.reporter.database);
         let applications = venue.applications.as_deref().and_then(file_of);
         match program {
