@@ -49,6 +49,11 @@ LEFT_OUT = [
     "test(the_tables_are_those_of_the_program)",
     "test(the_dictionaries_are_those_of_the_program)",
     "test(=replay::every_figure_is_reported_and_no_file_remains)",
+    # These expect the release's schema of the reporter.
+    "test(the_dictionary_has_every_table_and_every_column)",
+    "test(a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_version)",
+    "test(a_database_of_the_first_version_is_brought_to_this_one)",
+    "test(a_database_has_its_indexes_once_it_has_caught_up)",
     # These expect sessions to be read in turns, and not in the order of arrival.
     "test(flooding_session_gets_its_turns) | test(are_read_in_turns_too)",
     "test(session_fills_a_frame_while_it_trades_alone_and_has_one_turn_beside_another)",
@@ -58,11 +63,6 @@ LEFT_OUT = [
 ]
 # Those that are left out of the releases before version 4 of the rules.
 BEFORE_VERSION_4 = [
-    # These expect the release's schema of the reporter.
-    "test(the_dictionary_has_every_table_and_every_column)",
-    "test(a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_version)",
-    "test(a_database_of_the_first_version_is_brought_to_this_one)",
-    "test(a_database_has_its_indexes_once_it_has_caught_up)",
     # These expect FIX to know neither GTC nor stop orders.
     "test(what_is_refused_has_its_reason)",
     "test(no_answer_repeats_a_value_that_is_not_valid_fix)",
@@ -78,8 +78,6 @@ OF_LAYOUT = ["tests/architecture.rs"]
 # The releases, and the further tests that are left out of each.
 RELEASES: dict[str, list[str]] = {}
 RELEASES["cd49a822"] = [
-    # These make an earlier schema by dropping a table that one more view uses now.
-    "test(a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_version)",
     # It expects a replay to lose the volume of an execution out of turn.
     "test(a_user_gains_nothing_by_a_skipped_order_or_a_midpoint_trade)",
     # It clones the release's own tree, which is unpacked without git.

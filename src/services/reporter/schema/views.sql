@@ -297,15 +297,16 @@ FROM trade_amendments a WHERE a.action = 'busted';
 -- Standing trades with both accounts, from the side of each.
 CREATE VIEW report_counterparties AS
 SELECT
-    e.account, f.code AS firm, o.account AS with_account, w.code AS with_firm,
+    e.account, f.code AS firm, CASE WHEN e.side = 'B' THEN t.sell_account ELSE t.buy_account END AS with_account,
+    w.code AS with_firm,
     COALESCE(n.symbol, i.symbol) AS symbol, e.side, e.quantity,
     e.notional, c.code AS currency, c.cash_decimals, e.sequence, e.day, e.instrument
 FROM standing_executions e
-JOIN orders o ON o.order_number = e.contra_order AND o.day = e.day
+JOIN trades t ON t.match_number = e.match_number AND t.day = e.day
 JOIN instruments i ON i.instrument = e.instrument
 JOIN currencies c ON c.currency = e.currency
 JOIN firms f ON f.firm = e.firm
-JOIN firms w ON w.firm = o.firm
+JOIN firms w ON w.firm = CASE WHEN e.side = 'B' THEN t.sell_firm ELSE t.buy_firm END
 LEFT JOIN symbols n ON n.instrument = e.instrument AND n.day = e.day;
 
 -- Standing executions beside the average price in their minute. A positive difference is better than average.

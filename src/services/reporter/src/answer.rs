@@ -13,6 +13,16 @@ pub enum Value {
     Text(String),
 }
 
+impl Value {
+    /// Keeps the memory of an earlier text.
+    pub(crate) fn set_text(&mut self, text: &str) {
+        match self {
+            Self::Text(own) => text.clone_into(own),
+            Self::Integer(_) => *self = text.into(),
+        }
+    }
+}
+
 impl From<i64> for Value {
     fn from(value: i64) -> Self {
         Self::Integer(value)

@@ -8,8 +8,11 @@ use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 
-use rialto_event_store::manifest::{Entry, Part, Sealed, Summary, is_session, newest_first};
+use rialto_event_store::manifest::{
+    Entry, MANIFEST, Part, Sealed, Summary, is_session, newest_first, sessions,
+};
 use rialto_event_store::{FrameStream, LogWalk, WalkError, WalkStart};
+use rialto_protocol::types::{Date, Position};
 
 use crate::rows::PositionRow;
 use crate::{Location, ReportError};
@@ -25,8 +28,49 @@ pub(crate) struct Day {
 }
 
 impl Day {
+    pub(crate) fn sessions(archive: &Path) -> Result<Vec<(Date, PathBuf)>, ReportError> {
+        sessions(archive).map_err(ReportError::io("read", archive))
+    }
+
+    pub(crate) fn at(directory: &Path) -> Result<Self, ReportError> {
+        let manifest = Summary::read(directory)
+            .map_err(|what| ReportError::Archive { path: directory.join(MANIFEST), what })?;
+        Ok(Self { directory: directory.to_owned(), manifest })
+    }
+
+    /// The day with event `sequence`, or an error that says which is missing.
+    pub(crate) fn needed(archive: &Path, sequence: u64) -> Result<Self, ReportError> {
+        if let Some(day) = Self::with(archive, sequence)? {
+            return Ok(day);
+        }
+        let before = Self::with(archive, sequence - 1)?.map(|day| day.directory);
+        let what = before.map_or(format!("the day with event {sequence}"), |day| {
+            format!("the day after {}", day.file_name().unwrap_or_default().display())
+        });
+        Err(ReportError::NotArchived { path: archive.to_owned(), what })
+    }
+
+    /// Where the day begins in both logs.
+    pub(crate) fn starts(&self) -> [WalkStart; 2] {
+        [&self.manifest.events, &self.manifest.commands].map(|part| WalkStart {
+            frame: Position(part.first_frame),
+            after: part.first_sequence.saturating_sub(1),
+            hash: None,
+        })
+    }
+
     /// The day with event `sequence`; `None` if it is not in the archive.
     pub(crate) fn with(archive: &Path, sequence: u64) -> Result<Option<Self>, ReportError> {
+        // A binary search finds it, unless a day was renamed or is damaged.
+        let days = Self::sessions(archive)?;
+        let is_before = |path| Self::at(path).is_ok_and(|day| day.last_event() < sequence);
+        let paths: Vec<_> = days.iter().map(|day| day.1.as_path()).collect();
+        let found = paths.get(paths.partition_point(|path| is_before(*path)));
+        if let Some(day) = found.and_then(|path| Self::at(path).ok())
+            && (day.manifest.events.first_sequence..=day.last_event()).contains(&sequence)
+        {
+            return Ok(Some(day));
+        }
         let unreadable = |(path, error): (PathBuf, _)| ReportError::io("read", &path)(error);
         // A damaged manifest matters only if no other has the event.
         let mut damage = Ok(None);

@@ -14,9 +14,10 @@ use rialto_protocol::types::{
 use crate::cell::Row;
 use crate::rows::{
     AccountRow, AmendedRow, AmendmentRow, AuditRow, BalanceRow, CandleRow, ConditionsRow,
-    CurrencyRow, DayPricesRow, DayRow, ExecutionRow, FirmRow, IdentifierRow, InstrumentRow,
-    IsinRow, LeiRow, OptionsRow, OrderEventRow, OrderRow, PortRow, RejectRow, SymbolRow,
-    TickStepRow, TradeRow, TransferRow,
+    CoverageRow, CurrencyRow, DayPricesRow, DayRow, ExecutionRow, FirmRow, IdentifierRow,
+    InstrumentRow, IsinRow, LastPriceRow, LeiRow, LotsRow, OmittedFirmRow, OmittedOrdersRow,
+    OptionsRow, OrderEventRow, OrderRow, PortRow, RejectRow, SymbolRow, TickStepRow, TradeRow,
+    TransferRow,
 };
 
 /// The values of the columns `currency` and `instrument` for an asset.
@@ -53,10 +54,16 @@ pub(crate) struct Batch {
     pub(crate) transfers: Vec<TransferRow>,
     pub(crate) audit: Vec<AuditRow>,
     pub(crate) amended: BTreeMap<MatchNumber, AmendedRow>,
+    pub(crate) omitted_firms: Vec<OmittedFirmRow>,
+    /// These four come from whole days, not from the extractor.
+    pub(crate) omitted_orders: Vec<OmittedOrdersRow>,
+    pub(crate) lots: Vec<LotsRow>,
+    pub(crate) last_prices: Vec<LastPriceRow>,
+    pub(crate) coverage: Option<CoverageRow>,
     /// By account, currency, instrument and day. Each side of a trade changes four of them, so they
     /// are found by hash.
     balances: HashMap<(AccountId, CurrencyId, InstrumentId, u64), BalanceRow>,
-    candles: BTreeMap<(InstrumentId, Nanos, u64), CandleRow>,
+    pub(crate) candles: BTreeMap<(InstrumentId, Nanos, u64), CandleRow>,
 }
 
 /// Receives the rows of a batch, table by table.
@@ -85,6 +92,11 @@ impl Batch {
         tables.rows(self.leis.values())?;
         self.write_events(tables)?;
         tables.rows(self.amended.values())?;
+        tables.rows(self.omitted_firms.iter())?;
+        tables.rows(self.omitted_orders.iter())?;
+        tables.rows(self.lots.iter())?;
+        tables.rows(self.last_prices.iter())?;
+        tables.rows(self.coverage.iter())?;
         // Sorted, because a database then finds them near each other.
         let mut balances: Vec<_> = self.balances.iter().collect();
         balances.sort_unstable_by_key(|(key, _)| **key);
@@ -127,6 +139,7 @@ impl Batch {
         self.isins.clear();
         self.leis.clear();
         self.amended.clear();
+        self.omitted_firms.clear();
         self.balances.clear();
         self.candles.clear();
     }

@@ -5,6 +5,8 @@ use rialto_protocol::types::{
     Quantity, UserRefNum,
 };
 
+use crate::answer::Value;
+
 /// Receives the cells of a row, in the order of its columns.
 pub(crate) trait Cells {
     fn integer(&mut self, value: i64);
@@ -12,17 +14,22 @@ pub(crate) trait Cells {
 }
 
 /// A field of a row.
-pub(crate) trait Cell {
+pub(crate) trait Cell: Sized {
+    /// `None` if no field of this type gives the value.
+    fn get(value: &Value) -> Option<Self>;
     fn put(&self, cells: &mut impl Cells);
 }
 
 /// A row of a table.
-pub(crate) trait Row {
+pub(crate) trait Row: Sized {
     const TABLE: &'static str;
     const COLUMNS: &'static [&'static str];
     /// The end of the `INSERT` statement, which merges a row with the one that has its key. If
     /// empty, such a row is an error.
     const MERGE: &'static str;
+
+    /// `None` if no row gives these values.
+    fn get(values: &[Value]) -> Option<Self>;
 
     /// Passes each field to `cells`.
     fn put(&self, cells: &mut impl Cells);
@@ -85,6 +92,10 @@ fn escaped(bytes: &[u8], see: impl FnOnce(&str)) {
 }
 
 impl Cell for Letter {
+    fn get(value: &Value) -> Option<Self> {
+        Word::get(value).map(|word| Self(word.0[0]))
+    }
+
     fn put(&self, cells: &mut impl Cells) {
         let bytes = [self.0];
         escaped(if self.0 == 0 { &[] } else { &bytes }, |text| cells.text(text));
@@ -92,55 +103,76 @@ impl Cell for Letter {
 }
 
 impl Cell for Word {
+    fn get(value: &Value) -> Option<Self> {
+        let Value::Text(text) = value else { return None };
+        let (mut word, mut rest) = (Self::default(), text.as_bytes());
+        for byte in &mut word.0 {
+            (*byte, rest) = match rest {
+                [] => break,
+                [b'\\', b'x', _, _, after @ ..] => {
+                    (u8::from_str_radix(str::from_utf8(&rest[2..4]).ok()?, 16).ok()?, after)
+                }
+                [b'\\', byte, after @ ..] | [byte, after @ ..] => (*byte, after),
+            };
+        }
+        rest.is_empty().then_some(word)
+    }
+
     fn put(&self, cells: &mut impl Cells) {
         escaped(self.used(), |text| cells.text(text));
     }
 }
 
 impl Cell for &'static str {
+    /// Knows the actions that the export reads. Others become empty.
+    fn get(value: &Value) -> Option<Self> {
+        let Value::Text(text) = value else { return None };
+        let known = ["canceled", "self_match_canceled", "modified", "restated", "busted"];
+        Some(known.into_iter().find(|action| action == text).unwrap_or_default())
+    }
+
     fn put(&self, cells: &mut impl Cells) {
         cells.text(self);
     }
 }
 
 impl Cell for String {
+    fn get(value: &Value) -> Option<Self> {
+        if let Value::Text(text) = value { Some(text.clone()) } else { None }
+    }
+
     fn put(&self, cells: &mut impl Cells) {
         cells.text(self);
     }
 }
 
 macro_rules! integers {
-    ($( $type:ty: $value:expr ),* $(,)?) => { $(
+    ($( $( $type:ty ),*: $put:expr, $get:expr; )*) => { $( $(
         impl Cell for $type {
+            fn get(value: &Value) -> Option<Self> {
+                let get: fn(i64) -> Option<Self> = $get;
+                if let Value::Integer(number) = value { get(*number) } else { None }
+            }
+
             fn put(&self, cells: &mut impl Cells) {
-                let value: fn(&Self) -> i64 = $value;
-                cells.integer(value(self));
+                let put: fn(Self) -> i64 = $put;
+                cells.integer(put(*self));
             }
         }
-    )* };
+    )* )* };
 }
 
 // Databases have signed integers. Numbers that do not fit keep their bits; only terms of refused
 // orders and external references can be so large.
 integers! {
-    i64: |value| *value,
-    u64: |value| value.cast_signed(),
-    i32: |value| (*value).into(),
-    u32: |value| (*value).into(),
-    u16: |value| (*value).into(),
-    u8: |value| (*value).into(),
-    bool: |value| (*value).into(),
-    Nanos: |value| value.0.cast_signed(),
-    Price: |value| value.0.cast_signed(),
-    OrderRef: |value| value.0.cast_signed(),
-    MatchNumber: |value| value.0.cast_signed(),
-    Quantity: |value| value.0.into(),
-    UserRefNum: |value| value.0.into(),
-    AccountId: |value| value.0.into(),
-    PortId: |value| value.0.into(),
-    FirmId: |value| value.0.into(),
-    InstrumentId: |value| value.0.into(),
-    CurrencyId: |value| value.0.into(),
+    i64: |value| value, Some;
+    u64: u64::cast_signed, |number| Some(number.cast_unsigned());
+    i32, u32, u16, u8: i64::from, |number| number.try_into().ok();
+    bool: i64::from, |number| Some(number != 0);
+    Nanos, Price, OrderRef, MatchNumber:
+        |value| value.0.cast_signed(), |number| Some(Self(number.cast_unsigned()));
+    Quantity, UserRefNum, AccountId, PortId, FirmId, InstrumentId, CurrencyId:
+        |value| value.0.into(), |number| number.try_into().ok().map(Self);
 }
 
 /// Defines rows: the names of the fields are those of the columns, in the same order.
@@ -161,6 +193,11 @@ macro_rules! rows {
             const TABLE: &'static str = $table;
             const COLUMNS: &'static [&'static str] = &[$( stringify!($field) ),*];
             const MERGE: &'static str = concat!($( $merge )?);
+
+            fn get(values: &[$crate::answer::Value]) -> Option<Self> {
+                let [$( $field ),*] = values else { return None };
+                Some(Self { $( $field: Cell::get($field)? ),* })
+            }
 
             fn put(&self, cells: &mut impl Cells) {
                 $( self.$field.put(cells); )*
@@ -191,6 +228,7 @@ mod tests {
         let mut texts = Texts(Vec::new());
         for word in [&b"ACME    "[..], b"a b\0\0", b"\xffodd\\ \0 ", b"    ", b""] {
             Word::new(word).put(&mut texts);
+            assert_eq!(Word::get(&Value::Text(Word::new(word).text())), Some(Word::new(word)));
         }
         for letter in [b'B', 0, b'\\', 200] {
             Letter(letter).put(&mut texts);

@@ -161,21 +161,50 @@ pub enum ReportError {
         /// The number of gaps, of all orders.
         gaps: u64,
     },
-    /// A report needs rows that were removed from the database.
+    /// A report needs rows that were removed from the database, or omitted.
     #[error(
-        "{database}: this report needs the {table} of {date}, which were removed; attach them \
-         again, or load all days into a new database: rialto report run --once --logs LOGS \
-         --archive ARCHIVE --database NEW"
+        "{database}: this report needs the {table} of {date}, which were removed or omitted; load \
+         them into a new database: rialto report load --archive ARCHIVE --from {date}{firm} \
+         --database NEW"
     )]
     #[non_exhaustive]
     DayRemoved {
         /// The database.
         database: Location,
-        /// The date of the last such day, YYYY-MM-DD.
+        /// The date of the first such day, YYYY-MM-DD.
         date: String,
-        /// A table that lacks it.
+        /// That of the last.
+        last: String,
+        /// A table that lacks it, or `rows` for all.
         table: String,
+        /// The option that names the firm, if one is enough.
+        firm: String,
     },
+    /// The archive lacks a day.
+    #[error("{}: lacks {what}; name the directory with the copies of all days", path.display())]
+    NotArchived {
+        /// The archive.
+        path: PathBuf,
+        /// What is missing.
+        what: String,
+    },
+    /// An old day stays in the database, because it has no sound copy.
+    #[error("{}: {what}; copy the day there, as rialto backup --days does", path.display())]
+    NoCopy {
+        /// The place of the copy.
+        path: PathBuf,
+        /// What is wrong.
+        what: String,
+    },
+    /// Days are loaded only into an empty database.
+    #[error("{0}: has events already; nothing was written: name a new database")]
+    NotEmpty(Location),
+    /// A chosen firm does not exist.
+    #[error("no firm has the code {0:?}, so no orders are stored for it; see the market file")]
+    NoFirm(String),
+    /// A table has a row that no reporter writes, or lacks one that others need.
+    #[error("{0}: its table {1} was changed; rialto report load makes a new database")]
+    Changed(Location, &'static str),
     /// The commands cannot be replayed.
     #[error("{}: cannot be replayed: {what}", path.display())]
     Engine {

@@ -30,7 +30,7 @@ pub(crate) struct Transaction {
 #[derive(Debug)]
 pub(crate) struct Intake {
     source: Source,
-    extractor: Extractor,
+    pub(crate) extractor: Extractor,
     /// An empty batch whose memory is used again.
     spare: Batch,
     /// The directory of the logs.
@@ -43,16 +43,16 @@ pub(crate) struct Intake {
 
 impl Intake {
     /// Starts at the position that the database has.
-    pub(crate) fn open(places: Places<'_>, at: Option<&PositionRow>) -> Result<Self, ReportError> {
+    pub(crate) fn new(source: Source, places: Places<'_>, at: Option<&PositionRow>) -> Self {
         let (day, fee_account) = at.map_or((1, AccountId::NONE), |at| (at.day, at.fee_account));
-        Ok(Self {
-            source: Source::open(places, at)?,
+        Self {
+            source,
             extractor: Extractor::new(day, fee_account),
             spare: Batch::default(),
             logs: places.logs.to_owned(),
             archive: places.archive.map(Path::to_owned),
             database: places.database.clone(),
-        })
+        }
     }
 
     /// Builds the rows of the next events after `before`. Returns `None` if there are none, or if

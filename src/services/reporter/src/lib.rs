@@ -26,9 +26,12 @@ mod archive;
 mod batch;
 mod bench;
 mod cell;
+mod days;
 mod error;
 mod extract;
 mod intake;
+mod keeper;
+mod load;
 mod location;
 mod people;
 mod question;
@@ -51,6 +54,8 @@ pub use reconcile::{
     DueDay, Reconciled, due_days, reconcile, reconcile_due, reconcile_due_with_archive,
     reconcile_with_archive,
 };
-pub use regulators::{Exported, export_day};
+pub use regulators::{Exported, export_day, export_day_with_archive};
 pub use reporter::{Progress, Reporter};
 pub use reports::{Past, Reports, Supervision};
+#[doc(hidden)]
+pub use {keeper::Keeper, load::Load, reconcile::Check};

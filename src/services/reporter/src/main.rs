@@ -9,7 +9,7 @@ use clap::{Parser, Subcommand};
 use rialto_reporter::{Question, ReportError, Supervision};
 use rialto_runtime::logging::{LogArgs, fail};
 
-use self::commands::{ask, bench, people, run, status};
+use self::commands::{ask, bench, load, people, run, status};
 
 /// Keeps orders, executions and balances in a database, and answers queries from it.
 #[derive(Debug, Parser)]
@@ -25,6 +25,8 @@ struct Arguments {
 enum Command {
     /// Store the events of a node in the database, and new events as they are written.
     Run(run::Args),
+    /// Fill a new database with days or firms that the venue's own does not have.
+    Load(load::Args),
     /// Whether the node's logs are live, and how many of their events the database lacks.
     Status(status::Args),
     /// Orders, with their executed shares and their state.
@@ -104,6 +106,7 @@ fn execute(command: &Command) -> Result<ExitCode, ReportError> {
         Command::PriceMoves(args) => return ask::supervise(Supervision::PriceMoves, args),
         Command::Closes(args) => return ask::supervise(Supervision::Closes, args),
         Command::Run(args) => run::run(args),
+        Command::Load(args) => load::run(args),
         Command::Orders(args) => ask::run(Question::Orders, args),
         Command::Executions(args) => ask::run(Question::Executions, args),
         Command::Trades(args) => ask::run(Question::Trades, args),

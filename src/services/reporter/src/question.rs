@@ -62,6 +62,20 @@ impl Span {
     pub(crate) const ALL: Self = Self { days: (0, i64::MAX), events: (0, i64::MAX) };
     pub(crate) const NONE: Self = Self { days: (0, 0), events: (0, 0) };
 
+    pub(crate) const fn up_to(self, last: Self) -> Self {
+        Self { days: (self.days.0, last.days.1), events: (self.events.0, last.events.1) }
+    }
+
+    /// The condition on a column of days. SQLite uses an index by day and account only for a list.
+    pub(crate) fn has_day(self) -> String {
+        let (first, last) = self.days;
+        if last - first >= 32 {
+            return format!("day BETWEEN {first} AND {last}");
+        }
+        let days: Vec<_> = (first..=last).map(|day| day.to_string()).collect();
+        format!("day IN ({})", days.join(", "))
+    }
+
     /// Its days and their neighbours: an order is carried into the next, and a signature holds
     /// from the night before.
     pub(crate) const fn around(self) -> (i64, i64) {
@@ -74,6 +88,21 @@ impl Span {
 pub(crate) struct Statement {
     pub(crate) text: String,
     pub(crate) parameters: Vec<Value>,
+}
+
+impl Statement {
+    pub(crate) fn new<const N: usize>(text: impl Into<String>, numbers: [i64; N]) -> Self {
+        Self { text: text.into(), parameters: numbers.map(Value::Integer).to_vec() }
+    }
+}
+
+/// How the trades of an account are found.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Search {
+    InFile,
+    OnServer,
+    /// Its firm has no executions.
+    Scan,
 }
 
 /// The columns by which a view is filtered and sorted.
@@ -148,31 +177,29 @@ impl Question {
         }
     }
 
-    /// The statement that answers it, from a file or `on_server`.
+    /// Whether it reads the rows that only chosen firms have.
+    pub(crate) const fn is_of_orders(self) -> bool {
+        self.is_of_events() && !matches!(self, Self::Trades | Self::Audit)
+    }
+
+    /// Whether it asks for the present balances.
+    pub(crate) fn is_of_now(self, filter: &Filter) -> bool {
+        matches!(self, Self::Positions | Self::Cash) && filter.from.or(filter.to).is_none()
+    }
+
+    /// The statement for some of the filter's days, whose last is `last_day`.
     pub(crate) fn statement(
         self,
         filter: &Filter,
-        span: Option<Span>,
-        on_server: bool,
-    ) -> Statement {
-        self.select(filter, span, span.unwrap_or(Span::ALL).days.1, on_server)
-    }
-
-    /// A server's statement for one `day` of `all`, on which a symbol names the same instrument.
-    pub(crate) fn statement_of(self, filter: &Filter, all: Span, day: Span) -> Statement {
-        self.select(filter, Some(day), all.days.1, true)
-    }
-
-    fn select(
-        self,
-        filter: &Filter,
-        span: Option<Span>,
+        span: Span,
         last_day: i64,
-        on_server: bool,
+        search: Search,
     ) -> Statement {
         let mut view = self.view();
-        if on_server && self == Self::Trades {
-            view.account = Some(TRADES_OF_ACCOUNT_ON_SERVER);
+        match (self, search) {
+            (Self::Trades, Search::OnServer) => view.account = Some(TRADES_OF_ACCOUNT_ON_SERVER),
+            (Self::Trades, Search::Scan) => view.account = Some("? IN (buy_account, sell_account)"),
+            _ => {}
         }
         let mut parameters = Vec::new();
         let mut conditions = Vec::new();
@@ -187,7 +214,7 @@ impl Question {
             conditions.push(text);
         };
         if let (Some(condition), Some(account)) = (view.account, filter.account) {
-            let (first, last) = span.unwrap_or(Span::ALL).events;
+            let (first, last) = span.events;
             add(condition, &[account.into(), first, last].map(Value::Integer));
         }
         if let Some(symbol) = &filter.symbol {
@@ -197,20 +224,14 @@ impl Question {
         if let (Some(sequence), Some(before)) = (view.sequence, filter.before) {
             add(&format!("{sequence} < ?"), &[Value::Integer(before.cast_signed())]);
         }
-        if let Some(Span { days, events }) = span {
-            add("day BETWEEN ? AND ?", &[Value::Integer(days.0), Value::Integer(days.1)]);
-            if let Some(sequence) = view.sequence {
-                let condition = format!("{sequence} BETWEEN ? AND ?");
-                add(&condition, &[Value::Integer(events.0), Value::Integer(events.1)]);
-            }
-        } else if matches!(self, Self::Positions | Self::Cash) {
+        add(&span.has_day(), &[]);
+        if let Some(sequence) = view.sequence {
+            let events = [span.events.0, span.events.1].map(Value::Integer);
+            add(&format!("{sequence} BETWEEN ? AND ?"), &events);
+        } else if self.is_of_now(filter) {
             add("is_last = 1 AND closing <> 0", &[]);
         }
-        let conditions = if conditions.is_empty() {
-            String::new()
-        } else {
-            format!(" WHERE {}", conditions.join(" AND "))
-        };
+        let conditions = conditions.join(" AND ");
         let order = match (self, view.sequence) {
             (_, Some(sequence)) => sequence,
             (Self::Candles, None) => "time, day, symbol",
@@ -218,7 +239,7 @@ impl Question {
             (_, None) => "day, account, currency",
         };
         let more = if self == Self::Orders { ORDER_CONDITIONS } else { "" };
-        let mut text = format!("SELECT r.*{more} FROM report_{} r{conditions}", view.name);
+        let mut text = format!("SELECT r.*{more} FROM report_{} r WHERE {conditions}", view.name);
         match filter.limit {
             Some(limit) => {
                 let newest = order.split(", ").map(|column| format!("{column} DESC"));

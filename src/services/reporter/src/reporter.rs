@@ -12,8 +12,8 @@ use rialto_event_store::manifest::{REPORTED_FILE, reported_text};
 use rialto_protocol::types::{Nanos, Position};
 
 use crate::intake::{EVENTS_MAX, Intake, Transaction};
-use crate::rows::PositionRow;
-use crate::source::Places;
+use crate::rows::{FirmRow, PositionRow};
+use crate::source::{Places, Source};
 use crate::store::Store;
 use crate::{Location, ReportError};
 
@@ -39,6 +39,7 @@ pub struct Reporter {
     /// The last event of the position that the node was told.
     told: Option<u64>,
     is_node_told: bool,
+    has_new_day: bool,
 }
 
 /// The progress of a reporter.
@@ -92,7 +93,18 @@ impl Reporter {
     ) -> Result<Self, ReportError> {
         let mut store = Store::open(database)?;
         let written = store.position()?;
-        let intake = Intake::open(Places { logs, archive, database }, written.as_ref())?;
+        let (places, at) = (Places { logs, archive, database }, written.as_ref());
+        let intake = Intake::new(Source::open(places, at)?, places, at);
+        Self::with(store, intake, written, logs)
+    }
+
+    pub(crate) fn with(
+        mut store: Store,
+        mut intake: Intake,
+        written: Option<PositionRow>,
+        logs: &Path,
+    ) -> Result<Self, ReportError> {
+        intake.extractor.omit_as(&mut store)?;
         Ok(Self {
             database: store,
             stored: intake.positions().0,
@@ -104,7 +116,33 @@ impl Reporter {
             held: None,
             told: None,
             is_node_told: true,
+            has_new_day: true,
         })
+    }
+
+    /// Stores orders and executions of only these firms. Call this before the first step.
+    ///
+    /// # Errors
+    /// Errors of the database.
+    #[doc(hidden)]
+    pub fn choose_firms(&mut self, codes: &[String]) -> Result<(), ReportError> {
+        self.intake.extractor.omission.choose(codes, &self.database.rows("")?);
+        Ok(())
+    }
+
+    /// # Errors
+    /// [`ReportError::NoFirm`], and errors of the database.
+    #[doc(hidden)]
+    pub fn check_firms(&mut self, codes: &[String]) -> Result<(), ReportError> {
+        let known: Vec<FirmRow> = self.database.rows("")?;
+        let unknown = codes.iter().find(|code| known.iter().all(|it| it.code.text() != **code));
+        unknown.map_or(Ok(()), |code| Err(ReportError::NoFirm(code.clone())))
+    }
+
+    /// Whether a day has begun or ended since the last call, and the database has its indexes.
+    #[doc(hidden)]
+    pub fn has_new_day(&mut self) -> bool {
+        self.has_caught_up && std::mem::take(&mut self.has_new_day)
     }
 
     /// Writes the file `reported` into `directory`, for a reporter that may not write beside the
@@ -182,6 +220,7 @@ impl Reporter {
         }
         let Some(first) = pending.pop_front() else { return Ok(()) };
         let Transaction { batch, to, read } = first?;
+        self.has_new_day |= !batch.days.is_empty();
         intake.reuse(batch);
         self.stored = read;
         let day = to.day;

@@ -395,6 +395,51 @@ rows! {
         details: String,
     }
 
+    /// The days that the database has.
+    CoverageRow in "coverage"
+    merge "ON CONFLICT (id) DO UPDATE SET first_day = excluded.first_day, \
+           closed_day = excluded.closed_day" {
+        id: u8,
+        first_day: i64,
+        closed_day: i64,
+    }
+
+    /// From this event to the end of the day, a firm's orders and executions have no rows.
+    OmittedFirmRow in "omitted_firms" {
+        day: u64,
+        firm: FirmId,
+        sequence: u64,
+    }
+
+    /// The number of an account's orders without rows.
+    OmittedOrdersRow in "omitted_orders" merge "ON CONFLICT DO NOTHING" {
+        day: i64,
+        account: AccountId,
+        instrument: InstrumentId,
+        firm: FirmId,
+        orders: u64,
+    }
+
+    /// The open lots after a day that has changed them.
+    LotsRow in "lots" merge "ON CONFLICT DO NOTHING" {
+        account: i64,
+        instrument: i64,
+        day: i64,
+        taken_day: i64,
+        shares: i64,
+        priced: i64,
+        cost: i64,
+        oldest: String,
+        newest: String,
+    }
+
+    /// The price of the last trade up to a day, unless a corporate action has followed it.
+    LastPriceRow in "last_prices" merge "ON CONFLICT DO NOTHING" {
+        day: i64,
+        instrument: i64,
+        price: i64,
+    }
+
     /// The position up to which both logs were read, with the day and the account that receives
     /// fees, which later events need.
     PositionRow in "log_position"
@@ -419,24 +464,8 @@ rows! {
 impl PositionRow {
     /// Reads the row from a database, where `cell` returns the value of a column.
     pub(crate) fn read<E>(mut cell: impl FnMut(usize) -> Result<i64, E>) -> Result<Self, E> {
-        let mut cells = [0; Self::COLUMNS.len()];
-        for (column, value) in cells.iter_mut().enumerate() {
-            *value = cell(column)?;
-        }
-        let [id, event_sequence, event_frame, event_hash, command_sequence, ..] = cells;
-        let [.., command_frame, command_hash, time, day, fee_account] = cells;
-        Ok(Self {
-            id: u8::try_from(id).unwrap_or_default(),
-            event_sequence: event_sequence.cast_unsigned(),
-            event_frame: event_frame.cast_unsigned(),
-            event_hash: event_hash.cast_unsigned(),
-            command_sequence: command_sequence.cast_unsigned(),
-            command_frame: command_frame.cast_unsigned(),
-            command_hash: command_hash.cast_unsigned(),
-            time: Nanos(time.cast_unsigned()),
-            day: day.cast_unsigned(),
-            fee_account: AccountId(u32::try_from(fee_account).unwrap_or_default()),
-        })
+        let cells = (0..Self::COLUMNS.len()).map(|column| cell(column).map(Into::into));
+        Ok(Self::get(&cells.collect::<Result<Vec<_>, E>>()?).unwrap_or_default())
     }
 
     /// The positions from which to continue in the event log and in the command log.
@@ -483,7 +512,7 @@ mod tests {
         for text in VERSIONS {
             connection.execute_batch(text).unwrap();
         }
-        assert_eq!(columns.0.len(), 26);
+        assert_eq!(columns.0.len(), 31);
         for (table, columns) in columns.0 {
             let sql = format!("SELECT name FROM pragma_table_info('{table}')");
             let mut statement = connection.prepare(&sql).unwrap();

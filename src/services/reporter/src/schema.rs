@@ -11,6 +11,7 @@ pub(crate) const VERSIONS: &[&str] = &[
     include_str!("../schema/5.sql"),
     include_str!("../schema/6.sql"),
     include_str!("../schema/7.sql"),
+    include_str!("../schema/8.sql"),
 ];
 
 /// The views. They are created again whenever this text changes.
@@ -99,7 +100,7 @@ pub(crate) struct Index {
     pub(crate) terms: &'static str,
 }
 
-/// The indexes, all on tables that are partitioned by day.
+/// The indexes of the tables that are partitioned by day.
 ///
 /// A database lacks most of them while it catches up for the first time: rows are stored
 /// faster, and an index of many rows is made in a fraction of the time that single rows take.
@@ -107,7 +108,7 @@ pub(crate) fn indexes() -> impl Iterator<Item = Index> {
     VERSIONS.iter().flat_map(|text| text.lines()).filter_map(|line| {
         let (name, rest) = line.strip_prefix("CREATE INDEX ")?.split_once(" ON ")?;
         let (table, terms) = rest.trim_end_matches(';').split_once(' ')?;
-        Some(Index { name, table, terms })
+        tables_by_day().any(|it| it == table).then_some(Index { name, table, terms })
     })
 }
 
@@ -127,12 +128,11 @@ mod tests {
     }
 
     #[test]
-    fn every_index_is_on_a_table_by_day() {
+    fn every_index_is_found_but_those_of_balances_and_candles() {
         let found = indexes().find(|index| index.name == "orders_in_place_of").unwrap();
         assert_eq!((found.table, found.terms), ("orders", "(replaces) WHERE replaces <> 0"));
-        assert!(indexes().all(|index| tables_by_day().any(|table| table == index.table)));
         let count = VERSIONS.iter().map(|text| text.matches("INDEX").count()).sum::<usize>();
-        assert_eq!(indexes().count(), count);
+        assert_eq!(indexes().count(), count - 2);
     }
 
     #[test]

@@ -10,9 +10,13 @@ use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{AccountId, Nanos, Position};
 
 use crate::archive::{self, Day};
+use crate::batch::Batch;
 use crate::extract::Extractor;
 use crate::rows::PositionRow;
 use crate::{Location, ReportError};
+
+/// The events of [`Source::in_batches`] at a time. Their rows stay in the processor's cache.
+pub(crate) const BATCH_EVENTS: u64 = 16_384;
 
 /// Where the logs are.
 #[derive(Clone, Copy, Debug)]
@@ -32,15 +36,15 @@ pub(crate) struct Source {
     causes: Causes<Log>,
     /// The directory of the events, for errors.
     path: PathBuf,
-    /// The node's event log, for its end.
-    newest: Reader,
+    /// The node's event log, for its end; `None` if only the archive is read.
+    newest: Option<Reader>,
     /// The last event of the archived day that is read; `None` for the node's logs.
     archived: Option<u64>,
     /// The position from which the logs are read.
     opened_at: Option<PositionRow>,
     /// The last event that was taken, and its log time.
     pub(crate) taken: (u64, Nanos),
-    /// No later event is taken, even if it is in the same frame. Then there is no valid place.
+    /// No later event is taken, even if it is in the same frame.
     pub(crate) until: u64,
 }
 
@@ -77,31 +81,60 @@ impl Source {
         let walks = walk(&event_path, &event_log, of_events, database).and_then(|events| {
             Ok((events, walk(&command_path, &command_log, of_commands, database)?))
         });
-        let (events, commands, archived) = match (walks, archive) {
-            (Ok((events, commands)), _) => (events, commands, None),
+        let source = match (walks, archive) {
+            (Ok((events, commands)), _) => Self::over(events, commands, written),
             (Err(hole @ ReportError::Hole { .. }), Some(archive)) => {
                 let Some(day) = Day::with(archive, of_events.after + 1)? else { return Err(hole) };
-                let copied = |walk: LogWalk<archive::Copy>, start| {
-                    let path = walk.path().to_owned();
-                    LogWalk::over(&path, Log::Archive(Box::new(walk.into_frames())), start)
-                };
-                let events = copied(day.events(of_events, database)?, of_events);
-                let commands = copied(day.commands(of_commands, database)?, of_commands);
-                (events, commands, Some(day.last_event()))
+                Self::of_copy(&day, [of_events, of_commands], written, database)?
             }
             (Err(error), _) => return Err(error),
         };
-        let taken = written.map_or((0, Nanos::ZERO), |at| (at.event_sequence, at.time));
-        Ok(Self {
+        Ok(Self { newest: Some(event_log), ..source })
+    }
+
+    /// As [`Source::open`], from the archive alone, up to the event `until`.
+    pub(crate) fn archived(
+        archive: &Path,
+        written: Option<&PositionRow>,
+        until: u64,
+        database: &Location,
+    ) -> Result<Self, ReportError> {
+        let starts = written.map_or([WalkStart::BEGINNING; 2], PositionRow::starts);
+        let day = Day::needed(archive, starts[0].after + 1)?;
+        Ok(Self { until, ..Self::of_copy(&day, starts, written, database)? })
+    }
+
+    /// One archived day.
+    pub(crate) fn of_day(day: &Day, database: &Location) -> Result<Self, ReportError> {
+        Ok(Self { until: day.last_event(), ..Self::of_copy(day, day.starts(), None, database)? })
+    }
+
+    fn of_copy(
+        day: &Day,
+        [of_events, of_commands]: [WalkStart; 2],
+        written: Option<&PositionRow>,
+        database: &Location,
+    ) -> Result<Self, ReportError> {
+        let copied = |walk: LogWalk<archive::Copy>, start| {
+            let path = walk.path().to_owned();
+            LogWalk::over(&path, Log::Archive(Box::new(walk.into_frames())), start)
+        };
+        let events = copied(day.events(of_events, database)?, of_events);
+        let commands = copied(day.commands(of_commands, database)?, of_commands);
+        Ok(Self { archived: Some(day.last_event()), ..Self::over(events, commands, written) })
+    }
+
+    fn over(events: LogWalk<Log>, commands: LogWalk<Log>, written: Option<&PositionRow>) -> Self {
+        Self {
             path: events.path().to_owned(),
+            taken: (events.after(), written.map_or(Nanos::ZERO, |at| at.time)),
             events,
             causes: Causes::new(commands),
-            newest: event_log,
-            archived,
+            newest: None,
+            archived: None,
             opened_at: written.cloned(),
-            taken,
             until: u64::MAX,
-        })
+        }
     }
 
     /// Starts after the event that ended a day, and the command that caused it; 0 and 0 are before
@@ -119,6 +152,13 @@ impl Source {
         {
             return Self::open(places, Some(&day.end()));
         }
+        // The day before the oldest of the archive is gone.
+        if let Some(archive) = archive
+            && let Some(day) = Day::with(archive, event + 1)?
+            && let Ok(source) = Self::of_day(&day, database)
+        {
+            return Ok(source);
+        }
         let (event_path, command_path) = (logs.join("events"), logs.join("commands"));
         let walk = |path: &Path, after: u64| {
             let mut log = Reader::open(path)?;
@@ -132,16 +172,31 @@ impl Source {
         let (newest, events) = walk(&event_path, event)?;
         // The next event may be of the same frame of commands.
         let (_, commands) = walk(&command_path, command.saturating_sub(1))?;
-        Ok(Self {
-            path: event_path,
-            events,
-            causes: Causes::new(commands),
-            newest,
-            archived: None,
-            opened_at: None,
-            taken: (event, Nanos::ZERO),
-            until: u64::MAX,
-        })
+        Ok(Self { newest: Some(newest), ..Self::over(events, commands, None) })
+    }
+
+    /// Passes the rows of the events up to `last` to `see`, with their first and their last event.
+    pub(crate) fn in_batches(
+        &mut self,
+        extractor: &mut Extractor,
+        places: Places<'_>,
+        last: u64,
+        mut see: impl FnMut(&Batch, (u64, u64)) -> Result<(), ReportError>,
+    ) -> Result<(), ReportError> {
+        let mut before = self.taken.0;
+        while before < last {
+            if !self.take(extractor, places)? {
+                let (path, database) = (self.path.clone(), places.database.clone());
+                return Err(ReportError::ShortLog { path, sequence: last, database });
+            }
+            let taken = self.taken.0;
+            if taken >= last || taken - before >= BATCH_EVENTS && extractor.is_complete() {
+                see(&extractor.batch, (before + 1, taken))?;
+                extractor.batch.clear_events();
+                before = taken;
+            }
+        }
+        Ok(())
     }
 
     /// Builds the rows of the next frame. Returns false at the end of the node's log. Goes on with
@@ -151,6 +206,9 @@ impl Source {
         extractor: &mut Extractor,
         places: Places<'_>,
     ) -> Result<bool, ReportError> {
+        if self.taken.0 >= self.until {
+            return Ok(false);
+        }
         match (self.take_frame(extractor), self.archived) {
             (Ok(false), Some(last)) if self.taken.0 < last => {
                 let path = self.path.clone();
@@ -164,7 +222,10 @@ impl Source {
             (taken, _) => return taken,
         }
         let place = self.place(extractor.day, extractor.trades.fee_account);
-        *self = Self { until: self.until, ..Self::open(places, place.as_ref())? };
+        *self = match places.archive.filter(|_| self.newest.is_none()) {
+            Some(archive) => Self::archived(archive, place.as_ref(), self.until, places.database)?,
+            None => Self { until: self.until, ..Self::open(places, place.as_ref())? },
+        };
         Ok(true)
     }
 
@@ -227,7 +288,7 @@ impl Source {
             Log::Node(log) => log.position(),
             Log::Archive(_) => self.events.last().0,
         };
-        (position, self.newest.committed())
+        (position, self.newest.as_ref().map_or(Position(u64::MAX), Reader::committed))
     }
 }
 

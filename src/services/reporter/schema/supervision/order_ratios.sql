@@ -15,8 +15,11 @@ FROM (
             )
         GROUP BY 1, 2, 3, 4
         UNION ALL
-        SELECT day, instrument, firm, account, 0, COUNT(*) FROM standing_executions
-        WHERE day BETWEEN $1 AND $2 AND sequence BETWEEN $3 AND $4 GROUP BY 1, 2, 3, 4
+        SELECT day, instrument, firm, account, orders, 0 FROM omitted_orders WHERE day BETWEEN $1 AND $2
+        UNION ALL
+        SELECT day, instrument, buy_firm, buy_account, 0, COUNT(*) FROM dated_trades GROUP BY 1, 2, 3, 4
+        UNION ALL
+        SELECT day, instrument, sell_firm, sell_account, 0, COUNT(*) FROM dated_trades GROUP BY 1, 2, 3, 4
     ) c
     JOIN days d ON d.day = c.day
     GROUP BY 1, 2, 3, 4

@@ -11,17 +11,7 @@ dated_trades AS NOT MATERIALIZED (
 openings AS MATERIALIZED (
     SELECT g.date, g.instrument, g.first, COALESCE((
         SELECT NULLIF(p.reference_price, 0) FROM day_prices p WHERE p.instrument = g.instrument AND p.day = g.day
-    ), (
-        SELECT t.price FROM standing_trades t
-        WHERE t.match_number = (
-            SELECT l.match_number FROM standing_trades l WHERE l.instrument = g.instrument AND l.match_number < g.first
-            ORDER BY l.match_number DESC LIMIT 1
-        ) AND NOT EXISTS (
-            SELECT 1 FROM transfers a
-            WHERE a.sequence BETWEEN t.match_number AND g.first AND a.day BETWEEN t.day AND g.day
-                AND a.instrument = g.instrument AND a.kind <> 'transfer'
-        )
-    ), (SELECT t.price FROM dated_trades t WHERE t.match_number = g.first)) AS price
+    ), ({last_price}), (SELECT t.price FROM dated_trades t WHERE t.match_number = g.first)) AS price
     FROM (SELECT date, instrument, MIN(day) AS day, MIN(match_number) AS first FROM dated_trades GROUP BY 1, 2) g
 ),
 -- Each trade with the price before it.

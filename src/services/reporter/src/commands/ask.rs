@@ -112,6 +112,9 @@ pub(crate) struct ReconcileArgs {
 pub(crate) struct RegulatorsArgs {
     #[arg(long, help = DATABASE)]
     database: Location,
+    /// Take the orders from this archive, which is faster and has those of all firms.
+    #[arg(long, value_name = "DIR")]
+    archive: Option<PathBuf>,
     /// The trading day, YYYY-MM-DD. It must have ended.
     #[arg(long)]
     date: Date,
@@ -214,8 +217,8 @@ pub(crate) fn reconcile(args: &ReconcileArgs) -> Result<ExitCode, ReportError> {
 
 /// Exports a day for regulators.
 pub(crate) fn regulators(args: &RegulatorsArgs) -> Result<ExitCode, ReportError> {
-    let RegulatorsArgs { database, date, out } = args;
-    match rialto_reporter::export_day(database, *date, out) {
+    let RegulatorsArgs { database, archive, date, out } = args;
+    match rialto_reporter::export_day_with_archive(database, archive.as_deref(), *date, out) {
         Ok(files) => {
             for Exported { path, events } in files {
                 write_value(&format_args!("{}: {events} events", path.display()), false)?;

@@ -1,36 +1,44 @@
-//! Reconciles and supervises each day that has ended, in a thread of its own. Every host does so:
-//! each has a database of its own.
+//! Compares the rows of the open day with the log, and reconciles and supervises each day that has
+//! ended, in a thread of its own. Every host does so: each has a database of its own.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::{Receiver, channel};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 
 use rialto_config::venue::{Program, Venue};
 use rialto_reporter::{
-    DueDay, Filter, Location, Reconciled, ReportError, Reports, Supervision, due_days,
-    reconcile_due_with_archive,
+    Check, DueDay, Filter, Location, Progress, Reconciled, ReportError, Reports, Supervision,
+    due_days,
 };
 use rialto_runtime::sys::process::give_way;
 
 use super::{now, say};
 
-/// Starts the comparisons.
+/// Differences of a day that are logged.
+const SAID_MAX: u64 = 20;
+/// The rows of the open day are compared after so many events.
+const STEP: u64 = 1 << 18;
+
+/// The thread, which ends with this.
 #[derive(Debug)]
 pub(crate) struct Auditor {
+    /// The present day and the database's last event, as the thread knows them.
+    told: (u64, u64),
+    tell: Sender<(u64, u64)>,
+    /// Until then a server has no index for the comparison of an open day.
+    was_current: bool,
+    reconciled: Receiver<u64>,
+}
+
+struct Work {
     logs: PathBuf,
     archive: Option<PathBuf>,
     database: Location,
     /// The venue whose node is told each result.
     venue: Option<Venue>,
-    /// The day up to which was looked for ended days.
-    day: u64,
-    /// Receives the number of each reconciled day, and is closed after the last.
-    running: Option<Receiver<u64>>,
+    reconciled: Sender<u64>,
 }
-
-/// Differences of a day that are logged.
-const SAID_MAX: u64 = 20;
 
 impl Auditor {
     pub(crate) fn new(
@@ -39,75 +47,81 @@ impl Auditor {
         database: &Location,
         venue: Option<&Venue>,
     ) -> Self {
+        let ((tell, told), (done, reconciled)) = (channel(), channel());
         let (logs, archive) = (logs.to_owned(), archive.map(Path::to_owned));
-        Self {
-            logs,
-            archive,
-            database: database.clone(),
-            venue: venue.cloned(),
-            day: 0,
-            running: None,
+        let (database, venue) = (database.clone(), venue.cloned());
+        let work = Work { logs, archive, database, venue, reconciled: done };
+        let thread = thread::Builder::new().name("auditor".to_owned());
+        if let Err(error) = thread.spawn(move || work.run(&told)) {
+            say(&format!("cannot reconcile: {error}"));
+        }
+        Self { told: (0, 0), tell, was_current: false, reconciled }
+    }
+
+    /// Returns a day whose logs are not needed any more, if there is one.
+    pub(crate) fn look(&mut self, progress: &Progress) -> Option<u64> {
+        self.was_current |= progress.is_current();
+        if progress.day > self.told.0 || self.was_current && progress.sequence > self.told.1 + STEP
+        {
+            self.told = (progress.day, progress.sequence);
+            let _has_not_started = self.tell.send(self.told);
+        }
+        self.reconciled.try_iter().last()
+    }
+}
+
+impl Work {
+    fn places(&self) -> (&Path, Option<&Path>, &Location) {
+        (&self.logs, self.archive.as_deref(), &self.database)
+    }
+
+    fn run(&self, told: &Receiver<(u64, u64)>) {
+        // If this fails, the comparison only takes more of the machine.
+        let _ = give_way();
+        let (mut day, mut check, mut has_failed) = (0, None, false);
+        while let Ok(at) = told.recv() {
+            let at = told.try_iter().last().unwrap_or(at);
+            if at.0 > day {
+                self.close(check.take());
+                (day, has_failed) = (at.0, false);
+            } else if !has_failed {
+                let advance = || Check::advance(check, self.places(), at);
+                check = catch_unwind(AssertUnwindSafe(advance)).unwrap_or_default();
+                has_failed = check.is_none();
+            }
         }
     }
 
-    /// Starts comparing if a day has ended since the last call. `day` is the present day. Returns a
-    /// day whose logs are not needed any more, if there is one.
-    pub(crate) fn look(&mut self, day: u64) -> Option<u64> {
-        if let Some(running) = &self.running {
-            match running.try_recv() {
-                Ok(reconciled) => return Some(reconciled),
-                Err(std::sync::mpsc::TryRecvError::Empty) => return None,
-                Err(std::sync::mpsc::TryRecvError::Disconnected) => self.running = None,
-            }
-        }
-        if day > self.day {
-            self.day = day;
-            let (logs, database) = (self.logs.clone(), self.database.clone());
-            let (archive, venue) = (self.archive.clone(), self.venue.clone());
-            let (tell, running) = channel();
-            let work = move || {
-                // If this fails, the comparison only takes more of the machine.
-                let _ = give_way();
-                let days = due_days(&database).unwrap_or_else(|error| {
-                    say(&format!("cannot reconcile: {error}"));
-                    Vec::new()
+    fn close(&self, mut check: Option<Check>) {
+        let days = due_days(&self.database).unwrap_or_else(|error| {
+            say(&format!("cannot reconcile: {error}"));
+            Vec::new()
+        });
+        for day in days {
+            // A comparison that panics has failed too, and the node must learn that.
+            let attempt = || compare(&mut check, self.places(), &day);
+            let compared = catch_unwind(AssertUnwindSafe(attempt));
+            if let Some(venue) = &self.venue {
+                let is_equal = matches!(compared, Ok(Ok(Reconciled { differences: 0, .. })));
+                let name = if is_equal { "reconciled_s" } else { "reconcile_failing_s" };
+                let alerts = supervise(&self.database, &day).unwrap_or_else(|error| {
+                    say(&format!("cannot make the reports of supervision: {error}"));
+                    1
                 });
-                for day in days {
-                    let end = ("reconciled_event", day.events().1);
-                    // A comparison that panics has failed too, and the node must learn that.
-                    let attempt = || compare(&logs, archive.as_deref(), &database, &day);
-                    let compared = catch_unwind(AssertUnwindSafe(attempt));
-                    if let Some(venue) = &venue {
-                        let is_equal =
-                            matches!(compared, Ok(Ok(Reconciled { differences: 0, .. })));
-                        let name = if is_equal { "reconciled_s" } else { "reconcile_failing_s" };
-                        let alerts = supervise(&database, &day).unwrap_or_else(|error| {
-                            say(&format!("cannot make the reports of supervision: {error}"));
-                            1
-                        });
-                        let mut status =
-                            vec![(name, now().second()), ("supervision_alerts", alerts)];
-                        status.extend(is_equal.then_some(end));
-                        // If this fails, the node sees the age of the result before it.
-                        let _ = venue.write_status(Program::Reporter, &status);
-                    }
-                    let Ok(compared) = compared else { break };
-                    match compared {
-                        Ok(Reconciled { differences: 0, .. }) => {
-                            let _ = tell.send(day.number());
-                        }
-                        // The logs of this day are kept to find out why.
-                        Ok(_) => break,
-                        Err(error) => say(&format!("cannot reconcile a day: {error}")),
-                    }
+                let mut status = vec![(name, now().second()), ("supervision_alerts", alerts)];
+                status.extend(is_equal.then_some(("reconciled_event", day.events().1)));
+                // If this fails, the node sees the age of the result before it.
+                let _ = venue.write_status(Program::Reporter, &status);
+            }
+            match compared {
+                Ok(Ok(Reconciled { differences: 0, .. })) => {
+                    let _ = self.reconciled.send(day.number());
                 }
-            };
-            match thread::Builder::new().name("auditor".to_owned()).spawn(work) {
-                Ok(_) => self.running = Some(running),
-                Err(error) => say(&format!("cannot reconcile: {error}")),
+                Ok(Err(error)) => say(&format!("cannot reconcile a day: {error}")),
+                // The logs of this day are kept to find out why.
+                _ => break,
             }
         }
-        None
     }
 }
 
@@ -134,13 +148,12 @@ fn supervise(database: &Location, day: &DueDay) -> Result<u64, ReportError> {
 }
 
 fn compare(
-    logs: &Path,
-    archive: Option<&Path>,
-    database: &Location,
+    begun: &mut Option<Check>,
+    places: (&Path, Option<&Path>, &Location),
     day: &DueDay,
 ) -> Result<Reconciled, ReportError> {
     let mut said = 0;
-    let done = reconcile_due_with_archive(logs, archive, database, day, now(), &mut |row| {
+    let done = day.reconcile(begun, places, now(), &mut |row| {
         said += 1;
         if said <= SAID_MAX {
             say(&format!("difference: {}", row.json()));

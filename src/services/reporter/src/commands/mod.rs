@@ -3,6 +3,8 @@
 pub(crate) mod ask;
 mod auditor;
 pub(crate) mod bench;
+mod keeping;
+pub(crate) mod load;
 mod output;
 pub(crate) mod people;
 pub(crate) mod run;
@@ -23,6 +25,11 @@ const ARCHIVE: &str =
 /// Writes a message to standard error.
 fn say(words: &str) {
     tell("rialto", words);
+}
+
+/// Whether the log has more than warnings.
+fn says_all() -> bool {
+    !std::env::var("RUST_LOG").is_ok_and(|level| matches!(level.as_str(), "warn" | "error" | "off"))
 }
 
 /// The time of the system's clock.

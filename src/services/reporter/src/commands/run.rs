@@ -8,11 +8,11 @@ use rialto_config::Config;
 use rialto_config::venue::{Program, Venue};
 use rialto_control_plane::{ControlPlane, signals};
 use rialto_event_store::{LogTail, TailState};
-use rialto_reporter::{Location, Progress, ReportError, Reporter};
+use rialto_reporter::{Keeper, Load, Location, Progress, ReportError, Reporter};
 use rialto_runtime::sys::process::execute_again;
 
 use super::auditor::Auditor;
-use super::{ARCHIVE, now, say};
+use super::{ARCHIVE, keeping, now, say};
 
 /// Arguments of `rialto report run`.
 #[derive(Debug, clap::Args)]
@@ -109,17 +109,33 @@ pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
     let (settings, database) = args.settings()?;
     let args = &settings;
     if args.once {
-        return store(args, &database, None);
+        store(args, args.archive.as_deref(), &database, None)?;
+        if let Err(error) = Keeper::open(&database).and_then(|mut keeper| keeper.close_days()) {
+            say(&format!("cannot close an old day: {error}"));
+        }
+        return Ok(());
     }
     // SIGHUP has the other services reload their files. The reporter has none, and goes on.
     let path = PathBuf::from("SIGHUP");
     signals::reload().map_err(|source| ReportError::Io { action: "handle", path, source })?;
     let mut watch = Watch::open(&args.logs)?;
     let mut holes = Failures::default();
+    // A host that was away for longer than the others keep their days needs the copies.
+    let kept = args.venue.as_ref().and_then(|venue| venue.kept_days.as_ref());
+    let copies = kept.map(|kept| kept.1.as_path()).filter(|path| path.read_dir().is_ok());
+    let mut archive = args.archive.as_deref();
     let stored = loop {
-        match store(args, &database, Some(&mut watch)) {
+        match store(args, archive, &database, Some(&mut watch)) {
             // A host that has joined a venue gets these events with the archive of their day.
-            Err(error @ ReportError::Hole { .. }) if args.venue.is_some() => holes.wait(&error),
+            Err(error @ ReportError::Hole { needed, .. }) if args.venue.is_some() => {
+                let own = args.archive.as_deref();
+                archive = copies.filter(|_| needed > 1 && archive == own).or(own);
+                match kept.and(own).map_or(Ok(false), |own| Load::begin_late(own, &database)) {
+                    Ok(true) => {}
+                    Ok(false) => holes.wait(&error),
+                    Err(error) => holes.wait(&error),
+                }
+            }
             stored => break stored,
         }
     };
@@ -164,10 +180,10 @@ fn set_aside(file: &Path) -> io::Result<PathBuf> {
 /// Stores events until the logs are replaced; without `watch`, until the database has all of them.
 fn store(
     args: &Settings,
+    archive: Option<&Path>,
     database: &Location,
     mut watch: Option<&mut Watch>,
 ) -> Result<(), ReportError> {
-    let archive = args.archive.as_deref();
     let mut failures = Failures::default();
     let mut reporter = loop {
         if watch.as_mut().is_some_and(|watch| watch.is_replaced()) {
@@ -188,6 +204,11 @@ fn store(
     if let Some(venue) = venue {
         reporter.tell_node_in(&venue.state(Program::Reporter));
     }
+    let firms = venue.and_then(|venue| venue.reported_firms.as_deref());
+    if let Some(firms) = firms {
+        reporter.choose_firms(firms)?;
+    }
+    let keeper = keeping::start(database.clone(), venue.cloned());
     let mut auditor = args.reconcile.then(|| Auditor::new(&args.logs, archive, database, venue));
     if auditor.is_some() {
         reporter.hold_days();
@@ -198,10 +219,18 @@ fn store(
         match reporter.step() {
             Ok(progress) => {
                 failures.end();
-                speed.say(&progress);
-                let released = auditor.as_mut().and_then(|auditor| auditor.look(progress.day));
+                if super::says_all() {
+                    speed.say(&progress);
+                }
+                let released = auditor.as_mut().and_then(|auditor| auditor.look(&progress));
                 if let Some(day) = released {
                     reporter.release_day(day);
+                }
+                if !args.once && reporter.has_new_day() && progress.day > 1 {
+                    let _has_panicked = keeper.send(());
+                    if let Some(Err(error)) = firms.map(|firms| reporter.check_firms(firms)) {
+                        say(&format!("reporter.firms: {error}"));
+                    }
                 }
                 if !progress.is_node_told && !warned {
                     warned = true;

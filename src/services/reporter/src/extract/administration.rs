@@ -6,8 +6,8 @@
 use rialto_event_store::fields::event_details;
 use rialto_protocol::types::command::Command;
 use rialto_protocol::types::event::{
-    AccountDefined, CurrencyDefined, DayStarted, EventHeader, FirmDefined, InstrumentDefined,
-    InstrumentNamed, IssueDefined, LogEvent, PortDefined, RowPut, TickTableDefined,
+    AccountDefined, CurrencyDefined, DayStarted, FirmDefined, InstrumentDefined, InstrumentNamed,
+    IssueDefined, LogEvent, PortDefined, RowPut, TickTableDefined,
 };
 use rialto_protocol::types::{DayPrices, Safeguards};
 use serde_json::json;
@@ -39,6 +39,7 @@ impl Extractor {
         (row.end_sequence, row.end_time) = (origin.sequence, origin.time);
         row.end_command = origin.cause.sequence;
         self.day += 1;
+        self.omission.since.clear();
     }
 
     pub(super) fn currency_defined(&mut self, defined: &CurrencyDefined) {
@@ -49,8 +50,9 @@ impl Extractor {
     }
 
     pub(super) fn firm_defined(&mut self, defined: &FirmDefined) {
-        let firm = defined.firm;
-        self.batch.firms.insert(firm, FirmRow { firm, code: Word::new(&defined.code.0) });
+        let row = FirmRow { firm: defined.firm, code: Word::new(&defined.code.0) };
+        self.omission.define(&row);
+        self.batch.firms.insert(row.firm, row);
     }
 
     pub(super) fn port_defined(&mut self, defined: &PortDefined) {
@@ -79,7 +81,6 @@ impl Extractor {
 
     pub(super) fn instrument_defined(&mut self, defined: &InstrumentDefined) {
         let (instrument, rules) = (defined.header.instrument, defined.rules());
-        self.awaits_name = defined.header.flags & EventHeader::LAST == 0;
         // Only an open day has the instrument in its feed. Between two days prices are a preview.
         if rules.has_day_prices() && defined.header.feed_sequence != 0 {
             let DayPrices { reference: reference_price, limits } = defined.day_prices();

@@ -13,7 +13,8 @@ use crate::rows::{AmendedRow, AmendmentRow, ExecutionRow, TradeRow, TransferRow}
 
 impl Extractor {
     pub(super) fn executed(&mut self, event: &Executed, origin: Origin<'_>) -> Result<(), String> {
-        self.batch.executions.push(ExecutionRow {
+        let is_kept = !self.omits_firm(origin);
+        self.batch.executions.extend(is_kept.then_some(ExecutionRow {
             sequence: origin.sequence,
             day: self.day,
             time: origin.time,
@@ -33,7 +34,7 @@ impl Extractor {
             currency: event.currency,
             notional: event.notional,
             fee: event.fee,
-        });
+        }));
         let (settlement, trade) = self.trades.executed(event)?;
         if let Some(trade) = trade {
             self.trade(&trade, origin);

@@ -3,14 +3,16 @@
 
 mod administration;
 mod fills;
+mod omission;
 mod orders;
 
 use rialto_event_store::trades::{Origin, Trades};
 use rialto_protocol::events;
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{AccountId, ActionState};
 
 pub(crate) use self::administration::as_released;
+use self::omission::Omission;
 use crate::batch::Batch;
 
 /// Turns the events of a log into rows.
@@ -20,14 +22,21 @@ pub(crate) struct Extractor {
     /// The number of the trading day, from 1. Events after the end of a day belong to the next day.
     pub(crate) day: u64,
     pub(crate) trades: Trades,
-    /// Whether the next event may have the long name for the last row of an instrument.
+    pub(crate) omission: Omission,
+    /// Whether the next event may have the long name of an instrument, or the long id of an order.
     awaits_name: bool,
 }
 
 impl Extractor {
     /// An extractor whose next event belongs to `day`.
     pub(crate) fn new(day: u64, fee_account: AccountId) -> Self {
-        Self { batch: Batch::default(), day, trades: Trades::new(fee_account), awaits_name: false }
+        Self {
+            batch: Batch::default(),
+            day,
+            trades: Trades::new(fee_account),
+            omission: Omission::default(),
+            awaits_name: false,
+        }
     }
 
     /// Whether the rows may be written: the next event completes none of them.
@@ -41,8 +50,13 @@ impl Extractor {
     /// If the event contradicts those before it.
     pub(crate) fn take(&mut self, event: &LogEvent<'_>, origin: Origin<'_>) -> Result<(), String> {
         self.trades.take(event, origin)?;
-        self.awaits_name = false;
+        self.awaits_name = origin.header.flags & EventHeader::LAST == 0
+            && matches!(event, events! { InstrumentDefined Accepted Replaced });
         match event {
+            events! {
+                Accepted Replaced OrderIdentified Rejected Canceled SelfMatchCanceled Modified
+                Rested Restated Reduced CancelRejected
+            } if self.omits(event, origin) => {}
             LogEvent::Accepted(event) => self.accepted(event, origin),
             LogEvent::Replaced(event) => self.replaced(event, origin),
             LogEvent::OrderIdentified(event) => self.identified(event, origin),

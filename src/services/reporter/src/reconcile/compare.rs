@@ -10,37 +10,45 @@ use crate::ReportError;
 use crate::answer::{Columns, Value};
 use crate::batch::{Batch, Tables};
 use crate::cell::{Cells, Row};
+use crate::days::{Day, Days};
 use crate::extract::as_released;
 use crate::question::Statement;
-use crate::rows::{AmendedRow, BalanceRow, SymbolRow};
+use crate::rows::{AmendedRow, BalanceRow, CandleRow, SymbolRow};
 use crate::schema::views;
-use crate::store::{See, Store};
+use crate::store::{See, Store, select};
 
 /// Compares the tables of a database with the right rows.
 pub(super) struct Comparer<'a, 'b> {
     store: &'a mut Store,
-    report: Report<'a, 'b>,
+    report: Report<'b>,
+    /// The days whose rows are read.
+    days: (i64, i64),
     /// The first and the last key of the rows that are compared.
     events: (u64, u64),
 }
 
 /// Reports and counts differences.
-struct Report<'a, 'b> {
-    columns: &'a Columns,
+struct Report<'b> {
+    columns: Columns,
     see: See<'b>,
     date: i64,
     done: Reconciled,
 }
 
-impl<'a, 'b> Comparer<'a, 'b> {
-    pub(super) fn new(store: &'a mut Store, columns: &'a Columns, see: See<'b>) -> Self {
-        let report = Report { columns, see, date: 0, done: Reconciled::default() };
-        Self { store, report, events: (0, 0) }
-    }
+/// The columns of a difference.
+pub(super) fn columns() -> Columns {
+    Columns::of(&["date", "table", "key", "column", "database", "right"])
+}
 
-    /// Sets the date of the differences that are found from now on.
-    pub(super) fn begin(&mut self, date: i64) {
-        self.report.date = date;
+impl<'a, 'b> Comparer<'a, 'b> {
+    pub(super) fn new(
+        store: &'a mut Store,
+        (all, day): (&Days, Day),
+        done: Reconciled,
+        see: See<'b>,
+    ) -> Self {
+        let report = Report { columns: columns(), see, date: day.date.into(), done };
+        Self { store, report, days: (day.number, all.last_word(day.number)), events: (0, 0) }
     }
 
     pub(super) fn finish(self) -> Reconciled {
@@ -70,7 +78,7 @@ impl<'a, 'b> Comparer<'a, 'b> {
         let later = format!("{amended} > $1 AND sequence > $2 AND match_number <= $2");
         let parameters = [first, last].map(|event| Value::Integer(event.cast_signed()));
         let statement = |text| Statement { text, parameters: parameters.to_vec() };
-        self.store.ask(&statement(later.clone()), &mut |row| {
+        self.store.ask(&self.store.within(statement(later.clone()), self.days), &mut |row| {
             batch.amended.remove(&MatchNumber(row.integer("match_number").cast_unsigned()));
             Ok(())
         })?;
@@ -81,7 +89,7 @@ impl<'a, 'b> Comparer<'a, 'b> {
             columns.join(", ")
         );
         let right = batch.amended.values().map(cells_of).collect();
-        self.compare(table, columns, 1, &statement(text), right)
+        self.compare(table, columns, 1, &self.store.within(statement(text), self.days), right)
     }
 
     /// Compares a day's row and its symbols, and of its definitions the columns that never change.
@@ -94,7 +102,8 @@ impl<'a, 'b> Comparer<'a, 'b> {
         self.constant(batch.accounts.values(), &["account", "firm"])?;
         self.constant(batch.instruments.values(), &["instrument", "currency", "price_decimals"])?;
 
-        let text = "SELECT instrument, day, symbol FROM symbols WHERE day = $1 ORDER BY instrument";
+        let text = "SELECT instrument, day, symbol FROM symbols WHERE day = $1 AND instrument IN \
+                    (SELECT instrument FROM instruments) ORDER BY instrument";
         let statement = Statement { text: text.to_owned(), parameters: vec![Value::Integer(day)] };
         let right = batch.symbols.values().map(cells_of).collect();
         self.compare(SymbolRow::TABLE, SymbolRow::COLUMNS, 2, &statement, right)?;
@@ -137,7 +146,7 @@ impl<'a, 'b> Comparer<'a, 'b> {
         let key = vec![Value::Integer(key.cast_signed())];
         let right = right.map(|values| [key.clone(), values].concat());
         let text = format!("SELECT {} FROM {view} WHERE {} = $1", names.join(", "), names[0]);
-        let statement = Statement { text, parameters: key };
+        let statement = self.store.within_stored(Statement { text, parameters: key }, self.days)?;
         self.compare(view, names, 1, &statement, Vec::from_iter(right))
     }
 
@@ -154,28 +163,40 @@ impl<'a, 'b> Comparer<'a, 'b> {
         self.compare(BalanceRow::TABLE, columns, 3, &statement, right)
     }
 
-    /// Compares the candles of a day with its trades in the database, which were compared before.
-    pub(super) fn candles(&mut self, day: i64, first: u64, last: u64) -> Result<(), ReportError> {
-        let names =
-            ["instrument", "time", "open", "high", "low", "close", "volume", "notional", "trades"];
-        let statement = |table: &str| Statement {
-            text: format!(
-                "SELECT {} FROM {table} WHERE day = $1 ORDER BY instrument, time",
-                names.join(", ")
-            ),
-            parameters: vec![Value::Integer(day)],
-        };
-        let mut right = Vec::new();
+    /// Compares the candles of a day. Those of an instrument with an amended trade are made from its
+    /// trades in the database, which were compared before.
+    pub(super) fn candles(
+        &mut self,
+        batch: &Batch,
+        day: i64,
+        first: u64,
+        last: u64,
+    ) -> Result<(), ReportError> {
+        let mut amended = self.store.numbers(&format!(
+            "SELECT DISTINCT t.instrument FROM amended_trades a CROSS JOIN trades t WHERE t.day = \
+             {day} AND t.match_number = a.match_number AND a.match_number BETWEEN {first} AND {last}"
+        ))?;
+        if self.report.done.differences > 0 {
+            // A wrong trade then shows which candles it has falsified.
+            amended = self.store.numbers("SELECT instrument FROM instruments")?;
+        }
+        let stands = |row: &&CandleRow| !amended.contains(&row.instrument.0.into());
+        let mut right: Vec<_> = batch.candles.values().filter(stands).map(cells_of).collect();
         // The view would group the trades of all days.
         let (_, view) = views().into_iter().find(|it| it.0 == "traded_candles").expect("a view");
-        let bound = format!("WHERE t.match_number BETWEEN {first} AND {last} GROUP BY");
-        let traded =
-            format!("({}) v", view.replace("GROUP BY", &bound).replace("INTEGER", "BIGINT"));
-        self.store.ask(&self.store.within(statement(&traded), (day, day)), &mut |row| {
-            right.push(row.values().to_vec());
-            Ok(())
-        })?;
-        self.compare("candles", &names, 2, &statement("candles"), right)
+        let bound = "WHERE t.instrument = $1 AND t.match_number BETWEEN $2 AND $3 GROUP BY";
+        let text = view.replace("GROUP BY", bound).replace("INTEGER", "BIGINT");
+        for instrument in amended {
+            let traded =
+                Statement::new(&text, [instrument, first.cast_signed(), last.cast_signed()]);
+            self.store.ask(&self.store.within(traded, (day, day)), &mut |row| {
+                right.push(row.values().to_vec());
+                Ok(())
+            })?;
+        }
+        right.sort_by(|a, b| key_order(a, b, 2));
+        let stored = select::<CandleRow>(&format!("WHERE day = {day} ORDER BY instrument, time"));
+        self.compare(CandleRow::TABLE, CandleRow::COLUMNS, 2, &stored, right)
     }
 
     /// Compares all balances at the end of a day with those of the engine.
@@ -249,7 +270,7 @@ impl<'a, 'b> Comparer<'a, 'b> {
     }
 }
 
-impl Report<'_, '_> {
+impl Report<'_> {
     fn tell(
         &mut self,
         table: &str,
@@ -287,8 +308,22 @@ impl Tables for Comparer<'_, '_> {
         );
         let (first, last) = self.events;
         let parameters = [first, last].map(|event| Value::Integer(event.cast_signed())).to_vec();
-        let right = rows.map(cells_of).collect();
-        self.compare(R::TABLE, columns, 1, &Statement { text, parameters }, right)
+        let (statement, rows) = (
+            self.store.within(Statement { text, parameters }, self.days),
+            rows.collect::<Vec<_>>(),
+        );
+        // The fast path only finds out that all are equal.
+        let (mut left, mut are_equal) = (rows.iter(), true);
+        self.store.ask(&statement, &mut |found| {
+            let mut cells = Equal(found.values().iter(), true);
+            are_equal &= left.next().map(|row| row.put(&mut cells)).is_some() && cells.1;
+            Ok(())
+        })?;
+        if are_equal && left.len() == 0 {
+            self.report.done.rows += rows.len() as u64;
+            return Ok(());
+        }
+        self.compare(R::TABLE, columns, 1, &statement, rows.into_iter().map(cells_of).collect())
     }
 }
 
@@ -327,5 +362,18 @@ impl Cells for Collected {
 
     fn text(&mut self, value: &str) {
         self.0.push(value.into());
+    }
+}
+
+/// Whether the cells of a row are these values.
+struct Equal<'a>(std::slice::Iter<'a, Value>, bool);
+
+impl Cells for Equal<'_> {
+    fn integer(&mut self, value: i64) {
+        self.1 &= matches!(self.0.next(), Some(Value::Integer(found)) if *found == value);
+    }
+
+    fn text(&mut self, value: &str) {
+        self.1 &= matches!(self.0.next(), Some(Value::Text(found)) if found == value);
     }
 }

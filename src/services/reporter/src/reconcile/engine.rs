@@ -9,9 +9,9 @@ use rialto_event_store::venue_limits;
 use rialto_event_store::{Frame, Reader, Snapshots};
 use rialto_protocol::types::{AccountId, FrameHeader, FrameSink, Line, split_record};
 
-use super::Day;
 use crate::ReportError;
 use crate::batch::columns_of;
+use crate::days::Day;
 use crate::extract::Extractor;
 use crate::source::{Places, Source};
 
@@ -26,7 +26,7 @@ pub(super) fn balances(places: Places<'_>, day: &Day) -> Result<Balances, Report
     let path = places.logs.join("commands");
     let mut commands = Reader::open(&path)?;
     let wrong = |what: String| ReportError::Engine { path: path.clone(), what };
-    let mut engine = match from_snapshot(places.logs, &mut commands, day.end_command) {
+    let mut engine = match from_snapshot(places.logs, &mut commands, day.end.1) {
         Some(engine) => engine,
         None if commands.beginning().next_sequence > 1 => {
             let later = from_snapshot(places.logs, &mut commands, u64::MAX);
@@ -41,7 +41,7 @@ pub(super) fn balances(places: Places<'_>, day: &Day) -> Result<Balances, Report
         }
     };
     while let Some(frame) = commands.next_frame()? {
-        let Some((header, payload)) = up_to(&frame, day.end_command) else { break };
+        let Some((header, payload)) = up_to(&frame, day.end.1) else { break };
         engine.apply(&header, payload, &mut Nowhere).map_err(|error| match error {
             ApplyError::Command(error) => wrong(error.to_string()),
             ApplyError::Sink(never) => match never {},
@@ -59,7 +59,7 @@ fn stated_after(
     later: Option<Engine>,
 ) -> Result<Option<Balances>, ReportError> {
     let next = day.number.cast_unsigned() + 1;
-    let mut source = Source::after(places, (day.end_sequence, day.end_command))?;
+    let mut source = Source::after(places, day.end)?;
     let mut extractor = Extractor::new(next, AccountId::NONE);
     // The first order or the day's end comes after all statements of the day's start.
     while extractor.batch.orders.is_empty() && extractor.day == next {

@@ -5,25 +5,22 @@
 //! engine replays the command log up to the end of the day, and all its balances must be those in
 //! the database. Spot checks show that the views answer as the rows demand.
 
+mod check;
 mod compare;
 mod engine;
 mod samples;
 
 use std::path::Path;
 
-use rialto_protocol::types::{AccountId, Date, Nanos};
+use rialto_protocol::types::{Date, Nanos};
 
-use self::compare::Comparer;
-use self::samples::Samples;
+pub use self::check::Check;
 use crate::answer::{Columns, Value};
-use crate::extract::Extractor;
+use crate::days::{Day, Days};
 use crate::question::Statement;
-use crate::source::{Places, Source};
+use crate::source::Places;
 use crate::store::{See, Store};
 use crate::{Location, ReportError};
-
-/// The number of events whose rows are compared at a time.
-const EVENTS_MAX: u64 = 16_384;
 
 /// The numbers of compared items and of differences.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -36,17 +33,6 @@ pub struct Reconciled {
     pub balances: u64,
     /// Cells and rows that differ.
     pub differences: u64,
-}
-
-/// A trading day in the database.
-#[derive(Clone, Copy, Debug)]
-struct Day {
-    number: i64,
-    date: i64,
-    /// The last event and the last command before the day.
-    before: (u64, u64),
-    end_sequence: u64,
-    end_command: u64,
 }
 
 /// Compares the trading days of a date, or all that have ended, with the logs of a node and with
@@ -78,11 +64,21 @@ pub fn reconcile_with_archive(
     see: See<'_>,
 ) -> Result<(Reconciled, Columns), ReportError> {
     let mut store = Store::open_to_read(database)?;
-    let days = days(&mut store, date)?;
+    let days = Days::read(&mut store)?;
+    let days = date.map_or_else(|| ended_after(&days, 0), |date| days.ended_on(date));
     if days.is_empty() {
         return Err(ReportError::NoDay { database: database.clone() });
     }
-    compare(Places { logs, archive, database }, &mut store, &days, see)
+    let (places, mut all) = (Places { logs, archive, database }, Reconciled::default());
+    for day in days {
+        store.require("", (day.number, day.number))?;
+        let done = Check::begin(places, day)?.finish(places, &mut store, see)?;
+        all.days += 1;
+        all.rows += done.rows;
+        all.balances += done.balances;
+        all.differences += done.differences;
+    }
+    Ok((all, compare::columns()))
 }
 
 /// A trading day that has ended and was not reconciled yet.
@@ -99,14 +95,37 @@ impl DueDay {
     /// The date of the day.
     #[must_use]
     pub fn date(&self) -> Option<Date> {
-        u32::try_from(self.0.date).ok().and_then(Date::from_number)
+        Date::from_number(self.0.date)
     }
 
     /// The last event before the day, and its own last.
     #[doc(hidden)]
     #[must_use]
     pub const fn events(&self) -> (u64, u64) {
-        (self.0.before.0, self.0.end_sequence)
+        (self.0.before.0, self.0.end.0)
+    }
+
+    /// As [`reconcile_due_with_archive`], and goes on with a comparison that has `begun`.
+    ///
+    /// # Errors
+    /// As [`reconcile_due`].
+    #[doc(hidden)]
+    pub fn reconcile(
+        &self,
+        begun: &mut Option<Check>,
+        (logs, archive, database): (&Path, Option<&Path>, &Location),
+        now: Nanos,
+        see: See<'_>,
+    ) -> Result<Reconciled, ReportError> {
+        let places = Places { logs, archive, database };
+        let begun = begun.take_if(|check| check.day == self.0.number);
+        let mut check = begun.map_or_else(|| Check::begin(places, self.0), Ok)?;
+        let done = check.finish(places, &mut Store::open_to_read(database)?, see)?;
+        let counts = check.counts();
+        if !counts.omitted_orders.is_empty() {
+            Store::open(database)?.put(&counts)?;
+        }
+        self.record(database, now, done).map(|()| done)
     }
 
     /// Records a result in the database.
@@ -136,14 +155,8 @@ impl DueDay {
 /// Errors of the database.
 pub fn due_days(database: &Location) -> Result<Vec<DueDay>, ReportError> {
     let mut store = Store::open_to_read(database)?;
-    let text = "SELECT COALESCE(MAX(day), 0) AS day FROM reconciliations".to_owned();
-    let mut last = 0;
-    store.ask(&Statement { text, parameters: Vec::new() }, &mut |row| {
-        last = row.integer("day");
-        Ok(())
-    })?;
-    let days = days(&mut store, None)?;
-    Ok(days.into_iter().filter(|day| day.number > last).map(DueDay).collect())
+    let last = store.numbers("SELECT COALESCE(MAX(day), 0) FROM reconciliations")?[0];
+    Ok(ended_after(&Days::read(&mut store)?, last).into_iter().map(DueDay).collect())
 }
 
 /// As [`reconcile`], for a single day, and records the result in the database.
@@ -172,72 +185,10 @@ pub fn reconcile_due_with_archive(
     now: Nanos,
     see: See<'_>,
 ) -> Result<Reconciled, ReportError> {
-    let mut store = Store::open_to_read(database)?;
-    let (done, _) = compare(Places { logs, archive, database }, &mut store, &[day.0], see)?;
-    day.record(database, now, done)?;
-    Ok(done)
+    day.reconcile(&mut None, (logs, archive, database), now, see)
 }
 
-fn compare(
-    places: Places<'_>,
-    store: &mut Store,
-    days: &[Day],
-    see: See<'_>,
-) -> Result<(Reconciled, Columns), ReportError> {
-    let columns = Columns::of(&["date", "table", "key", "column", "database", "right"]);
-    let mut comparer = Comparer::new(store, &columns, see);
-    for day in days {
-        comparer.begin(day.date);
-        let mut source = Source::after(places, day.before)?;
-        source.until = day.end_sequence;
-        let mut samples = Samples::default();
-        let mut extractor = Extractor::new(day.number.cast_unsigned(), AccountId::NONE);
-        while source.taken.0 < day.end_sequence {
-            let first = source.taken.0 + 1;
-            let mut is_at_end = false;
-            while !is_at_end
-                && source.taken.0 < day.end_sequence
-                && (source.taken.0 + 1 - first < EVENTS_MAX || !extractor.trades.are_complete())
-            {
-                is_at_end = !source.take(&mut extractor, places)?;
-            }
-            if is_at_end && source.taken.0 < day.end_sequence {
-                return Err(ReportError::ShortLog {
-                    path: places.logs.join("events"),
-                    sequence: day.end_sequence,
-                    database: places.database.clone(),
-                });
-            }
-            comparer.events(&extractor.batch, first, source.taken.0)?;
-            samples.take(&extractor.batch);
-            extractor.batch.clear_events();
-        }
-        comparer.amended(&mut extractor.batch, day.before.0 + 1, day.end_sequence)?;
-        comparer.definitions(&extractor.batch, day.number)?;
-        comparer.balances(&extractor.batch, day.number)?;
-        comparer.candles(day.number, day.before.0 + 1, day.end_sequence)?;
-        samples.check(&extractor.batch, &mut comparer)?;
-        let balances = engine::balances(places, day)?;
-        comparer.engine(&balances, day.number)?;
-    }
-    let done = comparer.finish();
-    Ok((Reconciled { days: days.len() as u64, ..done }, columns))
-}
-
-/// The ended days of a date, or all ended days.
-fn days(store: &mut Store, date: Option<Date>) -> Result<Vec<Day>, ReportError> {
-    let text = "SELECT day, date, end_sequence, end_command FROM days ORDER BY day";
-    let statement = Statement { text: text.to_owned(), parameters: Vec::new() };
-    let (mut days, mut before) = (Vec::new(), (0, 0));
-    store.ask(&statement, &mut |row| {
-        let number = |column| row.integer(column).cast_unsigned();
-        let (end_sequence, end_command) = (number("end_sequence"), number("end_command"));
-        let (day, began) = (row.integer("day"), row.integer("date"));
-        if end_sequence != 0 && date.is_none_or(|date| i64::from(date.number()) == began) {
-            days.push(Day { number: day, date: began, before, end_sequence, end_command });
-        }
-        before = (end_sequence, end_command);
-        Ok(())
-    })?;
-    Ok(days)
+/// The days after `last` that have ended, and have rows.
+fn ended_after(days: &Days, last: i64) -> Vec<Day> {
+    days.all().filter(|day| day.has_ended() && day.number > last.max(days.first - 1)).collect()
 }

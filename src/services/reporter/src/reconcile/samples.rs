@@ -40,6 +40,7 @@ impl Samples {
     pub(super) fn check(
         &self,
         day: &Batch,
+        has_all_firms: bool,
         comparer: &mut Comparer<'_, '_>,
     ) -> Result<(), ReportError> {
         for (order, state) in [(self.dead, "canceled"), (self.replaced, "replaced")] {
@@ -54,7 +55,8 @@ impl Samples {
             // A match number is the sequence of the trade's first execution.
             let MatchNumber(number) = trade.match_number;
             let value = (action == "corrected").then(|| vec![Value::Integer(trade.notional)]);
-            for view in ["report_executions", "report_counterparties", "report_best_execution"] {
+            let views = ["report_executions", "report_counterparties", "report_best_execution"];
+            for view in views.into_iter().filter(|_| has_all_firms) {
                 comparer.view(view, &["sequence", "notional"], number, value.clone())?;
             }
             let (column, right) =

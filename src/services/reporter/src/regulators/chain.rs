@@ -5,125 +5,129 @@
 //! carry it with the shares that were left.
 
 use std::collections::HashMap;
+use std::rc::Rc;
 
-use super::Day;
-use crate::answer::{Record, Value};
-use crate::question::Statement;
+use rialto_protocol::types::{Nanos, OrderRef, OrderState, Quantity};
+
+use crate::rows::{ConditionsRow, OrderRow};
 use crate::{Location, ReportError};
+
+/// An order as it entered.
+#[derive(Debug)]
+pub(super) struct Order {
+    pub(super) row: OrderRow,
+    pub(super) conditions: ConditionsRow,
+    pub(super) identifier: Option<String>,
+}
+
+impl Order {
+    pub(super) fn is_dead(&self) -> bool {
+        self.row.order_state.0 == OrderState::Dead.byte()
+    }
+}
+
+#[derive(Debug)]
+struct Open {
+    order: Rc<Order>,
+    leaves: i64,
+    /// With the shares of the orders that it replaced.
+    executed: u32,
+}
 
 /// The open orders at a point of the day. Only these are in memory.
 #[derive(Debug, Default)]
 pub(super) struct Chains {
-    /// By order: the shares left, and whether it may outlive this day.
-    open: HashMap<i64, (i64, bool)>,
+    open: HashMap<u64, Open>,
     /// The first gap: its order, and what is wrong.
-    broken: Option<(i64, String)>,
-    /// The number of gaps.
+    broken: Option<(u64, String)>,
     gaps: u64,
 }
 
-/// The orders that the day before has parked, as if they entered with the shares that were left.
-/// Then the events of the day that change the shares left of an order, in the order of the log.
-const EVENTS: &str = "SELECT o.order_number AS sequence, o.order_number, 'entered' AS action,
-        o.quantity, COALESCE((
-            SELECT MIN(l.leaves) FROM (
-                SELECT leaves FROM executions WHERE order_number = o.order_number AND day = $5
-                UNION ALL
-                SELECT leaves FROM order_events WHERE order_number = o.order_number AND day = $5
-                    AND action IN ('canceled', 'self_match_canceled', 'modified')
-                UNION ALL
-                SELECT 0 FROM orders WHERE replaces = o.order_number AND replaces <> 0 AND day = $5
-            ) l
-        ), o.quantity) AS leaves, 0 AS replaces, 0 AS first_order, 0 AS lasts
-    FROM orders o LEFT JOIN order_conditions c ON c.order_number = o.order_number
-    WHERE o.day = $5 AND o.order_number > (SELECT start_sequence FROM days WHERE day = $5)
-        AND o.order_number <= $2 AND o.order_state <> 'D'
-        AND (c.last_date <> 0 OR c.expires <> 0 OR o.cross_type = 'C')
-    UNION ALL
-    SELECT o.order_number, o.order_number, 'entered', o.quantity,
-        CASE WHEN o.order_state = 'D' THEN 0 ELSE o.quantity END, o.replaces,
-        COALESCE(c.first_order, o.order_number),
-        CASE WHEN c.last_date >= $4 OR c.expires <> 0 OR o.cross_type = 'C' THEN 1 ELSE 0 END
-    FROM orders o LEFT JOIN order_conditions c ON c.order_number = o.order_number
-    WHERE o.day = $1 AND o.order_number > $2 AND o.order_number <= $3
-    UNION ALL
-    SELECT sequence, order_number, 'executed', quantity, leaves, 0, 0, 0
-    FROM executions WHERE day = $1 AND sequence > $2 AND sequence <= $3
-    UNION ALL
-    SELECT sequence, order_number, action, quantity, leaves, 0, 0, 0
-    FROM order_events WHERE day = $1 AND sequence > $2 AND sequence <= $3
-        AND action IN ('canceled', 'self_match_canceled', 'modified')
-    ORDER BY sequence";
-
-pub(super) fn statement(day: &Day) -> Statement {
-    let parameters = [day.number, day.events.0, day.events.1, day.date, day.number - 1];
-    Statement { text: EVENTS.to_owned(), parameters: parameters.map(Value::Integer).to_vec() }
-}
-
 impl Chains {
-    pub(super) fn take(&mut self, row: &Record<'_>) {
-        let [sequence, order, quantity, leaves] =
-            ["sequence", "order_number", "quantity", "leaves"].map(|name| row.integer(name));
-        let action = row.text("action");
-        if action == "entered" {
-            let replaced = row.integer("replaces");
-            match self.open.remove(&replaced) {
-                None if replaced != 0 => {
-                    self.note(replaced, format!("order {order} replaced it, but it was not open"));
-                }
-                Some((left, _)) if left != quantity && row.integer("first_order") != order => {
-                    let what = format!(
-                        "order {order} continues it with {quantity} shares, but {left} were left"
-                    );
-                    self.note(replaced, what);
-                }
-                _ => {}
-            }
-            if leaves > 0 {
-                self.open.insert(order, (leaves, row.integer("lasts") == 1));
-            }
-            return;
+    /// Returns the order that it replaces.
+    pub(super) fn enter(&mut self, order: &Rc<Order>) -> Option<Rc<Order>> {
+        let (number, replaced) = (order.row.order_number, order.row.replaces.0);
+        let leaves = i64::from(order.row.quantity.0);
+        if leaves > 0 && !order.is_dead() {
+            let executed = order.row.executed_before.0;
+            self.open.insert(number, Open { order: Rc::clone(order), leaves, executed });
         }
-        let expected = match self.open.get(&order) {
-            None => {
-                self.note(order, format!("it was {action} by event {sequence}, but was not open"));
-                return;
-            }
-            // A client may only take shares away.
-            Some(&(before, _)) if action == "modified" => leaves.min(before),
-            Some(&(before, _)) => before - quantity,
+        if replaced == 0 {
+            return None;
+        }
+        let Some(Open { order: prior, leaves: left, .. }) = self.open.remove(&replaced) else {
+            self.note(replaced, format!("order {number} replaced it, but it was not open"));
+            return None;
         };
+        if left != leaves && ![0, number].contains(&order.conditions.first_order) {
+            let what =
+                format!("order {number} continues it with {leaves} shares, but {left} were left");
+            self.note(replaced, what);
+        }
+        Some(prior)
+    }
+
+    /// Follows an event. Returns its order, and the shares executed so far.
+    pub(super) fn follow(
+        &mut self,
+        (sequence, action): (u64, &str),
+        OrderRef(number): OrderRef,
+        [quantity, leaves]: [Quantity; 2],
+    ) -> Option<(Rc<Order>, u32)> {
+        let Some(open) = self.open.get_mut(&number) else {
+            self.note(number, format!("it was {action} by event {sequence}, but was not open"));
+            return None;
+        };
+        if action == "executed" {
+            open.executed = open.executed.saturating_add(quantity.0);
+        }
+        let (found, leaves) = (Some((Rc::clone(&open.order), open.executed)), i64::from(leaves.0));
+        let expected = match action {
+            "restated" => return found,
+            // A client may only take shares away.
+            "modified" => leaves.min(open.leaves),
+            _ => open.leaves - i64::from(quantity.0),
+        };
+        open.leaves = leaves;
         if leaves != expected {
             let what = format!(
                 "event {sequence} ({action}) leaves {leaves} shares, but {expected} follow from \
                  the events before"
             );
-            self.note(order, what);
+            self.note(number, what);
         }
         if leaves == 0 {
-            self.open.remove(&order);
-        } else {
-            self.open.entry(order).and_modify(|open| open.0 = leaves);
+            self.open.remove(&number);
         }
+        found
     }
 
     /// Notes a gap. Later events of the order follow from the wrong number of shares, so only the
     /// first gap is described.
-    fn note(&mut self, order: i64, what: String) {
+    fn note(&mut self, order: u64, what: String) {
         self.gaps += 1;
         self.broken.get_or_insert((order, what));
     }
 
-    /// Ends the day, which only orders with a last date outlive.
-    pub(super) fn finish(mut self, database: &Location) -> Result<(), ReportError> {
-        self.open.retain(|_, (_, lasts)| !*lasts);
-        if let Some((&order, (leaves, _))) = self.open.iter().min() {
-            let what = format!("{leaves} shares are left at the end of the day");
-            self.gaps += self.open.len() as u64 - 1;
-            self.note(order, what);
+    /// Ends the `day` of this `date`. The orders that it has parked stay.
+    pub(super) fn end_day(
+        &mut self,
+        day: u64,
+        date: u32,
+        database: &Location,
+    ) -> Result<(), ReportError> {
+        let lasts = |Order { row, conditions, .. }: &Order| {
+            let has_time = conditions.last_date >= date || conditions.expires != Nanos::ZERO;
+            row.day == day && (has_time || row.cross_type.0 == b'C')
+        };
+        let left = self.open.extract_if(|_, open| !lasts(&open.order));
+        let mut left: Vec<_> = left.map(|(order, open)| (order, open.leaves)).collect();
+        left.sort_unstable();
+        for (order, leaves) in left {
+            self.note(order, format!("{leaves} shares are left at the end of the day"));
         }
-        let Some((order, what)) = self.broken else { return Ok(()) };
-        let (order, gaps) = (order.cast_unsigned(), self.gaps);
+        let gaps = std::mem::take(&mut self.gaps);
+        let Some((order, what)) = self.broken.take() else { return Ok(()) };
         Err(ReportError::BrokenChain { database: database.clone(), order, what, gaps })
     }
 }

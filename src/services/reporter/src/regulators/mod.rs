@@ -1,24 +1,24 @@
 //! The export of a day for regulators: the events of all orders and trades, one JSON object a line
 //! and one file a kind, in the shape that US exchanges report to the Consolidated Audit Trail.
 //!
-//! First the chain of each order is checked, from its entry to its end. If one has a gap, no file
-//! is written.
+//! The same pass checks the chain of each order, from its entry to its end. If one has a gap, no
+//! file is written.
 
 mod chain;
-mod kinds;
+mod events;
 mod line;
+mod rows;
 
 use std::fs::{self, File};
-use std::io::{BufWriter, Write as _};
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
-use rialto_protocol::types::Date;
+use rialto_protocol::types::{Date, Nanos};
 
-use self::chain::Chains;
-use self::kinds::KINDS;
-use self::line::Line;
-use crate::answer::Value;
-use crate::question::Statement;
+use self::events::Events;
+use self::line::{KINDS, Lines};
+use crate::days::{Day, Days};
+use crate::rows::AmendmentRow;
 use crate::store::Store;
 use crate::{Location, ReportError};
 
@@ -29,19 +29,6 @@ pub struct Exported {
     pub path: PathBuf,
     /// The number of its lines.
     pub events: u64,
-}
-
-/// A trading day that has ended.
-#[derive(Clone, Copy, Debug)]
-struct Day {
-    number: i64,
-    date: i64,
-    /// Nanoseconds by which local time is ahead of UTC.
-    offset: i64,
-    /// The end of the day before, and its offset. The clocks may have changed since.
-    before: (i64, i64),
-    /// The events after the first and up to the second belong to the day.
-    events: (i64, i64),
 }
 
 /// Writes the files of a trading day into `directory`, which is created. Files of an earlier export
@@ -56,77 +43,94 @@ pub fn export_day(
     date: Date,
     directory: &Path,
 ) -> Result<Vec<Exported>, ReportError> {
+    export_day_with_archive(database, None, date, directory)
+}
+
+/// As [`export_day`]. With an `archive`, the orders and their executions come from there, and the
+/// database need not have them.
+///
+/// # Errors
+/// As [`export_day`], and errors of the archive.
+pub fn export_day_with_archive(
+    database: &Location,
+    archive: Option<&Path>,
+    date: Date,
+    directory: &Path,
+) -> Result<Vec<Exported>, ReportError> {
     let mut store = Store::open_to_read(database)?;
-    let days = days(&mut store, date)?;
+    let all = Days::read(&mut store)?;
+    let days = all.ended_on(date);
     if days.is_empty() {
         return Err(ReportError::NoDay { database: database.clone() });
     }
-    for day in &days {
-        KINDS.iter().try_for_each(|kind| store.require(&kind.sql(), (day.number, day.number)))?;
-        let mut chains = Chains::default();
-        store.ask(&chain::statement(day), &mut |row| {
-            chains.take(row);
-            Ok(())
-        })?;
-        if let Err(gap) = chains.finish(database) {
-            // Carried orders begin on the day before.
-            store.require(&chain::statement(day).text, (day.number - 1, day.number))?;
-            return Err(gap);
-        }
-    }
+    let existed = directory.exists();
     fs::create_dir_all(directory).map_err(ReportError::io("create", directory))?;
-    let mut written = Vec::new();
-    for kind in KINDS {
-        let path = directory.join(format!("{}_{}.jsonl", date.number(), kind.name));
-        let unfinished = path.with_extension("part");
-        let failed = || ReportError::io("write", &unfinished);
-        let mut file = BufWriter::new(File::create(&unfinished).map_err(failed())?);
-        let (mut events, mut line) = (0, Line::default());
-        for day in &days {
-            let statement = Statement { text: kind.sql(), parameters: parameters(day) };
-            store.ask(&statement, &mut |row| {
-                line.write(kind, day, row.values());
-                events += 1;
-                file.write_all(line.bytes()).map_err(failed())
-            })?;
+    let parts = KINDS.map(|kind| directory.join(format!("{}_{kind}.part", date.number())));
+    let files = write(&mut store, archive, (&all, &days), &parts).inspect_err(|_| {
+        for part in &parts {
+            let _may_be_missing = fs::remove_file(part);
         }
-        let file = file.into_inner().map_err(|error| failed()(error.into_error()))?;
-        file.sync_all().map_err(failed())?;
-        written.push((unfinished, Exported { path, events }));
-    }
-    // All files are complete before the first gets its name.
-    for (unfinished, Exported { path, .. }) in &written {
-        fs::rename(unfinished, path).map_err(ReportError::io("rename", unfinished))?;
-    }
-    Ok(written.into_iter().map(|(_, exported)| exported).collect())
-}
-
-/// The parameters of every statement: the number of the day, the event before its first, and its
-/// last event.
-fn parameters(day: &Day) -> Vec<Value> {
-    [day.number, day.events.0, day.events.1].map(Value::Integer).to_vec()
-}
-
-/// The days of a date that have ended. A day that began anew after a disaster has the same date.
-fn days(store: &mut Store, date: Date) -> Result<Vec<Day>, ReportError> {
-    let text =
-        "SELECT day, date, midnight, end_sequence, end_time FROM days ORDER BY day".to_owned();
-    let (mut days, mut last_event, mut before) = (Vec::new(), 0, (0, 0));
-    store.ask(&Statement { text, parameters: Vec::new() }, &mut |row| {
-        let (began, end) = (row.integer("date"), row.integer("end_sequence"));
-        let in_utc = began.try_into().ok().and_then(Date::from_number).map(Date::midnight);
-        let offset = in_utc.map_or(0, |it| it.0.cast_signed() - row.integer("midnight"));
-        if end != 0 && began == i64::from(date.number()) {
-            days.push(Day {
-                number: row.integer("day"),
-                date: began,
-                offset,
-                before,
-                events: (last_event, end),
-            });
-        }
-        (last_event, before) = (end, (row.integer("end_time"), offset));
-        Ok(())
+        let _may_have_others = (!existed).then(|| fs::remove_dir(directory));
     })?;
-    Ok(days)
+    // All files are complete before the first gets its name.
+    let name = |(part, events): (&PathBuf, u64)| {
+        let path = part.with_extension("jsonl");
+        fs::rename(part, &path).map_err(ReportError::io("rename", part))?;
+        Ok(Exported { path, events })
+    };
+    parts.iter().zip(files).map(name).collect()
+}
+
+/// Returns the number of lines of each file.
+fn write(
+    store: &mut Store,
+    archive: Option<&Path>,
+    (all, days): (&Days, &[Day]),
+    paths: &[PathBuf],
+) -> Result<Vec<u64>, ReportError> {
+    let create = |path| Ok((File::create(path).map_err(ReportError::io("write", path))?, path, 0));
+    let files = paths.iter().map(PathBuf::as_path).map(create);
+    let mut files = files.collect::<Result<Vec<_>, ReportError>>()?;
+    let mut flush = |lines: &mut Lines| {
+        for ((file, path, count), (text, more)) in files.iter_mut().zip(&mut lines.written) {
+            file.write_all(text).map_err(ReportError::io("write", path))?;
+            text.clear();
+            *count += std::mem::take(more);
+        }
+        Ok::<_, ReportError>(())
+    };
+    // Carried orders begin on the day before. If there are none, that day may be missing.
+    let (mut events, eve, mut unread) = (Events::default(), all.get(days[0].number - 1), None);
+    if eve.has_ended() && !rows::has_parked_none(store, eve)? {
+        let read = rows::read(store, archive, eve, |batch| {
+            events.take(batch, None);
+            Ok(())
+        });
+        let _its_own_gaps = events.chains.end_day(eve.number.cast_unsigned(), 1, store.location());
+        unread = read.err();
+    }
+    for &day in days {
+        let tables = "trades trade_amendments";
+        store.require(tables, day.span().days)?;
+        let mut lines = Lines::of_day(store, all, day.number)?;
+        rows::read(store, archive, day, |batch| {
+            events.take(batch, Some(&mut lines));
+            flush(&mut lines)
+        })?;
+        let ended = events.chains.end_day(day.number.cast_unsigned(), day.date, store.location());
+        ended.map_err(|gap| unread.take().unwrap_or(gap))?;
+        for row in store.rows::<AmendmentRow>(&format!("WHERE day = {} ORDER BY 1", day.number))? {
+            let (number, of) = (row.match_number.0, all.with_event(row.match_number.0));
+            let text =
+                format!("SELECT time FROM trades WHERE day = {of} AND match_number = {number}");
+            let time = store.numbers(&text)?.pop().ok_or_else(store.damaged("trades"))?;
+            lines.amended(&row, Nanos(time.cast_unsigned()));
+        }
+        flush(&mut lines)?;
+        store.require(tables, day.span().days)?;
+    }
+    let sync = |(file, path, count): (File, _, _)| {
+        file.sync_all().map(|()| count).map_err(ReportError::io("write", path))
+    };
+    files.into_iter().map(sync).collect()
 }

@@ -1,14 +1,19 @@
-//! Realised gains, computed from all movements of shares of each account and instrument.
+//! Realised gains, computed from the lots of a closed day and the movements of shares since.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use super::Reports;
-use super::lots::{Gain, Lots};
+use super::holdings::Holdings;
 use crate::ReportError;
-use crate::answer::{Columns, Record, Value};
+use crate::answer::{Columns, Value};
+use crate::batch::Batch;
+use crate::days::{Day, Days};
 use crate::question::{Filter, Span, Statement, instrument_named};
-use crate::store::See;
+use crate::store::{See, Store};
+
+/// Rows of lots in one transaction.
+const ROWS_MAX: usize = 20_000;
 
 impl Reports {
     /// The realised gains of accounts, for tax. Shares bought first are sold first. The dates of
@@ -21,7 +26,9 @@ impl Reports {
     /// # Errors
     /// Errors of the database and of `see`.
     pub fn gains(&mut self, filter: &Filter, see: See<'_>) -> Result<Columns, ReportError> {
-        let days = self.span(filter)?.map_or((0, i64::MAX), |span| span.days);
+        let days = Days::read(&mut self.database)?;
+        let span = days.span(filter).unwrap_or(Span::ALL);
+        let closed = days.closed_before(span.days.0);
         let columns = Columns::of(&[
             "account",
             "symbol",
@@ -34,39 +41,31 @@ impl Reports {
             "gain",
             "cash_decimals",
         ]);
-        let (mut lots, mut of) = (Lots::default(), (0, 0));
-        self.run_on(
-            Span { days: (0, days.1), ..Span::ALL },
-            movements(filter, days.1),
-            &mut |row| {
-                let key = (row.integer("account"), row.integer("instrument"));
-                if key != of {
-                    (lots, of) = (Lots::default(), key);
-                }
-                let gains = apply(&mut lots, row);
-                if !(days.0..=days.1).contains(&row.integer("day")) {
-                    return Ok(());
-                }
-                for gain in gains {
-                    let known =
-                        |cash: Option<i64>| cash.map_or_else(|| "unknown".into(), Value::from);
-                    let values = [
-                        key.0.into(),
-                        row.text("symbol").into(),
-                        gain.shares.into(),
-                        if gain.shares == 0 { row.text("kind").into() } else { gain.bought.into() },
-                        gain.sold.into(),
-                        row.text("currency").into(),
-                        known(gain.cost),
-                        gain.proceeds.into(),
-                        known(gain.cost.map(|cost| gain.proceeds - cost)),
-                        row.integer("cash_decimals").into(),
-                    ];
-                    see(&columns.record(&values))?;
-                }
-                Ok(())
-            },
-        )?;
+        self.database.require_orders(filter.account, (0, span.days.1))?;
+        let mut holdings = Holdings::after(self.database.location(), closed.number)?;
+        self.movements(filter, closed, span, &mut |row| {
+            let gains = holdings.apply(row)?;
+            if row.integer("day") < span.days.0 {
+                return Ok(());
+            }
+            for gain in gains {
+                let known = |cash: Option<i64>| cash.map_or_else(|| "unknown".into(), Value::from);
+                let values = [
+                    holdings.account.into(),
+                    row.text("symbol").into(),
+                    gain.shares.into(),
+                    if gain.shares == 0 { row.text("kind").into() } else { gain.bought.into() },
+                    gain.sold.into(),
+                    row.text("currency").into(),
+                    known(gain.cost),
+                    gain.proceeds.into(),
+                    known(gain.cost.map(|cost| gain.proceeds - cost)),
+                    row.integer("cash_decimals").into(),
+                ];
+                see(&columns.record(&values))?;
+            }
+            Ok(())
+        })?;
         Ok(columns)
     }
 
@@ -77,44 +76,65 @@ impl Reports {
     /// Errors of the database.
     #[doc(hidden)]
     pub fn cost_basis(&mut self, account: u32) -> Result<BTreeMap<i64, [i64; 3]>, ReportError> {
-        let (filter, mut all) =
-            (Filter { account: Some(account), ..Filter::default() }, BTreeMap::new());
-        self.run_on(Span::ALL, movements(&filter, i64::MAX), &mut |row| {
-            apply(all.entry(row.integer("instrument")).or_default(), row);
-            Ok(())
+        let closed = Days::read(&mut self.database)?.closed_before(i64::MAX);
+        self.database.require_orders(Some(account), Span::ALL.days)?;
+        let mut holdings = Holdings::after(self.database.location(), closed.number)?;
+        holdings.turn_to(account.into())?;
+        let filter = Filter { account: Some(account), ..Filter::default() };
+        self.movements(&filter, closed, Span::ALL, &mut |row| holdings.apply(row).map(drop))?;
+        Ok(holdings.totals())
+    }
+
+    /// Stores the lots of the `day` after the `closed` one. A firm that was ever omitted has none.
+    pub(crate) fn store_lots(
+        &mut self,
+        closed: Day,
+        day: Day,
+        store: &mut Store,
+    ) -> Result<(), ReportError> {
+        let omitted = store.numbers(&format!(
+            "SELECT account FROM accounts WHERE firm IN (SELECT firm FROM omitted_firms WHERE \
+             day <= {}) ORDER BY 1",
+            day.number
+        ))?;
+        let mut holdings = Holdings::after(store.location(), closed.number)?;
+        let mut batch = Batch::default();
+        self.movements(&Filter::default(), closed, day.span(), &mut |row| {
+            let account = row.integer("account");
+            if omitted.binary_search(&account).is_ok() {
+                return Ok(());
+            }
+            if account != holdings.account {
+                batch.lots.extend(holdings.rows());
+            }
+            if batch.lots.len() >= ROWS_MAX {
+                store.put(&std::mem::take(&mut batch))?;
+            }
+            holdings.apply(row).map(drop)
         })?;
-        Ok(all.into_iter().map(|(instrument, lots)| (instrument, lots.totals())).collect())
+        batch.lots.extend(holdings.rows());
+        store.put(&batch)
+    }
+
+    /// The movements after a closed day, up to the end of `span`.
+    fn movements(
+        &mut self,
+        filter: &Filter,
+        closed: Day,
+        span: Span,
+        see: See<'_>,
+    ) -> Result<(), ReportError> {
+        let (days, events) = (closed.number + 1, closed.end.0.cast_signed() + 1);
+        let span = Span { days: (days, span.days.1), events: (events, span.events.1) };
+        self.run_on(span, movements(filter, span), see).map(drop)
     }
 }
 
-/// Applies a movement, and returns the gains that it realises.
-fn apply(lots: &mut Lots, row: &Record<'_>) -> Vec<Gain> {
-    let (time, amount) = (row.integer("time"), row.integer("amount"));
-    let mut gains = Vec::new();
-    let realised = |gain| gains.push(gain);
-    match row.text("kind") {
-        "split" => lots.split(time, row.integer("balance"), realised),
-        "dividend" | "fraction" => {
-            let proceeds = row.integer("notional");
-            let ratio = ["new_shares", "old_shares"].map(|column| row.integer(column));
-            let income = Gain { bought: time, sold: time, shares: 0, cost: Some(0), proceeds };
-            gains.push(lots.sell_fraction(time, ratio, proceeds).unwrap_or(income));
-        }
-        "trade" => {
-            let (notional, fee) = (row.integer("notional"), row.integer("fee"));
-            let cash = if amount > 0 { notional + fee } else { notional - fee };
-            lots.change(time, amount, Some(cash), realised);
-        }
-        _ => lots.change(time, amount, None, realised),
-    }
-    gains
-}
-
-/// The movements of shares up to a day, sorted by account, instrument and event. The cash for a
+/// The movements of shares of some days, sorted by account, instrument and event. The cash for a
 /// fraction comes before its split, and has the ratio.
-fn movements(filter: &Filter, last_day: i64) -> Statement {
-    let mut parameters = vec![Value::Integer(last_day)];
-    let mut conditions = String::new();
+fn movements(filter: &Filter, Span { days, events }: Span) -> Statement {
+    let mut parameters = vec![Value::Integer(days.1)];
+    let mut conditions = format!(" AND m.sequence BETWEEN {} AND {}", events.0, events.1);
     if let Some(account) = filter.account {
         parameters.push(Value::Integer(account.into()));
         conditions.push_str(" AND m.account = $2");

@@ -2,9 +2,28 @@
 
 use super::Reports;
 use crate::ReportError;
-use crate::answer::{Columns, Value};
+use crate::answer::Columns;
+use crate::days::Days;
 use crate::question::{Span, Statement};
 use crate::store::See;
+
+const LINK: &str = "SELECT account, replaces, COALESCE((
+        SELECT order_number FROM orders WHERE replaces = $1 AND replaces <> 0
+    ), 0) AS successor FROM orders WHERE order_number = $1";
+const STEPS: &str = "SELECT l.order_number, l.sequence, l.time, l.action,
+        COALESCE(n.symbol, i.symbol) AS symbol, l.side, l.price, i.price_decimals, l.quantity,
+        l.leaves, l.reason, l.match_number
+    FROM report_order_life l JOIN instruments i ON i.instrument = l.instrument
+    LEFT JOIN symbols n ON n.instrument = l.instrument AND n.day = l.day
+    WHERE l.order_number = $1 ORDER BY l.sequence";
+
+/// An order of a chain, the days with its events, and its neighbours, or 0.
+struct Link {
+    number: u64,
+    span: Span,
+    replaces: u64,
+    successor: u64,
+}
 
 impl Reports {
     /// Every event of an order, of the orders it replaced, and of those that replaced it: order by
@@ -13,56 +32,35 @@ impl Reports {
     /// # Errors
     /// [`ReportError::NoOrder`], and errors of the database and of `see`.
     pub fn order(&mut self, number: u64, see: See<'_>) -> Result<Columns, ReportError> {
-        let mut first = number.cast_signed();
+        let days = Days::read(&mut self.database)?;
+        let mut order = self.link(&days, number)?;
         // A later order has a higher number, so both loops end.
-        while let Some(original) = self.next(first, "replaces", "order_number")? {
-            if original == 0 {
-                break;
+        while order.replaces != 0 {
+            order = self.link(&days, order.replaces)?;
+        }
+        loop {
+            let steps = Statement::new(STEPS, [order.number.cast_signed()]);
+            let columns = self.run_on(order.span, steps, see)?;
+            if order.successor == 0 {
+                return Ok(columns);
             }
-            first = original;
+            order = self.link(&days, order.successor)?;
         }
-        let mut columns = self.steps(first, see)?.ok_or(ReportError::NoOrder { number })?;
-        while let Some(successor) = self.next(first, "order_number", "replaces")? {
-            first = successor;
-            columns = self.steps(first, see)?.unwrap_or(columns);
-        }
-        Ok(columns)
     }
 
-    /// The value of `wanted` in the order that has `number` in `column`.
-    fn next(
-        &mut self,
-        number: i64,
-        wanted: &str,
-        column: &str,
-    ) -> Result<Option<i64>, ReportError> {
-        let text =
-            format!("SELECT {wanted} AS found FROM orders WHERE {column} = $1 AND {column} <> 0");
-        let mut found = None;
-        self.run(&Statement { text, parameters: vec![Value::Integer(number)] }, &mut |row| {
-            found = Some(row.integer("found"));
+    fn link(&mut self, days: &Days, number: u64) -> Result<Link, ReportError> {
+        let day = days.with_event(number);
+        let (span, mut found) = (Span { days: (day, days.last_word(day)), ..Span::ALL }, None);
+        self.run_on(span, Statement::new(LINK, [number.cast_signed()]), &mut |row| {
+            let columns = ["account", "replaces", "successor"];
+            found = Some(columns.map(|column| row.integer(column).cast_unsigned()));
             Ok(())
         })?;
-        Ok(found)
-    }
-
-    /// The events of a single order; `None` if there is no such order.
-    fn steps(&mut self, number: i64, see: See<'_>) -> Result<Option<Columns>, ReportError> {
-        let text = "SELECT l.order_number, l.sequence, l.time, l.action, \
-                    COALESCE(n.symbol, i.symbol) AS symbol, l.side, \
-                    l.price, i.price_decimals, l.quantity, l.leaves, l.reason, l.match_number \
-                    FROM report_order_life l JOIN instruments i ON i.instrument = l.instrument \
-                    LEFT JOIN symbols n ON n.instrument = l.instrument AND n.day = l.day \
-                    WHERE l.order_number = $1 ORDER BY l.sequence";
-        let statement =
-            Statement { text: text.to_owned(), parameters: vec![Value::Integer(number)] };
-        let day = self.days_of(Span { events: (number, number), ..Span::ALL }, 0)?.pop();
-        self.database.require(text, day.map_or((0, 0), |day| (day.days.0, day.around().1)))?;
-        let mut is_there = false;
-        let columns = self.run(&statement, &mut |row| {
-            is_there = true;
-            see(row)
-        })?;
-        Ok(is_there.then_some(columns))
+        let Some([account, replaces, successor]) = found else {
+            self.database.require_orders(None, (day, day))?;
+            return Err(ReportError::NoOrder { number });
+        };
+        self.database.require_orders(account.try_into().ok(), (day, day + 1))?;
+        Ok(Link { number, span, replaces, successor })
     }
 }

@@ -33,6 +33,35 @@ pub(crate) struct Gain {
 }
 
 impl Lots {
+    /// A JSON array with the time, the shares and the cash of each lot.
+    pub(crate) fn text(&self) -> String {
+        let lots: Vec<_> = self.open.iter().map(|lot| (lot.time, lot.shares, lot.cash)).collect();
+        serde_json::to_string(&lots).expect("numbers")
+    }
+
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let lots: Vec<(i64, i64, Option<i64>)> = serde_json::from_str(text).ok()?;
+        let lot = |(time, shares, cash)| (shares != 0).then_some(Lot { time, shares, cash });
+        Some(Self { open: lots.into_iter().map(lot).collect::<Option<_>>()? })
+    }
+
+    /// 1 for a long position, -1 for a short one, 0 for none.
+    pub(crate) fn side(&self) -> i64 {
+        self.open.front().map_or(0, |lot| lot.shares.signum())
+    }
+
+    /// Whether they have at least so many shares.
+    pub(crate) fn cover(&self, mut shares: i64) -> bool {
+        self.open.iter().any(|lot| {
+            shares -= lot.shares.abs();
+            shares <= 0
+        })
+    }
+
+    pub(crate) fn append(&mut self, newer: &mut Self) {
+        self.open.append(&mut newer.open);
+    }
+
     /// All shares, those with a known cost, and that cost.
     pub(crate) fn totals(&self) -> [i64; 3] {
         self.open.iter().fold([0; 3], |[all, priced, cost], &Lot { shares, cash, .. }| match cash {

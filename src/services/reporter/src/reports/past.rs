@@ -11,8 +11,9 @@ use rialto_protocol::types::{Nanos, Position};
 use super::Reports;
 use crate::ReportError;
 use crate::answer::{Columns, Value};
+use crate::days::Days;
 use crate::question::{Span, Statement};
-use crate::store::See;
+use crate::store::{See, Store};
 
 /// A page of an account's past.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,7 +78,7 @@ const CHAIN: &str = "WITH RECURSIVE chain AS (
         SELECT o.order_number, o.replaces, o.executed_before, o.day
         FROM chain c JOIN orders o ON o.order_number = c.replaces
         WHERE c.executed_before > 0 AND o.day BETWEEN c.day - 1 AND c.day
-     ) SELECT e.quantity, COALESCE(a.price, e.price) AS price, COALESCE((
+     ) SELECT e.order_number, e.quantity, COALESCE(a.price, e.price) AS price, COALESCE((
         SELECT b.sequence FROM trade_amendments b
         WHERE b.match_number = e.match_number AND b.day >= c.day AND b.action = 'busted'
      ), 0) AS bust
@@ -173,8 +174,9 @@ impl Reports {
     /// Errors of the database and of `see`.
     pub fn past_orders(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
         let mut page = Vec::new();
-        let span = self.span_of(past)?;
-        let own = self.run_on(span, past.statement(ORDERS, "order_number"), &mut |row| {
+        let span = self.span_of(past, true)?;
+        self.database.require_orders(Some(past.account), span.days)?;
+        let own = self.run_on(span, past.statement(ORDERS, "order_number", span), &mut |row| {
             page.push(row.values().to_vec());
             Ok(())
         })?;
@@ -192,7 +194,7 @@ impl Reports {
                     value: value + row.integer("own_value"),
                     busts,
                 },
-                _ => self.fills(last, row.integer("day"))?,
+                _ => self.fills(past.account, [last, row.integer("day"), before], span.days)?,
             };
             let busted_until = |event: i64| -> i64 {
                 fills.busts.iter().filter(|bust| bust.0 < event).map(|bust| bust.1).sum()
@@ -207,11 +209,18 @@ impl Reports {
         Ok(columns)
     }
 
-    fn fills(&mut self, order: i64, day: i64) -> Result<Fills, ReportError> {
-        let parameters = vec![Value::Integer(order), Value::Integer(day)];
-        let mut fills = Fills::default();
-        self.run(&Statement { text: CHAIN.to_owned(), parameters }, &mut |row| {
+    /// Looks at the `days` of the page, and at all earlier ones if those lack some of the shares
+    /// that were executed `before` the order.
+    fn fills(
+        &mut self,
+        account: u32,
+        [order, day, before]: [i64; 3],
+        days: (i64, i64),
+    ) -> Result<Fills, ReportError> {
+        let (mut fills, mut missing) = (Fills::default(), before);
+        self.run(&self.database.within(Statement::new(CHAIN, [order, day]), days), &mut |row| {
             let (shares, bust) = (row.integer("quantity"), row.integer("bust"));
+            missing -= if row.integer("order_number") == order { 0 } else { shares };
             if bust == 0 {
                 fills.executed += shares;
                 fills.value += shares * row.integer("price");
@@ -220,6 +229,12 @@ impl Reports {
             }
             Ok(())
         })?;
+        if missing > 0 && days.0 > 1 {
+            return self.fills(account, [order, day, before], (1, days.1));
+        } else if missing > 0 {
+            self.database.require(CHAIN, days)?;
+            self.database.require_orders(Some(account), days)?;
+        }
         Ok(fills)
     }
 
@@ -233,23 +248,26 @@ impl Reports {
     pub fn past_trades(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
         let instrument = past.instrument.map_or(0, i64::from);
         let end = integer(past.events.end.min(self.reached()?.0 + 1));
-        let numbers = integer(past.events.start)..end;
-        let first = self.first_trade(instrument, numbers, integer(past.times.start.0))?;
+        let span = self.span_of(&Past { order: None, ..past.clone() }, false)?;
+        let numbers = span.events.0..end.min(span.events.1);
+        let first =
+            self.first_trade(instrument, span.days.0, numbers, integer(past.times.start.0))?;
         let text = format!("{TRADES} LIMIT {}", past.limit);
         let parameters = [instrument, first, end].map(Value::Integer).to_vec();
         // As a condition of the query, the end would have all later trades read.
         let until = integer(past.times.end.0);
-        let span = self.span_of(&Past { order: None, ..past.clone() })?;
         self.run_on(span, Statement { text, parameters }, &mut |row| {
             if row.integer("time") < until { see(row) } else { Ok(()) }
         })
     }
 
     /// The lowest of `numbers` from which on no trade of an instrument is before `time`. No index
-    /// has the times, but they rise with the match numbers, so this is a binary search.
+    /// has the times, but they rise with the match numbers, so this is a binary search. Only the
+    /// first `day` can have such trades.
     fn first_trade(
         &mut self,
         instrument: i64,
+        day: i64,
         mut numbers: Range<i64>,
         time: i64,
     ) -> Result<i64, ReportError> {
@@ -258,9 +276,9 @@ impl Reports {
         // The first probe ends the search for a page that continues another.
         let mut probe = numbers.start;
         while !numbers.is_empty() {
-            let parameters = vec![Value::Integer(instrument), Value::Integer(probe)];
+            let next = self.database.within(Statement::new(text, [instrument, probe]), (day, day));
             let mut earlier = None;
-            self.run(&Statement { text: text.to_owned(), parameters }, &mut |row| {
+            self.run(&next, &mut |row| {
                 earlier = (row.integer("time") < time).then(|| row.integer("match_number"));
                 Ok(())
             })?;
@@ -279,15 +297,39 @@ impl Reports {
     /// # Errors
     /// Errors of the database and of `see`.
     pub fn past_executions(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
-        let span = self.span_of(past)?;
-        self.run_on(span, past.statement(EXECUTIONS, "sequence"), see)
+        let span = self.span_of(past, false)?;
+        self.database.require_orders(Some(past.account), span.days)?;
+        self.run_on(span, past.statement(EXECUTIONS, "sequence", span), see)
     }
 
-    /// The days from the first of a page on: later ones may carry its orders and bust its trades.
-    fn span_of(&mut self, past: &Past) -> Result<Span, ReportError> {
-        let events = (integer(past.events.start.max(past.order.unwrap_or(0))), i64::MAX);
-        let days = self.days_of(Span { events, ..Span::ALL }, integer(past.times.start.0))?;
-        Ok(Span { days: (days.first().map_or(0, |day| day.days.0), i64::MAX), events })
+    /// The events of a page, which bound its rows because there is no index by time. Its days go on
+    /// to the last that has carried its orders, or may have busted its trades.
+    fn span_of(&mut self, past: &Past, of_orders: bool) -> Result<Span, ReportError> {
+        let days = Days::read(&mut self.database)?;
+        let start = past.events.start.max(past.order.unwrap_or(0));
+        let first = days.with_event(start).max(days.after(|day| day.end_time < past.times.start));
+        let last = days.with_event(past.events.end.saturating_sub(1));
+        let mut last = last.min(days.after(|day| day.end_time < past.times.end)).max(first);
+        let events =
+            (integer(start).max(days.get(first).span().events.0), days.get(last).span().events.1);
+        let orders = match past.order {
+            Some(order) => {
+                last = first;
+                Some((integer(order), integer(order)))
+            }
+            None => of_orders.then_some(events),
+        };
+        // Only a server gains by the bound.
+        if let (Some((low, high)), Store::Postgres(_)) = (orders, &self.database) {
+            let carried = self.database.numbers(&format!(
+                "SELECT COALESCE(MAX(day), 0) FROM order_conditions \
+                 WHERE first_order BETWEEN {low} AND {high}"
+            ))?;
+            last = carried.into_iter().fold(last, i64::max);
+        } else if orders.is_some() {
+            last = days.after(|_| true);
+        }
+        Ok(Span { days: (first, days.last_word(last)), events })
     }
 }
 
@@ -296,16 +338,13 @@ fn integer(value: u64) -> i64 {
 }
 
 impl Past {
-    fn statement(&self, select: &str, sequence: &str) -> Statement {
+    fn statement(&self, select: &str, sequence: &str, span: Span) -> Statement {
         let Self { account, instrument, order, events, times, limit } = self;
-        let [first, end] = [events.start, events.end].map(integer);
+        let (first, end) = (span.events.0, integer(events.end).min(span.events.1));
         let [from, until] = [times.start.0, times.end.0].map(integer);
         let mut parameters = vec![i64::from(*account), first, end, from, until];
-        // The start of the day bounds the rows that are read: there is no index by time.
         let mut text = format!(
-            "{select} AND o.{sequence} >= $2 AND o.{sequence} < $3 AND o.time >= $4 AND \
-             o.time < $5 AND o.{sequence} >= COALESCE((SELECT MAX(d.start_sequence) FROM days d \
-             WHERE d.start_time < $4), 0)"
+            "{select} AND o.{sequence} >= $2 AND o.{sequence} < $3 AND o.time >= $4 AND o.time < $5"
         );
         let numbers = "order_number IN (SELECT order_number FROM order_conditions WHERE \
                        first_order = ? UNION SELECT CAST(? AS BIGINT))";

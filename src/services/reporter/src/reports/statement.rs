@@ -3,6 +3,7 @@
 use super::Reports;
 use crate::ReportError;
 use crate::answer::{Columns, Value};
+use crate::days::Days;
 use crate::question::{Filter, Span, Statement};
 use crate::store::See;
 
@@ -45,7 +46,9 @@ impl Reports {
         filter: &Filter,
         see: See<'_>,
     ) -> Result<Columns, ReportError> {
-        let span @ Span { days, events } = self.span(filter)?.unwrap_or(Span::ALL);
+        let span @ Span { days, events } =
+            Days::read(&mut self.database)?.span(filter).unwrap_or(Span::ALL);
+        self.database.require_orders(Some(account), days)?;
         let mut parameters = [account.into(), days.0, days.1].map(Value::Integer).to_vec();
         let text = "SELECT b.day, b.currency, b.instrument, COALESCE(d.date, 0) AS date, \
                     COALESCE(d.start_time, 0) AS start_time, COALESCE(d.end_time, 0) AS \
@@ -57,10 +60,10 @@ impl Reports {
                     LEFT JOIN currencies c ON c.currency = b.currency \
                     LEFT JOIN instruments i ON i.instrument = b.instrument \
                     LEFT JOIN symbols n ON n.instrument = b.instrument AND n.day = b.day \
-                    WHERE b.account = $1 AND b.day BETWEEN $2 AND $3 \
+                    WHERE b.account = $1 AND b.{days} \
                     ORDER BY b.day, b.currency DESC, b.instrument";
         let (mut lines, mut reached) = (Vec::new(), 0);
-        let statement = Statement { text: text.to_owned(), parameters: parameters.clone() };
+        let statement = Statement::new(text.replace("{days}", &span.has_day()), [account.into()]);
         self.run(&statement, &mut |row| {
             reached = row.integer("reached");
             lines.push(Line {

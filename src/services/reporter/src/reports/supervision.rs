@@ -6,8 +6,12 @@ use rialto_protocol::types::Date;
 use super::Reports;
 use crate::ReportError;
 use crate::answer::{Columns, Value};
-use crate::question::{Filter, Statement, instrument_named};
-use crate::store::See;
+use crate::batch::Batch;
+use crate::cell::Row as _;
+use crate::days::{Day, Days};
+use crate::question::{Filter, Span, Statement, instrument_named};
+use crate::rows::LastPriceRow;
+use crate::store::{See, Store};
 
 /// A report of market supervision. Its column `alert` is 1 in rows that reach a threshold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,12 +80,19 @@ impl Reports {
         {
             return Err(ReportError::NoSuchFilter { option });
         }
-        let from =
-            if filter.from.or(filter.to).is_none() { self.last_date()? } else { filter.from };
-        let span = self.span(&Filter { from, to: filter.to, ..Filter::default() })?;
-        let (days, events) = span.map(|span| (span.days, span.events)).unwrap_or_default();
-        let (rows, columns, usual) = report.terms();
+        let all = Days::read(&mut self.database)?;
+        let last = Filter { from: Date::from_number(all.last().date), ..Filter::default() };
+        let Span { days, events } = all.span(filter).or(all.span(&last)).unwrap_or(Span::NONE);
+        if report == Supervision::OrderRatios {
+            // The reconciliation counts the orders that have no rows.
+            let counted = self.database.numbers("SELECT day FROM reconciliations ORDER BY 1")?;
+            for day in (days.0..=days.1).filter(|day| counted.binary_search(day).is_err()) {
+                self.database.require_orders(filter.account, (day, day))?;
+            }
+        }
+        let ((rows, columns, usual), closed) = (report.terms(), all.closed_before(days.0));
         let trades = include_str!("../../schema/supervision/trades.sql");
+        let trades = trades.replace("{last_price}", &last_price(closed));
         let text = format!(
             "WITH {trades} \
              SELECT r.date, n.symbol, f.code AS firm, r.account, {columns}, alert, price_decimals \
@@ -98,15 +109,34 @@ impl Reports {
         let mut parameters = numbers.map(Value::Integer).to_vec();
         parameters.push(Value::Text(filter.symbol.clone().unwrap_or_default()));
         self.database.require(&text, days)?;
-        self.run(&Statement { text, parameters }, see)
+        let span = Span { days: (closed.number + 1, days.1), events };
+        self.run_within(span, Statement { text, parameters }, see)
     }
 
-    fn last_date(&mut self) -> Result<Option<Date>, ReportError> {
-        let (text, mut date) = ("SELECT date FROM days ORDER BY day DESC LIMIT 1".to_owned(), None);
-        self.run(&Statement { text, parameters: Vec::new() }, &mut |row| {
-            date = row.integer("date").try_into().ok().and_then(Date::from_number);
+    /// Stores the last prices of the `day` after the `closed` one.
+    pub(crate) fn store_last_prices(
+        &mut self,
+        closed: Day,
+        day: Day,
+        store: &mut Store,
+    ) -> Result<(), ReportError> {
+        let (Day { number, end: (end, _), .. }, price) = (day, last_price(closed));
+        let text = format!(
+            "SELECT {number} AS day, instrument, COALESCE(({price}), 0) AS price \
+             FROM (SELECT instrument, {end} AS first FROM instruments) g"
+        );
+        let mut batch = Batch::default();
+        self.run_on(day.span(), Statement::new(text, []), &mut |row| {
+            batch.last_prices.extend(LastPriceRow::get(row.values()).filter(|it| it.price != 0));
             Ok(())
         })?;
-        Ok(date)
+        store.put(&batch)
     }
+}
+
+/// A subquery that reads only the days after a closed one.
+fn last_price(closed: Day) -> String {
+    include_str!("../../schema/supervision/last_price.sql")
+        .replace("{closed_day}", &closed.number.to_string())
+        .replace("{closed_event}", &closed.end.0.to_string())
 }

@@ -1,13 +1,17 @@
 //! The database: a SQLite file or a PostgreSQL server. Both have the same tables and answer the
 //! same statements.
 
+mod coverage;
 mod postgres;
 mod sqlite;
 
+use std::collections::BTreeMap;
+
 use self::postgres::Postgres;
 use self::sqlite::Sqlite;
-use crate::answer::{Columns, Record};
+use crate::answer::{Columns, Record, Value};
 use crate::batch::Batch;
+use crate::cell::Row;
 use crate::question::Statement;
 use crate::rows::PositionRow;
 use crate::{Location, ReportError};
@@ -98,22 +102,77 @@ impl Store {
         }
     }
 
-    /// Fails if a table that the query `text` reads has lost one of these days.
-    pub(crate) fn require(&mut self, text: &str, days: (i64, i64)) -> Result<(), ReportError> {
+    /// Writes rows that belong to no position in the log.
+    pub(crate) fn put(&mut self, batch: &Batch) -> Result<(), ReportError> {
         match self {
-            Self::Sqlite(_) => Ok(()),
-            Self::Postgres(database) => database.require(text, days),
+            Self::Sqlite(database) => database.put(batch),
+            Self::Postgres(database) => database.put(batch),
         }
+    }
+
+    pub(crate) fn location(&self) -> &Location {
+        match self {
+            Self::Sqlite(database) => &database.location,
+            Self::Postgres(database) => database.location(),
+        }
+    }
+
+    pub(crate) fn damaged(&self, table: &'static str) -> impl Fn() -> ReportError + use<> {
+        let database = self.location().clone();
+        move || ReportError::Changed(database.clone(), table)
+    }
+
+    pub(crate) fn execute(&mut self, statement: &Statement) -> Result<(), ReportError> {
+        self.ask(statement, &mut |_| Ok(())).map(drop)
+    }
+
+    /// All integers of an answer, row after row.
+    pub(crate) fn numbers(&mut self, text: &str) -> Result<Vec<i64>, ReportError> {
+        let mut numbers = Vec::new();
+        self.ask(&Statement::new(text, []), &mut |row| {
+            let number = |it: &Value| if let Value::Integer(it) = it { Some(*it) } else { None };
+            numbers.extend(row.values().iter().filter_map(number));
+            Ok(())
+        })?;
+        Ok(numbers)
+    }
+
+    /// Rows of a table. `which` ends the statement.
+    pub(crate) fn rows<R: Row>(&mut self, which: &str) -> Result<Vec<R>, ReportError> {
+        let (mut rows, damaged) = (Vec::new(), self.damaged(R::TABLE));
+        self.ask(&select::<R>(which), &mut |row| {
+            rows.push(R::get(row.values()).ok_or_else(&damaged)?);
+            Ok(())
+        })?;
+        Ok(rows)
     }
 
     /// The same statement, for one that needs only rows of these days.
     pub(crate) fn within(&self, statement: Statement, days: (i64, i64)) -> Statement {
         match self {
             Self::Sqlite(_) => statement,
-            Self::Postgres(_) => {
-                Statement { text: postgres::within(&statement.text, days), ..statement }
-            }
+            Self::Postgres(_) => Statement {
+                text: postgres::within(&statement.text, days, &BTreeMap::new()),
+                ..statement
+            },
         }
+    }
+
+    /// As [`Store::within`], with the views that the database has instead of this program's.
+    pub(crate) fn within_stored(
+        &mut self,
+        statement: Statement,
+        days: (i64, i64),
+    ) -> Result<Statement, ReportError> {
+        let Self::Postgres(server) = self else { return Ok(statement) };
+        let text = "SELECT viewname::text, RTRIM(definition, ';') AS query FROM pg_views WHERE \
+                    schemaname = current_schema()";
+        let mut stored = BTreeMap::new();
+        server.ask(&Statement::new(text, []), &mut |row| {
+            stored.insert(row.text("viewname").to_owned(), row.text("query").to_owned());
+            Ok(())
+        })?;
+        Ok(Statement { text: postgres::within(&statement.text, days, &stored), ..statement })
     }
 
     /// Executes a statement, and passes each row of the result to `see`.
@@ -127,6 +186,10 @@ impl Store {
             Self::Postgres(database) => database.ask(statement, see),
         }
     }
+}
+
+pub(crate) fn select<R: Row>(which: &str) -> Statement {
+    Statement::new(format!("SELECT {} FROM {} {which}", R::COLUMNS.join(", "), R::TABLE), [])
 }
 
 /// Computes the candle of a busted or corrected trade again from all trades of its minute, because

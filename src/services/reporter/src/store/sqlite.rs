@@ -18,7 +18,7 @@ use crate::{Location, ReportError, question};
 #[derive(Debug)]
 pub(crate) struct Sqlite {
     connection: Connection,
-    location: Location,
+    pub(super) location: Location,
     /// Whether all indexes are known to exist.
     is_indexed: bool,
 }
@@ -146,6 +146,14 @@ impl Sqlite {
         transaction.commit().map_err(&failed)
     }
 
+    pub(super) fn put(&mut self, batch: &Batch) -> Result<(), ReportError> {
+        let failed = ReportError::sqlite(&self.location);
+        let change = TransactionBehavior::Immediate;
+        let transaction = self.connection.transaction_with_behavior(change).map_err(&failed)?;
+        batch.write(&mut Writer(&transaction)).map_err(&failed)?;
+        transaction.commit().map_err(&failed)
+    }
+
     pub(super) fn index(&mut self) -> Result<(), ReportError> {
         if self.is_indexed {
             return Ok(());
@@ -186,16 +194,19 @@ impl Sqlite {
             bound.map_err(&failed)?;
         }
         let mut rows = statement.raw_query();
-        let mut values = Vec::new();
+        let mut values = vec![Value::Integer(0); columns.count()];
         while let Some(row) = rows.next().map_err(&failed)? {
-            values.clear();
-            for index in 0..columns.count() {
-                values.push(match row.get_ref(index).map_err(&failed)? {
-                    ValueRef::Integer(value) => Value::Integer(value),
-                    ValueRef::Text(text) => Value::Text(String::from_utf8_lossy(text).into_owned()),
+            for (index, value) in values.iter_mut().enumerate() {
+                let text = match row.get_ref(index).map_err(&failed)? {
+                    ValueRef::Integer(number) => {
+                        *value = Value::Integer(number);
+                        continue;
+                    }
+                    ValueRef::Text(text) => String::from_utf8_lossy(text),
                     // Tables have no other values, and views make none.
-                    _ => Value::Text(String::new()),
-                });
+                    _ => "".into(),
+                };
+                value.set_text(&text);
             }
             see(&columns.record(&values))?;
         }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rialto::types::event::LogEvent;
-use rialto_reporter::{Location, Reports};
+use rialto_reporter::{Keeper, Location, Reports};
 use rialto_site::history::{Exchange, Facts, Fill, Order, candles, live, same_rows};
 use rialto_site::{Random, prints};
 use serde_json::{Value as Json, json};
@@ -32,6 +32,7 @@ fn every_report_agrees(database: &Location) {
     // A new reporter resumes in each session and in each night.
     let store = |exchange: &mut Exchange| {
         catch_up(&scratch, database);
+        Keeper::open(database).unwrap().close_days().unwrap();
         // After a rename in the night, a position has the symbol of its last day.
         let is_open = exchange.facts().day < exchange.facts().sessions.len();
         let [found, right] = [balances(database), exchange.balances()].map(|all| {
@@ -77,7 +78,7 @@ fn every_report_agrees(database: &Location) {
                 assert!(done.days == facts.day as u64 && done.rows > 2_000 && done.balances > 20);
             }
             // These report nothing of the past.
-            "run" | "status" | "people" | "bench" | "help" => {}
+            "run" | "load" | "status" | "people" | "bench" | "help" => {}
             _ => panic!("compare `rialto report {command}` with the history here"),
         }
     }

@@ -18,6 +18,7 @@ mod old_days;
 mod past;
 mod people;
 mod process;
+mod pruned;
 mod reconciling;
 mod regulators;
 mod released;

@@ -78,6 +78,7 @@ fn a_database_has_its_indexes_once_it_has_caught_up() {
     ];
     let (scratch, mut exchange) = open_day(0);
     let file = scratch.file();
+    let all = [&NAMES[..1], &["balances_of_day", "candles_of_day"], &NAMES[1..]].concat();
     let in_file = || -> Vec<String> {
         let Location::File(path) = &file else { panic!("a file") };
         let connection = rusqlite::Connection::open(path).unwrap();
@@ -86,7 +87,7 @@ fn a_database_has_its_indexes_once_it_has_caught_up() {
         statement.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap).collect()
     };
     catch_up(&scratch, &file);
-    assert_eq!(in_file(), NAMES);
+    assert_eq!(in_file(), all);
     // A reporter that was killed while it made them.
     let Location::File(path) = &file else { panic!("a file") };
     rusqlite::Connection::open(path)
@@ -94,7 +95,7 @@ fn a_database_has_its_indexes_once_it_has_caught_up() {
         .execute_batch("DROP INDEX orders_of_account")
         .unwrap();
     catch_up(&scratch, &file);
-    assert_eq!(in_file(), NAMES);
+    assert_eq!(in_file(), all);
 
     let server = Server::start();
     let database = server.database("indexes");
@@ -131,12 +132,13 @@ const BY_DAY: [&str; 10] = [
     "transfers",
 ];
 
-/// Removes what version 6 has for listing rules, and version 7.
+/// Removes what version 6 has for listing rules, and the later versions.
 const WITHOUT_LISTING_RULES: &str = "ALTER TABLE instruments DROP COLUMN round_lot; \
     ALTER TABLE instruments DROP COLUMN tick_table; ALTER TABLE instruments DROP COLUMN is_test; \
     DROP TABLE tick_steps; DROP TABLE day_prices; DROP TABLE isins; DROP TABLE leis; \
     DROP VIEW report_orders; DROP VIEW report_order_life; DROP TABLE order_conditions; \
-    DROP INDEX IF EXISTS audit_trail_signatures";
+    DROP TABLE coverage; DROP TABLE omitted_firms; DROP TABLE omitted_orders; DROP TABLE lots; \
+    DROP TABLE last_prices; DROP INDEX balances_of_day; DROP INDEX IF EXISTS audit_trail_signatures";
 
 #[test]
 fn a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_version() {
@@ -161,7 +163,7 @@ fn a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_vers
     client.batch_execute(WITHOUT_LISTING_RULES).unwrap();
     client.batch_execute(restore).unwrap();
     let refused = Reports::open(&database).unwrap_err().to_string();
-    assert!(refused.contains("rialto report run brings it to version 7"), "{refused}");
+    assert!(refused.contains("rialto report run brings it to version 8"), "{refused}");
 
     exchange.end_day();
     eventful_day(&mut exchange, 5_000);
@@ -193,7 +195,7 @@ fn a_database_of_the_first_version_is_brought_to_this_one() {
         .unwrap();
     drop(connection);
     let refused = Reports::open(&database).unwrap_err().to_string();
-    assert!(refused.contains("rialto report run brings it to version 7"), "{refused}");
+    assert!(refused.contains("rialto report run brings it to version 8"), "{refused}");
     exchange.transfer(1, "USD", 1);
     catch_up(&scratch, &database);
     assert_eq!(ask(&database, Question::Trades, &Filter::default()), trades);

@@ -17,7 +17,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A server, and the connection to it, if there is one.
 pub(super) struct Connection {
     config: Config,
-    location: Location,
+    pub(super) location: Location,
     client: Option<Client>,
     /// Whether the server refuses every change.
     is_read_only: bool,

@@ -16,8 +16,8 @@ const SORTED: &str = "SET LOCAL maintenance_work_mem = '16MB'";
 pub(super) type Relations = BTreeMap<String, i64>;
 
 pub(super) fn relations(transaction: &mut Transaction<'_>) -> Result<Relations, postgres::Error> {
-    let sql = "SELECT relname::text, pg_relation_size(oid) FROM pg_class WHERE relkind IN ('r', \
-               'i', 'I') AND relnamespace = current_schema()::regnamespace";
+    let sql = "SELECT relname::text, COALESCE(pg_relation_size(oid), 0) FROM pg_class WHERE \
+               relkind IN ('r', 'i', 'I') AND relnamespace = current_schema()::regnamespace";
     let rows = transaction.query(sql, &[])?;
     Ok(rows.iter().map(|row| (row.get(0), row.get(1))).collect())
 }

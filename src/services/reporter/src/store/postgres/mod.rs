@@ -17,7 +17,7 @@ use postgres::types::{ToSql, Type};
 use postgres::{Config, Transaction};
 
 use self::connection::Connection;
-pub(super) use self::days::within;
+pub(super) use self::days::{dropped, within};
 use super::{MEND_CANDLE, SET_VERSION, See, check_current, is_due, known_version};
 use crate::answer::{Columns, Value};
 use crate::batch::Batch;
@@ -118,6 +118,9 @@ impl Postgres {
         from: Option<&PositionRow>,
         to: &PositionRow,
     ) -> Result<(), ReportError> {
+        if let Some(coverage) = &batch.coverage {
+            self.partitioned = coverage.closed_day.cast_unsigned();
+        }
         self.partition(from, to)?;
         if !batch.amendments.is_empty() && self.indexed < self.partitioned {
             // Each searches its trade, and those of the same minute.
@@ -168,6 +171,16 @@ impl Postgres {
             self.analyze(tables_by_day().map(|table| format!("{table}_day_{day}")).collect());
         }
         Ok(())
+    }
+
+    pub(super) fn put(&mut self, batch: &Batch) -> Result<(), ReportError> {
+        self.first.transact(|transaction, location| {
+            copy::copy(transaction, batch, |_| true).map_err(ReportError::postgres(location))
+        })
+    }
+
+    pub(super) const fn location(&self) -> &Location {
+        &self.first.location
     }
 
     /// Makes the partitions of the days up to that of `to`.

@@ -1,0 +1,112 @@
+//! The trading days of a database. A day is a session, so a date may have several. The events
+//! between two days belong to the later one.
+
+use rialto_protocol::types::Date;
+
+use crate::ReportError;
+use crate::question::{Filter, Span};
+use crate::rows::{CoverageRow, DayRow};
+use crate::store::Store;
+
+/// A day that has begun.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Day {
+    pub(crate) number: i64,
+    /// YYYYMMDD.
+    pub(crate) date: u32,
+    /// The last event and the last command before the day.
+    pub(crate) before: (u64, u64),
+    /// Its own last ones; zero while it is open.
+    pub(crate) end: (u64, u64),
+}
+
+impl Day {
+    pub(crate) const fn has_ended(&self) -> bool {
+        self.end.0 != 0
+    }
+
+    pub(crate) const fn span(&self) -> Span {
+        let last = if self.has_ended() { self.end.0.cast_signed() } else { i64::MAX };
+        Span { days: (self.number, self.number), events: (self.before.0.cast_signed() + 1, last) }
+    }
+}
+
+/// All days, also those whose rows were removed.
+#[derive(Debug)]
+pub(crate) struct Days {
+    rows: Vec<DayRow>,
+    /// Earlier days have no rows.
+    pub(crate) first: i64,
+    /// Up to this day, lots and last prices are stored.
+    pub(crate) closed: i64,
+}
+
+impl Days {
+    pub(crate) fn read(store: &mut Store) -> Result<Self, ReportError> {
+        let CoverageRow { first_day: first, closed_day: closed, .. } =
+            store.rows("")?.pop().unwrap_or_default();
+        Ok(Self { rows: store.rows("ORDER BY day")?, first, closed })
+    }
+
+    pub(crate) fn row(&self, number: i64) -> Option<&DayRow> {
+        let place = self.rows.binary_search_by_key(&number, |row| row.day.cast_signed());
+        place.ok().map(|place| &self.rows[place])
+    }
+
+    /// A day that has not begun has no date and no end.
+    pub(crate) fn get(&self, number: i64) -> Day {
+        let end = |day| self.row(day).map_or((0, 0), |row| (row.end_sequence, row.end_command));
+        let date = self.row(number).map_or(0, |row| row.date);
+        Day { number, date, before: end(number - 1), end: end(number) }
+    }
+
+    pub(crate) fn all(&self) -> impl DoubleEndedIterator<Item = Day> {
+        self.rows.iter().map(|row| self.get(row.day.cast_signed()))
+    }
+
+    pub(crate) fn last(&self) -> Day {
+        self.all().next_back().unwrap_or_default()
+    }
+
+    pub(crate) fn ended_on(&self, date: Date) -> Vec<Day> {
+        self.all().filter(|day| day.has_ended() && day.date == date.number()).collect()
+    }
+
+    /// The first day that is open, or of which `is_past` is false.
+    pub(crate) fn after(&self, is_past: impl Fn(&DayRow) -> bool) -> i64 {
+        let past = self.rows.partition_point(|row| row.end_sequence != 0 && is_past(row));
+        self.rows[..past].last().map_or(1, |row| row.day.cast_signed() + 1)
+    }
+
+    pub(crate) fn with_event(&self, event: u64) -> i64 {
+        self.after(|row| row.end_sequence < event)
+    }
+
+    /// The last day that can change the answers about this one. A trade can be busted during its
+    /// date, and an order is canceled or carried by the next day.
+    pub(crate) fn last_word(&self, number: i64) -> i64 {
+        let date = self.get(number).date;
+        self.after(|row| row.date <= date).max(number.saturating_add(1))
+    }
+
+    /// The last closed day before `number`, or day 0.
+    pub(crate) fn closed_before(&self, number: i64) -> Day {
+        self.get(self.closed.min(number - 1).max(0))
+    }
+
+    /// The days on the dates of a filter; `None` if it has no dates.
+    pub(crate) fn span(&self, filter: &Filter) -> Option<Span> {
+        filter.from.or(filter.to)?;
+        let dates = filter.from.map_or(0, Date::number)..=filter.to.map_or(u32::MAX, Date::number);
+        let days = self.all().filter(|day| dates.contains(&day.date)).map(|day| day.span());
+        Some(days.reduce(Span::up_to).unwrap_or(Span::NONE))
+    }
+
+    /// The single days of a span. The present one has all later events.
+    pub(crate) fn split(&self, span: Span) -> Vec<Span> {
+        let present = self.get(self.after(|_| true)).span().up_to(Span::ALL);
+        let all = self.all().filter(Day::has_ended).map(|day| day.span()).chain([present]);
+        let within = all.filter(|day| (span.days.0..=span.days.1).contains(&day.days.0));
+        within.map(|day| Span { days: (day.days.0, day.days.1.min(span.days.1)), ..day }).collect()
+    }
+}

@@ -1,0 +1,93 @@
+//! The closing file of an archived day: the rows with which a database can begin after it. The next
+//! day's start restates everything else.
+//!
+//! It is compressed by zstd, with a checksum. Each line is a JSON array: a table's name and a row.
+
+use std::fs::{self, File};
+use std::io::{self, BufRead as _, BufReader, BufWriter, Write};
+use std::path::Path;
+
+use rialto_event_store::manifest::CLOSING;
+use serde_json::Value as Json;
+
+use crate::ReportError;
+use crate::answer::Value;
+use crate::batch::Batch;
+use crate::cell::Row;
+use crate::rows::{CoverageRow, DayRow, LastPriceRow, LotsRow, OmittedFirmRow, SymbolRow};
+use crate::store::{Store, select};
+
+/// Whether no day after `{day}` needs a row of `lots`.
+pub(super) const IS_SPENT: &str = "day < {day} AND (
+    SELECT lots.day <= l.taken_day OR lots.day < l.day AND lots.newest = '[]' FROM lots l
+    WHERE l.account = lots.account AND l.instrument = lots.instrument AND l.day <= {day}
+    ORDER BY l.day DESC LIMIT 1)";
+/// Former symbols still find their instruments.
+const IS_LAST_USE: &str = "(instrument, day) IN (
+    SELECT instrument, MAX(day) FROM symbols WHERE day <= {day} GROUP BY instrument, symbol)";
+
+pub(super) fn write(store: &mut Store, day: i64, path: &Path) -> Result<(), ReportError> {
+    let unfinished = path.with_extension("part");
+    let failed = || ReportError::io("write", &unfinished);
+    let file = File::create(&unfinished).and_then(|file| zstd::Encoder::new(file, 1));
+    let mut out = BufWriter::new(file.map_err(failed())?);
+    out.get_mut().include_checksum(true).map_err(failed())?;
+    let rows = |which: &str| {
+        format!("WHERE day <= {day} AND {which} ORDER BY 1, 2, 3")
+            .replace("{day}", &day.to_string())
+    };
+    for (table, statement) in [
+        (DayRow::TABLE, select::<DayRow>(&rows("TRUE"))),
+        (SymbolRow::TABLE, select::<SymbolRow>(&rows(IS_LAST_USE))),
+        (OmittedFirmRow::TABLE, select::<OmittedFirmRow>(&rows("TRUE"))),
+        (LastPriceRow::TABLE, select::<LastPriceRow>(&rows("day = {day}"))),
+        (LotsRow::TABLE, select::<LotsRow>(&rows(&format!("NOT ({IS_SPENT})")))),
+    ] {
+        store.ask(&statement, &mut |row| {
+            let cells = row.values().iter().map(|value| match value {
+                Value::Integer(number) => Json::from(*number),
+                Value::Text(text) => text.as_str().into(),
+            });
+            let line: Json = [table.into()].into_iter().chain(cells).collect();
+            writeln!(out, "{line}").map_err(failed())
+        })?;
+    }
+    let finish = || out.into_inner()?.finish()?.sync_all();
+    finish().and_then(|()| fs::rename(&unfinished, path)).map_err(failed())
+}
+
+/// The rows of the file in the directory of a day.
+pub(crate) fn read(day: &Path) -> Result<Batch, ReportError> {
+    let path = day.join(CLOSING);
+    let read = || {
+        let mut batch = Batch::default();
+        for line in BufReader::new(zstd::Decoder::new(File::open(&path)?)?).lines() {
+            let cells: Vec<Json> = serde_json::from_str(&line?)?;
+            add(&mut batch, &cells).ok_or_else(|| io::Error::other("a row is unknown"))?;
+        }
+        let last = batch.days.keys().next_back().ok_or(io::ErrorKind::UnexpectedEof)?;
+        let closed_day = last.cast_signed();
+        batch.coverage =
+            Some(CoverageRow { id: 1, first_day: closed_day.saturating_add(1), closed_day });
+        Ok(batch)
+    };
+    read().map_err(ReportError::io("read", &path))
+}
+
+fn add(batch: &mut Batch, cells: &[Json]) -> Option<()> {
+    let (table, cells) = cells.split_first()?;
+    let value = |cell: &Json| cell.as_i64().map(Value::from).or(cell.as_str().map(Value::from));
+    let values = &cells.iter().map(value).collect::<Option<Vec<_>>>()?;
+    match table.as_str()? {
+        DayRow::TABLE => batch.days.extend([DayRow::get(values)?].map(|row| (row.day, row))),
+        SymbolRow::TABLE => {
+            let row = SymbolRow::get(values)?;
+            batch.symbols.insert((row.instrument, row.day), row);
+        }
+        OmittedFirmRow::TABLE => batch.omitted_firms.push(Row::get(values)?),
+        LastPriceRow::TABLE => batch.last_prices.push(Row::get(values)?),
+        LotsRow::TABLE => batch.lots.push(Row::get(values)?),
+        _ => return None,
+    }
+    Some(())
+}

@@ -1,0 +1,116 @@
+//! Closes days, and removes old ones.
+//!
+//! A day is closed once a later date has begun, so that none of its trades can be busted. Its open
+//! lots and last prices are then stored, and no report of a later day reads it again.
+
+pub(crate) mod closing;
+mod prune;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use rialto_event_store::manifest::{CLOSING, MANIFEST, verify_copy};
+
+use crate::days::{Day, Days};
+use crate::question::Statement;
+use crate::store::Store;
+use crate::{Location, ReportError, Reports};
+
+/// Looks after the days of a database, beside its reporter.
+#[derive(Debug)]
+pub struct Keeper {
+    store: Store,
+}
+
+impl Keeper {
+    /// # Errors
+    /// Errors of the database.
+    pub fn open(database: &Location) -> Result<Self, ReportError> {
+        Ok(Self { store: Store::open(database)? })
+    }
+
+    /// Closes the days before the last date.
+    ///
+    /// # Errors
+    /// Errors of the database. The next call goes on.
+    pub fn close_days(&mut self) -> Result<(), ReportError> {
+        let days = Days::read(&mut self.store)?;
+        let is_due = |day: &Day| day.number > days.closed && day.date < days.last().date;
+        let mut due = days.all().filter(is_due).peekable();
+        if due.peek().is_none() {
+            return Ok(());
+        }
+        let mut reports = Reports::open(self.store.location())?;
+        due.try_for_each(|day| {
+            let before = days.get(day.number - 1);
+            reports.store_lots(before, day, &mut self.store)?;
+            reports.store_last_prices(before, day, &mut self.store)?;
+            let text = "UPDATE coverage SET closed_day = $1 WHERE closed_day < $1";
+            self.store.execute(&Statement::new(text, [day.number]))
+        })
+    }
+
+    /// Writes the closing file of each closed day that `archive` has without one into `outbox`, and
+    /// removes those that have arrived. Returns whether all have.
+    ///
+    /// # Errors
+    /// Errors of the database and of the operating system.
+    pub fn hand_over(&mut self, archive: &Path, outbox: &Path) -> Result<bool, ReportError> {
+        let days = Days::read(&mut self.store)?;
+        let mut have_arrived = true;
+        for number in days.first..=days.closed {
+            let [day, file] = [archive, outbox].map(|folder| path_of(&days, number, folder));
+            if day.join(CLOSING).exists() {
+                let _may_be_gone = fs::remove_file(file);
+            } else if day.join(MANIFEST).exists() {
+                have_arrived = false;
+                if !file.exists() {
+                    closing::write(&mut self.store, number, &file)?;
+                }
+            } else {
+                have_arrived &= number < days.closed;
+            }
+        }
+        Ok(have_arrived)
+    }
+
+    /// Removes the days before the last `dates` dates that have ended, oldest first. Each must have
+    /// a sound copy in the directory `copies`, and not be after `last`. Returns whether none is left.
+    ///
+    /// # Errors
+    /// [`ReportError::NoCopy`], and errors of the database. The next call goes on.
+    pub fn prune(&mut self, dates: usize, copies: &Path, last: u64) -> Result<bool, ReportError> {
+        let days = Days::read(&mut self.store)?;
+        prune::finish(&mut self.store, days.get(days.first - 1))?;
+        let mut kept: Vec<_> = days.all().filter(Day::has_ended).map(|day| day.date).collect();
+        kept.dedup();
+        let oldest = kept.len().checked_sub(dates).and_then(|at| kept.get(at)).map_or(0, |it| *it);
+        for day in days.all().filter(|day| day.number >= days.first && day.date < oldest) {
+            if day.number > days.closed || day.number.cast_unsigned() > last {
+                return Ok(false);
+            }
+            let path = path_of(&days, day.number, copies);
+            // A day that was moved away before it was closed has no closing file.
+            let is_closed = |number| closing::read(&path_of(&days, number, copies)).is_ok();
+            let verified = if (day.number..=days.closed).any(is_closed) {
+                verify_copy(&path, |name| name.ends_with(".frames.zst"))
+            } else {
+                Err(format!("it has no sound {CLOSING}"))
+            };
+            let what = match verified {
+                Ok(copy) if (copy.events.last_sequence, copy.commands.last_sequence) == day.end => {
+                    prune::remove(&mut self.store, day)?;
+                    continue;
+                }
+                Ok(_) => "it is of another history".to_owned(),
+                Err(what) => what,
+            };
+            return Err(ReportError::NoCopy { path, what });
+        }
+        Ok(true)
+    }
+}
+
+fn path_of(days: &Days, number: i64, folder: &Path) -> PathBuf {
+    folder.join(days.row(number).map(|row| row.session.text()).unwrap_or_default())
+}

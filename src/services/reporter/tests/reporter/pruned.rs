@@ -1,0 +1,301 @@
+//! A database with few days or firms answers as a whole one does, or names what to load.
+
+use std::fs;
+use std::path::PathBuf;
+
+use rialto::types::{Date, Nanos};
+use rialto_archive::Cut;
+use rialto_event_store::manifest::{CLOSING, sessions};
+use rialto_reporter::{
+    Filter, Keeper, Load, Location, Past, Question, Record, ReportError, Reporter, Reports,
+    Supervision, due_days, export_day_with_archive, reconcile_due,
+};
+use rialto_site::history::live;
+use rialto_site::{Random, must_say};
+use serde_json::Value as Json;
+
+use crate::process::{address, program};
+use crate::reconciling::execute;
+use crate::scratch::{must_end, new_exchange};
+use crate::server::Server;
+use crate::{Scratch, See, ask, catch_up, reconciled, said};
+
+const QUESTIONS: [Question; 11] = {
+    use Question::*;
+    [
+        Orders,
+        Executions,
+        Trades,
+        Rejects,
+        Positions,
+        Cash,
+        Fees,
+        Counterparties,
+        BestExecution,
+        Candles,
+        Audit,
+    ]
+};
+
+type Answer = Result<Vec<Json>, ReportError>;
+
+/// A history with its archive, and a whole database in which no day is closed.
+struct History {
+    scratch: Scratch,
+    days: Vec<(Date, PathBuf)>,
+    dates: Vec<Date>,
+}
+
+impl History {
+    fn of(scratch: Scratch) -> Self {
+        rialto_archive::eod::archive(&scratch.logs(), &scratch.archives(), Cut::USUAL, |_| ())
+            .unwrap();
+        catch_up(&scratch, &scratch.file());
+        let days = sessions(&scratch.archives()).unwrap();
+        let mut dates: Vec<_> = days.iter().map(|day| day.0).collect();
+        dates.dedup();
+        Self { scratch, days, dates }
+    }
+
+    fn lived_in() -> Self {
+        let (scratch, mut exchange) = new_exchange();
+        live(&mut exchange, Random::seed(), |_| ());
+        exchange.end_day();
+        Self::of(scratch)
+    }
+
+    /// Closes the days of a database, and puts their files into the archive.
+    fn close(&self, database: &Location) -> Keeper {
+        let (mut keeper, archive) = (Keeper::open(database).unwrap(), self.scratch.archives());
+        keeper.close_days().unwrap();
+        assert!(!keeper.hand_over(&archive, &self.scratch.join("")).unwrap());
+        for (_, file) in sessions(&self.scratch.join("")).unwrap() {
+            fs::copy(&file, archive.join(file.file_name().unwrap()).join(CLOSING)).unwrap();
+        }
+        assert!(keeper.hand_over(&archive, &self.scratch.join("")).unwrap());
+        keeper
+    }
+
+    /// Every report of a date.
+    fn answers(
+        &self,
+        database: &Location,
+        date: Date,
+        account: Option<u32>,
+    ) -> Vec<(String, Answer)> {
+        let (mut reports, mut all) = (Reports::open(database).unwrap(), Vec::new());
+        let mut note = |name: String, run: &mut dyn FnMut(See<'_>) -> Result<_, ReportError>| {
+            let mut rows = Vec::new();
+            let done = run(&mut |row: &Record<'_>| {
+                rows.push(row.json());
+                Ok(())
+            });
+            all.push((name, done.map(|_| rows)));
+        };
+        let filter = &Filter { from: Some(date), to: Some(date), account, ..Filter::default() };
+        for question in &QUESTIONS[..if account.is_some() { 9 } else { 11 }] {
+            note(format!("{question:?}"), &mut |see| reports.ask(*question, filter, see));
+        }
+        for (report, name) in Supervision::ALL {
+            note((*name).into(), &mut |see| reports.supervise(*report, filter, None, see));
+        }
+        note("tax".into(), &mut |see| reports.gains(filter, see));
+        let trades = ask(&self.scratch.file(), Question::Executions, filter);
+        if let Some((first, last)) = trades.first().zip(trades.last()) {
+            let number = |row: &Json, column: &str| row[column].as_u64().unwrap();
+            let account = number(last, "account").try_into().unwrap();
+            let (events, times) =
+                (number(first, "sequence")..number(last, "sequence") + 1, Nanos::ZERO..Nanos::MAX);
+            let past =
+                Past { account, instrument: Some(1), order: None, events, times, limit: 999 };
+            note("statement".into(), &mut |see| reports.statement(account, filter, see));
+            note("past executions".into(), &mut |see| reports.past_executions(&past, see));
+            note("past trades".into(), &mut |see| reports.past_trades(&past, see));
+            note("life of orders".into(), &mut |see| reports.past_orders(&past, see));
+            note("life".into(), &mut |see| reports.order(number(last, "order_number"), see));
+        }
+        let archive = self.scratch.archives();
+        let archive =
+            Some(archive.as_path()).filter(|_| address(database) != address(&self.scratch.file()));
+        let files = export_day_with_archive(database, archive, date, &self.scratch.join("out"));
+        let texts = files
+            .map(|all| all.iter().map(|it| fs::read_to_string(&it.path).unwrap().into()).collect());
+        all.push(("regulators".into(), texts));
+        all
+    }
+
+    /// Compares each answer with the whole database's. Returns the names of those that were refused.
+    fn refused(&self, database: &Location, date: Date, account: Option<u32>) -> Vec<String> {
+        let [right, found] =
+            [&self.scratch.file(), database].map(|it| self.answers(it, date, account));
+        let mut refused = Vec::new();
+        for ((name, right), (_, found)) in right.into_iter().zip(found) {
+            match found {
+                Err(ReportError::DayRemoved { .. }) => refused.push(name),
+                found => assert_eq!(found.unwrap(), right.unwrap(), "{name} of {date}"),
+            }
+        }
+        refused
+    }
+
+    fn load(&self, from: Date, database: &Location) {
+        let archive = &self.scratch.archives();
+        Load { archive, logs: None, from: Some(from), to: None, firms: None }
+            .fill(database)
+            .unwrap();
+    }
+
+    /// Prunes a database, and loads every so many dates again.
+    fn prune_and_load(&self, every: usize, new: impl Fn(&str) -> Location) {
+        let (pruned, whole) = (new("pruned"), self.scratch.file());
+        catch_up(&self.scratch, &pruned);
+        assert!(self.close(&pruned).prune(2, &self.scratch.archives(), u64::MAX).unwrap());
+        let last = self.dates[self.dates.len() - 1];
+        // The life of an order may begin on any earlier day.
+        let has_all = |database, date| {
+            self.refused(&database, date, None).iter().all(|it| it.starts_with("life"))
+        };
+        assert!(has_all(pruned.clone(), last));
+        for dates in self.dates.chunks(every) {
+            let loaded = new(&format!("from{}", dates[0].number()));
+            self.load(dates[0], &loaded);
+            for &date in dates {
+                let is_gone = date < self.dates[self.dates.len() - 2];
+                assert_eq!(self.refused(&pruned, date, None).len() >= 17, is_gone, "{date}");
+                assert!(has_all(loaded.clone(), date), "{date}");
+            }
+            for database in [&pruned, &loaded] {
+                let now = ask(&whole, Question::Positions, &Filter::default());
+                assert_eq!(ask(database, Question::Positions, &Filter::default()), now);
+                for row in now {
+                    let account = row["account"].as_u64().unwrap().try_into().unwrap();
+                    let [found, right] = [database, &whole].map(|it| {
+                        let mut basis = Reports::open(it).unwrap().cost_basis(account).unwrap();
+                        basis.retain(|_, totals| totals[0] != 0);
+                        basis
+                    });
+                    assert_eq!(found, right);
+                }
+            }
+        }
+        assert!(reconciled(&self.scratch, &pruned).days >= 2);
+    }
+}
+
+#[test]
+fn a_pruned_file_with_loaded_days_answers_as_a_whole_one() {
+    let history = History::lived_in();
+    history.prune_and_load(1, |name| Location::File(history.scratch.join(name)));
+}
+
+#[test]
+fn a_pruned_server_with_loaded_days_answers_as_a_whole_file() {
+    let server = Server::start();
+    History::lived_in().prune_and_load(3, |name| server.database(name));
+}
+
+#[test]
+fn other_firms_keep_their_trades_and_supervision_and_the_error_loads_their_orders() {
+    let history = History::lived_in();
+    let (scratch, database) = (&history.scratch, &Location::File(history.scratch.join("few")));
+    let mut reporter = Reporter::open(&scratch.logs(), database).unwrap();
+    reporter.choose_firms(&["ALFA".into()]).unwrap();
+    while !reporter.step().unwrap().is_current() {}
+    assert!(history.refused(database, history.dates[0], None).contains(&"order-ratios".into()));
+    for day in due_days(database).unwrap() {
+        reconcile_due(&scratch.logs(), database, &day, Nanos(1), &mut |row| panic!("{row:?}"))
+            .unwrap();
+    }
+    history.close(database);
+    for &date in &history.dates {
+        assert_eq!(history.refused(database, date, Some(1)), [""; 0]);
+        for refused in [None, Some(2)].map(|account| history.refused(database, date, account)) {
+            let has = |name: &str| !refused.contains(&name.into());
+            assert!(
+                ["Trades", "Cash", "order-ratios", "closes", "regulators"].into_iter().all(has)
+            );
+            assert!(!has("Orders") && !has("tax"), "{refused:?}");
+        }
+    }
+    let file = rusqlite::Connection::open(address(database)).unwrap();
+    for table in ["orders", "order_identifiers", "executions", "lots"] {
+        let sql = format!("SELECT COUNT(*) FROM {table} WHERE account = 2");
+        assert_eq!(file.query_row(&sql, [], |row| row.get(0)), Ok(0), "{table}");
+    }
+
+    let tax =
+        |database| said(program().args(["tax", "--account=2", "--database", &address(database)]));
+    let (new, whole, error) =
+        (Location::File(scratch.join("NEW")), scratch.file(), tax(database).1);
+    let remedy = error.split_once("rialto report ").unwrap().1.replace("ARCHIVE", "archives");
+    let load =
+        |words: &str| said(program().args(words.split_whitespace()).current_dir(scratch.join("")));
+    must_end(&load(&remedy), 0, "is loaded");
+    assert_eq!(tax(&new), tax(&whole));
+    must_end(&load(&remedy), 1, "name a new database");
+    must_end(&load("load --archive archives --firm NONE --database A"), 1, "no firm has the code");
+    must_end(
+        &load("load --archive archives --from 2099-01-01 --database B"),
+        1,
+        "lacks these dates",
+    );
+    fs::remove_dir_all(&history.days[1].1).unwrap();
+    must_end(&load("load --archive archives --database C"), 1, "lacks the day after");
+}
+
+#[test]
+fn a_day_stays_without_a_sound_copy_and_an_interrupted_removal_ends_beside_a_reader() {
+    let history = History::lived_in();
+    let (database, copies) =
+        (&Location::File(history.scratch.join("own")), history.scratch.archives());
+    catch_up(&history.scratch, database);
+    let mut keeper = history.close(database);
+    let mut files = fs::read_dir(&history.days[0].1).unwrap().map(|file| file.unwrap().path());
+    let log = files.find(|path| path.to_str().unwrap().ends_with(".frames.zst")).unwrap();
+    fs::write(&log, "other bytes").unwrap();
+    must_say(&keeper.prune(2, &copies, u64::MAX).unwrap_err().to_string(), &["SHA-256"]);
+    let [reader, other] = [(); 2].map(|()| rusqlite::Connection::open(address(database)).unwrap());
+    let orders = |file: &rusqlite::Connection| -> i64 {
+        file.query_row("SELECT COUNT(*) FROM orders WHERE day = 1", [], |row| row.get(0)).unwrap()
+    };
+    execute(database, "UPDATE coverage SET first_day = 2; DELETE FROM trades WHERE day = 1");
+    assert!(history.refused(database, history.dates[0], None).contains(&"Trades".into()));
+    reader.execute_batch("BEGIN").unwrap();
+    let before = orders(&reader);
+    assert!(keeper.prune(2, &copies, u64::MAX).unwrap() && before > 0);
+    assert_eq!([orders(&reader), orders(&other)], [before, 0]);
+}
+
+#[test]
+fn no_database_begins_with_a_damaged_closing_file() {
+    let history = History::lived_in();
+    history.close(&history.scratch.file());
+    let (file, database) =
+        (history.days[0].1.join(CLOSING), Location::File(history.scratch.join("new")));
+    let bytes = fs::read(&file).unwrap();
+    let begins = |bytes: &[u8]| {
+        fs::write(&file, bytes).unwrap();
+        Load::begin_late(&history.scratch.archives(), &database)
+    };
+    let mut changed = bytes.clone();
+    changed[bytes.len() / 2] ^= 0x55;
+    let other = fs::read(history.days[1].1.join(CLOSING)).unwrap();
+    for wrong in [&[], &bytes[..bytes.len() - 1], &changed, &other] {
+        must_say(&begins(wrong).unwrap_err().to_string(), &[CLOSING]);
+    }
+    assert!(begins(&bytes).unwrap());
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn over_a_year_a_pruned_database_with_loaded_days_answers_as_a_whole_one() {
+        let scratch = Scratch::new();
+        fs::create_dir(scratch.logs()).unwrap();
+        rialto_engine::tests::days::write_year(51, true, &scratch.logs());
+        let history = History::of(scratch);
+        assert!(history.dates.len() > 200);
+        history.prune_and_load(60, |name| Location::File(history.scratch.join(name)));
+    }
+}
