@@ -162,8 +162,9 @@ impl History {
         };
         match tokio::task::spawn_blocking(query).await {
             Ok(Ok(result)) => result.ok_or_else(|| unavailable(OTHER_HISTORY)),
-            Ok(Err(ReportError::DayRemoved { date, .. })) => {
-                Err(unavailable(&format!("the history of {date} was removed; ask for later days")))
+            Ok(Err(ReportError::DayRemoved { last, .. })) => {
+                let message = format!("the history of {last} was removed; ask for later days");
+                Err(ApiError::new(StatusCode::NOT_FOUND, "HISTORY_REMOVED", message))
             }
             Ok(Err(error)) => {
                 tracing::error!("history query failed: {error}");
@@ -291,15 +292,14 @@ pub(crate) async fn order<T: Send + 'static>(
 
 /// Tells the ledger which orders the carried ones have replaced before this server's first day.
 pub(crate) async fn trace_carried_orders(market: &Market, history: &History) {
-    let mut untraced: Vec<_> = market.read().ledger.untraced().collect();
-    // The oldest last, because their days may have been removed from the database.
-    untraced.sort_by_key(|(_, order)| std::cmp::Reverse(*order));
+    let untraced: Vec<_> = market.read().ledger.untraced().collect();
     let replaces = |row: &Record<'_>| OrderRef(row.integer("replaces").cast_unsigned());
     for (account, carried) in untraced {
         let mut pause = CATCH_UP.1;
         let predecessor = loop {
             match order(market, Some(history), account, carried.0, replaces).await {
                 Ok(predecessor) => break predecessor.unwrap_or_default(),
+                Err(error) if error.status == StatusCode::NOT_FOUND => break OrderRef::default(),
                 Err(_) => sleep(pause).await,
             }
             pause = TRACE_PAUSE_MAX.min(2 * pause);
