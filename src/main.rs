@@ -114,9 +114,12 @@ fn main() -> ExitCode {
     // pipe. Lines that do not fit into its queue, which every start initialises, are dropped.
     let queue = tracing_appender::non_blocking::NonBlockingBuilder::default();
     let (log, _flush_at_exit) = queue.buffered_lines_limit(16_384).finish(stderr());
-    // A simulation has faults on purpose, and its nodes would log each.
-    let is_sim = matches!(arguments.command, Command::Sim(_));
-    let levels = if is_sim { "info,rialto::agent::log_clock=off,rialto::node=off" } else { "info" };
+    let levels = match arguments.command {
+        // A simulation has faults on purpose, and its nodes would log each.
+        Command::Sim(_) => "info,rialto::agent::log_clock=off,rialto::node=off",
+        Command::Run(_) => cli::run::log_levels(),
+        _ => "info",
+    };
     if let Err(error) = arguments.log.start_with(levels, log) {
         fail("rialto", error);
         return ExitCode::FAILURE;

@@ -7,12 +7,15 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rialto_admin::CliError;
+use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_config::{Config, locate};
+use rialto_control_plane::init::typed_name;
+use rialto_control_plane::supervisor::is_watched;
 use rialto_control_plane::{files, signals};
 use rialto_node::{Bench, Node, NodeError, Start};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
-use rialto_runtime::logging::pass_on;
+use rialto_runtime::logging::{pass_on, tell};
 use rialto_runtime::sys::memory;
 use rialto_runtime::sys::process::{die_with, ignore_hang_ups, leave_no_files};
 
@@ -33,7 +36,8 @@ use super::log::start_shadow;
     If the log already has a market, that market stays and the node's log lists how --market \
     differs, so a service can always use the same command line.\n\
     SIGINT and SIGTERM stop the node in order. SIGHUP reloads certificates, access lists and FIX \
-    sessions. The node logs to standard error; RUST_LOG=debug adds detail.")]
+    sessions. The node logs to standard error, on a terminal only warnings; RUST_LOG=info or debug \
+    adds detail.")]
 pub struct Args {
     /// The node's configuration [default: `RIALTO_CONFIG`, else /etc/rialto/node.toml].
     #[arg(long, value_name = "FILE")]
@@ -64,6 +68,13 @@ fn ports(text: &str) -> Result<RangeInclusive<u16>, String> {
     let ports =
         text.split_once('-').and_then(|(from, to)| Some((from.parse().ok()?, to.parse().ok()?)));
     ports.map(|(from, to)| from..=to).ok_or_else(|| "two ports, as in 64000-64999".to_owned())
+}
+
+/// The lines of the log without `RUST_LOG`. A person also learns why a start takes long.
+#[doc(hidden)]
+#[must_use]
+pub fn log_levels() -> &'static str {
+    if is_watched() { "warn,rialto::node::progress=info,rialto::node::locks=info" } else { "info" }
 }
 
 /// Runs the node until it is told to stop.
@@ -130,6 +141,9 @@ pub(super) fn run_to_end(
         if let Some(beginning) = beginning {
             beginning.hand_over()?;
         }
+        if let Some(venue) = config.venue().filter(|_| is_watched() && again.0 == "run") {
+            tell("rialto", summary(venue, again.1));
+        }
         // The reader of standard output may have gone; the node serves all the same.
         let _ = writeln!(io::stdout(), "ready");
     }
@@ -143,8 +157,33 @@ pub(super) fn run_to_end(
         {
             Err(begin_anew(again, books_out.as_deref()).into())
         }
+        Ok(()) if is_watched() && again.0 == "run" => {
+            tell("rialto", "stopped in order; the same command continues");
+            Ok(())
+        }
         ended => Ok(ended?),
     }
+}
+
+/// The addresses of a venue, and what to type next.
+fn summary(venue: &Venue, file: &Path) -> String {
+    let mut lines = vec![
+        "this host runs until Ctrl-C".to_owned(),
+        format!("  OUCH  {}", venue.public(Endpoint::OrderEntry)),
+        format!("  feed  {}", venue.listen(Endpoint::Feed)),
+    ];
+    lines.extend(
+        venue.runs(Program::Fix).then(|| format!("  FIX   {}", venue.public(Endpoint::Fix))),
+    );
+    let scheme = if venue.api.tls.is_some() { "https" } else { "http" };
+    let page = || format!("  page  {scheme}://{}/", venue.public(Endpoint::Api));
+    lines.extend(venue.runs(Program::Api).then(page));
+    lines.push(format!(
+        "Next, in another terminal: {} top --config {}",
+        typed_name(),
+        file.display()
+    ));
+    lines.join("\n")
 }
 
 /// Replaces this process by a new one of the same program, started as any start but the first. The

@@ -30,9 +30,10 @@ fn the_example_trades_twice_on_one_day() {
         return assert_eq!(broker::main(), ExitCode::SUCCESS);
     }
     let commands = blocks("sh").concat().replace("\\\n", " ");
-    let [build, node, example, sell] = commands.lines().collect::<Vec<_>>().try_into().unwrap();
-    assert_eq!(build, "cargo build --release");
-    let secret = example.strip_suffix(" cargo run --release --example broker").unwrap();
+    let [build, init, node, example, sell] =
+        commands.lines().collect::<Vec<_>>().try_into().unwrap();
+    assert_eq!(build, "cargo build --release --workspace");
+    let secret = example.strip_suffix(" cargo run --no-default-features --example broker").unwrap();
     let example = format!(
         "env {secret} {AS_EXAMPLE}=1 '{}' --exact tutorial::the_example_trades_twice_on_one_day \
          --nocapture --quiet",
@@ -41,6 +42,7 @@ fn the_example_trades_twice_on_one_day() {
     let shown = blocks("text").into_iter().find(|block| block.starts_with("logged in")).unwrap();
 
     let checkout = Checkout::new();
+    checkout.start("init", init).finish();
     let node = checkout.start("node", node);
     node.wait_for("ready");
     for _ in 0..2 {

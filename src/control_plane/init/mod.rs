@@ -19,7 +19,7 @@ use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
 use self::place::write_new;
-pub use self::place::{Place, Plan, named, network_of, private_directory};
+pub use self::place::{Place, Plan, named, network_of, private_directory, typed_name};
 use crate::membership::token;
 
 /// The usual names of the first staff, separated by commas.

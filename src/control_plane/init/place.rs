@@ -202,9 +202,24 @@ impl Place {
     pub fn next_commands(&self) -> String {
         match self.directory {
             None => self.start_command(),
-            Some(_) => format!("export {CONFIG_VARIABLE}={}\nrialto run", self.config().display()),
+            Some(_) => format!(
+                "export {CONFIG_VARIABLE}={}\n{} run",
+                self.config().display(),
+                typed_name()
+            ),
         }
     }
+}
+
+/// The word that runs this installation's `rialto` in the user's shell: its path, unless it is on
+/// the `PATH`.
+#[must_use]
+pub fn typed_name() -> String {
+    let own = std::env::current_exe().unwrap_or_default().with_file_name("rialto");
+    let folders = std::env::var_os("PATH").unwrap_or_default();
+    let found =
+        std::env::split_paths(&folders).find_map(|it| it.join("rialto").canonicalize().ok());
+    if found.as_ref() == Some(&own) { "rialto".to_owned() } else { own.display().to_string() }
 }
 
 impl Plan {

@@ -25,6 +25,12 @@ use self::process::Signs;
 pub use self::process::{Companion, CompanionCounters, StartCompanion, WatchCounters};
 use self::venue::{Starter, line};
 
+/// Whether a person reads the log at a terminal, and has not asked for more than warnings.
+#[must_use]
+pub fn is_watched() -> bool {
+    io::IsTerminal::is_terminal(&io::stderr()) && std::env::var_os("RUST_LOG").is_none()
+}
+
 /// The gauge of the companions that run without Landlock.
 pub const UNCONFINED: &str = "unconfined_companions";
 

@@ -280,8 +280,12 @@ pub(super) fn child(subcommand: &str) -> Command {
 }
 
 pub(super) fn spawn(command: &mut Command) -> io::Result<Child> {
-    // Its output goes to the node's log.
-    let out = io::stderr().as_fd().try_clone_to_owned()?;
+    // Its output, the line `ready`, goes to the node's log.
+    let mut out = Stdio::from(io::stderr().as_fd().try_clone_to_owned()?);
+    if super::is_watched() {
+        command.env("RUST_LOG", "warn");
+        out = Stdio::null();
+    }
     // In its own process group, so that an interrupt from the keyboard reaches only the node.
     command.stdin(Stdio::null()).stdout(out).process_group(0).spawn()
 }

@@ -140,9 +140,9 @@ fn tell(args: &Args, config: &Config) {
     println!("  API       {api}://{}/", venue.public(Endpoint::Api));
     println!("  secrets   {data}/{SECRETS_FILE} for the brokers, {data}/staff for the staff");
     println!(
-        "\nHand the secrets to their owners, and then remove these files: the log cannot show"
+        "\nClients log in with these secrets. The venue cannot show them again. In production,"
     );
-    println!("them again, and the venue does not need them.");
+    println!("hand them to their owners, and then remove the files.");
     println!("{}", durability(config));
     if let Some(advice) = sizing::jumbo_frames(config) {
         println!("{advice}");
