@@ -7,15 +7,19 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpStream};
 use std::path::PathBuf;
 use std::process::Command;
+use std::time::Duration;
 use std::{fs, io};
 
 use rialto_client::SessionClient;
 use rialto_config::venue::{Endpoint, Program};
 use rialto_config::{CONFIG_VARIABLE, Config};
 use rialto_event_store::Reader;
+use rialto_protocol::types::command::{CommandHeader, DayStart};
 use rialto_protocol::types::event::LogEvent;
-use rialto_protocol::types::{OwnPort, SessionId};
+use rialto_protocol::types::{Date, Nanos, OwnPort, SessionId};
+use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::CounterReader;
+use zerocopy::{FromZeros as _, IntoBytes as _};
 
 use crate::http::printed_key;
 use crate::plan::{ADD_CARD, CARDS_ENTRY};
@@ -390,6 +394,24 @@ impl Venue {
             command.args(["--port", "OPER01", "--secrets"]).arg(self.secrets());
         }
         run(&mut command).must_succeed();
+    }
+
+    /// Starts the day of a date that has not come yet, which `rialto market` would refuse.
+    pub fn start_date(&self, date: Date) -> io::Result<()> {
+        let mut operator =
+            self.log_in(self.address(self.leader(), Endpoint::Admin), "OPER01", 0)?;
+        let start = DayStart {
+            header: CommandHeader::internal::<DayStart>(Nanos::ZERO),
+            request: date.number().into(),
+            midnight: Date::of(real_time()).midnight(),
+            date: date.number(),
+            session: date.session(1),
+            ..DayStart::new_zeroed()
+        };
+        operator.send(start.as_bytes()).map_err(io::Error::other)?;
+        // The start of a day ends the sessions of the last one.
+        eventually("the day starts", || operator.receive(Duration::from_millis(10)).is_err());
+        Ok(())
     }
 
     /// Ends the trading day, and starts the next one.

@@ -1,5 +1,6 @@
 //! `rialto backup`: copies everything that a venue cannot rebuild, on any host, while it trades.
 
+mod days;
 mod logs;
 pub(crate) mod manifest;
 
@@ -17,7 +18,7 @@ use rialto_config::{Config, locate};
 use rialto_control_plane::ControlPlane;
 use rialto_control_plane::market::current_file;
 use rialto_control_plane::registry::{Expect, Table, Write};
-use rialto_event_store::manifest::{Part, Sealed, Summary, manifests};
+use rialto_event_store::manifest::{CLOSING, Part, Sealed, Summary, manifests};
 use rialto_event_store::{Control, Identity, LogRange, Reader, check_space};
 use rialto_node::{LAST_BACKUP, has_begun};
 use rialto_protocol::types::Nanos;
@@ -50,6 +51,10 @@ pub(crate) struct Args {
     /// The file of the keys; by default DIR.keys.
     #[arg(long, value_name = "FILE")]
     keys: Option<PathBuf>,
+    /// Copy each archived day only once, into this directory, and link it from there. It should be
+    /// on the file system of the backup.
+    #[arg(long, value_name = "DIR", conflicts_with = "verify")]
+    days: Option<PathBuf>,
     /// Check an existing backup against its checksums, and with --keys that file too.
     #[arg(long)]
     verify: bool,
@@ -85,7 +90,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     }
     let existed = make_empty(&args.backup)?;
     let made = || {
-        let manifest = fill(&args.backup, (&config, &file), sha256(&keys))?;
+        let manifest = fill((&args.backup, args.days.as_deref()), (&config, &file), sha256(&keys))?;
         if keys_of(&config)? != keys {
             return Err("the keys were changed during the backup: repeat the command".into());
         }
@@ -176,7 +181,7 @@ struct Filling<'a> {
 }
 
 fn fill(
-    backup: &Path,
+    (backup, shared): (&Path, Option<&Path>),
     (config, file): (&Config, &Path),
     keys_sha256: String,
 ) -> Result<Manifest, Failure> {
@@ -195,10 +200,16 @@ fn fill(
     }
     // After the logs, so that it has every day that was retired from them.
     let days = config.archive().map(days_of).transpose()?.unwrap_or_default();
-    for (day, _) in days.iter().filter(|day| day.1.commands.last_sequence <= image.last_sequence) {
+    for (day, summary) in
+        days.iter().filter(|day| day.1.commands.last_sequence <= image.last_sequence)
+    {
         let name = Path::new(name::ARCHIVE).join(day.file_name().unwrap_or_default());
-        filling.add_folder(&name, day, &|_| true)?;
+        match shared {
+            Some(shared) => filling.add_shared(&name, (day, summary), shared)?,
+            None => filling.add_folder(&name, day, &|_| true)?,
+        }
     }
+    filling.sync_shared(name::ARCHIVE)?;
     let lacks = |part: fn(&Summary) -> &Part, retained| {
         let parts = days.iter().map(|day| part(&day.1));
         has_gap(parts.map(|part| (part.first_sequence, part.last_sequence)), retained)
@@ -288,6 +299,10 @@ fn has_gap(parts: impl Iterator<Item = (u64, u64)>, retained: &LogRange) -> bool
 fn lacks_history(config: &Config, archive: &Path) -> bool {
     let first = |log: PathBuf| Reader::open(&log).map_or(1, |log| log.beginning().next_sequence);
     let days = days_of(archive).unwrap_or_default();
+    let has_copies = config.venue().is_some_and(|venue| venue.kept_days.is_some());
+    if has_copies && days.iter().any(|day| day.0.join(CLOSING).exists()) {
+        return false;
+    }
     let archived = |part: fn(&Summary) -> (u64, u64)| -> u64 {
         days.iter().map(|day| part(&day.1)).map(|(from, to)| (to + 1).saturating_sub(from)).sum()
     };

@@ -2,6 +2,7 @@
 //! days by the calendar; everywhere it archives those that have ended.
 
 mod archiver;
+mod keeper;
 mod step;
 
 use std::collections::BTreeMap;
@@ -48,6 +49,10 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let mut events = plane.events::<Market>(&[Table::CALENDAR]);
     events.poll()?;
     let archiver = Archiver::start(&config.logs().directory, &venue.archive)?;
+    if venue.kept_days.is_some() || venue.closings().is_some() {
+        let venue = venue.clone();
+        thread::Builder::new().name("keeper".to_owned()).spawn(move || keeper::work(&venue))?;
+    }
     let (mut status, mut logged, mut not_before) = (None, String::new(), Instant::now());
     loop {
         // Schedules run by log time, so the system's clock could end a day before its close.

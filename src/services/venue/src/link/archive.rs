@@ -15,7 +15,7 @@ use rialto_config::venue::Program;
 use rialto_control_plane::files::write_private;
 use rialto_control_plane::membership::hosts::Hosts;
 use rialto_control_plane::programs::ARCHIVE;
-use rialto_event_store::manifest::{MANIFEST, Sealed, Summary, manifests};
+use rialto_event_store::manifest::{CLOSING, MANIFEST, Sealed, Summary, manifests};
 use rialto_event_store::{Cursor, Identity, Place, Reader};
 use rialto_protocol::types::Position;
 use rialto_runtime::log::{info, warn};
@@ -209,6 +209,16 @@ async fn fetch(link: &Link, host: u32, day: &Name) -> io::Result<Fetched> {
         // Half of the free space stays, because the logs may be on the same disk.
         download(link, host, (day, name), free_bytes(&staged)? / 2, &mut file).await?;
         block_in_place(|| file.sync_all())?;
+    }
+    if link.venue.closings().is_some() {
+        let (path, name) = (staged.join(CLOSING), Name(CLOSING.to_owned()));
+        let mut file = File::create_new(&path)?;
+        match download(link, host, (day, name), free_bytes(&staged)? / 2, &mut file).await {
+            Ok(()) => block_in_place(|| file.sync_all())?,
+            // The newest date has none yet, and this host's reporter will write it.
+            Err(error) if error.to_string().contains("(os error 2)") => fs::remove_file(path)?,
+            Err(error) => return Err(error),
+        }
     }
     block_in_place(|| {
         let mut file = File::create_new(staged.join(MANIFEST))?;

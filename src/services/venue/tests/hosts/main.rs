@@ -9,6 +9,7 @@ mod init;
 mod joining;
 mod link;
 mod namespaces;
+mod old_days;
 mod one_machine;
 mod released;
 mod reload;

@@ -1,0 +1,107 @@
+//! The directory of `--days`, which gets each archived day once. A backup has hard links to its
+//! files, so it is whole by itself.
+
+use std::fs::{self, File};
+use std::os::unix::fs::{MetadataExt as _, lchown};
+use std::path::Path;
+
+use rialto_event_store::manifest::{CLOSING, MANIFEST, Summary};
+use rialto_runtime::sys::file::{create_directory, sync_directory};
+
+use super::Filling;
+use super::manifest::{Sum, copy, open, write_new};
+use crate::Failure;
+
+/// Copies the files of `day` that `days` lacks.
+fn store(day: &Path, summary: &Summary, days: &Path, stored: &Path) -> Result<(), Failure> {
+    let lacks = |name: &&str| !stored.join(name).exists() && day.join(name).exists();
+    let is_new = lacks(&MANIFEST);
+    if !is_new && !lacks(&CLOSING) {
+        return Ok(());
+    }
+    // Two levels down, no reader takes what a killed backup has left for a day.
+    let staging = tempfile::Builder::new().prefix(".copying").tempdir_in(days)?;
+    let (staged, owner) = (staging.path().join("day"), day.metadata()?);
+    // The venue must read the copies. Only root can give a file away, and only root needs to.
+    let give = |path: &Path| drop(lchown(path, Some(owner.uid()), Some(owner.gid())));
+    let files = summary.files.iter().map(|file| (file.name.as_str(), Some(&file.sha256)));
+    let files = files.chain([(MANIFEST, None)]).filter(|_| is_new);
+    for (name, sha256) in files.chain(Some(CLOSING).filter(lacks).map(|name| (name, None))) {
+        let from = plain(day, name)?;
+        let sum = write_new(&staged.join(name), open(&from)?)?;
+        if sha256.is_some_and(|sha256| *sha256 != sum.sha256) {
+            return Err(format!("{} is damaged: replace it by a sound copy", from.display()).into());
+        }
+        give(&staged.join(name));
+    }
+    give(&staged);
+    if is_new {
+        fs::rename(staged, stored)?;
+    } else {
+        fs::rename(staged.join(CLOSING), stored.join(CLOSING))?;
+    }
+    Ok(sync_directory(stored).and_then(|()| sync_directory(days))?)
+}
+
+/// A companion writes the archive, and must not get other files of the host into a backup.
+fn plain(day: &Path, name: &str) -> Result<std::path::PathBuf, Failure> {
+    let path = day.join(name);
+    if name.contains('/') || path.is_symlink() {
+        return Err(format!("{} is no file of its day", path.display()).into());
+    }
+    Ok(path)
+}
+
+impl Filling<'_> {
+    /// Adds a day of the archive as `name`. The files that `days` has already are not read.
+    pub(super) fn add_shared(
+        &mut self,
+        name: &Path,
+        (day, summary): (&Path, &Summary),
+        days: &Path,
+    ) -> Result<(), Failure> {
+        let stored = days.join(day.file_name().unwrap_or_default());
+        let mut add = || {
+            create_directory(days)?;
+            let is_ours = |it: &Summary| it.events.hash_after == summary.events.hash_after;
+            if stored.exists() && !is_ours(&Summary::read(&stored)?) {
+                return Err("it is of another history: name a new directory with --days".into());
+            }
+            store(day, summary, days, &stored)?;
+            let folder = self.backup.join(name);
+            fs::create_dir_all(&folder)?;
+            let listed = Summary::read(&stored)?.files.into_iter();
+            let mut files: Vec<_> =
+                listed.map(|it| (it.name, Sum { bytes: it.bytes, sha256: it.sha256 })).collect();
+            for file in [MANIFEST, CLOSING].into_iter().filter(|file| stored.join(file).exists()) {
+                files.push((
+                    file.to_owned(),
+                    copy(File::open(stored.join(file))?, std::io::sink())?,
+                ));
+            }
+            for (file, sum) in files {
+                let path = plain(&stored, &file)?;
+                if !path.metadata().is_ok_and(|it| it.len() == sum.bytes) {
+                    return Err(
+                        format!("{file} is damaged: move this copy away, and repeat").into()
+                    );
+                }
+                match fs::hard_link(&path, folder.join(&file)) {
+                    Ok(()) => drop(self.files.insert(name.join(file), sum)),
+                    // Another file system, or one without links.
+                    Err(_) => self.add(name.join(file), open(&path)?)?,
+                }
+            }
+            Ok(())
+        };
+        add().map_err(|why: Failure| format!("{}: {why}", stored.display()).into())
+    }
+
+    /// Makes the links of [`Filling::add_shared`] durable. After all days, that is one commit.
+    pub(super) fn sync_shared(&self, archive: &str) -> Result<(), Failure> {
+        let archive = self.backup.join(archive);
+        let Ok(mut days) = fs::read_dir(&archive) else { return Ok(()) };
+        days.try_for_each(|day| sync_directory(&day?.path()))?;
+        Ok(sync_directory(&archive)?)
+    }
+}

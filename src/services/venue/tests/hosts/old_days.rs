@@ -1,0 +1,60 @@
+//! A venue that keeps two days, and the orders of one firm.
+
+use rialto_config::venue::Program;
+use rialto_event_store::manifest::{CLOSING, sessions};
+use rialto_protocol::types::{Date, Nanos};
+use rialto_runtime::agent::real_time;
+use rialto_site::{Scratch, Venue, VenuePlan, eventually, must_say};
+
+#[test]
+fn days_leave_every_host_once_a_backup_has_them_and_a_new_host_gets_their_closing() {
+    let scratch = Scratch::on_disk();
+    let copies = scratch.file("copies");
+    let plan = VenuePlan::new(3).only(&[Program::Reporter, Program::Days]).settings(&format!(
+        "archive = {{ keep_days = 2, copies = '{copies}' }}\nreporter.firms = ['ALFA']"
+    ));
+    let (mut venue, start) = (Venue::start(&plan), real_time());
+    let date = |days: u64| Date::of(start.after(Nanos::from_secs(days * 86_400)));
+    for day in 1..=4 {
+        let [mut buyer, mut seller] = ["ALFA01", "BETA01"].map(|port| venue.broker(port));
+        buyer.bids(100, "ACME", "25.00");
+        seller.offers(100, "ACME", "25.00");
+        venue.operate(&["day-end"]);
+        venue.start_date(date(day + 1)).unwrap();
+    }
+    let has_days = |venue: &Venue, host, count| {
+        eventually("the host has so many days, all closed", || {
+            let days = sessions(&venue.directory(host).join("archive")).unwrap_or_default();
+            days.len() == count && days.iter().all(|day| day.1.join(CLOSING).exists())
+        });
+    };
+    let trades = |database: &str, from: &str| {
+        venue.run(1, &["report", "trades", "--database", database, "--from", from])
+    };
+    let own = |host| venue.directory(host).join("reporter/report.db").display().to_string();
+    (1..=3).for_each(|host| has_days(&venue, host, 4));
+    let kept = date(3).to_string();
+    let [all, recent] = ["2020-01-01", &kept].map(|from| trades(&own(1), from).1);
+    assert_eq!([&all, &recent].map(|it| it.matches("ACME").count()), [4, 2], "{all}");
+
+    for backup in ["first", "second"].map(|name| scratch.file(name)) {
+        must_say(&venue.run(1, &["backup", &backup, "--days", &copies]).1, &["keys: "]);
+        must_say(&venue.run(1, &["backup", &backup, "--verify"]).1, &["every file matches"]);
+    }
+    for host in 1..=3 {
+        has_days(&venue, host, 2);
+        eventually("the database lets go", || {
+            trades(&own(host), "2020-01-01").1.contains("report load")
+        });
+        assert_eq!(trades(&own(host), &kept).1, recent);
+    }
+    let loaded = scratch.file("loaded.db");
+    assert!(venue.run(1, &["report", "load", "--archive", &copies, "--database", &loaded]).0);
+    assert_eq!(trades(&loaded, "2020-01-01").1, all);
+
+    let new = venue.followers()[0];
+    venue.wipe(new);
+    venue.join(new);
+    venue.start_host(new);
+    has_days(&venue, new, 2);
+}
