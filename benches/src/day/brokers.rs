@@ -45,10 +45,19 @@ pub(super) struct Rest {
     caller: Caller,
 }
 
-/// Logs all brokers in, as soon as the gateways serve.
-pub(super) fn connect(venue: &Venue) -> Result<(Vec<Flow>, Client, Rest), Failure> {
+/// The REST broker's key, once the API takes orders.
+pub(super) fn caller(venue: &Venue) -> Result<Caller, Failure> {
     let account = account(REST_FIRM, 0).to_string();
     let caller = retry(|| Ok(venue.caller(&["--scope=trade", "--account", &account])?))?;
+    caller.await_trading()?;
+    Ok(caller)
+}
+
+/// Logs all brokers in, as soon as the gateways serve.
+pub(super) fn connect(
+    venue: &Venue,
+    caller: &Caller,
+) -> Result<(Vec<Flow>, Client, Rest), Failure> {
     let rest = retry(|| {
         let mut rest =
             Rest { stream: rialto_site::connect(caller.address)?, caller: caller.clone() };

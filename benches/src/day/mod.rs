@@ -1,6 +1,7 @@
 //! `rialto bench day`: a venue as `rialto init` makes it lives through a trading day.
 
 mod brokers;
+mod days;
 mod flow;
 mod held;
 mod processes;
@@ -16,6 +17,7 @@ use std::{fs, thread};
 
 use rialto_lab::scratch::temp_dir_on_disk;
 use rialto_runtime::sys::file::{free_bytes, is_volatile};
+use rialto_site::http::Caller;
 
 use self::brokers::Progress;
 use self::processes::{LOOK, Processes};
@@ -23,6 +25,7 @@ use self::report::Day;
 use self::site::Site;
 use crate::commit::setup::{Backend, Transport};
 use crate::error::BenchError;
+use crate::harness::distribution::Distributions;
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
 use crate::harness::{Common, report_file, scratch};
@@ -41,6 +44,7 @@ const KEPT_GIB: u64 = 2;
 #[command(after_help = "Examples:\n  \
     rialto bench day --orders 20000000 --plot day.svg\n  \
     rialto bench day --orders 1000000000 --rate 200000 --drop-segments\n  \
+    rialto bench day --orders 200000 --days 30 --large\n  \
     rialto bench day --hold 5,1000,43000,215000 --plot held.svg\n  \
     rialto bench day --hold 43000 --backend dpdk --transport aeron")]
 pub(crate) struct Args {
@@ -52,6 +56,17 @@ pub(crate) struct Args {
     #[arg(long, value_name = "N", default_value_t = 43_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(100..=10_000_000))]
     rate: u64,
+    /// Live through so many dates. For the first and the last, give the cost of each program, and of
+    /// reports, REST requests, a backup and a new host's database.
+    #[arg(long, value_name = "N", conflicts_with_all = ["hold", "drop_segments", "plot"])]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000))]
+    days: Option<u64>,
+    /// The settings of a large venue: two days on the host, and rows of only the API's orders.
+    #[arg(long, conflicts_with = "drop_segments")]
+    large: bool,
+    /// An empty PostgreSQL database for the reporter, instead of its file.
+    #[arg(long, value_name = "URL", requires = "days")]
+    database: Option<String>,
     /// Instead of a day, hold these rates of requests a second one after the other, and measure the
     /// latencies of OUCH, feed, FIX and REST.
     #[arg(long, value_name = "RATES", value_delimiter = ',')]
@@ -102,7 +117,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
         return Err(BenchError::NoDisk(args.disk.clone()));
     }
     let most = if args.drop_segments { 4 * (KEPT_GIB << 30) } else { u64::MAX };
-    let need = (args.orders * ORDER_BYTES).min(most);
+    let need = (args.orders * args.days.map_or(1, |days| days + 1) * ORDER_BYTES).min(most);
     let free = free_bytes(&args.disk).map_err(BenchError::file(&args.disk))?;
     if free < need {
         return Err(BenchError::NoRoom { path: args.disk.clone(), need, free });
@@ -120,6 +135,10 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
         return held::run(args, &venue, &host).map_err(|why| failed(why, &venue.log_text(1)));
     }
     let mut site = Site::start(args, folder.path()).map_err(|why| failed(why, ""))?;
+    if let Some(days) = args.days {
+        return days::run(args, days, &mut site, &host)
+            .map_err(|why| failed(why, &site.venue.log_text(1)));
+    }
     let day = live(args, &mut site).map_err(|why| failed(why, &site.venue.log_text(1)))?;
     if let Some(path) = &args.plot {
         fs::write(path, day.plot(&host)).map_err(BenchError::file(path))?;
@@ -127,9 +146,13 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     Ok(day.outcome(args, &host))
 }
 
-fn live(args: &Args, site: &mut Site) -> Result<Day, Failure> {
-    let (ouch, fix, rest) = brokers::connect(&site.venue)?;
-    let mut processes = Processes::of(site)?;
+fn trade(
+    args: &Args,
+    site: &Site,
+    caller: &Caller,
+    processes: &mut Processes,
+) -> Result<(Progress, Distributions, Duration), Failure> {
+    let (ouch, fix, rest) = brokers::connect(&site.venue, caller)?;
     let (progress, start) = (Progress::default(), Instant::now());
     let brokers = thread::scope(|scope| {
         let threads = [
@@ -151,7 +174,13 @@ fn live(args: &Args, site: &mut Site) -> Result<Day, Failure> {
         });
         watched.and_then(|()| times.into_iter().collect())
     })?;
-    let trading = start.elapsed();
+    Ok((progress, brokers, start.elapsed()))
+}
+
+fn live(args: &Args, site: &mut Site) -> Result<Day, Failure> {
+    let caller = brokers::caller(&site.venue)?;
+    let mut processes = Processes::of(site)?;
+    let (progress, brokers, trading) = trade(args, site, &caller, &mut processes)?;
     processes.end_trading()?;
     let feed_messages = site.stop_subscriber()?;
     if !args.drop_segments {

@@ -8,7 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto::counters::CounterReader;
-use rialto_site::process::{companions, cpu_ns, field, of_threads, read};
+use rialto_site::process::{companions, cpu_ns, field, is_running, of_threads, read};
 use rialto_site::{output, signal};
 
 use super::Failure;
@@ -97,7 +97,11 @@ impl Processes {
             (name, Process { id, measured, ..Process::default() })
         };
         let counters = CounterReader::open(&site.venue.logs(1))?;
-        Ok(Self { all: all.map(begin).collect(), counters, began: Default::default() })
+        Ok(Self {
+            all: all.filter(|it| is_running(it.1)).map(begin).collect(),
+            counters,
+            began: Default::default(),
+        })
     }
 
     /// Notes memory and lag, at this hundredth of the day.
@@ -181,10 +185,25 @@ impl Processes {
         let before: Vec<_> = ids.iter().copied().map(cpu_ns).collect();
         output(&mut site.venue.command(1, &["market", "day-end"]))?;
         let busy = settle(&ids, || Ok(()))?;
-        retry(|| Ok(site.is_archived().then_some(()).ok_or("the day was not archived")?))?;
+        retry(|| Ok((site.archived() > 0).then_some(()).ok_or("the day was not archived")?))?;
         for ((_, Process { id, measured, .. }), before) in self.companions().zip(before) {
             measured.close_ns = Some(busy[id]);
             measured.close_cpu_ns = cpu_ns(*id).saturating_sub(before);
+        }
+        Ok(())
+    }
+
+    /// Counts the work that follows `act` as a part of the close.
+    pub(super) fn add_to_close(
+        &mut self,
+        act: impl FnOnce() -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        let (ids, before): (Vec<_>, Vec<_>) =
+            self.companions().map(|(_, it)| (it.id, cpu_ns(it.id))).unzip();
+        act()?;
+        settle(&ids, || Ok(()))?;
+        for ((_, Process { id, measured, .. }), before) in self.companions().zip(before) {
+            measured.close_cpu_ns += cpu_ns(*id).saturating_sub(before);
         }
         Ok(())
     }

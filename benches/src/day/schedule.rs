@@ -74,7 +74,7 @@ impl Brokers {
                 server.write_all(&bytes)?;
             }
         });
-        let (ouch, fix, rest) = connect(venue)?;
+        let (ouch, fix, rest) = connect(venue, &super::brokers::caller(venue)?)?;
         let feed = FeedSocket::join(venue.feed(), subscribers_address(args))?;
         Ok(Self { ouch, fix, rest: (rest, 0), feed, echo })
     }

@@ -22,9 +22,14 @@ pub(super) const FIX_FIRM: u32 = OUCH_FIRMS;
 pub(super) const REST_FIRM: u32 = FIX_FIRM + 1;
 pub(super) const PATIENCE: Duration = Duration::from_mins(1);
 
+/// The days that a large venue keeps.
+pub(super) const KEPT_DAYS: usize = 2;
+
 pub(super) struct Site {
     pub(super) subscriber: Running,
     pub(super) venue: Venue,
+    /// Where backups put the archived days.
+    pub(super) copies: String,
 }
 
 pub(super) fn symbol(rank: usize) -> String {
@@ -39,12 +44,13 @@ pub(super) fn port(firm: u32) -> String {
     format!("PORT{firm}")
 }
 
-fn code(firm: u32) -> String {
+pub(super) fn code(firm: u32) -> String {
     format!("FRM{}", char::from(b'A' + firm.to_le_bytes()[0]))
 }
 
 fn market(open_orders_max: u32) -> Result<String, Failure> {
     let mut text = "[[currency]]\ncode = 'USD'\ncash_decimals = 4\n\
+        [[port]]\nname = 'OPER01'\nfirm = 'FRMA'\nkind = 'admin'\n\
         [[fee]]\naccount = 1000\nmaker_bp = '-0.20'\ntaker_bp = '0.30'\n\
         [[tick_table]]\nname = 'day'\nsteps = [\
         { from = '0', below = '200', tick = '0.01' }, { from = '200', tick = '0.05' }]\n"
@@ -110,7 +116,21 @@ fn plan(args: &Args, folder: &Path) -> Result<VenuePlan, Failure> {
         let kept = format!("retention = {{ keep = 'needed', gib = {KEPT_GIB}, load_test = true }}");
         plan = plan.only(&[Program::Api, Program::Fix, Program::Metrics]).settings(&kept);
     }
+    if args.large {
+        let (copies, firm) = (copies(folder)?, code(REST_FIRM));
+        plan = plan.settings(&format!(
+            "archive = {{ keep_days = {KEPT_DAYS}, copies = {copies:?} }}\n\
+             reporter.firms = ['{firm}']\nretention.disk_percent = 0"
+        ));
+    }
+    if let Some(database) = &args.database {
+        plan = plan.settings(&format!("reporter.database = {database:?}"));
+    }
     Ok(plan)
+}
+
+fn copies(folder: &Path) -> Result<String, Failure> {
+    Ok(std::path::absolute(folder.join("copies"))?.display().to_string())
 }
 
 /// Starts the venue of `--hold`. With DPDK this process must be in a lab.
@@ -144,7 +164,11 @@ impl Site {
         start_node(&mut venue)?;
         let mut feed = venue.command(1, &["feed", "--group", &group, "--recover", &requests]);
         feed.args(["--from-start", "--quiet", "--json", "--books-out", &venue.path("feed.books")]);
-        Ok(Self { subscriber: Running::spawn(&mut feed, &venue.folder.join("1.log"))?, venue })
+        Ok(Self {
+            subscriber: Running::spawn(&mut feed, &venue.folder.join("1.log"))?,
+            venue,
+            copies: copies(folder)?,
+        })
     }
 
     /// Returns the number of the feed's messages, if none is missing.
@@ -165,9 +189,9 @@ impl Site {
         Ok(output(self.venue.command(1, &["books-diff"]).args(books)).map(drop)?)
     }
 
-    pub(super) fn is_archived(&self) -> bool {
-        let mut days = entries(&self.venue.directory(1).join("archive"));
-        days.any(|day| day.path().join("manifest.json").exists())
+    pub(super) fn archived(&self) -> usize {
+        let days = entries(&self.venue.directory(1).join("archive"));
+        days.filter(|day| day.path().join("manifest.json").exists()).count()
     }
 
     /// The bytes in each directory of the venue that can grow with the day.
@@ -192,7 +216,7 @@ fn entries(directory: &Path) -> impl Iterator<Item = fs::DirEntry> + use<> {
     fs::read_dir(directory).into_iter().flatten().flatten()
 }
 
-fn bytes_below(directory: &Path) -> u64 {
+pub(super) fn bytes_below(directory: &Path) -> u64 {
     let own = |entry: &fs::DirEntry| entry.metadata().map_or(0, |metadata| metadata.len());
     entries(directory).map(|entry| own(&entry) + bytes_below(&entry.path())).sum()
 }

@@ -35,6 +35,15 @@ mod long {
         assert_holds(&["--backend", "dpdk", "--transport", "aeron"]);
     }
 
+    #[test]
+    fn the_first_and_the_last_day_of_a_large_venue_have_their_costs() {
+        let disk = env!("CARGO_TARGET_TMPDIR");
+        let (days, _) = figures("day", &["--orders=2000", "--days=4", "--large", "--disk", disk]);
+        for name in ["reporter.cpu_us", "backup_ms", "new_database_ms", "report.regulators_ms"] {
+            assert!(positive(&days["first"][name]) && positive(&days["last"][name]), "{days}");
+        }
+    }
+
     /// The bench fails unless the feed is whole, the books are equal and the day is archived.
     #[test]
     fn every_program_and_broker_has_its_figures_and_no_file_remains() {
