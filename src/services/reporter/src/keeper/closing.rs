@@ -4,7 +4,7 @@
 //! It is compressed by zstd, with a checksum. Each line is a JSON array: a table's name and a row.
 
 use std::fs::{self, File};
-use std::io::{self, BufRead as _, BufReader, BufWriter, Write};
+use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::path::Path;
 
 use rialto_event_store::manifest::CLOSING;
@@ -59,19 +59,21 @@ pub(super) fn write(store: &mut Store, day: i64, path: &Path) -> Result<(), Repo
 /// The rows of the file in the directory of a day.
 pub(crate) fn read(day: &Path) -> Result<Batch, ReportError> {
     let path = day.join(CLOSING);
-    let read = || {
-        let mut batch = Batch::default();
-        for line in BufReader::new(zstd::Decoder::new(File::open(&path)?)?).lines() {
-            let cells: Vec<Json> = serde_json::from_str(&line?)?;
-            add(&mut batch, &cells).ok_or_else(|| io::Error::other("a row is unknown"))?;
-        }
-        let last = batch.days.keys().next_back().ok_or(io::ErrorKind::UnexpectedEof)?;
-        let closed_day = last.cast_signed();
-        batch.coverage =
-            Some(CoverageRow { id: 1, first_day: closed_day.saturating_add(1), closed_day });
-        Ok(batch)
-    };
-    read().map_err(ReportError::io("read", &path))
+    let lines = File::open(&path).and_then(zstd::Decoder::new).map(BufReader::new);
+    lines.and_then(parse).map_err(ReportError::io("read", &path))
+}
+
+fn parse(lines: impl BufRead) -> io::Result<Batch> {
+    let mut batch = Batch::default();
+    for line in lines.lines() {
+        let cells: Vec<Json> = serde_json::from_str(&line?)?;
+        add(&mut batch, &cells).ok_or_else(|| io::Error::other("a row is unknown"))?;
+    }
+    let last = batch.days.keys().next_back().ok_or(io::ErrorKind::UnexpectedEof)?;
+    let closed_day = last.cast_signed();
+    batch.coverage =
+        Some(CoverageRow { id: 1, first_day: closed_day.saturating_add(1), closed_day });
+    Ok(batch)
 }
 
 fn add(batch: &mut Batch, cells: &[Json]) -> Option<()> {
@@ -90,4 +92,27 @@ fn add(batch: &mut Batch, cells: &[Json]) -> Option<()> {
         _ => return None,
     }
     Some(())
+}
+
+// The target is not in `tests/fuzz`, because every test of that package would then be compiled again
+// after a change of the reporter.
+#[cfg(test)]
+#[path = "../../../../../tests/fuzz/corpus.rs"]
+mod corpus;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_bytes_are_refused_or_let_a_database_begin_after_their_last_day() {
+        let target = |bytes: &[u8]| {
+            let Ok(batch) = parse(bytes) else { return };
+            let last = batch.days.keys().max().unwrap().cast_signed();
+            assert_eq!(batch.coverage.unwrap().closed_day, last);
+        };
+        corpus::replay("closing", target, 10_000);
+        let whole = parse(&include_bytes!("../../tests/corpus/closing/two_days")[..]).unwrap();
+        assert_eq!((whole.coverage.unwrap().first_day, whole.lots.len()), (3, 2));
+    }
 }
