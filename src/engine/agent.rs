@@ -10,7 +10,7 @@ use rialto_protocol::types::command::{CommandHeader, StateHash};
 use rialto_protocol::types::{FrameHeader, FrameSink, Line, Nanos, Position, Record as _};
 use rialto_runtime::agent::{Agent, AgentError, Alarm, Progress, Step, Tracer, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use rialto_runtime::log::debug;
+use rialto_runtime::log::info;
 use rialto_runtime::ring::Producer;
 
 use super::{ApplyError, CommandError, Engine, StateSample};
@@ -310,7 +310,7 @@ impl Agent for EngineAgent {
 
     fn on_close(&mut self) -> Result<(), AgentError> {
         self.publish(Nanos::MAX);
-        debug!(counters = ?self.engine.counters(), "engine closed");
+        info!(counters = ?self.engine.counters(), "engine closed");
         if let Some(on_close) = self.on_close.take() {
             on_close(&self.engine);
         }

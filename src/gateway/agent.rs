@@ -12,7 +12,7 @@ use rialto_protocol::types::event::DayStarted;
 use rialto_protocol::types::{Nanos, PortKind, Position, Standing};
 use rialto_runtime::agent::{Agent, AgentError, Leads, Progress, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _};
-use rialto_runtime::log::debug;
+use rialto_runtime::log::info;
 use rialto_runtime::ring;
 
 use super::core::{Core, Day};
@@ -219,8 +219,8 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
         }
         self.transport.flush(self.core.now);
         self.publish(Nanos::MAX);
-        debug!(gateway = self.name(), transport = ?self.transport, "transport closed");
-        debug!(gateway = self.name(), counters = ?self.core.counters, "gateway closed");
+        info!(gateway = self.name(), transport = ?self.transport, "transport closed");
+        info!(gateway = self.name(), counters = ?self.core.counters, "gateway closed");
         Ok(())
     }
 }

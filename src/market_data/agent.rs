@@ -15,7 +15,7 @@ use rialto_protocol::types::{Nanos, Position, Standing};
 use rialto_protocol::wire::{itch, mold};
 use rialto_runtime::agent::{Agent, AgentError, Leads, Progress, ReadyFlag, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use rialto_runtime::log::debug;
+use rialto_runtime::log::info;
 use rialto_runtime::ring::Producer;
 
 use super::capped::CapAlarm;
@@ -283,7 +283,7 @@ impl Agent for MarketData {
 
     fn on_close(&mut self) -> Result<(), AgentError> {
         self.publish(Nanos::MAX);
-        debug!(counters = ?self.feed.counters, "feed closed");
+        info!(counters = ?self.feed.counters, "feed closed");
         Ok(())
     }
 }

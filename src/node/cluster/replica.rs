@@ -17,7 +17,7 @@ use rialto_runtime::agent::{
     Agent, AgentError, Alarm, Progress, SystemClock, Tracer, WorkResult, real_time, steady_time,
 };
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, PUBLISH_INTERVAL, counter_set};
-use rialto_runtime::log::{debug, info, warn};
+use rialto_runtime::log::{info, warn};
 use rialto_runtime::ring::Consumer;
 use zerocopy::FromZeros as _;
 
@@ -490,7 +490,7 @@ impl Agent for Replica<CommandLog, KeptControl> {
 
     fn on_close(&mut self) -> Result<(), AgentError> {
         self.publish(Moment { monotonic: steady_time(), wall: real_time() });
-        debug!(counters = ?self.counters, "replica closed");
+        info!(counters = ?self.counters, "replica closed");
         Ok(self.parts.node.log_mut().sync_all()?)
     }
 }
