@@ -190,8 +190,10 @@ impl Live {
         self.failure.take().map_or(Ok(()), Err)?;
         let now = self.now();
         if let Some(due) = timer.filter(|due| *due <= self.read.0 && !self.unanswered.has_mark()) {
-            // Each missed timer waits for the answers to all that was sent before it.
-            if std::mem::take(&mut self.read.1) || now - due < MISSED_NANOS {
+            // A timer waits for the answers to all that was sent before it. If it was missed, fills
+            // of resting orders may be on their way too.
+            let is_prompt = now - due < MISSED_NANOS && self.unanswered.is_empty();
+            if std::mem::take(&mut self.read.1) || is_prompt {
                 Item { kind: TIME, time: now, message: &[] }.append_to(items);
                 return Ok(());
             }

@@ -71,6 +71,10 @@ impl Unanswered {
         request == Request::Mark
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.requests.is_empty()
+    }
+
     pub(super) const fn has_mark(&self) -> bool {
         self.marks > 0
     }

@@ -118,6 +118,28 @@ fn each_timer_that_a_rust_strategy_misses_fires_after_the_fills_before_it() {
 }
 
 #[test]
+fn timers_of_a_rust_strategy_wait_for_a_venue_that_is_silent_on_an_open_connection() {
+    let place = Place::new();
+    let _venue = sandbox(&place, "--no-page --rate 0");
+    prepare(&place, "quote(); fault('delay USER 100')");
+    let mut venue = Venue::open(&place.directory.join("venue.json")).unwrap();
+    let (mut timers, mut position) = (20, 0);
+    venue.wake_after(Duration::ZERO);
+    while timers > 0 {
+        let update = venue.receive().unwrap().unwrap();
+        position += filled(update);
+        if update == Update::Timer {
+            timers -= 1;
+            if position < 500 {
+                buy(&mut venue, 100);
+            }
+            venue.wake_after(Duration::from_millis(1));
+        }
+    }
+    assert_eq!(position + leave(venue), 500);
+}
+
+#[test]
 fn a_rust_strategy_that_loses_its_port_gets_an_error_and_the_requests_in_doubt() {
     let place = Place::new();
     let _venue = sandbox(&place, "--no-page --rate 0");

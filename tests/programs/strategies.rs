@@ -162,7 +162,8 @@ fn a_strategy_that_lags_hears_the_feed_to_the_end_of_the_day() {
     let _venue = sandbox(&place, "--no-page --rate 100 --dir site");
     let mut rust = Venue::open(&place.directory.join("venue.json")).unwrap();
     let code = "import rialto, sys; venue = rialto.connect(user='USR2'); print(); \
-        sys.stdin.read(); last = list(venue)[-1]; \
+        sys.stdin.read(); late = venue.enter('B', 1, 'GLAS', 810000); last = list(venue)[-1]; \
+        assert not late.open and not venue.orders, late; \
         assert (type(last), last[-1]) == (rialto.itch.SystemEvent, 'C'), last";
     let mut python = within(&place, Command::new("python3"));
     let python = python.args(["-uc", code]).stdin(Stdio::piped()).stdout(Stdio::piped());

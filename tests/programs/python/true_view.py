@@ -37,6 +37,18 @@ class TrueView(unittest.TestCase):
         self.venue.close()
         self.assertEqual(self.bought(), 500)
 
+    def test_timers_wait_for_a_venue_that_is_silent_on_an_open_connection(self) -> None:
+        fault("delay USER 100")
+        self.venue.after(0)
+        timers = (it for it in self.venue if isinstance(it, rialto.Timer))
+        for _ in range(20):
+            next(timers)
+            if self.bought() < 500:
+                self.venue.enter("B", 100, "GLAS", ASK)
+            self.venue.after(0.001)
+        self.venue.close()
+        self.assertEqual(self.bought(), 500)
+
     def test_ctrl_c_within_an_update_loses_no_event(self) -> None:
         decode = rialto.ouch.decode
 

@@ -54,8 +54,9 @@ class Live:
                 yield OUCH, self._now(), session.inbox.popleft()
             if session.deadline is None:
                 if timers and not session.marks and (late := self._now() - timers[0][0]) >= 0:
-                    # Each missed timer waits for the answers to all that was sent before it.
-                    if was_marked or late < MISSED_NANOS:
+                    # A timer waits for the answers to all that was sent before it. If it was
+                    # missed, fills of resting orders may be on their way too.
+                    if was_marked or (late < MISSED_NANOS and not session.unanswered()):
                         yield TIMER, self._now(), b""
                     else:
                         session.mark()

@@ -46,9 +46,10 @@ class Feed:
                         self.snapshot.append(itch.decode(packet[1:]))
                         self.books.apply(self.snapshot[-1])
             except (OSError, ValueError) as why:
+                is_refused = isinstance(why, ConnectionRefusedError)
+                remedy = "; the venue needs a [recovery] table" if is_refused else ""
                 raise RialtoError(
-                    f"cannot join {group} or read a snapshot at {snapshots}: {why}; "
-                    "the venue needs a [recovery] table"
+                    f"cannot join {group} or read a snapshot at {snapshots}: {why}{remedy}"
                 ) from None
             self._guard = Guard()
             opened.callback(self._guard.uninstall)

@@ -213,7 +213,7 @@ class Venue:
     def after(self, seconds: float, tag: object = None) -> None:
         """Asks for a `Timer` after so much of the venue's time, counted from `now`.
 
-        One that is missed, as in an outage, fires after the answers to all earlier requests.
+        Live, it fires only after the answers to all earlier requests, so an outage delays it.
         """
         due = self.now + max(round(seconds * 1e9), 1)
         heapq.heappush(self._timers, (due, next(self._timer_ids), tag))
@@ -232,6 +232,7 @@ class Venue:
         try:
             if isinstance(self._link, Live):
                 self._link.settle(self._learn_unseen)
+                self._end_late_orders()
         finally:
             self._forget()
             self._guard.uninstall()
@@ -264,12 +265,21 @@ class Venue:
                 yield Timer(time, heapq.heappop(timers)[2])
             elif kind == END:
                 self._has_ended = True
+                self._end_late_orders()
                 return
 
     def _after_run(self) -> Iterator[Event]:
         if not self._has_ended:
             raise RialtoError("an exception has interrupted the replay; start it again")
         yield from ()
+
+    def _end_late_orders(self) -> None:
+        """Every answer precedes the session's end, so an order without one has had no effect."""
+        if isinstance(self._link, Live) and self._link.session.has_ended:
+            for order in [it for it in self.orders.values() if it.open and it.reference is None]:
+                logging.getLogger("rialto").warning("the day ended before order %d", order.number)
+                self._leave(order, 0)
+            self._forget()
 
     def _deliver(self) -> None:
         if isinstance(self._link, Live):
