@@ -72,6 +72,25 @@ test('an absence is told until it is read, also while the history is away', () =
     { mayWrite: /\b503\b/ },
   ));
 
+test('"Got it" closes only the notices that were shown', () =>
+  visit(address, async (page) => {
+    await sees(page, '#send', 'Buy 100 at 25.05');
+    await page.locator('#send').click();
+    await sees(page, '#news', 'Accepted.');
+    const [order] = exchange.orders.values();
+    exchange.orders.clear();
+    const ended = { ...order, status: 'CANCELED', cancelReason: 'SUPERVISION' };
+    exchange.ended = ['11', '12', '13', '14'].map((id) => ({
+      ...ended,
+      orderId: id,
+      quantity: id,
+    }));
+    await page.reload();
+    await sees(page, '#news', /Buy 14 .*Buy 13 .*Buy 12 .*news: 1\. They come next\.$/s);
+    await page.getByText('Got it').click();
+    await sees(page, '#news', /^ACME Acme Corp: Buy 11 at 25.05. Canceled: supervision.$/);
+  }));
+
 test('somebody without an account clears the browser, and is told if that fails', async () => {
   exchange.account = null;
   await visit(

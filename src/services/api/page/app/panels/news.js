@@ -10,6 +10,8 @@ import { store, stored } from '../storage.js';
 const SHOWN_MS = 8_000;
 /** Of each kind of notice. More would cover a phone's screen. */
 const LINES_MAX = 3;
+/** Up to so many lasting notices are shown in turns. More are better read in the lists. */
+const PAGED_MAX = 5 * LINES_MAX;
 
 /** @type {import('./panel').Mount} */
 export function mountNews(model) {
@@ -22,7 +24,9 @@ export function mountNews(model) {
   // The last event that a phone's browser reliably gives a page.
   document.addEventListener('visibilitychange', save);
   byId('close-news').addEventListener('click', () => {
-    model.news.lasting.clear();
+    const all = [...model.news.lasting].sort(([, one], [, other]) => byUrgency(one, other));
+    const closed = all.length > PAGED_MAX ? all : all.slice(-LINES_MAX);
+    for (const [key] of closed) model.news.lasting.delete(key);
     save();
     expire();
   });
@@ -69,9 +73,8 @@ export function mountNews(model) {
       return `${model.titleOf(item.symbol, item.instrumentId)}${age}: ${noticeOf(item)}`;
     });
     const more = items.length < NOTICES_MAX ? items.length - lines.length : 'many';
-    return [
-      ...lines.reverse(),
-      ...(more ? [`Other orders with news: ${more}. See your lists of orders.`] : []),
-    ];
+    const isPaged = items !== passing && items.length <= PAGED_MAX;
+    const rest = isPaged ? 'They come next.' : 'See your lists of orders.';
+    return [...lines.reverse(), ...(more ? [`Other orders with news: ${more}. ${rest}`] : [])];
   }
 }
