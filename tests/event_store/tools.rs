@@ -16,10 +16,16 @@ use super::{Scratch, commit, new_log};
 /// Exit status, standard output and standard error.
 type Said = (Option<i32>, String, String);
 
-fn log(arguments: &[&str], path: &Path) -> Said {
+fn tool(arguments: &[&str], path: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rialto"));
-    let output =
-        command.arg("log").arg(arguments[0]).arg(path).args(&arguments[1..]).output().unwrap();
+    // Whether it reports its progress depends on the machine's speed.
+    command.env("RUST_LOG", "info,rialto::node::progress=off");
+    command.arg("log").arg(arguments[0]).arg(path).args(&arguments[1..]);
+    command
+}
+
+fn log(arguments: &[&str], path: &Path) -> Said {
+    let output = tool(arguments, path).output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     (output.status.code(), text(output.stdout), text(output.stderr))
 }
@@ -462,8 +468,7 @@ fn a_command_ends_quietly_if_its_output_pipe_is_closed() {
     let venue = Venue::with_rounds(500);
     let commands = venue.commands();
     for arguments in [&["export"][..], &["dump"], &["export", "--csv", "--kind", "NewOrder"]] {
-        let mut tool = Command::new(env!("CARGO_BIN_EXE_rialto"));
-        tool.arg("log").arg(arguments[0]).arg(&commands).args(&arguments[1..]);
+        let mut tool = tool(arguments, &commands);
         let mut tool = tool.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         let mut lines = BufReader::new(tool.stdout.take().unwrap()).lines();
         assert!(!lines.next().unwrap().unwrap().is_empty());
