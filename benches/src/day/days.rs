@@ -14,7 +14,7 @@ use rialto_site::output;
 use serde_json::json;
 
 use super::processes::Processes;
-use super::site::{KEPT_DAYS, REST_FIRM, Site, account, bytes_below, code, retry};
+use super::site::{KEPT_DAYS, REST_FIRM, Site, account, bytes_below, code, retry, stop};
 use super::{Args, Failure, brokers, trade};
 use crate::harness::figures::{Better, Figure, Figures, float, hundredths};
 use crate::harness::host::Host;
@@ -32,7 +32,7 @@ pub(super) fn run(
     site: &mut Site,
     host: &Host,
 ) -> Result<Outcome, Failure> {
-    site.stop_subscriber()?;
+    stop(&mut site.subscriber);
     let (caller, mut measured) = (brokers::caller(&site.venue)?, Vec::new());
     let mut date = Date::of(real_time());
     for day in 1..=days {

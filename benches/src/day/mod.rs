@@ -56,8 +56,8 @@ pub(crate) struct Args {
     #[arg(long, value_name = "N", default_value_t = 43_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(100..=10_000_000))]
     rate: u64,
-    /// Live through so many dates. For the first and the last, give the cost of each program, and of
-    /// reports, REST requests, a backup and a new host's database.
+    /// Live through so many dates. For the first and the last, give the cost of each program, and
+    /// of reports, REST requests, a backup and a new host's database.
     #[arg(long, value_name = "N", conflicts_with_all = ["hold", "drop_segments", "plot"])]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000))]
     days: Option<u64>,

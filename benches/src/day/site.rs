@@ -203,7 +203,7 @@ impl Site {
 }
 
 /// Without a time limit, which the end of a long day may exceed.
-fn stop(program: &mut Running) {
+pub(super) fn stop(program: &mut Running) {
     if program.status().is_none() {
         signal(program.id(), "TERM");
     }
