@@ -28,6 +28,6 @@ pub use error::ArchiveError;
 pub use file::Cut;
 pub use manifest::{FileEntry, LogPart, Manifest};
 pub use rialto_event_store::manifest::MANIFEST;
-#[doc(hidden)]
-pub use verify::verify_all;
 pub use verify::{Verified, archives, read_rows, verify};
+#[doc(hidden)]
+pub use verify::{verify_all, verify_closing};

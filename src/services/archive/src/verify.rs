@@ -4,10 +4,12 @@
 //! Only the archive is needed. Two row groups and one sum for each balance are in memory.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::{self, sink};
 use std::path::{Path, PathBuf};
 use std::thread::{self, ScopedJoinHandle};
 
-use rialto_event_store::manifest::is_session;
+use rialto_event_store::manifest::{CLOSING, is_session};
 use serde::{Deserialize, Serialize};
 
 use crate::copy::CopyCheck;
@@ -37,9 +39,24 @@ pub fn verify(directory: &Path) -> Result<Verified, ArchiveError> {
     let manifest = Manifest::read(directory)?;
     let manifest =
         manifest.ok_or_else(|| ArchiveError::NoArchive { path: directory.to_owned() })?;
+    verify_closing(directory)?;
     let mut checks = Checks::default();
     checks.take(directory, &manifest)?;
     checks.finish(directory, manifest)
+}
+
+/// Checks a day's closing file, if it has one, against its own checksum: the manifest is older.
+///
+/// # Errors
+/// As [`verify`].
+#[doc(hidden)]
+pub fn verify_closing(directory: &Path) -> Result<(), ArchiveError> {
+    let path = directory.join(CLOSING);
+    match File::open(&path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        file => zstd::stream::copy_decode(file.map_err(ArchiveError::io("read", &path))?, sink())
+            .map_err(|why| ArchiveError::damaged(&path, why.to_string())),
+    }
 }
 
 /// Reads a table of an archive, and passes each row to `see`.

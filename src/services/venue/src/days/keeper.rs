@@ -36,7 +36,11 @@ pub(super) fn work(venue: &Venue) {
         }
         let _usually_absent = fs::remove_dir_all(venue.archive.join(PASSING));
         if let Some(error) = done.err().filter(|error| error.to_string() != logged) {
-            warn!(%error, "an old day stays in the archive; `rialto backup --days` makes its copy");
+            warn!(
+                %error,
+                "an old day stays in the archive; `rialto backup --days` copies it, once a damaged \
+                 copy has been moved away"
+            );
             logged = error.to_string();
         }
     }
@@ -101,10 +105,7 @@ fn check_copy(day: &Path, copy: &Path) -> io::Result<()> {
             return Err(refused(&path, "it is a link to this host's own file"));
         }
     }
-    if let Some(path) = closing.map(|name| copy.join(name)) {
-        let read = File::open(&path).and_then(|file| zstd::stream::copy_decode(file, io::sink()));
-        read.map_err(|error| about(&path, &error))?;
-    }
+    rialto_archive::verify_closing(copy).map_err(io::Error::other)?;
     verify_copy(copy, |_| true).map(drop).map_err(|why| refused(copy, &why))
 }
 

@@ -210,15 +210,14 @@ async fn fetch(link: &Link, host: u32, day: &Name) -> io::Result<Fetched> {
         download(link, host, (day, name), free_bytes(&staged)? / 2, &mut file).await?;
         block_in_place(|| file.sync_all())?;
     }
-    if link.venue.closings().is_some() {
-        let (path, name) = (staged.join(CLOSING), Name(CLOSING.to_owned()));
-        let mut file = File::create_new(&path)?;
-        match download(link, host, (day, name), free_bytes(&staged)? / 2, &mut file).await {
-            Ok(()) => block_in_place(|| file.sync_all())?,
-            // The newest date has none yet, and this host's reporter will write it.
-            Err(error) if error.to_string().contains("(os error 2)") => fs::remove_file(path)?,
-            Err(error) => return Err(error),
-        }
+    // Whatever today's settings: earlier ones may have removed the days before this one.
+    let (path, name) = (staged.join(CLOSING), Name(CLOSING.to_owned()));
+    let mut file = File::create_new(&path)?;
+    match download(link, host, (day, name), free_bytes(&staged)? / 2, &mut file).await {
+        Ok(()) => block_in_place(|| file.sync_all())?,
+        // The newest date has none yet, nor has a venue that keeps every row.
+        Err(error) if error.to_string().contains("(os error 2)") => fs::remove_file(path)?,
+        Err(error) => return Err(error),
     }
     block_in_place(|| {
         let mut file = File::create_new(staged.join(MANIFEST))?;

@@ -52,9 +52,21 @@ fn days_leave_every_host_once_a_backup_has_them_and_a_new_host_gets_their_closin
     assert!(venue.run(1, &["report", "load", "--archive", &copies, "--database", &loaded]).0);
     assert_eq!(trades(&loaded, "2020-01-01").1, all);
 
+    let closing = sessions(copies.as_ref()).unwrap().pop().unwrap().1.join(CLOSING);
+    std::fs::write(closing, "damage").unwrap();
+    let (is_made, said) = venue.run(1, &["backup", &scratch.file("third"), "--days", &copies]);
+    assert!(!is_made);
+    must_say(&said, &[CLOSING, "Move this copy"]);
+
+    // The operator has meanwhile decided to keep everything.
     let new = venue.followers()[0];
     venue.wipe(new);
     venue.join(new);
+    let settings = venue.config_file(new);
+    let mut table: toml::Table = std::fs::read_to_string(&settings).unwrap().parse().unwrap();
+    table.remove("archive").unwrap();
+    table["reporter"].as_table_mut().unwrap().remove("firms").unwrap();
+    std::fs::write(settings, table.to_string()).unwrap();
     venue.start_host(new);
     has_days(&venue, new, 2);
 }
