@@ -1,6 +1,7 @@
 //! Runs the commands of a page as its reader does, each in a terminal of its own.
 
 use std::fs::{self, File};
+use std::io::Write as _;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -34,10 +35,20 @@ impl Checkout {
     }
 
     pub(crate) fn start(&self, name: &str, command: &str) -> Terminal {
+        self.start_with(name, command, Stdio::null())
+    }
+
+    /// In a pseudo-terminal, whose output includes standard error.
+    pub(crate) fn start_watched(&self, name: &str, command: &str) -> Terminal {
+        let script = format!("env -u RUST_LOG script -qefc 'exec {command}' /dev/null");
+        self.start_with(name, &script, Stdio::piped())
+    }
+
+    fn start_with(&self, name: &str, command: &str, input: Stdio) -> Terminal {
         let mut words = self.enter.split_whitespace();
         let mut shell = Command::new(words.next().unwrap());
         let inside = format!("cd '{}' && exec {command}", self.directory.display());
-        shell.args(words).args(["sh", "-c", &inside]).stdin(Stdio::null());
+        shell.args(words).args(["sh", "-c", &inside]).stdin(input);
         Terminal::start(&mut shell, self.directory.join(name))
     }
 }
@@ -58,6 +69,10 @@ impl Terminal {
     pub(crate) fn wait_for(&self, words: &str) -> String {
         let read = || fs::read_to_string(&self.output).unwrap();
         wait_for(words, || Some(read()).filter(|output| output.contains(words)))
+    }
+
+    pub(crate) fn press_ctrl_c(&mut self) {
+        self.process.stdin.as_mut().unwrap().write_all(b"\x03").unwrap();
     }
 
     /// Waits until the command has succeeded, and returns its output.

@@ -6,6 +6,17 @@ use std::path::Path;
 
 use crate::checkout::{Checkout, ROOT};
 
+/// All that the venue's terminal shows.
+const CALM: &str = "rialto: this host runs until Ctrl-C
+  OUCH  127.0.0.1:9001
+  feed  239.9.9.9:9100
+  FIX   127.0.0.1:9878
+  page  http://127.0.0.1:8080/
+Next, in another terminal: RIALTO top --config target/venue/node.toml
+ready
+^Crialto: stopped in order; the same command continues
+";
+
 #[test]
 fn commands_of_the_readme_lead_to_a_trade() {
     let readme = fs::read_to_string(Path::new(ROOT).join("README.md")).unwrap();
@@ -18,7 +29,7 @@ fn commands_of_the_readme_lead_to_a_trade() {
 
     let checkout = Checkout::new();
     checkout.start("init", init).finish();
-    let node = checkout.start("node", run);
+    let mut node = checkout.start_watched("node", run);
     node.wait_for("ready");
     let feed = checkout.start("feed", feed);
     feed.wait_for("joined");
@@ -27,4 +38,11 @@ fn commands_of_the_readme_lead_to_a_trade() {
     let bought = checkout.start("buyer", buy).finish();
     assert!(bought.contains("accepted") && bought.contains("executed"), "{bought}");
     feed.wait_for("executed");
+
+    let page = "curl -sS --retry 60 --retry-connrefused --retry-delay 1 http://127.0.0.1:8080/";
+    assert!(checkout.start("page", page).finish().contains("Rialto"));
+    node.press_ctrl_c();
+    let program = fs::canonicalize(env!("CARGO_BIN_EXE_rialto")).unwrap();
+    let shown = node.finish().replace('\r', "").replace("terminal: rialto", "terminal: RIALTO");
+    assert_eq!(shown.replace(program.to_str().unwrap(), "RIALTO"), CALM);
 }

@@ -105,8 +105,13 @@ pub(crate) fn behind() -> ApiError {
 impl History {
     /// Opens the database once, to warn the operator early if it is unavailable.
     pub(crate) fn new(database: &Location, market: &Arc<Market>) -> Self {
-        if let Err(error) = Reports::open(database) {
-            tracing::warn!("cannot open the history database yet: {error}");
+        match Reports::open(database) {
+            Ok(_) => {}
+            // At a venue's first start, the reporter is making it at this moment.
+            Err(error @ ReportError::NoDatabase(_)) => {
+                tracing::info!("cannot open the history database yet: {error}");
+            }
+            Err(error) => tracing::warn!("cannot open the history database yet: {error}"),
         }
         Self {
             database: database.clone(),
@@ -163,7 +168,7 @@ impl History {
         match tokio::task::spawn_blocking(query).await {
             Ok(Ok(result)) => result.ok_or_else(|| unavailable(OTHER_HISTORY)),
             Ok(Err(ReportError::DayRemoved { last, .. })) => {
-                let message = format!("the history of {last} was removed; ask for later days");
+                let message = format!("the history up to {last} was removed; ask for later days");
                 Err(ApiError::new(StatusCode::NOT_FOUND, "HISTORY_REMOVED", message))
             }
             Ok(Err(error)) => {

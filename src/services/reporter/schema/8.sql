@@ -3,9 +3,10 @@
 CREATE TABLE coverage (
     id INTEGER PRIMARY KEY CHECK (id = 1),
     first_day INTEGER NOT NULL,
-    closed_day INTEGER NOT NULL
+    closed_day INTEGER NOT NULL,
+    loaded_event INTEGER NOT NULL
 ) STRICT;
-INSERT INTO coverage VALUES (1, 1, 0);
+INSERT INTO coverage VALUES (1, 1, 0, 0);
 
 CREATE TABLE omitted_firms (
     day INTEGER NOT NULL,

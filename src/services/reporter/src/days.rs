@@ -48,6 +48,21 @@ impl Days {
         Ok(Self { rows: store.rows("ORDER BY day")?, first, closed })
     }
 
+    /// As [`Days::read`], for a report. It fails if a load has ended before the filter's dates.
+    pub(crate) fn read_for(store: &mut Store, filter: &Filter) -> Result<Self, ReportError> {
+        let days = Self::read(store)?;
+        let last = Date::from_number(days.last().date);
+        let is_loaded = "SELECT 1 FROM coverage, log_position WHERE loaded_event = event_sequence";
+        if let Some((last, wanted)) = last.zip(filter.from.max(filter.to))
+            && wanted > last
+            && !store.numbers(is_loaded)?.is_empty()
+        {
+            let (database, from) = (store.location().clone(), filter.from.unwrap_or(last));
+            return Err(ReportError::NotLoaded { database, last, from });
+        }
+        Ok(days)
+    }
+
     pub(crate) fn row(&self, number: i64) -> Option<&DayRow> {
         let place = self.rows.binary_search_by_key(&number, |row| row.day.cast_signed());
         place.ok().map(|place| &self.rows[place])

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use postgres::error::SqlState;
 use rialto_event_store::{StoreError, WalkError};
+use rialto_protocol::types::Date;
 
 use crate::{Location, LocationError, SealError};
 
@@ -164,8 +165,8 @@ pub enum ReportError {
     /// A report needs rows that were removed from the database, or omitted.
     #[error(
         "{database}: this report needs the {table} of {date}, which were removed or omitted; load \
-         them into a new database: rialto report load --archive ARCHIVE --from {date}{firm} \
-         --database NEW"
+         them into a new database, for the open day also with --logs: rialto report load --archive \
+         ARCHIVE --from {date}{firm} --database NEW"
     )]
     #[non_exhaustive]
     DayRemoved {
@@ -180,6 +181,20 @@ pub enum ReportError {
         /// The option that names the firm, if one is enough.
         firm: String,
     },
+    /// A report is about dates after those that were loaded.
+    #[error(
+        "{database}: was loaded only up to {last}; end the report there with --to, or load a new \
+         database: rialto report load --archive ARCHIVE --logs LOGS --from {from} --database NEW"
+    )]
+    #[non_exhaustive]
+    NotLoaded {
+        /// The database.
+        database: Location,
+        /// Its last date.
+        last: Date,
+        /// The first date of the report.
+        from: Date,
+    },
     /// The archive lacks a day.
     #[error("{}: lacks {what}; name the directory with the copies of all days", path.display())]
     NotArchived {
@@ -189,7 +204,10 @@ pub enum ReportError {
         what: String,
     },
     /// An old day stays in the database, because it has no sound copy.
-    #[error("{}: {what}; copy the day there, as rialto backup --days does", path.display())]
+    #[error(
+        "{}: {what}; move a damaged copy away, and copy the day there, as rialto backup --days does",
+        path.display()
+    )]
     NoCopy {
         /// The place of the copy.
         path: PathBuf,

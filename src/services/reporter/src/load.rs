@@ -1,13 +1,15 @@
 //! Fills a database with some days of the archive.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rialto_event_store::manifest::CLOSING;
 use rialto_protocol::types::{Date, Nanos};
 
 use crate::archive::Day;
+use crate::batch::Batch;
 use crate::intake::Intake;
 use crate::keeper::closing;
+use crate::question::Statement;
 use crate::rows::PositionRow;
 use crate::source::{Places, Source};
 use crate::store::Store;
@@ -42,7 +44,7 @@ impl Load<'_> {
         if first >= end && logs.is_none() {
             return Err(ReportError::NotArchived {
                 path: archive.into(),
-                what: "these dates".into(),
+                what: "these dates (--logs adds the open day)".into(),
             });
         }
         let mut store = Store::open(database)?;
@@ -50,11 +52,14 @@ impl Load<'_> {
             return Err(ReportError::NotEmpty(database.clone()));
         }
         let paths = || days.iter().map(|(_, path)| path);
-        let earlier = paths().take(first.saturating_sub(1)).rfind(|it| it.join(CLOSING).exists());
-        match earlier {
-            Some(day) => begin_after(&mut store, day)?,
-            None if days.is_empty() || Day::with(archive, 1)?.is_some() => {}
-            None if first == 1 => begin_after(&mut store, &days[0].1)?,
+        match first_closing(paths().take(first.saturating_sub(1)).rev()) {
+            Some(Ok((rows, at))) => store.write(&rows, None, &at)?,
+            _ if days.is_empty() || Day::with(archive, 1)?.is_some() => {}
+            Some(Err(error)) => return Err(error),
+            None if first == 1 => {
+                let (rows, at) = closing_of(&days[0].1)?;
+                store.write(&rows, None, &at)?;
+            }
             None => {
                 let what = format!("the first day, and a day before these dates with {CLOSING}");
                 return Err(ReportError::NotArchived { path: archive.into(), what });
@@ -82,30 +87,46 @@ impl Load<'_> {
                 // One more step makes the indexes.
                 reporter.step()?;
                 reporter.check_firms(firms.unwrap_or_default())?;
+                let mark = "UPDATE coverage SET loaded_event = (SELECT event_sequence FROM \
+                            log_position)";
+                Store::open(database)?.execute(&Statement::new(mark, []))?;
                 return Keeper::open(database)?.close_days().map(|()| progress.time);
             }
         }
     }
 
-    /// Lets an empty database begin after the oldest closed day of the archive. Returns whether it
-    /// does now.
+    /// Lets an empty database begin after the oldest closed day of an archive that has lost the
+    /// exchange's first day. Returns whether it does now.
     ///
     /// # Errors
     /// Errors of the archive and of the database.
     pub fn begin_late(archive: &Path, database: &Location) -> Result<bool, ReportError> {
-        let mut store = Store::open(database)?;
-        let oldest = Day::sessions(archive)?.into_iter().find(|day| day.1.join(CLOSING).exists());
-        let (Some((_, day)), None) = (oldest, store.position()?) else { return Ok(false) };
-        begin_after(&mut store, &day).map(|()| true)
+        let (mut store, days) = (Store::open(database)?, Day::sessions(archive)?);
+        if store.position()?.is_some() || matches!(Day::with(archive, 1), Ok(Some(_))) {
+            return Ok(false);
+        }
+        let closing = first_closing(days.iter().map(|day| &day.1)).transpose()?;
+        closing.map_or(Ok(false), |(rows, at)| store.write(&rows, None, &at).map(|()| true))
     }
 }
 
-fn begin_after(store: &mut Store, directory: &Path) -> Result<(), ReportError> {
+/// The rows with which a database begins after a day, and its position.
+type Closing = Result<(Batch, PositionRow), ReportError>;
+
+/// The first sound closing file of these days, or else the error of a damaged one.
+fn first_closing<'a>(days: impl Iterator<Item = &'a PathBuf>) -> Option<Closing> {
+    let mut all = days.filter(|day| day.join(CLOSING).exists()).map(|day| closing_of(day));
+    let first = all.next()?;
+    Some(first.or_else(|error| all.find(Result::is_ok).unwrap_or(Err(error))))
+}
+
+fn closing_of(directory: &Path) -> Closing {
     let (end, rows) = (Day::at(directory)?.end(), closing::read(directory)?);
     let last = rows.days.values().next_back().filter(|day| day.end_sequence == end.event_sequence);
     let last = last.ok_or_else(|| ReportError::Archive {
         path: directory.to_owned(),
         what: format!("its {CLOSING} is of another day"),
     })?;
-    store.write(&rows, None, &PositionRow { id: 1, time: last.end_time, day: last.day + 1, ..end })
+    let at = PositionRow { id: 1, time: last.end_time, day: last.day + 1, ..end };
+    Ok((rows, at))
 }

@@ -402,6 +402,7 @@ rows! {
         id: u8,
         first_day: i64,
         closed_day: i64,
+        loaded_event: u64,
     }
 
     /// From this event to the end of the day, a firm's orders and executions have no rows.

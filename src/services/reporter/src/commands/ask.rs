@@ -235,7 +235,11 @@ pub(crate) fn regulators(args: &RegulatorsArgs) -> Result<ExitCode, ReportError>
 
 impl Source {
     fn open(&self) -> Result<(Reports, Output), ReportError> {
-        Ok((Reports::open(&self.database)?, Output::new(self.format)))
+        let mut reports = Reports::open(&self.database)?;
+        if reports.cursor()?.is_none() {
+            say(&format!("{}: has no events yet; its reporter's log says why", self.database));
+        }
+        Ok((reports, Output::new(self.format)))
     }
 }
 

@@ -7,7 +7,7 @@ use std::{env, fs, io, thread};
 use rialto_config::Config;
 use rialto_config::venue::{Program, Venue};
 use rialto_control_plane::{ControlPlane, signals};
-use rialto_event_store::{LogTail, TailState};
+use rialto_event_store::{LogTail, Stall, TailState};
 use rialto_reporter::{Keeper, Load, Location, Progress, ReportError, Reporter};
 use rialto_runtime::sys::process::execute_again;
 
@@ -130,7 +130,7 @@ pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
             Err(error @ ReportError::Hole { needed, .. }) if args.venue.is_some() => {
                 let own = args.archive.as_deref();
                 archive = copies.filter(|_| needed > 1 && archive == own).or(own);
-                match kept.and(own).map_or(Ok(false), |own| Load::begin_late(own, &database)) {
+                match own.map_or(Ok(false), |own| Load::begin_late(own, &database)) {
                     Ok(true) => {}
                     Ok(false) => holes.wait(&error),
                     Err(error) => holes.wait(&error),
@@ -275,11 +275,15 @@ impl Watch {
         match self.tail.state() {
             TailState::Live if self.live_since.is_none() => {
                 self.live_since = Some(Instant::now());
-                say("the logs are live again");
+                if super::says_all() {
+                    say("the logs are live again");
+                }
             }
             TailState::Live => {}
             TailState::Stalled(stall) => {
-                if self.live_since.take().is_some() {
+                // A node that stops in order closes its logs before it stops its companions.
+                let is_told = stall != Stall::NoWriter || super::says_all();
+                if self.live_since.take().is_some() && is_told {
                     say(&format!("{stall}; the database may lack the newest events"));
                 }
             }

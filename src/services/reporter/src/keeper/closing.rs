@@ -71,8 +71,8 @@ fn parse(lines: impl BufRead) -> io::Result<Batch> {
     }
     let last = batch.days.keys().next_back().ok_or(io::ErrorKind::UnexpectedEof)?;
     let closed_day = last.cast_signed();
-    batch.coverage =
-        Some(CoverageRow { id: 1, first_day: closed_day.saturating_add(1), closed_day });
+    let first_day = closed_day.saturating_add(1);
+    batch.coverage = Some(CoverageRow { id: 1, first_day, closed_day, loaded_event: 0 });
     Ok(batch)
 }
 
@@ -94,7 +94,7 @@ fn add(batch: &mut Batch, cells: &[Json]) -> Option<()> {
     Some(())
 }
 
-// The target is not in `tests/fuzz`, because every test of that package would then be compiled again
+// The target is not in `tests/fuzz`, because all tests of that package would then be compiled again
 // after a change of the reporter.
 #[cfg(test)]
 #[path = "../../../../../tests/fuzz/corpus.rs"]

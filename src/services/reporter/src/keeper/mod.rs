@@ -75,7 +75,7 @@ impl Keeper {
     }
 
     /// Removes the days before the last `dates` dates that have ended, oldest first. Each must have
-    /// a sound copy in the directory `copies`, and not be after `last`. Returns whether none is left.
+    /// a sound copy in the directory `copies`, and not be after `last`. Returns whether all went.
     ///
     /// # Errors
     /// [`ReportError::NoCopy`], and errors of the database. The next call goes on.

@@ -36,7 +36,7 @@ impl Check {
     }
 
     /// Goes on with the comparison of the open `day`, up to an `event` with which a transaction has
-    /// ended. `None` after a difference or an error: the day's end then compares all, and reports it.
+    /// ended. `None` after a difference or an error: the day's end then compares all and reports.
     #[must_use]
     pub fn advance(
         begun: Option<Self>,

@@ -192,7 +192,7 @@ impl Lines {
         self.key(NAME).raw(word).json(date).raw("\"")
     }
 
-    /// Local time, `YYYYMMDDTHHMMSS.nnnnnnnnn`. An order that entered on the day before keeps the key
+    /// Local time, `YYYYMMDDTHHMMSS.nnnnnnnnn`. An order entered on the day before keeps the key
     /// that it had in that export.
     pub(super) fn time(&mut self, name: &str, time: Nanos) -> &mut Self {
         let offset = if time <= self.before.0 { self.before.1 } else { self.offset };

@@ -26,7 +26,7 @@ impl Reports {
     /// # Errors
     /// Errors of the database and of `see`.
     pub fn gains(&mut self, filter: &Filter, see: See<'_>) -> Result<Columns, ReportError> {
-        let days = Days::read(&mut self.database)?;
+        let days = Days::read_for(&mut self.database, filter)?;
         let span = days.span(filter).unwrap_or(Span::ALL);
         let closed = days.closed_before(span.days.0);
         let columns = Columns::of(&[

@@ -45,7 +45,7 @@ impl Reports {
         if let Some(option) = question.misses(filter) {
             return Err(ReportError::NoSuchFilter { option });
         }
-        let days = Days::read(&mut self.database)?;
+        let days = Days::read_for(&mut self.database, filter)?;
         let mut all = days.span(filter).unwrap_or(Span::ALL);
         if question.is_of_now(filter) {
             // A day's start restates every balance, and may not be stored whole yet.

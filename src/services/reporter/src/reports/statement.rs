@@ -47,7 +47,7 @@ impl Reports {
         see: See<'_>,
     ) -> Result<Columns, ReportError> {
         let span @ Span { days, events } =
-            Days::read(&mut self.database)?.span(filter).unwrap_or(Span::ALL);
+            Days::read_for(&mut self.database, filter)?.span(filter).unwrap_or(Span::ALL);
         self.database.require_orders(Some(account), days)?;
         let mut parameters = [account.into(), days.0, days.1].map(Value::Integer).to_vec();
         let text = "SELECT b.day, b.currency, b.instrument, COALESCE(d.date, 0) AS date, \

@@ -80,7 +80,7 @@ impl Reports {
         {
             return Err(ReportError::NoSuchFilter { option });
         }
-        let all = Days::read(&mut self.database)?;
+        let all = Days::read_for(&mut self.database, filter)?;
         let last = Filter { from: Date::from_number(all.last().date), ..Filter::default() };
         let Span { days, events } = all.span(filter).or(all.span(&last)).unwrap_or(Span::NONE);
         if report == Supervision::OrderRatios {

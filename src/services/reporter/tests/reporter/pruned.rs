@@ -64,6 +64,10 @@ impl History {
         Self::of(scratch)
     }
 
+    fn last_date(&self) -> Date {
+        self.dates[self.dates.len() - 1]
+    }
+
     /// Closes the days of a database, and puts their files into the archive.
     fn close(&self, database: &Location) -> Keeper {
         let (mut keeper, archive) = (Keeper::open(database).unwrap(), self.scratch.archives());
@@ -124,7 +128,7 @@ impl History {
         all
     }
 
-    /// Compares each answer with the whole database's. Returns the names of those that were refused.
+    /// Compares each answer with the whole database's. Returns the names of the refused ones.
     fn refused(&self, database: &Location, date: Date, account: Option<u32>) -> Vec<String> {
         let [right, found] =
             [&self.scratch.file(), database].map(|it| self.answers(it, date, account));
@@ -150,7 +154,7 @@ impl History {
         let (pruned, whole) = (new("pruned"), self.scratch.file());
         catch_up(&self.scratch, &pruned);
         assert!(self.close(&pruned).prune(2, &self.scratch.archives(), u64::MAX).unwrap());
-        let last = self.dates[self.dates.len() - 1];
+        let last = self.last_date();
         // The life of an order may begin on any earlier day.
         let has_all = |database, date| {
             self.refused(&database, date, None).iter().all(|it| it.starts_with("life"))
@@ -267,23 +271,56 @@ fn a_day_stays_without_a_sound_copy_and_an_interrupted_removal_ends_beside_a_rea
 }
 
 #[test]
-fn no_database_begins_with_a_damaged_closing_file() {
+fn a_database_begins_with_the_nearest_closing_file_that_is_sound() {
     let history = History::lived_in();
     history.close(&history.scratch.file());
-    let (file, database) =
-        (history.days[0].1.join(CLOSING), Location::File(history.scratch.join("new")));
-    let bytes = fs::read(&file).unwrap();
-    let begins = |bytes: &[u8]| {
-        fs::write(&file, bytes).unwrap();
-        Load::begin_late(&history.scratch.archives(), &database)
-    };
+    let (archive, database) = (history.scratch.archives(), history.scratch.join("new"));
+    let begins = || Load::begin_late(&archive, &Location::File(database.clone()));
+    assert!(!begins().unwrap(), "the first day is there");
+    fs::remove_dir_all(&history.days[0].1).unwrap();
+    let files = history.days[1..].iter().map(|day| day.1.join(CLOSING));
+    let files: Vec<_> = files.filter_map(|it| Some((fs::read(&it).ok()?, it))).collect();
+    let (bytes, oldest) = &files[0];
+    files.iter().try_for_each(|(_, file)| fs::remove_file(file)).unwrap();
     let mut changed = bytes.clone();
     changed[bytes.len() / 2] ^= 0x55;
-    let other = fs::read(history.days[1].1.join(CLOSING)).unwrap();
-    for wrong in [&[], &bytes[..bytes.len() - 1], &changed, &other] {
-        must_say(&begins(wrong).unwrap_err().to_string(), &[CLOSING]);
+    for wrong in [&files[1].0, &[][..], &bytes[..bytes.len() - 1], &changed] {
+        fs::write(oldest, wrong).unwrap();
+        must_say(&begins().unwrap_err().to_string(), &[CLOSING]);
+        if wrong != files[1].0 {
+            let error = rialto_archive::verify(&history.days[1].1).unwrap_err();
+            must_say(&error.to_string(), &[CLOSING]);
+        }
     }
-    assert!(begins(&bytes).unwrap());
+    fs::write(&files[1].1, &files[1].0).unwrap();
+    assert!(begins().unwrap());
+
+    // Now only the oldest is sound, so a load of the last date begins there.
+    files.iter().try_for_each(|(_, file)| fs::write(file, &changed)).unwrap();
+    fs::write(oldest, bytes).unwrap();
+    let (loaded, last) = (Location::File(history.scratch.join("loaded")), history.last_date());
+    history.load(last, &loaded);
+    assert!(history.refused(&loaded, last, None).iter().all(|it| it.starts_with("life")));
+}
+
+#[test]
+fn a_loaded_database_refuses_later_dates_until_a_reporter_has_gone_on() {
+    let history = History::lived_in();
+    let (archive, loaded) =
+        (&history.scratch.archives(), &Location::File(history.scratch.join("loaded")));
+    let to = Some(history.dates[0]);
+    Load { archive, logs: None, from: None, to, firms: None }.fill(loaded).unwrap();
+    let last = history.last_date().to_string();
+    for report in ["trades", "tax", "closes", "statement 1"] {
+        for option in ["--from", "--to"] {
+            let words = report.split(' ').chain([option, &last, "--database"]);
+            must_end(&said(program().args(words).arg(address(loaded))), 1, "was loaded only up to");
+        }
+    }
+    catch_up(&history.scratch, loaded);
+    assert_eq!(history.refused(loaded, history.last_date(), None), [""; 0]);
+    let future = Filter { from: Date::from_number(20_990_101), ..Filter::default() };
+    assert!(ask(loaded, Question::Trades, &future).is_empty());
 }
 
 mod long {
