@@ -79,9 +79,10 @@ test('"Got it" closes only the notices that were shown', () =>
     await sees(page, '#news', 'Accepted.');
     const [order] = exchange.orders.values();
     exchange.orders.clear();
-    const ended = { ...order, status: 'CANCELED', cancelReason: 'SUPERVISION' };
     exchange.ended = ['11', '12', '13', '14'].map((id) => ({
-      ...ended,
+      ...order,
+      status: 'CANCELED',
+      cancelReason: 'SUPERVISION',
       orderId: id,
       quantity: id,
     }));

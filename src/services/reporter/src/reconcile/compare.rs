@@ -163,7 +163,7 @@ impl<'a, 'b> Comparer<'a, 'b> {
         self.compare(BalanceRow::TABLE, columns, 3, &statement, right)
     }
 
-    /// Compares the candles of a day. Those of an instrument with an amended trade are made from its
+    /// Compares a day's candles. Those of an instrument with an amended trade are made from its
     /// trades in the database, which were compared before.
     pub(super) fn candles(
         &mut self,
