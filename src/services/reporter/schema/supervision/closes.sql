@@ -24,6 +24,7 @@ sides AS (
         CASE WHEN aggressor NOT IN (s.side, '') THEN 0 WHEN s.sign = 1 AND price > high THEN price - high
             WHEN s.sign = -1 AND price < low THEN low - price ELSE 0 END AS step
     FROM run_up r CROSS JOIN (SELECT 'B' AS side, 1 AS sign UNION ALL SELECT 'S', -1) s
+    WHERE closing > 0 OR aggressor = '' OR price > high OR price < low
 ),
 -- The orders of an auction share its step.
 accounts AS (

@@ -17,7 +17,8 @@ openings AS MATERIALIZED (
 -- Each trade with the price before it.
 steps AS (
     SELECT
-        t.*, t.time / 60000000000 AS clock,
+        t.match_number, t.date, t.day, t.time, t.instrument, t.price, t.quantity, t.aggressor, t.auction,
+        t.buy_firm, t.buy_account, t.sell_firm, t.sell_account, t.taker_firm, t.taker, t.time / 60000000000 AS clock,
         COALESCE(LAG(t.price) OVER (PARTITION BY t.date, t.instrument ORDER BY t.match_number), o.price) AS prior
     FROM dated_trades t JOIN openings o ON o.date = t.date AND o.instrument = t.instrument
 )
