@@ -11,6 +11,7 @@ the harness. They link the libraries and run the programs of this tree's build o
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tomllib
@@ -43,6 +44,8 @@ REPLACED = {"src/services/venue/tests/registry/main.rs": "cd49a822"}
 LEFT_OUT = [
     # Entry points of child processes.
     "test(=site::a_node) | test(=onboarding::a_desk) | test(=process::child)",
+    # It checks the release's own page, and nothing of this tree.
+    "test(the_page_passes_its_own_checks)",
     # These compare the release's pages with lists that have grown.
     "test(the_reference_has_every_configuration_key)",
     "test(the_committed_document_is_that_of_the_program)",
@@ -134,6 +137,9 @@ def build() -> tuple[dict[str, str], float]:
     command = ["cargo", "test", "--workspace", "--features", "aeron", "--locked", "--no-run"]
     said = subprocess.check_output([*command, "--message-format=json-render-diagnostics"], cwd=ROOT)
     environment = {"CARGO_TARGET_DIR": str(TARGET), "RIALTO_BUILD": "released"}
+    # The releases look only for the whole browser, which set-up does not install.
+    if "CHROMIUM" not in os.environ and (shell := shutil.which("chromium-headless-shell")):
+        environment["CHROMIUM"] = shell
     flags = ["--cap-lints=allow", f"-Ldependency={TARGET}/debug/deps"]
     libraries = []
     for message in map(json.loads, said.splitlines()):
