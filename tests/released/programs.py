@@ -83,6 +83,10 @@ RELEASES: dict[str, list[str]] = {}
 RELEASES["cd49a822"] = [
     # It expects a replay to lose the volume of an execution out of turn.
     "test(a_user_gains_nothing_by_a_skipped_order_or_a_midpoint_trade)",
+    # It expects a close to be measured against the trade before, and not over twenty minutes.
+    "test(each_report_finds_its_account_in_a_date_of_two_sessions)",
+    # These read the page's wording, which is not promised: rows had codes without names.
+    "test(page::a_customer)",
     # It clones the release's own tree, which is unpacked without git.
     "test(the_package_installs_from_a_wheel_and_from_git_and_trades)",
 ]
