@@ -46,6 +46,8 @@ LEFT_OUT = [
     "test(=site::a_node) | test(=onboarding::a_desk) | test(=process::child)",
     # It checks the release's own page, and nothing of this tree.
     "test(the_page_passes_its_own_checks)",
+    # These read the page's wording, which is not promised: rows had codes without names.
+    "test(page::a_customer) | test(an_order_of_the_page_trades_and_is_in_the_feed)",
     # These compare the release's pages with lists that have grown.
     "test(the_reference_has_every_configuration_key)",
     "test(the_committed_document_is_that_of_the_program)",
@@ -85,8 +87,6 @@ RELEASES["cd49a822"] = [
     "test(a_user_gains_nothing_by_a_skipped_order_or_a_midpoint_trade)",
     # It expects a close to be measured against the trade before, and not over twenty minutes.
     "test(each_report_finds_its_account_in_a_date_of_two_sessions)",
-    # These read the page's wording, which is not promised: rows had codes without names.
-    "test(page::a_customer)",
     # It clones the release's own tree, which is unpacked without git.
     "test(the_package_installs_from_a_wheel_and_from_git_and_trades)",
 ]
