@@ -107,8 +107,8 @@ impl History {
     pub(crate) fn new(database: &Location, market: &Arc<Market>) -> Self {
         match Reports::open(database) {
             Ok(_) => {}
-            // At a venue's first start, the reporter is making it at this moment.
-            Err(error @ ReportError::NoDatabase(_)) => {
+            // A file cannot be read until the reporter, which starts at the same time, has it open.
+            Err(error) if matches!(database, Location::File(_)) => {
                 tracing::info!("cannot open the history database yet: {error}");
             }
             Err(error) => tracing::warn!("cannot open the history database yet: {error}"),
