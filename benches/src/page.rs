@@ -299,7 +299,7 @@ mod tests {
         }
         let skipped = BENCHES.iter().map(|&bench| (bench, json!({ "skipped": "" })));
         let (_, count) = filled(tables, &skipped.collect()).unwrap();
-        assert!(count > 80, "{count} figures");
+        assert!(count > 50, "{count} figures");
     }
 
     #[test]

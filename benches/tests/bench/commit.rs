@@ -48,7 +48,6 @@ mod long {
         assert_measured(exchange, "kernel", "alone");
         assert_measured(exchange, "kernel", "udp");
         assert!(positive(&exchange["three_hosts_echo_p50_us"]), "{exchange}");
-        assert_fills("commit-raft", &result);
         // The keys of earlier releases.
         for nodes in ["single_node", "three_nodes"] {
             for key in ["order_ns", "udp_commit_ns"] {

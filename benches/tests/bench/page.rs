@@ -49,11 +49,11 @@ mod long {
     #[test]
     fn the_engine_and_the_services_have_the_figures_of_the_page() {
         let _alone = crate::alone();
-        for (bench, arguments, runs) in [
-            ("engine", "--rounds 1 --shorten 1000", &["engine"][..]),
-            ("fix", "--seconds 1 --sessions 2", &["fix"]),
-            ("report", "--events 100000", &["report-sqlite", "report-postgres"]),
-            ("cluster", "--kills 1 --pauses 1 --partitions 1 --unplugs 1", &["cluster-long"]),
+        for (bench, arguments, run) in [
+            ("engine", "--rounds 1 --shorten 1000", "engine"),
+            ("fix", "--seconds 1 --sessions 2", "fix"),
+            ("report", "--events 100000", "report"),
+            ("cluster", "--kills 1 --pauses 1 --partitions 1 --unplugs 1", "cluster-long"),
         ] {
             let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
             let files = directory.path().join(bench);
@@ -62,9 +62,7 @@ mod long {
                 arguments.extend(["--dir", files.to_str().unwrap()]);
             }
             let (result, _) = figures(bench, &arguments);
-            for run in runs {
-                assert_fills(run, &result);
-            }
+            assert_fills(run, &result);
         }
     }
 }

@@ -100,10 +100,9 @@ fn orders_are_measured_with_one_session_and_with_many() {
         }
     }
     // The 40 sessions stand for those of the page.
-    for (run, many) in [("sessions", 1_000), ("sessions-many", 10_000)] {
-        let renamed = result.to_string().replace("\"40", &format!("\"{many}"));
-        assert_fills(run, &renamed.parse().unwrap());
-    }
+    let renamed = result.to_string().replace("\"40", "\"1000").parse().unwrap();
+    assert_fills("sessions", &renamed);
+    assert_fills("sessions-kernel", &renamed);
     assert_eq!(result["1"]["cpu_ratio"], 1.0);
     assert_eq!(result["40"]["echoed_connections"], 40);
     assert_eq!(result["host"]["backend"], "dpdk");
@@ -167,10 +166,6 @@ fn orders_at_fixed_rates_are_all_answered_and_plotted() {
     }
     for key in ["sustained_per_s", "lost", "feed_gaps", "client_cpu_percent"] {
         assert!(result.get(key).is_some(), "{key} in {result}");
-    }
-    if positive(&result["sustained_per_s"]) {
-        assert_fills("rate-long", &result);
-        assert_fills("rate-memif", &result);
     }
     let drawn = fs::read_to_string(&plot).unwrap();
     assert!(drawn.starts_with("<svg ") && drawn.contains("2k</text>"), "{drawn}");

@@ -3,8 +3,7 @@
 //!
 //! Every choice comes from a seed, so a run that found a defect can be repeated with its number.
 //!
-//! A restarted node begins with its newest image. `docs/reference/performance.md` has the
-//! simulator's speed and its findings.
+//! A restarted node begins with its newest image.
 
 mod brokers;
 mod checks;
