@@ -27,6 +27,8 @@ const POLL: Duration = Duration::from_millis(20);
 const CLOSE: Duration = Duration::from_secs(1);
 /// A timer that is later than this was missed: the program stood still.
 const MISSED_NANOS: u64 = 50_000_000;
+/// How long timers wait for the feed. A strategy that is slower than the feed never catches up.
+const BACKLOG_NANOS: u64 = 5_000_000_000;
 
 #[derive(Debug)]
 pub(super) struct Live {
@@ -40,6 +42,8 @@ pub(super) struct Live {
     unanswered: Unanswered,
     /// When the session was last read, and whether that brought the answer to a mark.
     read: (u64, bool),
+    /// When a backlog of the feed first held a timer.
+    held_since: Option<u64>,
     /// An error that waits until the strategy has seen the messages before it.
     /// The wrapper keeps `Venue` unwind safe, as it was released.
     failure: AssertUnwindSafe<Option<ClientError>>,
@@ -119,6 +123,7 @@ impl Live {
                 clock,
                 unanswered: Unanswered::default(),
                 read: (time, false),
+                held_since: None,
                 failure: AssertUnwindSafe(None),
                 has_sent: false,
                 has_ended: false,
@@ -189,7 +194,9 @@ impl Live {
     ) -> Result<(), ClientError> {
         self.failure.take().map_or(Ok(()), Err)?;
         let now = self.now();
-        if let Some(due) = timer.filter(|due| *due <= self.read.0 && !self.unanswered.has_mark()) {
+        if let Some(due) = timer.filter(|due| *due <= self.read.0 && !self.unanswered.has_mark())
+            && !self.awaits_feed(now)
+        {
             // A timer waits for the answers to all that was sent before it. If it was missed, fills
             // of resting orders may be on their way too.
             let is_prompt = now - due < MISSED_NANOS && self.unanswered.is_empty();
@@ -201,6 +208,13 @@ impl Live {
         }
         *self.failure = self.listen(timer.filter(|_| !self.unanswered.has_mark()), items).err();
         Ok(())
+    }
+
+    fn awaits_feed(&mut self, now: u64) -> bool {
+        let is_behind =
+            self.recovery.is_missing() || self.sockets.iter().any(|it| it.peek(&mut [0]).is_ok());
+        self.held_since = is_behind.then_some(self.held_since.unwrap_or(now));
+        self.held_since.is_some_and(|since| now - since < BACKLOG_NANOS)
     }
 
     fn listen(&mut self, timer: Option<u64>, items: &mut Vec<u8>) -> Result<(), ClientError> {

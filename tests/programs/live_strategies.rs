@@ -118,6 +118,20 @@ fn each_timer_that_a_rust_strategy_misses_fires_after_the_fills_before_it() {
 }
 
 #[test]
+fn a_timer_that_a_rust_strategy_misses_fires_after_the_market_data_before_it() {
+    let place = Place::new();
+    let _venue = sandbox(&place, "--no-page --rate 0");
+    let mut venue = Venue::open(&place.directory.join("venue.json")).unwrap();
+    venue.wake_after(Duration::ZERO);
+    prepare(&place, "crowd()");
+    let mut added = 0;
+    while let Some(update) = venue.receive().unwrap().filter(|it| *it != Update::Timer) {
+        added += u32::from(matches!(update, Update::Feed([b'A', ..])));
+    }
+    assert_eq!(added, 100);
+}
+
+#[test]
 fn timers_of_a_rust_strategy_wait_for_a_venue_that_is_silent_on_an_open_connection() {
     let place = Place::new();
     let _venue = sandbox(&place, "--no-page --rate 0");

@@ -24,3 +24,11 @@ def quote() -> None:
     with rialto.connect(user="USR2") as other:
         other.enter("B", 90_000, "GLAS", BID)
         other.enter("S", 90_000, "GLAS", ASK)
+
+
+def crowd() -> None:
+    """Lets another port bid 100 shares at 80.00, each in a datagram of its own."""
+    with rialto.connect(user="USR2") as other:
+        for shares in range(1, 101):
+            other.enter("B", 1, "GLAS", 800000)
+            next(it for it in other if other.books["GLAS"].bids.get(800000) == shares)

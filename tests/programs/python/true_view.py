@@ -8,7 +8,7 @@ from unittest import mock
 
 import rialto
 
-from sandbox import ASK, BID, fault, quote
+from sandbox import ASK, BID, crowd, fault, quote
 
 
 class TrueView(unittest.TestCase):
@@ -48,6 +48,12 @@ class TrueView(unittest.TestCase):
             self.venue.after(0.001)
         self.venue.close()
         self.assertEqual(self.bought(), 500)
+
+    def test_a_missed_timer_sees_the_books_of_its_time(self) -> None:
+        self.venue.after(0)
+        crowd()
+        next(it for it in self.venue if isinstance(it, rialto.Timer))
+        self.assertEqual(self.venue.books["GLAS"].bids[800000], 100)
 
     def test_ctrl_c_within_an_update_loses_no_event(self) -> None:
         decode = rialto.ouch.decode

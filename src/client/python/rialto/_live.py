@@ -3,6 +3,7 @@
 import logging
 import select
 import time
+import warnings
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 
@@ -18,6 +19,8 @@ POLL_SECONDS = 0.02
 CLOSE_SECONDS = 1
 # A timer that is later than this was missed: the program or its connection stood still.
 MISSED_NANOS = 50_000_000
+# How long timers wait for the books. A strategy that is slower than the feed never catches up.
+BACKLOG_NANOS = 5_000_000_000
 
 
 class Live:
@@ -35,6 +38,7 @@ class Live:
         self._feed_decimals = int(given.text("feed", "price_decimals", "4"))
         self._scales: dict[str, int] = {}
         self._guard, self._has_sent = guard, False
+        self._held_since: int | None = None
         self.session = Session(address, login, patience, unanswered)
         self.history = list(self.session.inbox)
         self.session.inbox.clear()
@@ -45,6 +49,16 @@ class Live:
     def _now(self) -> int:
         return self._offset + time.monotonic_ns()
 
+    def _awaits_feed(self) -> bool:
+        if not self.feed._is_behind():
+            self._held_since = None
+            return False
+        self._held_since = self._held_since or self._now()
+        if self._now() - self._held_since < BACKLOG_NANOS:
+            return True
+        warnings.warn("timers fire on old books: the strategy lags behind the feed", stacklevel=1)
+        return False
+
     def items(self, timers: Timers) -> Iterator[Item]:
         session = self.session
         while not session.has_ended or session.inbox:
@@ -53,7 +67,8 @@ class Live:
             while session.inbox:
                 yield OUCH, self._now(), session.inbox.popleft()
             if session.deadline is None:
-                if timers and not session.marks and (late := self._now() - timers[0][0]) >= 0:
+                late = self._now() - timers[0][0] if timers else -1
+                if late >= 0 and not session.marks and not self._awaits_feed():
                     # A timer waits for the answers to all that was sent before it. If it was
                     # missed, fills of resting orders may be on their way too.
                     if was_marked or (late < MISSED_NANOS and not session.unanswered()):

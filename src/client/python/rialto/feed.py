@@ -99,6 +99,9 @@ class Feed:
             raise RialtoError(f"the feed stands still for {self._patience} s: {cause}")
         return messages
 
+    def _is_behind(self) -> bool:
+        return self._next < self._known or any(select.select(self.sockets, [], [], 0))
+
     def _take(self, datagram: bytes, now: float) -> None:
         session, first, count = _HEADER.unpack_from(datagram)
         if session != self._session:
