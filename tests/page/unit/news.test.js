@@ -96,4 +96,6 @@ test('an announcement has its terms, its date and what it does to orders', () =>
     announcementsOf({ ...product, corporateActions }),
     'Split 1 for 10 on 2027-01-04. Open orders are canceled as that day begins.',
   );
+  corporateActions.push({ type: 'SPLIT', date: '2027-01-05', terms: '2:1' });
+  assert.match(announcementsOf({ ...product, corporateActions }), /as each of these days begins/);
 });

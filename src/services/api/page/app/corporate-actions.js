@@ -16,5 +16,6 @@ export function announcementsOf(product) {
     }[type];
     return `${words(type)}${details ?? ' on'} ${date}.`;
   });
-  return texts.length > 0 ? `${texts.join(' ')} Open orders are canceled as that day begins.` : '';
+  const day = texts.length > 1 ? 'each of these days' : 'that day';
+  return texts.length > 0 ? `${texts.join(' ')} Open orders are canceled as ${day} begins.` : '';
 }
