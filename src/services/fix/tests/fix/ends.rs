@@ -191,7 +191,13 @@ fn live(sessions: usize) {
         .map(|(door, account)| Customer { door, account, open: BTreeSet::new(), requests: 0 });
     let (facts, random) = (&mut Facts::default(), &mut Random(Random::seed()));
     let log = &mut Reader::open(&venue.logs(1).join("events")).unwrap();
-    for session in 0..sessions {
+    for session in 0..sessions + 30 {
+        // With some seeds a customer has no open order at any of the first splits.
+        let met_a_split =
+            |it: &Customer| facts.client_orders(it.account).any(|[_, last]| last.reason == b'A');
+        if session >= sessions && all.iter().all(met_a_split) {
+            break;
+        }
         for step in 0..120 {
             let customer = &mut all[random.below(3)];
             customer.catch_up(facts, log);
