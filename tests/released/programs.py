@@ -103,6 +103,8 @@ RELEASES["836a6f34"] = [
 ]
 RELEASES["86137802"] = [
     *BEFORE_VERSION_4,
+    # These expect no heartbeat of the feed within a second of its last message.
+    "test(a_silent_feed_sends_heartbeats) | test(a_subscriber_detects_a_lost_datagram)",
     # It reserves huge pages on the host.
     "test(huge_pages) & package(=rialto-bench)",
     # These expect shares left of a replaced order, or an unknown cost of 0.
