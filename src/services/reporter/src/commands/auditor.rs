@@ -1,6 +1,7 @@
-//! Compares the rows of the open day with the log, and reconciles and supervises each day that has
-//! ended, in a thread of its own. Every host does so: each has a database of its own.
+//! Reconciles and supervises each day in a thread of its own, for the most part while the day is
+//! open. Every host does so: each has a database of its own.
 
+use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -8,8 +9,7 @@ use std::thread;
 
 use rialto_config::venue::{Program, Venue};
 use rialto_reporter::{
-    Check, DueDay, Filter, Location, Progress, Reconciled, ReportError, Reports, Supervision,
-    due_days,
+    Check, DateSums, DueDay, Location, Progress, Reconciled, ReportError, Reports, due_days,
 };
 use rialto_runtime::sys::process::give_way;
 
@@ -78,21 +78,25 @@ impl Work {
     fn run(&self, told: &Receiver<(u64, u64)>) {
         // If this fails, the comparison only takes more of the machine.
         let _ = give_way();
-        let (mut day, mut check, mut has_failed) = (0, None, false);
+        let (mut day, mut check, mut sums, mut has_failed) = (0, None, None, false);
         while let Ok(at) = told.recv() {
             let at = told.try_iter().last().unwrap_or(at);
             if at.0 > day {
-                self.close(check.take());
+                self.close(check.take(), sums.take());
                 (day, has_failed) = (at.0, false);
             } else if !has_failed {
                 let advance = || Check::advance(check, self.places(), at);
                 check = catch_unwind(AssertUnwindSafe(advance)).unwrap_or_default();
                 has_failed = check.is_none();
+                if self.venue.is_some() {
+                    let advance = || Reports::open(&self.database).ok()?.sum_up(sums, day).ok();
+                    sums = catch_unwind(AssertUnwindSafe(advance)).unwrap_or_default();
+                }
             }
         }
     }
 
-    fn close(&self, mut check: Option<Check>) {
+    fn close(&self, mut check: Option<Check>, mut sums: Option<DateSums>) {
         let days = due_days(&self.database).unwrap_or_else(|error| {
             say(&format!("cannot reconcile: {error}"));
             Vec::new()
@@ -104,7 +108,8 @@ impl Work {
             if let Some(venue) = &self.venue {
                 let is_equal = matches!(compared, Ok(Ok(Reconciled { differences: 0, .. })));
                 let name = if is_equal { "reconciled_s" } else { "reconcile_failing_s" };
-                let alerts = supervise(&self.database, &day).unwrap_or_else(|error| {
+                let alerts = supervise(sums.take(), &self.database, &day);
+                let alerts = alerts.unwrap_or_else(|error| {
                     say(&format!("cannot make the reports of supervision: {error}"));
                     1
                 });
@@ -126,25 +131,26 @@ impl Work {
 }
 
 /// Counts and logs the alerts of a day's date.
-fn supervise(database: &Location, day: &DueDay) -> Result<u64, ReportError> {
+fn supervise(
+    begun: Option<DateSums>,
+    database: &Location,
+    day: &DueDay,
+) -> Result<u64, ReportError> {
     let Some(date) = day.date() else { return Ok(0) };
-    let filter = Filter { from: Some(date), to: Some(date), ..Filter::default() };
-    let (mut reports, mut all) = (Reports::open(database)?, 0);
-    for &(report, name) in Supervision::ALL {
-        let mut alerts = 0;
-        reports.supervise(report, &filter, None, &mut |row| {
-            alerts += row.integer("alert").unsigned_abs();
-            Ok(())
-        })?;
-        if alerts > 0 {
-            say(&format!(
-                "{alerts} alerts: rialto report {name} --alerts --from {date} --to {date} \
-                 --database DATABASE"
-            ));
+    let (mut reports, mut alerts) = (Reports::open(database)?, BTreeMap::new());
+    let sums = reports.sum_up(begun, day.number())?;
+    reports.supervise_all(sums, |name, row| {
+        if row.integer("alert") == 1 {
+            *alerts.entry(name).or_default() += 1;
         }
-        all += alerts;
+    })?;
+    for (name, alerts) in &alerts {
+        say(&format!(
+            "{alerts} alerts: rialto report {name} --alerts --from {date} --to {date} \
+             --database DATABASE"
+        ));
     }
-    Ok(all)
+    Ok(alerts.values().sum())
 }
 
 fn compare(

@@ -9,7 +9,7 @@ mod statement;
 mod supervision;
 
 pub use past::Past;
-pub use supervision::Supervision;
+pub use supervision::{DateSums, Supervision};
 
 use crate::answer::Columns;
 use crate::days::Days;

@@ -3,6 +3,7 @@
 use rialto::types::command::{CommandHeader, Halt, IssueDefine, PortDefine, PortUp, Put};
 use rialto::types::{Epoch, FirmCode, Isin, Lei, Nanos, Phase, PortId, PortKind, Symbol};
 use rialto_reporter::{Filter, Question, Reports, Supervision};
+use rialto_site::Random;
 use rialto_site::history::{ALFA, BETA, day_end};
 use zerocopy::FromZeros as _;
 
@@ -10,7 +11,7 @@ use crate::answers::{in_both, told};
 use crate::commands::At;
 use crate::history::exported;
 use crate::scratch::new_exchange;
-use crate::{ask, reconciled, rows};
+use crate::{ask, catch_up, reconciled, rows};
 
 #[test]
 fn each_report_finds_its_account_in_a_date_of_two_sessions() {
@@ -113,6 +114,50 @@ fn abuses_raise_an_alert_and_innocent_trading_none() {
             });
             assert_eq!(alerts, [moves, closes], "{name}");
         });
+    }
+}
+
+#[test]
+fn sums_that_follow_a_date_with_busts_give_the_reports_of_its_end() {
+    let (scratch, mut exchange) = new_exchange();
+    let (database, mut random) = (scratch.file(), Random(Random::seed()));
+    exchange.activate(4);
+    for day in 1..=3 {
+        exchange.start_day();
+        let (mut sums, mut amended) = (None, exchange.trades().len());
+        for number in 1..=240 {
+            exchange.wait(random.next_u64() % 40);
+            let (port, quantity) = ([ALFA, BETA][random.below(2)], 1 + random.below(9));
+            let terms = format!("{quantity} ACME {}00", 980 + random.below(40));
+            if random.below(2) == 0 {
+                exchange.buy(port, number, &terms);
+            } else {
+                exchange.sell(port, number, &terms);
+            }
+            if number % 55 == 0 {
+                catch_up(&scratch, &database);
+                sums = Some(Reports::open(&database).unwrap().sum_up(sums, day).unwrap());
+                // These trades are in the sums already.
+                exchange.bust(exchange.trades()[amended]);
+                exchange.correct(exchange.trades()[amended + 1], 105_000);
+                amended += 2;
+            }
+            if number == 222 && day > 1 {
+                exchange.set_phase("ACME", Phase::ClosingAuction);
+            }
+        }
+        exchange.set_phase("ACME", Phase::Closed);
+        exchange.end_day();
+        catch_up(&scratch, &database);
+        let (mut reports, mut followed) = (Reports::open(&database).unwrap(), Vec::new());
+        let sums = reports.sum_up(sums, day).unwrap();
+        reports.supervise_all(sums, |_, row| followed.push(row.json())).unwrap();
+        let at_the_end = Supervision::ALL.iter().flat_map(|(report, name)| {
+            let rows = rows(|see| reports.supervise(*report, &Filter::default(), None, see));
+            assert!(!rows.is_empty(), "{name}");
+            rows
+        });
+        assert_eq!(followed, at_the_end.collect::<Vec<_>>());
     }
 }
 
