@@ -7,9 +7,11 @@ use std::io::{self, Read};
 use std::path::PathBuf;
 
 use rialto_config::Config;
-use rialto_event_store::{OpenRange, Reader, Snapshots, StoreError};
-use rialto_protocol::types::{LINE_BYTES, Nanos, Position};
+use rialto_event_store::{OpenRange, Reader, Snapshots, StoreError, check_space};
+use rialto_protocol::types::{LINE_BYTES, Nanos, Position, chain_hash};
 
+use super::Filling;
+use super::manifest::{first_byte, name, part_name};
 use crate::Failure;
 
 /// The state of a node at one commit.
@@ -22,14 +24,14 @@ pub(super) struct Image {
     pub(super) snapshot: Option<(PathBuf, File)>,
     pub(super) last_sequence: u64,
     pub(super) last_command: Nanos,
+    /// Of the commands and the events.
+    readers: [Reader; 2],
 }
 
 impl Image {
-    /// Takes the image, and checks every frame of it: a checksum of the copy would hide earlier
-    /// damage.
     pub(super) fn take(config: &Config) -> Result<Self, Failure> {
-        let mut commands = Reader::open(&config.logs().commands())?;
-        let mut events = Reader::open(&config.logs().events())?;
+        let commands = Reader::open(&config.logs().commands())?;
+        let events = Reader::open(&config.logs().events())?;
         // Events first, so that none is of a later command.
         let (events_end, commands_end) = (events.committed(), commands.committed());
         let ranges = [(&commands, commands_end), (&events, events_end)]
@@ -53,18 +55,71 @@ impl Image {
         }
         let within = Position(commands_end.0 - LINE_BYTES as u64);
         let last = *commands.clone().frame_containing(within)?.header;
-        check(&mut commands, commands_end)?;
-        check(&mut events, events_end)?;
         Ok(Self {
             commands: command_range,
             events: event_range,
             snapshot,
             last_sequence: last.first_sequence + u64::from(last.count) - 1,
             last_command: last.time,
+            readers: [commands, events],
         })
     }
 }
 
+impl Filling<'_> {
+    /// Adds both logs. `in_parts`, it copies only what follows the parts of the last backup.
+    pub(super) fn add_logs(&mut self, image: &Image, in_parts: bool) -> Result<(), Failure> {
+        let [commands, events] = image.readers.clone();
+        let logs =
+            [(name::COMMANDS, &image.commands, commands), (name::EVENTS, &image.events, events)];
+        let logs = logs.map(|(name, range, mut log)| {
+            (name, range, self.link_parts(name, range, &mut log), log)
+        });
+        check_space(self.backup, logs.iter().map(|it| it.1.range().end.0 - it.2).sum())?;
+        for (name, range, start, mut log) in logs {
+            let (offset, end) = (start - first_byte(range.range()), range.range().end);
+            if start == end.0 {
+                continue;
+            }
+            if offset > 0 {
+                let _else_all_is_checked = log.seek(Position(start));
+            }
+            check(&mut log, end)?;
+            let key = key_of(name, start, end.0, &mut log);
+            let file =
+                PathBuf::from(if in_parts { part_name(name, start) } else { name.to_owned() });
+            self.add(&file, RangeBytes { range, offset })?;
+            if let Some(key) = key {
+                self.offer(&file, &key);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the position up to which the backup then has the log.
+    fn link_parts(&mut self, name: &str, range: &OpenRange, log: &mut Reader) -> u64 {
+        let mut reached = first_byte(range.range());
+        for (key, bytes) in self.shared.keys() {
+            let start = key.strip_prefix(name).and_then(|it| it.split('.').nth(1)?.parse().ok());
+            if let Some(start) = start.filter(|start| *start <= reached)
+                && (reached + 1..=range.range().end.0).contains(&(start + bytes))
+                && key_of(name, start, start + bytes, log).as_ref() == Some(&key)
+                && self.link(part_name(name, start).as_ref(), &key)
+            {
+                reached = start + bytes;
+            }
+        }
+        reached
+    }
+}
+
+/// Identifies a part of a log by the hash of its last frame, which covers all frames before it.
+fn key_of(name: &str, start: u64, end: u64, log: &mut Reader) -> Option<String> {
+    let frame = log.frame_containing(Position(end - 1)).ok().filter(|it| it.end().0 == end)?;
+    Some(format!("{}.{:016x}", part_name(name, start), chain_hash(frame.header, frame.payload)))
+}
+
+/// Checks every frame, because a checksum of the copy would hide earlier damage.
 fn check(log: &mut Reader, end: Position) -> Result<(), StoreError> {
     while log.position() < end {
         match log.next_frame() {
@@ -79,17 +134,10 @@ fn check(log: &mut Reader, end: Position) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Reads the bytes of a range from its beginning.
-#[derive(Debug)]
-pub(super) struct RangeBytes<'a> {
+/// Reads the bytes of a range from an offset on.
+struct RangeBytes<'a> {
     range: &'a OpenRange,
     offset: u64,
-}
-
-impl<'a> RangeBytes<'a> {
-    pub(super) const fn new(range: &'a OpenRange) -> Self {
-        Self { range, offset: 0 }
-    }
 }
 
 impl Read for RangeBytes<'_> {

@@ -17,11 +17,13 @@ use sha2::{Digest as _, Sha256};
 use crate::Failure;
 
 const MANIFEST_FILE: &str = "backup.json";
-/// The format that this program writes and reads.
-pub(super) const FORMAT: u32 = 1;
+/// The newest format, whose logs are in parts. Without `--days` a backup has format 1.
+pub(super) const FORMAT: u32 = 2;
 /// A manifest has some 200 bytes for each file, and an archived day some 20 files.
 const MANIFEST_BYTES_MAX: u64 = 256 << 20;
 const KEYS_BYTES_MAX: u64 = 16 << 20;
+const SHARES_FILES: &str = ". Backups with --days share files: before the next one, move the folder \
+                            .shared, or the damaged day, out of that directory";
 const BUFFER_BYTES: usize = 1 << 20;
 
 /// The names of the files and folders in a backup.
@@ -112,7 +114,13 @@ impl Manifest {
                     let what = format!("{name} has only {} of {} bytes", found.bytes, sum.bytes);
                     return Err(damaged(what).into());
                 }
-                Ok(_) => return Err(damaged(format!("{name} does not match its checksum")).into()),
+                Ok(_) => {
+                    let mut text = damaged(format!("{name} does not match its checksum"));
+                    if manifest.format > 1 {
+                        text += SHARES_FILES;
+                    }
+                    return Err(text.into());
+                }
                 Err(error) => return Err(damaged(format!("{name}: {error}")).into()),
             }
         }
@@ -125,21 +133,35 @@ impl Manifest {
             format: u32,
         }
         let Version { format } = Sealed::parse(text)?.checked(text)?;
-        if format != FORMAT {
+        if !(1..=FORMAT).contains(&format) {
             return Err(format!("it has format {format}, which only another release can read"));
         }
         let manifest: Self = Sealed::parse(text)?.manifest;
         let is_inside =
             |path: &PathBuf| path.components().all(|c| matches!(c, Component::Normal(_)));
-        let has = |name: &str, range: &LogRange| {
-            let sum = manifest.files.get(Path::new(name));
-            range.is_sound() && sum.is_some_and(|sum| sum.bytes == range.bytes())
-        };
+        let has =
+            |name, range: &LogRange| range.is_sound() && manifest.parts(name, range).is_some();
         let is_sound =
             manifest.files.iter().all(|(name, sum)| is_inside(name) && sum.bytes < 1 << 60)
                 && has(name::COMMANDS, &manifest.commands)
                 && has(name::EVENTS, &manifest.events);
         if is_sound { Ok(manifest) } else { Err("its list of files is invalid".to_owned()) }
+    }
+
+    /// The files of a log, each with the number of its first bytes that are to be skipped. `None` if
+    /// they leave a gap.
+    pub(crate) fn parts(&self, log: &str, range: &LogRange) -> Option<Vec<(&Path, u64)>> {
+        let (mut parts, mut reached) = (Vec::new(), first_byte(range));
+        for (name, sum) in &self.files {
+            let start = match name.to_str().and_then(|name| name.strip_prefix(log)) {
+                Some("") => reached,
+                Some(rest) => rest.strip_prefix('.')?.parse().ok()?,
+                None => continue,
+            };
+            parts.push((name.as_path(), reached.checked_sub(start).filter(|it| *it < sum.bytes)?));
+            reached = start.checked_add(sum.bytes)?;
+        }
+        (reached == range.end.0).then_some(parts)
     }
 
     /// Reads the file of keys, which must be the one of this backup.
@@ -171,6 +193,16 @@ impl Manifest {
     pub(crate) fn has(&self, name: &str) -> bool {
         self.files.contains_key(Path::new(name))
     }
+}
+
+/// The position at which a range's first segment begins.
+pub(super) const fn first_byte(range: &LogRange) -> u64 {
+    range.end.0 - range.bytes()
+}
+
+/// The name of the part of a log that begins at a position. Such names sort by it.
+pub(super) fn part_name(log: &str, start: u64) -> String {
+    format!("{log}.{start:020}")
 }
 
 /// The file of keys: the one that was named, or else the backup's path with `.keys`.
@@ -253,6 +285,25 @@ mod tests {
             let mut changed = text.clone();
             changed[at] ^= 1;
             assert!(Manifest::parse(&changed).is_err(), "changed at {at}");
+        }
+    }
+
+    #[test]
+    fn the_parts_of_a_log_may_begin_before_it_but_leave_no_gap() {
+        let beginning = FrameChain { end: Position(1 << 20), ..FrameChain::empty(1 << 20) };
+        let skipped = |parts: &[(u64, u64)]| {
+            let file = |&(start, end): &(u64, u64)| {
+                let sum = Sum { bytes: (end - start) << 18, sha256: String::new() };
+                (part_name(name::EVENTS, start << 18).into(), sum)
+            };
+            let manifest = Manifest { files: parts.iter().map(file).collect(), ..manifest("") };
+            let parts =
+                manifest.parts(name::EVENTS, &LogRange { beginning, end: Position(2 << 20) });
+            Some(parts?.iter().map(|part| part.1 >> 18).collect::<Vec<_>>())
+        };
+        assert_eq!(skipped(&[(1, 5), (5, 7), (6, 8)]), Some(vec![3, 0, 1]));
+        for parts in [&[(5, 8)][..], &[(4, 5), (6, 8)], &[(4, 7)], &[(4, 9)], &[]] {
+            assert_eq!(skipped(parts), None, "{parts:?}");
         }
     }
 

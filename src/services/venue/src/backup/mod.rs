@@ -3,11 +3,12 @@
 mod days;
 mod logs;
 pub(crate) mod manifest;
+mod shared;
 
 use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder, Permissions};
 use std::io::{self, Read};
-use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::{self, Path, PathBuf};
 use std::time::Duration;
 
@@ -19,14 +20,16 @@ use rialto_control_plane::ControlPlane;
 use rialto_control_plane::market::current_file;
 use rialto_control_plane::registry::{Expect, Table, Write};
 use rialto_event_store::manifest::{CLOSING, Part, Sealed, Summary, manifests};
-use rialto_event_store::{Control, Identity, LogRange, Reader, check_space};
+use rialto_event_store::{Control, Identity, LogRange, Reader};
 use rialto_node::{LAST_BACKUP, has_begun};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
+use rialto_runtime::sys::file::sync_directory;
 use rusqlite::{Connection, OpenFlags};
 
-use self::logs::{Image, RangeBytes};
+use self::logs::Image;
 use self::manifest::{FORMAT, Keys, Manifest, Sum, copy, keys_path, name, open, sha256, write_new};
+use self::shared::Shared;
 use crate::Failure;
 
 /// A host whose last command is older than this has lost its leader, or does not run.
@@ -51,8 +54,8 @@ pub(crate) struct Args {
     /// The file of the keys; by default DIR.keys.
     #[arg(long, value_name = "FILE")]
     keys: Option<PathBuf>,
-    /// Copy each archived day only once, into this directory, and link it from there. It should be
-    /// on the file system of the backup.
+    /// Copy each archived day and each part of the logs only once, into this directory, and link it
+    /// from there. It should be on the file system of the backup.
     #[arg(long, value_name = "DIR", conflicts_with = "verify")]
     days: Option<PathBuf>,
     /// Check an existing backup against its checksums, and with --keys that file too.
@@ -178,6 +181,7 @@ struct Filling<'a> {
     backup: &'a Path,
     files: BTreeMap<PathBuf, Sum>,
     left_out: Vec<String>,
+    shared: Shared,
 }
 
 fn fill(
@@ -185,16 +189,19 @@ fn fill(
     (config, file): (&Config, &Path),
     keys_sha256: String,
 ) -> Result<Manifest, Failure> {
-    let mut filling = Filling { backup, files: BTreeMap::new(), left_out: Vec::new() };
+    let mut filling = Filling {
+        backup,
+        files: BTreeMap::new(),
+        left_out: Vec::new(),
+        shared: shared.map(Shared::open).unwrap_or_default(),
+    };
     // Before the logs, so that the database has no event that they lack.
     if let Some(venue) = config.venue().filter(|venue| lacks_history(config, &venue.archive)) {
         filling.add_database(name::REPORTS, &venue.reporter.database, "the reporter's database")?;
     }
     let image = Image::take(config)?;
     let (commands, events) = (*image.commands.range(), *image.events.range());
-    check_space(backup, commands.bytes() + events.bytes())?;
-    filling.add(name::COMMANDS, RangeBytes::new(&image.commands))?;
-    filling.add(name::EVENTS, RangeBytes::new(&image.events))?;
+    filling.add_logs(&image, shared.is_some())?;
     if let Some((snapshot, file)) = &image.snapshot {
         filling.add(Path::new(name::SNAPSHOTS).join(snapshot), file)?;
     }
@@ -229,8 +236,9 @@ fn fill(
     }
     let control = Control::read(&config.control().directory.join("control"))?;
     let members = control.members.iter().map(|member| member.incarnation);
+    filling.shared.remove_unused();
     Ok(Manifest {
-        format: FORMAT,
+        format: if shared.is_some() { FORMAT } else { 1 },
         identity: Identity::read(&config.logs().directory)?,
         is_venue: config.venue().is_some(),
         host: config.node().id,
@@ -320,6 +328,19 @@ impl Filling<'_> {
         Ok(())
     }
 
+    /// Adds a file that the last backup has copied, if there is one with this key.
+    fn link(&mut self, name: &Path, key: &str) -> bool {
+        let sum = self.shared.link(key, &self.backup.join(name));
+        sum.map(|sum| self.files.insert(name.to_owned(), sum)).is_some()
+    }
+
+    /// Lets the next backup link a file that was added.
+    fn offer(&self, name: &Path, key: &str) {
+        if let Some(sum) = self.files.get(name) {
+            self.shared.offer(key, &self.backup.join(name), sum);
+        }
+    }
+
     fn add_if_any(&mut self, name: impl Into<PathBuf>, path: &Path) -> Result<(), Failure> {
         match fs::File::open(path) {
             Ok(file) => self.add(name, file),
@@ -344,8 +365,20 @@ impl Filling<'_> {
             if kind.as_ref().is_ok_and(fs::FileType::is_dir) {
                 self.add_folder(&name, &path, is_wanted)?;
             } else if kind.is_ok_and(|kind| kind.is_file()) && is_wanted(&path) {
-                self.add_if_any(name, &path)?;
+                self.add_finished(&name, &entry)?;
             }
+        }
+        let made = self.backup.join(name);
+        if made.exists() { Ok(sync_directory(&made)?) } else { Ok(()) }
+    }
+
+    /// Adds a file that never changes, so that its name and time identify it.
+    fn add_finished(&mut self, name: &Path, file: &fs::DirEntry) -> Result<(), Failure> {
+        let (seconds, nanos) = file.metadata().map_or((0, 0), |it| (it.mtime(), it.mtime_nsec()));
+        let key = format!("{}.{seconds}.{nanos}", file.file_name().display());
+        if !self.link(name, &key) {
+            self.add_if_any(name, &file.path())?;
+            self.offer(name, &key);
         }
         Ok(())
     }

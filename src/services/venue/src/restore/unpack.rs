@@ -2,7 +2,7 @@
 //! restore fails.
 
 use std::fs;
-use std::io::Read as _;
+use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 
 use rialto_config::Config;
@@ -161,11 +161,15 @@ impl Backup<'_> {
         // An empty directory may be there.
         drop(fs::remove_dir(to));
         made.note(to);
-        let (mut file, mut log) = (open(&self.directory.join(name))?, LogCopy::create(to, range)?);
+        let mut log = LogCopy::create(to, range)?;
         let (mut offset, mut buffer) = (0, vec![0; BUFFER_BYTES]);
-        while let length @ 1.. = file.read(&mut buffer)? {
-            log.write_at(offset, &buffer[..length])?;
-            offset += length as u64;
+        for (part, skipped) in self.manifest.parts(name, &range).expect("it was verified") {
+            let mut file = open(&self.directory.join(part))?;
+            file.seek(SeekFrom::Start(skipped))?;
+            while let length @ 1.. = file.read(&mut buffer)? {
+                log.write_at(offset, &buffer[..length])?;
+                offset += length as u64;
+            }
         }
         Ok(log.finish()?)
     }

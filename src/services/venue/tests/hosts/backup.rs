@@ -1,6 +1,7 @@
 //! `rialto backup` and `rialto restore`.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -287,6 +288,70 @@ fn a_founder_that_is_restarted_between_the_second_and_third_of_five_hosts_still_
     venue.start_host(1);
     join(&mut venue, 3);
     trade(&venue, "25.03");
+}
+
+#[test]
+fn a_daily_backup_copies_only_what_is_new_and_is_whole_without_the_others() {
+    let retention = "keep = 'needed'";
+    let setup = Setup { segment_mib: 1, snapshot_every: 3_000, retention, ..Setup::default() };
+    let mut node = Node::start_with(&Setup { logs: Logs::BehindOnDisk, ..setup });
+    let mut alfa = Broker::greeted(&node, "ALFA01");
+    let (disk, config) = (node.site.disk.join(""), node.site.config());
+    let run = |words: &[&str]| {
+        rialto_site::run(rialto().current_dir(&disk).args(words).arg("--config").arg(&config))
+    };
+    let parts = |backup: &str| {
+        let files = fs::read_dir(disk.join(backup)).unwrap().flatten();
+        let parts = files.filter(|it| it.file_name().to_string_lossy().starts_with("commands.log"));
+        parts.map(|it| it.metadata().unwrap().ino()).collect::<Vec<_>>()
+    };
+    let mut earlier = Vec::new();
+    // Until the first part begins before the log.
+    eventually("the first segment is retired", || {
+        let is_retired = node.site.commands().join("beginning").exists();
+        for _ in 0..700 {
+            alfa.buys(1, "NONE", "1.00");
+        }
+        (0..700).for_each(|_| drop(alfa.hears()));
+        drop(fs::remove_dir_all(disk.join("backup")));
+        eventually("a snapshot is usable", || run(&["backup", "backup", "--days", "days"]).0);
+        let earlier = std::mem::replace(&mut earlier, parts("backup"));
+        assert_eq!(parts("backup").iter().filter(|it| !earlier.contains(it)).count(), 1);
+        is_retired
+    });
+    assert!(earlier.len() > 1);
+    node.kill9();
+    for lost in [&node.site.logs, &disk.join("control"), &disk.join("days")] {
+        fs::remove_dir_all(lost).unwrap();
+    }
+    run(&["restore", "backup"]).must_succeed();
+    node.start_again();
+    node.market(&["resume"]).must_succeed();
+}
+
+#[test]
+fn a_backup_links_nothing_of_another_history() {
+    let venues = [1, 1].map(|hosts| Venue::start(&VenuePlan::new(hosts).only(&[])));
+    let days = venues[0].path("days");
+    // Its log is the longer one.
+    trade(&venues[1], "25.03");
+    for (venue, candles) in venues.iter().zip(["ours", "also"]) {
+        let folder = venue.directory(1).join("api/candles");
+        fs::create_dir_all(&folder).unwrap();
+        fs::write(folder.join("2611230001.candles"), candles).unwrap();
+        let [first, second] = ["first", "second"].map(|name| {
+            succeeds(&mut venue.command(1, &["backup", &venue.path(name), "--days", &days]));
+            let file = Path::new(&venue.path(name)).join("candles/candles/2611230001.candles");
+            assert_eq!(fs::read_to_string(&file).unwrap(), candles);
+            file.metadata().unwrap().ino()
+        });
+        assert_eq!(first, second);
+        let said = succeeds(rialto().args(["restore", &venue.path("second"), "--drill"]));
+        must_say(&said, &["has passed"]);
+    }
+    let unneeded = fs::read_dir(venues[0].path("second")).unwrap().flatten();
+    fs::remove_dir_all(venues[0].path("first")).unwrap();
+    assert!(unneeded.map(|it| it.metadata().unwrap()).all(|it| it.is_dir() || it.nlink() == 1));
 }
 
 #[test]
