@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
+use std::ops::RangeInclusive;
 use std::path::Path;
 
 use rialto_engine::{ApplyError, Engine, IndexSeed};
@@ -21,18 +22,28 @@ pub(super) type Balances = BTreeMap<[i64; 3], i64>;
 /// All balances at the end of a day that are not zero.
 ///
 /// Replays from the newest snapshot before the day's end that the node keeps beside its logs, or
-/// from the first command. A node keeps only two snapshots, so there may be neither.
+/// from the first command. A node keeps only two snapshots, so there may be neither. If that
+/// would replay earlier days too, the balances that the next day's start states are preferred.
 pub(super) fn balances(places: Places<'_>, day: &Day) -> Result<Balances, ReportError> {
     let path = places.logs.join("commands");
     let mut commands = Reader::open(&path)?;
     let wrong = |what: String| ReportError::Engine { path: path.clone(), what };
-    let mut engine = match from_snapshot(places.logs, &mut commands, day.end.1) {
+    let of_the_day = from_snapshot(places.logs, &mut commands, day.before.1..=day.end.1);
+    if of_the_day.is_none()
+        && day.number > 1
+        && let Ok(Some((balances, true))) = stated_after(places, day, None)
+    {
+        return Ok(balances);
+    }
+    let snapshot =
+        of_the_day.or_else(|| from_snapshot(places.logs, &mut commands, 0..=day.before.1));
+    let mut engine = match snapshot {
         Some(engine) => engine,
         None if commands.beginning().next_sequence > 1 => {
-            let later = from_snapshot(places.logs, &mut commands, u64::MAX);
+            let later = from_snapshot(places.logs, &mut commands, 0..=u64::MAX);
             let what = "its first commands were removed, and snapshots/ beside it has no snapshot; \
                         reconcile again when the next day has begun";
-            return stated_after(places, day, later)?.ok_or_else(|| wrong(what.to_owned()));
+            return Ok(stated_after(places, day, later)?.ok_or_else(|| wrong(what.to_owned()))?.0);
         }
         None => {
             let limits = venue_limits(&mut commands.clone())?;
@@ -52,21 +63,24 @@ pub(super) fn balances(places: Places<'_>, day: &Day) -> Result<Balances, Report
 
 /// The balances at the end of a day, from what the node's engine stated afterwards: each balance
 /// that a transfer or a split changed, and at the start of the next day all of them. Until that day
-/// begins, the others are those of the `later` engine. `None` if there is neither.
+/// begins, the others are those of the `later` engine. `None` if there is neither. Also says
+/// whether the log goes on after that start, which is then certainly whole.
 fn stated_after(
     places: Places<'_>,
     day: &Day,
     later: Option<Engine>,
-) -> Result<Option<Balances>, ReportError> {
+) -> Result<Option<(Balances, bool)>, ReportError> {
     let next = day.number.cast_unsigned() + 1;
     let mut source = Source::after(places, day.end)?;
     let mut extractor = Extractor::new(next, AccountId::NONE);
-    // The first order or the day's end comes after all statements of the day's start.
-    while extractor.batch.orders.is_empty() && extractor.day == next {
+    let mut is_whole = false;
+    while !is_whole && extractor.day == next {
         extractor.batch.clear_events();
         if !source.take(&mut extractor, places)? {
             break;
         }
+        // All events of a command have one time.
+        is_whole = extractor.batch.days.get(&next).is_some_and(|it| it.start_time < source.taken.1);
     }
     let mut balances = match later {
         _ if extractor.batch.days.contains_key(&next) => Balances::new(),
@@ -78,7 +92,7 @@ fn stated_after(
         balances.insert(key, row.opening);
     }
     balances.retain(|_, total| *total != 0);
-    Ok(Some(balances))
+    Ok(Some((balances, is_whole)))
 }
 
 fn balances_of(engine: &Engine) -> Balances {
@@ -92,13 +106,13 @@ fn balances_of(engine: &Engine) -> Balances {
     balances.collect()
 }
 
-/// The engine of the newest snapshot that has no command after `last`. Moves `commands` to the
+/// The engine of the newest snapshot whose last command is in `last`. Moves `commands` to the
 /// position of the snapshot.
-fn from_snapshot(logs: &Path, commands: &mut Reader, last: u64) -> Option<Engine> {
+fn from_snapshot(logs: &Path, commands: &mut Reader, last: RangeInclusive<u64>) -> Option<Engine> {
     let files = Snapshots::new(&logs.join("snapshots")).newest_first().ok()?;
     files.iter().find_map(|file| {
         let end = Snapshots::mark(file).ok()?.commands;
-        if end.next_sequence > last.saturating_add(1) {
+        if !last.contains(&end.next_sequence.saturating_sub(1)) {
             return None;
         }
         // If a snapshot is damaged or of another log, an older one serves as well.
