@@ -168,7 +168,7 @@ impl History {
         match tokio::task::spawn_blocking(query).await {
             Ok(Ok(result)) => result.ok_or_else(|| unavailable(OTHER_HISTORY)),
             Ok(Err(ReportError::DayRemoved { last, .. })) => {
-                let message = format!("the history up to {last} was removed; ask for later days");
+                let message = format!("the history of {last} was removed; ask for later days");
                 Err(ApiError::new(StatusCode::NOT_FOUND, "HISTORY_REMOVED", message))
             }
             Ok(Err(error)) => {

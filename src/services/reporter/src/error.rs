@@ -165,8 +165,8 @@ pub enum ReportError {
     /// A report needs rows that were removed from the database, or omitted.
     #[error(
         "{database}: this report needs the {table} of {date}, which were removed or omitted; load \
-         them into a new database, for the open day also with --logs: rialto report load --archive \
-         ARCHIVE --from {date}{firm} --database NEW"
+         them from the archive or its copies, with --to for only some days or --logs for the open \
+         day too: rialto report load --archive ARCHIVE --from {date}{firm} --database NEW"
     )]
     #[non_exhaustive]
     DayRemoved {
@@ -184,7 +184,8 @@ pub enum ReportError {
     /// A report is about dates after those that were loaded.
     #[error(
         "{database}: was loaded only up to {last}; end the report there with --to, or load a new \
-         database: rialto report load --archive ARCHIVE --logs LOGS --from {from} --database NEW"
+         database, with this one's --firm and --from if it had them: rialto report load \
+         --archive ARCHIVE --logs LOGS --from {from} --database NEW"
     )]
     #[non_exhaustive]
     NotLoaded {
@@ -217,6 +218,11 @@ pub enum ReportError {
     /// Days are loaded only into an empty database.
     #[error("{0}: has events already; nothing was written: name a new database")]
     NotEmpty(Location),
+    /// A load has failed, or still runs.
+    #[error(
+        "{0}: its load has not finished; if it failed, repeat rialto report load with a new one"
+    )]
+    LoadUnfinished(Location),
     /// A chosen firm does not exist.
     #[error("no firm has the code {0:?}, so no orders are stored for it; see the market file")]
     NoFirm(String),

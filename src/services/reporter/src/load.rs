@@ -15,6 +15,9 @@ use crate::source::{Places, Source};
 use crate::store::Store;
 use crate::{Keeper, Location, ReportError, Reporter};
 
+/// The `loaded_event` of a database whose load has not finished.
+pub(crate) const UNFINISHED: i64 = i64::MAX;
+
 /// The days and firms to load.
 #[derive(Clone, Copy, Debug)]
 pub struct Load<'a> {
@@ -51,6 +54,7 @@ impl Load<'_> {
         if store.position()?.is_some() {
             return Err(ReportError::NotEmpty(database.clone()));
         }
+        store.execute(&Statement::new("UPDATE coverage SET loaded_event = $1", [UNFINISHED]))?;
         let paths = || days.iter().map(|(_, path)| path);
         match first_closing(paths().take(first.saturating_sub(1)).rev()) {
             Some(Ok((rows, at))) => store.write(&rows, None, &at)?,

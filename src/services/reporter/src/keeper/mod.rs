@@ -95,7 +95,7 @@ impl Keeper {
             let verified = if (day.number..=days.closed).any(is_closed) {
                 verify_copy(&path, |name| name.ends_with(".frames.zst"))
             } else {
-                Err(format!("it has no sound {CLOSING}"))
+                Err(format!("it has no sound {CLOSING}, which is written on the next date"))
             };
             let what = match verified {
                 Ok(copy) if (copy.events.last_sequence, copy.commands.last_sequence) == day.end => {

@@ -9,7 +9,9 @@ use crate::store::See;
 
 const LINK: &str = "SELECT account, replaces, COALESCE((
         SELECT order_number FROM orders WHERE replaces = $1 AND replaces <> 0
-    ), 0) AS successor FROM orders WHERE order_number = $1";
+    ), 0) AS successor, COALESCE((
+        SELECT first_order FROM order_conditions WHERE order_number = $1
+    ), order_number) AS first FROM orders WHERE order_number = $1";
 const STEPS: &str = "SELECT l.order_number, l.sequence, l.time, l.action,
         COALESCE(n.symbol, i.symbol) AS symbol, l.side, l.price, i.price_decimals, l.quantity,
         l.leaves, l.reason, l.match_number
@@ -52,14 +54,16 @@ impl Reports {
         let day = days.with_event(number);
         let (span, mut found) = (Span { days: (day, days.last_word(day)), ..Span::ALL }, None);
         self.run_on(span, Statement::new(LINK, [number.cast_signed()]), &mut |row| {
-            let columns = ["account", "replaces", "successor"];
+            let columns = ["account", "replaces", "successor", "first"];
             found = Some(columns.map(|column| row.integer(column).cast_unsigned()));
             Ok(())
         })?;
-        let Some([account, replaces, successor]) = found else {
+        let Some([account, replaces, successor, first]) = found else {
             self.database.require_orders(None, (day, day))?;
             return Err(ReportError::NoOrder { number });
         };
+        // So that one load suffices for an order that was carried through many days.
+        self.database.require("", (days.with_event(first), day))?;
         self.database.require_orders(account.try_into().ok(), (day, day + 1))?;
         Ok(Link { number, span, replaces, successor })
     }

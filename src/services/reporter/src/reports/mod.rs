@@ -13,6 +13,7 @@ pub use supervision::{DateSums, Supervision};
 
 use crate::answer::Columns;
 use crate::days::Days;
+use crate::load::UNFINISHED;
 use crate::question::{Filter, Question, Search, Span, Statement};
 use crate::store::{See, Store};
 use crate::{Location, ReportError};
@@ -27,9 +28,13 @@ impl Reports {
     /// Opens a database, and does not change it.
     ///
     /// # Errors
-    /// If there is no database, or its schema has another version.
+    /// If there is no database, its schema has another version, or its load has not finished.
     pub fn open(database: &Location) -> Result<Self, ReportError> {
-        Ok(Self { database: Store::open_to_read(database)? })
+        let mut store = Store::open_to_read(database)?;
+        if store.numbers("SELECT loaded_event FROM coverage")? == [UNFINISHED] {
+            return Err(ReportError::LoadUnfinished(database.clone()));
+        }
+        Ok(Self { database: store })
     }
 
     /// Answers a query: passes each row to `see`, and keeps at most the filter's limit in memory.

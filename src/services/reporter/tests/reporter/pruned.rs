@@ -304,6 +304,17 @@ fn a_database_begins_with_the_nearest_closing_file_that_is_sound() {
 }
 
 #[test]
+fn a_database_whose_load_has_failed_gives_no_report() {
+    let history = History::lived_in();
+    let (archive, loaded) =
+        (&history.scratch.archives(), &Location::File(history.scratch.join("loaded")));
+    fs::remove_dir_all(&history.days[3].1).unwrap();
+    Load { archive, logs: None, from: None, to: None, firms: None }.fill(loaded).unwrap_err();
+    let tax = said(program().args(["tax", "--database"]).arg(address(loaded)));
+    must_end(&tax, 1, "its load has not finished");
+}
+
+#[test]
 fn a_loaded_database_refuses_later_dates_until_a_reporter_has_gone_on() {
     let history = History::lived_in();
     let (archive, loaded) =
