@@ -319,7 +319,12 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         let ReplicaParts { node, role, address, .. } = &mut self.parts;
         let term = u32::try_from(node.term()).expect("terms count elections");
         if self.term != 0 && (self.term != term || !node.is_leader()) {
-            warn!(was = self.term, term, leader = ?node.leader(), "no longer leads");
+            let why = if self.term == term {
+                "no quorum answered within the election timeout, or it has resigned"
+            } else {
+                "another host has begun an election"
+            };
+            warn!(was = self.term, term, leader = ?node.leader(), why, "no longer leads");
             self.term = 0;
             role.set(0);
         }

@@ -350,7 +350,7 @@ fn voters(facts: &Facts) -> Option<Outcome> {
     let remedy = "start the missing nodes, which `rialto cluster status` names, or replace them";
     let left = reachable.saturating_sub(facts.is("replica.leader").into());
     Some(if left <= voters / 2 {
-        failed(format!("{text}: without a leader they are no quorum"), remedy)
+        failed(format!("{text}: no quorum would remain to replace a failed leader"), remedy)
     } else if reachable < voters {
         warning(text, remedy)
     } else {
