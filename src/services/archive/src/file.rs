@@ -19,7 +19,7 @@ use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::ColumnPath;
 use rialto_runtime::sys::file::drop_cached;
 use rialto_text::hex;
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, SHA256};
 
 use crate::ArchiveError;
 use crate::format::{Format, ValueHash};
@@ -192,7 +192,7 @@ fn properties<R: Row>(first: &[Values]) -> WriterPropertiesPtr {
     let units =
         units.map(|column| KeyValue::new(format!("unit.{}", column.name), column.unit.to_owned()));
     let mut builder = WriterProperties::builder()
-        // Level 3: higher levels take twice the time for a few percent.
+        // Level 1: higher levels take twice the time for a few percent.
         .set_compression(Compression::ZSTD(ZstdLevel::default()))
         .set_statistics_enabled(EnabledStatistics::Chunk)
         .set_offset_index_disabled(true)
@@ -329,16 +329,19 @@ fn read_group(group: &dyn RowGroupReader, columns: &mut [Values]) -> Result<(), 
 }
 
 /// A file that is hashed as it is written.
-#[derive(Debug)]
 pub(crate) struct HashingFile {
     file: BufWriter<File>,
-    hash: Sha256,
+    hash: Context,
     bytes: u64,
 }
 
 impl HashingFile {
     pub(crate) fn new(file: File) -> Self {
-        Self { file: BufWriter::with_capacity(1 << 20, file), hash: Sha256::new(), bytes: 0 }
+        Self {
+            file: BufWriter::with_capacity(1 << 20, file),
+            hash: Context::new(&SHA256),
+            bytes: 0,
+        }
     }
 
     /// Makes the file durable and drops its pages from the page cache, so that the next reader
@@ -347,7 +350,7 @@ impl HashingFile {
         let file = self.file.into_inner().map_err(io::IntoInnerError::into_error)?;
         file.sync_all()?;
         drop_cached(&file)?;
-        Ok((self.bytes, hex::encode(&self.hash.finalize())))
+        Ok((self.bytes, hex::encode(self.hash.finish().as_ref())))
     }
 }
 
@@ -367,11 +370,11 @@ impl Write for HashingFile {
 /// Returns size and hash of a file.
 fn hash_of(path: &Path) -> io::Result<(u64, String)> {
     let mut file = BufReader::with_capacity(1 << 20, File::open(path)?);
-    let (mut hash, mut bytes) = (Sha256::new(), 0);
+    let (mut hash, mut bytes) = (Context::new(&SHA256), 0);
     let mut buffer = vec![0; 1 << 16];
     loop {
         match file.read(&mut buffer)? {
-            0 => return Ok((bytes, hex::encode(&hash.finalize()))),
+            0 => return Ok((bytes, hex::encode(hash.finish().as_ref()))),
             read => {
                 hash.update(&buffer[..read]);
                 bytes += read as u64;

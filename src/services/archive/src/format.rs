@@ -3,7 +3,7 @@
 use std::hash::Hasher as _;
 
 use rialto_text::hex;
-use sha2::{Digest as _, Sha256};
+use ring::digest::{Context, SHA256};
 use twox_hash::XxHash3_64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +28,7 @@ impl Format {
 
 /// The hash of a file's values. It finds faults of an encoder; the file's SHA-256 finds forgery.
 pub(crate) enum ValueHash {
-    Sha256(Sha256),
+    Sha256(Box<Context>),
     Xxh3(Box<XxHash3_64>),
 }
 
@@ -41,7 +41,7 @@ impl std::fmt::Debug for ValueHash {
 impl ValueHash {
     pub(crate) fn new(format: Format) -> Self {
         match format {
-            Format::Rows => Self::Sha256(Sha256::new()),
+            Format::Rows => Self::Sha256(Box::new(Context::new(&SHA256))),
             Format::Columns => Self::Xxh3(Box::default()),
         }
     }
@@ -55,7 +55,7 @@ impl ValueHash {
 
     pub(crate) fn text(&self) -> String {
         match self {
-            Self::Sha256(hash) => hex::encode(&hash.clone().finalize()),
+            Self::Sha256(hash) => hex::encode(hash.clone().finish().as_ref()),
             Self::Xxh3(hash) => format!("{:016x}", hash.finish()),
         }
     }
