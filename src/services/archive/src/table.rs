@@ -110,13 +110,14 @@ impl Text {
 
 impl From<&str> for Text {
     fn from(text: &str) -> Self {
-        Self(text.into())
+        if text.is_empty() { Self::default() } else { Self(text.into()) }
     }
 }
 
 impl Default for Text {
     fn default() -> Self {
-        Self::constant(&[])
+        // Not `&[]`: with AVX-512, `memcmp` of no bytes at an unmapped address is very slow.
+        Self::constant(&ASCII[..0])
     }
 }
 

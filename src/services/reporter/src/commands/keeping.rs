@@ -43,8 +43,7 @@ fn keep(database: &Location, venue: Option<&Venue>) -> Result<bool, ReportError>
     let Some((venue, outbox)) = venue.zip(venue.and_then(Venue::closings)) else { return Ok(true) };
     let is_handed_over = keeper.hand_over(&venue.archive, &outbox)?;
     let Some((dates, copies)) = &venue.kept_days else { return Ok(is_handed_over) };
-    // Supervision reads a date after each of its days was reconciled.
-    let is_audited = !venue.reporter.reconciles || due_days(database)?.is_empty();
-    let last = if is_audited { u64::MAX } else { 0 };
+    let due = due_days(database)?.into_iter().next().filter(|_| venue.reporter.reconciles);
+    let last = due.map_or(u64::MAX, |day| day.number() - 1);
     Ok(keeper.prune(*dates, copies, last)? && is_handed_over)
 }
