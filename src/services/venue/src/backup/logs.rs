@@ -85,11 +85,12 @@ impl Filling<'_> {
                 let _else_all_is_checked = log.seek(Position(start));
             }
             check(&mut log, end)?;
-            let key = key_of(name, start, end.0, &mut log);
+            let [before, after] = [start, end.0].map(|at| hash_at(at, &mut log));
             let file =
                 PathBuf::from(if in_parts { part_name(name, start) } else { name.to_owned() });
             self.add(&file, RangeBytes { range, offset })?;
-            if let Some(key) = key {
+            if let Some(after) = after {
+                let key = format!("{}.{}.{after}", file.display(), before.unwrap_or(0));
                 self.offer(&file, &key);
             }
         }
@@ -98,25 +99,50 @@ impl Filling<'_> {
 
     /// Returns the position up to which the backup then has the log.
     fn link_parts(&mut self, name: &str, range: &OpenRange, log: &mut Reader) -> u64 {
-        let mut reached = first_byte(range.range());
-        for (key, bytes) in self.shared.keys() {
-            let start = key.strip_prefix(name).and_then(|it| it.split('.').nth(1)?.parse().ok());
-            if let Some(start) = start.filter(|start| *start <= reached)
-                && (reached + 1..=range.range().end.0).contains(&(start + bytes))
-                && key_of(name, start, start + bytes, log).as_ref() == Some(&key)
-                && self.link(part_name(name, start).as_ref(), &key)
-            {
-                reached = start + bytes;
-            }
+        let (mut reached, mut chain) = (first_byte(range.range()), Vec::<Part>::new());
+        let parts = self.shared.keys().into_iter().filter_map(|it| Part::parse(name, it));
+        // Only the last part is looked up in the log, because that reads the frames of its segment.
+        for part in parts.rev().filter(|it| (reached + 1..=range.range().end.0).contains(&it.end)) {
+            let is_ours = match chain.last() {
+                Some(next) => (part.end, part.after) == (next.start, next.before),
+                None => hash_at(part.end, log) == Some(part.after),
+            };
+            chain.extend(is_ours.then_some(part));
+        }
+        while let Some(Part { key, start, end, .. }) = chain.pop()
+            && start <= reached
+            && self.link(part_name(name, start).as_ref(), &key)
+        {
+            reached = end;
         }
         reached
     }
 }
 
-/// Identifies a part of a log by the hash of its last frame, which covers all frames before it.
-fn key_of(name: &str, start: u64, end: u64, log: &mut Reader) -> Option<String> {
-    let frame = log.frame_containing(Position(end - 1)).ok().filter(|it| it.end().0 == end)?;
-    Some(format!("{}.{:016x}", part_name(name, start), chain_hash(frame.header, frame.payload)))
+/// A part of a log that an earlier backup has copied.
+struct Part {
+    /// `LOG.START.BEFORE.AFTER`.
+    key: String,
+    start: u64,
+    end: u64,
+    /// The chain hashes at its start and its end. Each covers all frames before it.
+    before: u64,
+    after: u64,
+}
+
+impl Part {
+    fn parse(log: &str, (key, bytes): (String, u64)) -> Option<Self> {
+        let mut numbers = key.strip_prefix(log)?.split('.').skip(1);
+        let mut next = || numbers.next()?.parse::<u64>().ok();
+        let (start, before, after) = (next()?, next()?, next()?);
+        Some(Self { key, start, end: start.checked_add(bytes)?, before, after })
+    }
+}
+
+/// The chain hash of the frame that ends at `end`.
+fn hash_at(end: u64, log: &mut Reader) -> Option<u64> {
+    let frame = log.frame_containing(Position(end.checked_sub(1)?)).ok()?;
+    (frame.end().0 == end).then(|| chain_hash(frame.header, frame.payload))
 }
 
 /// Checks every frame, because a checksum of the copy would hide earlier damage.
