@@ -75,7 +75,8 @@ impl Keeper {
     }
 
     /// Removes the days before the last `dates` dates that have ended, oldest first. Each must have
-    /// a sound copy in the directory `copies`, and not be after `last`. Returns whether all went.
+    /// a sound copy in the directory `copies`, and an earlier date than the day `last`. Returns
+    /// whether all went.
     ///
     /// # Errors
     /// [`ReportError::NoCopy`], and errors of the database. The next call goes on.
@@ -86,7 +87,8 @@ impl Keeper {
         kept.dedup();
         let oldest = kept.len().checked_sub(dates).and_then(|at| kept.get(at)).map_or(0, |it| *it);
         for day in days.all().filter(|day| day.number >= days.first && day.date < oldest) {
-            if day.number > days.closed || day.number.cast_unsigned() > last {
+            // Supervision reads a whole date after each of its days was reconciled.
+            if day.number > days.closed || days.last_word(day.number).cast_unsigned() > last {
                 return Ok(false);
             }
             let path = path_of(&days, day.number, copies);
