@@ -52,14 +52,14 @@ impl Reports {
         let mut parameters = [account.into(), days.0, days.1].map(Value::Integer).to_vec();
         let text = "SELECT b.day, b.currency, b.instrument, COALESCE(d.date, 0) AS date, \
                     COALESCE(d.start_time, 0) AS start_time, COALESCE(d.end_time, 0) AS \
-                    end_time, COALESCE(c.code, n.symbol, i.symbol) AS name, \
+                    end_time, COALESCE(c.code, (SELECT n.symbol FROM symbols n \
+                    WHERE n.instrument = b.instrument AND n.day = b.day), i.symbol) AS name, \
                     COALESCE(c.cash_decimals, 0) AS decimals, b.opening, \
                     b.opening + b.transferred + b.traded + b.fees AS closing, \
                     (SELECT event_sequence FROM log_position) AS reached \
                     FROM balances b LEFT JOIN days d ON d.day = b.day \
                     LEFT JOIN currencies c ON c.currency = b.currency \
                     LEFT JOIN instruments i ON i.instrument = b.instrument \
-                    LEFT JOIN symbols n ON n.instrument = b.instrument AND n.day = b.day \
                     WHERE b.account = $1 AND b.{days} \
                     ORDER BY b.day, b.currency DESC, b.instrument";
         let (mut lines, mut reached) = (Vec::new(), 0);

@@ -313,17 +313,17 @@ const SCHEMA_LOCK: i64 = 0x5249_414C_544F;
 /// The version of the schema; 0 in an empty database.
 fn version(transaction: &mut Transaction<'_>, location: &Location) -> Result<i64, ReportError> {
     let failed = ReportError::postgres(location);
-    let sql = "SELECT COUNT(*), COUNT(*) FILTER (WHERE tablename IN ('schema_version', \
-               'log_position')) FROM pg_tables WHERE schemaname = current_schema()";
-    let row = transaction.query_one(sql, &[]).map_err(&failed)?;
-    match (row.get::<_, i64>(0), row.get::<_, i64>(1)) {
-        (0, _) => Ok(0),
-        (_, 2) => {
-            let row = transaction.query_one("SELECT version FROM schema_version", &[]);
-            known_version(row.map_err(&failed)?.get(0), location)
-        }
-        _ => Err(ReportError::NotOurs(location.clone())),
+    let mut tables = |which: &str| {
+        let sql =
+            format!("SELECT COUNT(*) FROM pg_tables WHERE schemaname = current_schema() {which}");
+        transaction.query_one(&sql, &[]).map(|row| row.get::<_, i64>(0)).map_err(&failed)
+    };
+    // By name first: every connection asks, and each day adds partitions.
+    if tables("AND tablename IN ('schema_version', 'log_position')")? != 2 {
+        return if tables("")? == 0 { Ok(0) } else { Err(ReportError::NotOurs(location.clone())) };
     }
+    let row = transaction.query_one("SELECT version FROM schema_version", &[]);
+    known_version(row.map_err(&failed)?.get(0), location)
 }
 
 /// The position up to which the logs were read. It is locked until the transaction ends, so another
