@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use rialto_config::Config;
 use rialto_config::market::{Defined, Market, Outline, TradingCalendar};
 use rialto_event_store::{Reader, StoreError};
-use rialto_protocol::types::AccountId;
 use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::{AccountId, Nanos, Position};
 use sha2::{Digest as _, Sha256};
 
 use crate::files::{about, write_private};
@@ -20,11 +20,26 @@ const BASE: &str = "market.base";
 
 /// The definitions. It skips the order flow, so that a command takes no longer in the afternoon.
 pub fn read_defined(config: &Config) -> Result<Defined, StoreError> {
+    defined_since(config, |_| Ok(None))
+}
+
+/// The start of a day repeats all definitions. The last one may not be whole yet.
+fn last_day_but_one(events: &mut Reader) -> Result<Option<Position>, StoreError> {
+    let Some(last) = events.last_day(Nanos::MAX)? else { return Ok(None) };
+    let began = events.frame_containing(last)?.header.time;
+    events.last_day(began.since(Nanos(1)))
+}
+
+/// Reads from the position that `start` finds, or else from the log's beginning.
+fn defined_since(
+    config: &Config,
+    start: fn(&mut Reader) -> Result<Option<Position>, StoreError>,
+) -> Result<Defined, StoreError> {
     Reader::open(&config.logs().events())?.despite_retention(|events| {
-        let beginning = events.beginning();
-        let lacks_beginning = beginning.next_sequence > 1;
+        let (start, beginning) = (start(events)?, events.beginning());
+        let lacks_beginning = start.is_some() || beginning.next_sequence > 1;
         let mut defined = if lacks_beginning { Defined::late() } else { Defined::default() };
-        events.seek(beginning.end)?;
+        events.seek(start.unwrap_or(beginning.end))?;
         events.read_rare(events.committed(), &mut |record| {
             // This version has no definitions to compare with the events of later ones.
             if let Ok(event) = LogEvent::parse(record.lines) {
@@ -68,7 +83,11 @@ pub fn calendar(config: &Config) -> io::Result<Option<TradingCalendar>> {
 
 /// The market in the log; `None` if it has none.
 pub fn logged(config: &Config) -> io::Result<Option<Outline>> {
-    let (defined, calendar) = (read_defined(config).map_err(io::Error::other)?, calendar(config)?);
+    outline(config, read_defined(config))
+}
+
+fn outline(config: &Config, defined: Result<Defined, StoreError>) -> io::Result<Option<Outline>> {
+    let (defined, calendar) = (defined.map_err(io::Error::other)?, calendar(config)?);
     Ok(defined.has_ports().then(|| Outline::of(&defined, calendar)))
 }
 
@@ -81,7 +100,8 @@ pub fn current_file(config: &Config, node_file: &Path) -> io::Result<String> {
         let market = Market::parse(&path, &text).ok().filter(|_| !text.is_empty());
         market.is_some_and(|market| market.outline().differences(log).is_empty())
     };
-    Ok(logged(config)?.filter(|log| !is_current(log)).map_or(text, |log| log.to_string()))
+    let logged = outline(config, defined_since(config, last_day_but_one))?;
+    Ok(logged.filter(|log| !is_current(log)).map_or(text, |log| log.to_string()))
 }
 
 /// An exported file has a base of its own, so that it does not make other files look current.

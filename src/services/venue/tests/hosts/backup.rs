@@ -330,6 +330,23 @@ fn a_daily_backup_copies_only_what_is_new_and_is_whole_without_the_others() {
 }
 
 #[test]
+fn a_backup_of_a_later_day_has_the_market_of_the_first() {
+    let venue = Venue::start(&VenuePlan::new(1).only(&[]));
+    let file = venue.directory(1).join("market.toml");
+    let written = fs::read_to_string(&file).unwrap();
+    let backed_up = |on_the_host: &str| {
+        fs::write(&file, on_the_host).unwrap();
+        drop(fs::remove_dir_all(venue.folder.join("backup")));
+        fs::read_to_string(back_up(&venue, 1).join("market.toml")).unwrap()
+    };
+    trade(&venue, "25.03");
+    let logged = backed_up("");
+    must_say(&logged, &["ALFA01", "ACME"]);
+    (0..3).for_each(|_| venue.next_day());
+    assert_eq!([backed_up(""), backed_up(&written)], [logged, written]);
+}
+
+#[test]
 fn a_backup_links_nothing_of_another_history() {
     let venues = [1, 1].map(|hosts| Venue::start(&VenuePlan::new(hosts).only(&[])));
     let days = venues[0].path("days");
