@@ -148,8 +148,8 @@ impl Manifest {
         if is_sound { Ok(manifest) } else { Err("its list of files is invalid".to_owned()) }
     }
 
-    /// The files of a log, each with the number of its first bytes that are to be skipped. `None` if
-    /// they leave a gap.
+    /// The files of a log, each with the number of its first bytes that are to be skipped. `None`
+    /// if they leave a gap.
     pub(crate) fn parts(&self, log: &str, range: &LogRange) -> Option<Vec<(&Path, u64)>> {
         let (mut parts, mut reached) = (Vec::new(), first_byte(range));
         for (name, sum) in &self.files {
