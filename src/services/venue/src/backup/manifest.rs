@@ -22,8 +22,8 @@ pub(super) const FORMAT: u32 = 2;
 /// A manifest has some 200 bytes for each file, and an archived day some 20 files.
 const MANIFEST_BYTES_MAX: u64 = 256 << 20;
 const KEYS_BYTES_MAX: u64 = 16 << 20;
-const SHARES_FILES: &str = ". Backups with --days share files: before the next one, move the folder \
-                            .shared, or the damaged day, out of that directory";
+const SHARES_FILES: &str = ". Backups with --days share files: before the next one, move the \
+                            folder .shared, or the damaged day, out of that directory";
 const BUFFER_BYTES: usize = 1 << 20;
 
 /// The names of the files and folders in a backup.

@@ -11,7 +11,8 @@ use crate::question::{Span, Statement};
 use crate::store::Store;
 
 pub(super) const TRADES: &str = "SELECT match_number, day, time, instrument, price, quantity,
-    CASE aggressor WHEN 'B' THEN 0 WHEN 'S' THEN 1 ELSE 2 END, CASE auction WHEN 'C' THEN 1 ELSE 0 END,
+    CASE aggressor WHEN 'B' THEN 0 WHEN 'S' THEN 1 ELSE 2 END,
+    CASE auction WHEN 'C' THEN 1 ELSE 0 END,
     buy_account, buy_firm, sell_account, sell_firm
     FROM standing_trades WHERE match_number BETWEEN $1 AND $2";
 pub(super) const ORDERS: &str = include_str!("../../../schema/supervision/orders.sql");
@@ -22,7 +23,7 @@ const AMENDED: &str =
 /// The trades of so many events are in memory.
 const PIECE: i64 = 1 << 18;
 
-/// What supervision needs of a date, up to some event.
+/// The sums of a date's trades and orders, up to the last event that was read.
 #[derive(Debug)]
 pub struct DateSums {
     pub(super) date: u32,
