@@ -143,6 +143,15 @@ pub fn archive_next(
     published.map(|()| Some(path))
 }
 
+/// The session that [`archive_next`] would write, if the logs have its beginning.
+#[doc(hidden)]
+#[must_use]
+pub fn next_session(logs: &Path, directory: &Path) -> Option<String> {
+    let logs = Logs::open(logs, directory).ok()?;
+    let last = newest(directory).ok()?.map(|(_, manifest)| manifest);
+    Some(logs.day_after(last.as_ref(), false).ok()??.session.text())
+}
+
 fn lock(directory: &Path) -> Result<DirectoryLock, ArchiveError> {
     let lock = DirectoryLock::exclusive(directory).map_err(ArchiveError::io("lock", directory))?;
     lock.ok_or_else(|| ArchiveError::Busy { path: directory.to_owned() })

@@ -11,6 +11,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use rialto_archive::eod::next_session;
 use rialto_config::venue::Program;
 use rialto_control_plane::files::write_private;
 use rialto_control_plane::membership::hosts::Hosts;
@@ -129,7 +130,7 @@ pub(super) async fn keep_complete(link: Arc<Link>) {
                         info!(host, day = day.0, "fetched and verified a day of the archive");
                         continue;
                     }
-                    Ok(Fetched::LogIsShorter) => break,
+                    Ok(Fetched::TooEarly) => break,
                     Err(error) => {
                         warn!(%error, host, day = day.0, "cannot fetch a day of the archive");
                         if error.kind() == ErrorKind::InvalidData {
@@ -178,8 +179,8 @@ fn wanted(
 
 enum Fetched {
     Stored,
-    /// This host's log has not reached the day's end. The archiver would refuse such an archive.
-    LogIsShorter,
+    /// This host's log has not reached the day's end, or its archiver has earlier days to write.
+    TooEarly,
 }
 
 fn refused(why: impl Into<String>) -> io::Error {
@@ -197,8 +198,8 @@ async fn fetch(link: &Link, host: u32, day: &Name) -> io::Result<Fetched> {
     let file = Name(MANIFEST.to_owned());
     download(link, host, (day, file), MANIFEST_BYTES_MAX, &mut manifest).await?;
     let summary = summary(&manifest)?;
-    if !block_in_place(|| has_reached(link, &summary))? {
-        return Ok(Fetched::LogIsShorter);
+    if !block_in_place(|| has_reached(link, &summary))? || block_in_place(|| skips(link, day)) {
+        return Ok(Fetched::TooEarly);
     }
     let staged = archive.join(STAGING).join(&day.0);
     let _ = fs::remove_dir_all(&staged);
@@ -266,6 +267,15 @@ fn has_reached(link: &Link, day: &Summary) -> io::Result<bool> {
         }
     }
     Ok(true)
+}
+
+/// Whether a host that keeps every day would skip some that only its log has. The archiver goes on
+/// after the newest day, so it would never write them.
+fn skips(link: &Link, day: &Name) -> bool {
+    let Link { venue, config, .. } = link;
+    venue.kept_days.is_none()
+        && venue.runs(Program::Days)
+        && next_session(&config.logs().directory, &venue.archive).is_some_and(|next| next < day.0)
 }
 
 async fn download(

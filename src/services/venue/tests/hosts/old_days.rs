@@ -60,13 +60,25 @@ fn days_leave_every_host_once_a_backup_has_them_and_a_new_host_gets_their_closin
 
     // The operator has meanwhile decided to keep everything.
     let new = venue.followers()[0];
-    venue.wipe(new);
-    venue.join(new);
-    let settings = venue.config_file(new);
-    let mut table: toml::Table = std::fs::read_to_string(&settings).unwrap().parse().unwrap();
-    table.remove("archive").unwrap();
-    table["reporter"].as_table_mut().unwrap().remove("firms").unwrap();
-    std::fs::write(settings, table.to_string()).unwrap();
-    venue.start_host(new);
+    let replace = |venue: &mut Venue, changes: &str| {
+        venue.wipe(new);
+        venue.join(new);
+        let settings = venue.config_file(new);
+        let mut table: toml::Table = std::fs::read_to_string(&settings).unwrap().parse().unwrap();
+        table.remove("archive").unwrap();
+        table["reporter"].as_table_mut().unwrap().remove("firms").unwrap();
+        std::fs::write(settings, table.to_string()).unwrap();
+        venue.configure(new, changes);
+        venue.start_host(new);
+    };
+    // Without an archiver the host has only what it fetches.
+    replace(&mut venue, "venue.without = ['api', 'fix', 'desk', 'metrics', 'days']");
     has_days(&venue, new, 2);
+
+    replace(&mut venue, "");
+    let archive = venue.directory(new).join("archive");
+    eventually("the host has also the days that only its log had", || {
+        sessions(&archive).is_ok_and(|days| days.len() == 4)
+    });
+    assert!(venue.run(new, &["archive", "verify", &archive.display().to_string()]).0);
 }
