@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rialto_protocol::types::AccountId;
+use rialto_protocol::types::{AccountId, Date};
 
 use crate::batch::Batch;
 use crate::days::Day;
@@ -19,7 +19,12 @@ pub(super) fn read(
     mut see: impl FnMut(&Batch) -> Result<(), ReportError>,
 ) -> Result<(), ReportError> {
     if let Some(archive) = archive {
-        let (database, archived) = (store.location(), archive::Day::needed(archive, day.end.0)?);
+        let lacked = || {
+            let date = Date::from_number(day.date).map(|date| date.to_string()).unwrap_or_default();
+            ReportError::NotArchived { path: archive.into(), what: format!("a day of {date}") }
+        };
+        let archived = archive::Day::with(archive, day.end.0)?.ok_or_else(lacked)?;
+        let database = store.location();
         if (archived.last_event(), archived.end().command_sequence) != day.end {
             return Err(ReportError::OtherLog { path: archive.into(), database: database.clone() });
         }

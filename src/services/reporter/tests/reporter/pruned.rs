@@ -245,6 +245,9 @@ fn other_firms_keep_their_trades_and_supervision_and_the_error_loads_their_order
     );
     fs::remove_dir_all(&history.days[1].1).unwrap();
     must_end(&load("load --archive archives --database C"), 1, "lacks the day after");
+    let date = history.days[1].0;
+    let export = format!("regulators --archive archives --database few --date {date} --out out");
+    must_end(&load(&export), 1, &format!("lacks a day of {date}"));
 }
 
 #[test]
