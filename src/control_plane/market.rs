@@ -20,33 +20,27 @@ const BASE: &str = "market.base";
 
 /// The definitions. It skips the order flow, so that a command takes no longer in the afternoon.
 pub fn read_defined(config: &Config) -> Result<Defined, StoreError> {
-    defined_since(config, |_| Ok(None))
+    Ok(read_since(config, |_| Ok(None))?.0)
 }
 
-/// The start of a day repeats all definitions. The last one may not be whole yet.
-fn last_day_but_one(events: &mut Reader) -> Result<Option<Position>, StoreError> {
-    let Some(last) = events.last_day(Nanos::MAX)? else { return Ok(None) };
-    let began = events.frame_containing(last)?.header.time;
-    events.last_day(began.since(Nanos(1)))
-}
+/// Finds the position from which a log is read; `None` is its beginning.
+type Start = fn(&Reader) -> Result<Option<Position>, StoreError>;
 
-/// Reads from the position that `start` finds, or else from the log's beginning.
-fn defined_since(
-    config: &Config,
-    start: fn(&mut Reader) -> Result<Option<Position>, StoreError>,
-) -> Result<Defined, StoreError> {
+fn read_since(config: &Config, start: Start) -> Result<(Defined, Registry), StoreError> {
     Reader::open(&config.logs().events())?.despite_retention(|events| {
         let (start, beginning) = (start(events)?, events.beginning());
         let lacks_beginning = start.is_some() || beginning.next_sequence > 1;
         let mut defined = if lacks_beginning { Defined::late() } else { Defined::default() };
+        let mut rows = Registry::new(Grant::none());
         events.seek(start.unwrap_or(beginning.end))?;
         events.read_rare(events.committed(), &mut |record| {
+            rows.learn(record.lines);
             // This version has no definitions to compare with the events of later ones.
             if let Ok(event) = LogEvent::parse(record.lines) {
                 defined.learn_logged(&event);
             }
         })?;
-        Ok(defined)
+        Ok((defined, rows))
     })
 }
 
@@ -76,18 +70,22 @@ pub fn calendar(config: &Config) -> io::Result<Option<TradingCalendar>> {
     if config.venue().is_none() {
         return Ok(None);
     }
-    let registry = Registry::read(&config.logs().directory, Grant::none());
-    let row = registry.and_then(|rows| rows.get(Table::CALENDAR, TradingCalendar::ROW));
+    calendar_in(&Registry::read(&config.logs().directory, Grant::none()).map_err(io::Error::other)?)
+}
+
+fn calendar_in(rows: &Registry) -> io::Result<Option<TradingCalendar>> {
+    let row = rows.get(Table::CALENDAR, TradingCalendar::ROW);
     Ok(row.map_err(io::Error::other)?.map(|row| row.value))
 }
 
 /// The market in the log; `None` if it has none.
 pub fn logged(config: &Config) -> io::Result<Option<Outline>> {
-    outline(config, read_defined(config))
+    outline(config, |_| Ok(None))
 }
 
-fn outline(config: &Config, defined: Result<Defined, StoreError>) -> io::Result<Option<Outline>> {
-    let (defined, calendar) = (defined.map_err(io::Error::other)?, calendar(config)?);
+fn outline(config: &Config, start: Start) -> io::Result<Option<Outline>> {
+    let (defined, rows) = read_since(config, start).map_err(io::Error::other)?;
+    let calendar = if config.venue().is_some() { calendar_in(&rows)? } else { None };
     Ok(defined.has_ports().then(|| Outline::of(&defined, calendar)))
 }
 
@@ -100,7 +98,8 @@ pub fn current_file(config: &Config, node_file: &Path) -> io::Result<String> {
         let market = Market::parse(&path, &text).ok().filter(|_| !text.is_empty());
         market.is_some_and(|market| market.outline().differences(log).is_empty())
     };
-    let logged = outline(config, defined_since(config, last_day_but_one))?;
+    // The start of a day repeats all definitions. The last one may not be whole yet.
+    let logged = outline(config, |events| events.day_back(Nanos::MAX, 1))?;
     Ok(logged.filter(|log| !is_current(log)).map_or(text, |log| log.to_string()))
 }
 

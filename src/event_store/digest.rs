@@ -113,6 +113,18 @@ impl Reader {
     /// # Errors
     /// The log cannot be read.
     pub fn last_day(&self, until: Nanos) -> Result<Option<Position>, StoreError> {
+        self.day_back(until, 0)
+    }
+
+    /// As [`Reader::last_day`], but so many days `earlier`.
+    ///
+    /// # Errors
+    /// The log cannot be read.
+    pub fn day_back(
+        &self,
+        until: Nanos,
+        mut earlier: usize,
+    ) -> Result<Option<Position>, StoreError> {
         let (mut log, mut end) = (self.clone(), self.committed());
         if until != Nanos::MAX {
             let later = log.first_segment_where(|first| first.time > until)?;
@@ -125,10 +137,11 @@ impl Reader {
                 Err(StoreError::Retired { .. }) => break,
                 days => days?,
             };
-            if let Some(day) = days.iter().rfind(|day| day.time <= until) {
+            let days = &days[..days.partition_point(|day| day.time <= until)];
+            if let Some(day) = days.iter().nth_back(earlier) {
                 return Ok(Some(day.start));
             }
-            end = start;
+            (end, earlier) = (start, earlier - days.len());
         }
         Ok(None)
     }
@@ -317,10 +330,29 @@ mod tests {
             let expected = days.iter().rfind(|day| day.time <= time).map(|day| day.start);
             assert_eq!(reader.last_day(time).unwrap(), expected);
         }
+        for earlier in 0..=days.len() {
+            let expected = days.iter().nth_back(earlier).map(|day| day.start);
+            assert_eq!(reader.day_back(Nanos::MAX, earlier).unwrap(), expected);
+        }
         for [day, next] in days.windows(2).map(|pair| [pair[0], pair[1]]) {
             let after = day.start.plus(day.frame_bytes());
             assert_eq!(reader.first_day(after..next.start).unwrap(), None);
             assert_eq!(reader.first_day(after..reader.committed()).unwrap(), Some(next.start));
+        }
+    }
+
+    #[test]
+    fn a_reader_resumes_only_after_the_frame_with_its_hash() {
+        let directory = tempfile::tempdir().unwrap();
+        let (log, frames) = write(directory.path(), 1);
+        for pair in frames.windows(2) {
+            let (end, hash) = (pair[0].start.plus(pair[0].frame_bytes()), pair[1].previous_hash);
+            let mut reader = Reader::open(directory.path()).unwrap();
+            assert!(!reader.resume(end, hash ^ 1) && !reader.resume(end.plus(1), hash));
+            assert!(!reader.resume(pair[0].start.plus(64), hash));
+            assert!(!reader.resume(log.chain().end, log.chain().hash));
+            assert!(reader.resume(end, hash));
+            assert_eq!(reader.next_frame().unwrap().unwrap().header, &pair[1]);
         }
     }
 

@@ -153,6 +153,23 @@ impl Reader {
         Ok(())
     }
 
+    /// Moves to `end`, if the frame before it has this chain hash and a committed one follows. Unlike
+    /// [`Reader::seek`] it reads no earlier frame, and searches after `end` then need not either.
+    #[doc(hidden)]
+    pub fn resume(&mut self, end: Position, hash: u64) -> bool {
+        let start = self.log.next_start(end);
+        let follows = end.0.is_multiple_of(LINE_BYTES as u64)
+            && start < self.committed()
+            && hold(&self.log, &mut self.following, start).is_ok_and(|segment| {
+                segment.header(start).is_ok_and(|next| next.previous_hash == hash)
+                    && frame_at(&self.log, segment, start).is_ok()
+            });
+        if follows {
+            (self.end, self.proven) = (end, None);
+        }
+        follows
+    }
+
     /// Moves to the record with `sequence`: the next frame is the one that contains it. Use the
     /// sequence after the last one to read only new records.
     ///

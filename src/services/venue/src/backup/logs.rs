@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use rialto_config::Config;
 use rialto_event_store::{OpenRange, Reader, Snapshots, StoreError, check_space};
-use rialto_protocol::types::{LINE_BYTES, Nanos, Position, chain_hash};
+use rialto_protocol::types::{FrameHeader, Position, chain_hash};
 
 use super::Filling;
 use super::manifest::{first_byte, name, part_name};
@@ -22,8 +22,6 @@ pub(super) struct Image {
     pub(super) events: OpenRange,
     /// The snapshot, with its file's name.
     pub(super) snapshot: Option<(PathBuf, File)>,
-    pub(super) last_sequence: u64,
-    pub(super) last_command: Nanos,
     /// Of the commands and the events.
     readers: [Reader; 2],
 }
@@ -53,14 +51,10 @@ impl Image {
                         now: repeat the command, or use another host"
                 .into());
         }
-        let within = Position(commands_end.0 - LINE_BYTES as u64);
-        let last = *commands.clone().frame_containing(within)?.header;
         Ok(Self {
             commands: command_range,
             events: event_range,
             snapshot,
-            last_sequence: last.first_sequence + u64::from(last.count) - 1,
-            last_command: last.time,
             readers: [commands, events],
         })
     }
@@ -68,15 +62,22 @@ impl Image {
 
 impl Filling<'_> {
     /// Adds both logs. `in_parts`, it copies only what follows the parts of the last backup.
-    pub(super) fn add_logs(&mut self, image: &Image, in_parts: bool) -> Result<(), Failure> {
+    /// Returns the last frame of commands.
+    pub(super) fn add_logs(
+        &mut self,
+        image: &Image,
+        in_parts: bool,
+    ) -> Result<FrameHeader, Failure> {
         let [commands, events] = image.readers.clone();
         let logs =
             [(name::COMMANDS, &image.commands, commands), (name::EVENTS, &image.events, events)];
-        let logs = logs.map(|(name, range, mut log)| {
+        let mut logs = logs.map(|(name, range, mut log)| {
             (name, range, self.link_parts(name, range, &mut log), log)
         });
-        check_space(self.backup, logs.iter().map(|it| it.1.range().end.0 - it.2).sum())?;
-        for (name, range, start, mut log) in logs {
+        let last = *logs[0].3.frame_containing(Position(image.commands.range().end.0 - 1))?.header;
+        let new = logs.iter().map(|(_, range, (start, _), _)| range.range().end.0 - start);
+        check_space(self.backup, new.sum())?;
+        for (name, range, (start, before), mut log) in logs {
             let (offset, end) = (start - first_byte(range.range()), range.range().end);
             if start == end.0 {
                 continue;
@@ -85,37 +86,41 @@ impl Filling<'_> {
                 let _else_all_is_checked = log.seek(Position(start));
             }
             check(&mut log, end)?;
-            let [before, after] = [start, end.0].map(|at| hash_at(at, &mut log));
+            let after = hash_at(end.0, &mut log);
             let file =
                 PathBuf::from(if in_parts { part_name(name, start) } else { name.to_owned() });
             self.add(&file, RangeBytes { range, offset })?;
             if let Some(after) = after {
-                let key = format!("{}.{}.{after}", file.display(), before.unwrap_or(0));
+                let key = format!("{}.{before}.{after}", file.display());
                 self.offer(&file, &key);
             }
         }
-        Ok(())
+        Ok(last)
     }
 
-    /// Returns the position up to which the backup then has the log.
-    fn link_parts(&mut self, name: &str, range: &OpenRange, log: &mut Reader) -> u64 {
-        let (mut reached, mut chain) = (first_byte(range.range()), Vec::<Part>::new());
+    /// Returns the position up to which the backup then has the log, and the chain hash there.
+    fn link_parts(&mut self, name: &str, range: &OpenRange, log: &mut Reader) -> (u64, u64) {
+        let (mut reached, mut hash) = (first_byte(range.range()), 0);
+        let mut chain = Vec::<Part>::new();
         let parts = self.shared.keys().into_iter().filter_map(|it| Part::parse(name, it));
-        // Only the last part is looked up in the log, because that reads the frames of its segment.
+        // Only the last part is looked up in the log. Its hash covers the others.
         for part in parts.rev().filter(|it| (reached + 1..=range.range().end.0).contains(&it.end)) {
             let is_ours = match chain.last() {
                 Some(next) => (part.end, part.after) == (next.start, next.before),
-                None => hash_at(part.end, log) == Some(part.after),
+                None => {
+                    log.clone().resume(Position(part.end), part.after)
+                        || hash_at(part.end, log) == Some(part.after)
+                }
             };
             chain.extend(is_ours.then_some(part));
         }
-        while let Some(Part { key, start, end, .. }) = chain.pop()
+        while let Some(Part { key, start, end, after, .. }) = chain.pop()
             && start <= reached
             && self.link(part_name(name, start).as_ref(), &key)
         {
-            reached = end;
+            (reached, hash) = (end, after);
         }
-        reached
+        (reached, hash)
     }
 }
 

@@ -201,15 +201,14 @@ fn fill(
     }
     let image = Image::take(config)?;
     let (commands, events) = (*image.commands.range(), *image.events.range());
-    filling.add_logs(&image, shared.is_some())?;
+    let last = filling.add_logs(&image, shared.is_some())?;
+    let last_sequence = last.first_sequence + u64::from(last.count) - 1;
     if let Some((snapshot, file)) = &image.snapshot {
         filling.add(Path::new(name::SNAPSHOTS).join(snapshot), file)?;
     }
     // After the logs, so that it has every day that was retired from them.
     let days = config.archive().map(days_of).transpose()?.unwrap_or_default();
-    for (day, summary) in
-        days.iter().filter(|day| day.1.commands.last_sequence <= image.last_sequence)
-    {
+    for (day, summary) in days.iter().filter(|day| day.1.commands.last_sequence <= last_sequence) {
         let name = Path::new(name::ARCHIVE).join(day.file_name().unwrap_or_default());
         match shared {
             Some(shared) => filling.add_shared(&name, (day, summary), shared)?,
@@ -243,8 +242,8 @@ fn fill(
         is_venue: config.venue().is_some(),
         host: config.node().id,
         incarnation: members.fold(control.incarnation, u32::max),
-        last_sequence: image.last_sequence,
-        last_command_ns: image.last_command.0,
+        last_sequence,
+        last_command_ns: last.time.0,
         commands,
         events,
         keys_sha256,
