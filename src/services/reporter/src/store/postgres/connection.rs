@@ -74,8 +74,10 @@ impl Connection {
             let mut config = self.config.clone();
             let tls = take_root_certificate(&mut config)
                 .map(|path| trusting(&path).map_err(ReportError::io("read", &path)));
-            let client = connect(&config, tls.transpose()?)
-                .map_err(ReportError::postgres(&self.location))?;
+            let failed = ReportError::postgres(&self.location);
+            let mut client = connect(&config, tls.transpose()?).map_err(&failed)?;
+            // As tables grow, the server would compile each day's query, which outlasts the gain.
+            client.batch_execute("SET jit = off").map_err(&failed)?;
             self.client = Some(client);
         }
         Ok(())
