@@ -1,4 +1,4 @@
-//! `--days`: the venue lives through many dates, and the first and the last are measured.
+//! `--days`: the venue lives through many dates, and the last is compared with a first one.
 #![expect(clippy::float_arithmetic, reason = "figures for people")]
 
 use std::collections::BTreeMap;
@@ -19,145 +19,200 @@ use super::{Args, Failure, brokers, trade};
 use crate::harness::figures::{Better, Figure, Figures, float, hundredths};
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
+use crate::harness::scratch;
 
 /// The figures of a day, by names that end in their units.
 type Costs = BTreeMap<String, f64>;
 
-/// A query counts with the fastest of so many runs.
-const RUNS: usize = 5;
+/// A query counts with the median of so many runs.
+const RUNS: usize = 9;
 
+/// A venue that goes from date to date.
+struct Life<'a> {
+    args: &'a Args,
+    site: &'a mut Site,
+    caller: Caller,
+    /// The date that is open, and the one before it with its times in Unix milliseconds.
+    date: Date,
+    past: (Date, u64, u64),
+    costs: Costs,
+}
+
+/// The machine's speed changes within minutes. So the first day is that of a second venue, which
+/// takes turns with the old one.
 pub(super) fn run(
     args: &Args,
     days: u64,
     site: &mut Site,
     host: &Host,
 ) -> Result<Outcome, Failure> {
-    stop(&mut site.subscriber);
-    let (caller, mut measured) = (brokers::caller(&site.venue)?, Vec::new());
-    let mut date = Date::of(real_time());
-    for day in 1..=days {
+    let mut old = Life::new(args, site)?;
+    for day in 1..days {
+        old.trade(false)?;
+        // The backup of the day before is the last that the measured one can build on.
+        if args.large || day + 1 == days {
+            old.backup()?;
+        }
+        old.site.venue.start_date(old.date)?;
+    }
+    let folder = scratch(&args.disk, "first-day").map_err(|error| error.to_string())?;
+    let args = &Args { database: args.database.iter().skip(1).cloned().collect(), ..args.clone() };
+    let mut young = (days > 1).then(|| Site::start(args, folder.path())).transpose()?;
+    let young = young.as_mut().map(|site| Life::new(args, site)).transpose()?;
+    let mut lives: Vec<_> = young.into_iter().chain([old]).collect();
+    let closed = lives.iter_mut().map(|life| life.trade(true)).collect::<Result<Vec<_>, _>>()?;
+    in_turns(&mut lives, "backup_ms", 1, Life::backup)?;
+    lives.iter_mut().zip(closed).try_for_each(|(life, day)| life.begin_next(day))?;
+    queries(args, &mut lives)?;
+    Ok(outcome(args, days, [&lives[0].costs, &lives[lives.len() - 1].costs], host))
+}
+
+/// Notes the median of the milliseconds that `run` returns for each venue.
+fn in_turns<'a>(
+    lives: &mut [Life<'a>],
+    name: &str,
+    runs: usize,
+    run: impl Fn(&Life<'a>) -> Result<f64, Failure>,
+) -> Result<(), Failure> {
+    let mut all = vec![Vec::new(); lives.len()];
+    for _ in 0..runs {
+        for (life, times) in lives.iter().zip(&mut all) {
+            times.push(run(life)?);
+        }
+    }
+    for (life, times) in lives.iter_mut().zip(all) {
+        life.costs.insert(name.to_owned(), Figure::lower(times).value);
+    }
+    Ok(())
+}
+
+fn millis_since(start: Instant) -> f64 {
+    start.elapsed().as_secs_f64() * 1e3
+}
+
+impl<'a> Life<'a> {
+    fn new(args: &'a Args, site: &'a mut Site) -> Result<Self, Failure> {
+        stop(&mut site.subscriber);
+        let (caller, date) = (brokers::caller(&site.venue)?, Date::of(real_time()));
+        Ok(Self { args, site, caller, date, past: (date, 0, 0), costs: Costs::new() })
+    }
+
+    /// Trades a day, and waits for its archive. Returns its processes and its number of orders.
+    fn trade(&mut self, is_measured: bool) -> Result<(Processes, f64), Failure> {
+        let site = &*self.site;
         let (mut processes, began, stored) = (Processes::of(site)?, now(), site.stored());
-        let (progress, ..) = trade(args, site, &caller, &mut processes)?;
-        let is_measured = day == 1 || day == days;
+        let (progress, ..) = trade(self.args, site, &self.caller, &mut processes)?;
         if is_measured {
             processes.end_trading()?;
             processes.close(site)?;
         } else {
             site.venue.operate(&["day-end"]);
         }
-        let archived = site.venue.directory(1).join("archive").join(date.session(1).text());
+        let archived = site.venue.directory(1).join("archive").join(self.date.session(1).text());
         retry(|| Ok(archived.metadata()?))?;
-        let (times, next) =
-            ((began, now()), Date::of(date.midnight().after(Nanos::from_secs(86_400))));
-        // The backup of the day before is the last that this one can build on.
-        let backup = (args.large || is_measured || day + 1 == days).then(|| backup(args, site));
-        let backup = backup.transpose()?.unwrap_or_default();
-        if !is_measured {
-            site.venue.start_date(next)?;
-            date = next;
-            continue;
-        }
-        let grown = site.stored()["reporter"].saturating_sub(stored["reporter"]);
-        processes.add_to_close(|| Ok(site.venue.start_date(next)?))?;
         let orders = float(progress.orders.into_inner());
-        let mut costs = queries(args, site, date, &caller, times)?;
-        costs.insert("backup_ms".into(), backup);
-        costs.insert("archive.stored_bytes".into(), float(bytes_below(&archived)) / orders);
-        costs.insert("reporter.grown_bytes".into(), float(grown) / orders);
+        let grown = site.stored()["reporter"].saturating_sub(stored["reporter"]);
+        self.costs.insert("archive.stored_bytes".into(), float(bytes_below(&archived)) / orders);
+        self.costs.insert("reporter.grown_bytes".into(), float(grown) / orders);
+        self.past = (self.date, began, now());
+        self.date = Date::of(self.date.midnight().after(Nanos::from_secs(86_400)));
+        Ok((processes, orders))
+    }
+
+    /// Starts the next date, whose first work counts as a part of the close.
+    fn begin_next(&mut self, (mut processes, orders): (Processes, f64)) -> Result<(), Failure> {
+        processes.add_to_close(|| Ok(self.site.venue.start_date(self.date)?))?;
         for (name, it) in processes.measured() {
-            costs.insert(
-                format!("{name}.cpu_us"),
-                float(it.cpu_ns + it.close_cpu_ns) / orders / 1e3,
-            );
-            costs.insert(format!("{name}.written_bytes"), float(it.written_bytes) / orders);
-            let close = costs.entry("close_ms".into()).or_default();
+            let cpu_us = float(it.cpu_ns + it.close_cpu_ns) / orders / 1e3;
+            self.costs.insert(format!("{name}.cpu_us"), cpu_us);
+            self.costs.insert(format!("{name}.written_bytes"), float(it.written_bytes) / orders);
+            let close = self.costs.entry("close_ms".into()).or_default();
             *close = close.max(float(it.close_ns.unwrap_or(0)) / 1e6);
         }
-        measured.push(costs);
-        date = next;
+        Ok(())
     }
-    Ok(outcome(args, days, [&measured[0], &measured[measured.len() - 1]], host))
-}
 
-/// Milliseconds of the fastest run.
-fn timed(runs: usize, mut run: impl FnMut() -> Result<(), Failure>) -> Result<f64, Failure> {
-    (0..runs).try_fold(f64::MAX, |least, _| {
+    /// Milliseconds of a command.
+    fn rialto(&self, words: &[&str]) -> Result<f64, Failure> {
         let start = Instant::now();
-        run().map(|()| least.min(start.elapsed().as_secs_f64() * 1e3))
-    })
+        output(self.site.venue.command(1, words).stdout(Stdio::null()))?;
+        Ok(millis_since(start))
+    }
+
+    fn backup(&self) -> Result<f64, Failure> {
+        let backup = self.site.venue.path("backup");
+        let words = ["backup", &backup, "--days", &self.site.copies];
+        // An earlier release has no such option.
+        let time = self.rialto(&words[..if self.args.programs.is_some() { 2 } else { 4 }])?;
+        fs::remove_dir_all(backup)?;
+        Ok(time)
+    }
+
+    /// Milliseconds of `rialto report`. Words in capitals stand for this venue's date and paths.
+    fn report(&self, words: &str) -> Result<f64, Failure> {
+        let (venue, out) = (&self.site.venue, self.site.venue.path("out"));
+        let own = |name| venue.directory(1).join(name).display().to_string();
+        let words = words.split(' ').map(|word| match word {
+            "DATE" => self.past.0.to_string(),
+            "DB" => {
+                self.args.database.first().cloned().unwrap_or_else(|| own("reporter/report.db"))
+            }
+            "LOGS" => own("logs"),
+            "ARCHIVE" => own("archive"),
+            "OUT" => out.clone(),
+            "NEW" => format!("{out}/new.db"),
+            word => word.to_owned(),
+        });
+        let words: Vec<_> = ["report".to_owned()].into_iter().chain(words).collect();
+        fs::create_dir_all(&out)?;
+        let time = self.rialto(&words.iter().map(String::as_str).collect::<Vec<_>>())?;
+        fs::remove_dir_all(out)?;
+        Ok(time)
+    }
+
+    fn get(&self, path: &str) -> Result<f64, Failure> {
+        let (date, began, ended) = self.past;
+        let span = format!("startTime={began}&endTime={ended}");
+        let path = path.replace("SPAN", &span).replace("DATE", &date.to_string());
+        let start = Instant::now();
+        match self.caller.get(&path) {
+            answer if answer.status == 200 => Ok(millis_since(start)),
+            answer => Err(format!("{path}: {}", answer.text()).into()),
+        }
+    }
 }
 
-fn rialto(site: &Site, words: &[&str]) -> Result<(), Failure> {
-    Ok(output(site.venue.command(1, words).stdout(Stdio::null())).map(drop)?)
-}
-
-fn backup(args: &Args, site: &Site) -> Result<f64, Failure> {
-    let backup = site.venue.path("backup");
-    let words = ["backup", &backup, "--days", &site.copies];
-    // An earlier release has no such option.
-    let time = timed(1, || rialto(site, &words[..if args.programs.is_some() { 2 } else { 4 }]))?;
-    fs::remove_dir_all(backup)?;
-    Ok(time)
-}
-
-/// The reports and REST requests about a date, its export, and a new host's database.
-fn queries(
-    args: &Args,
-    site: &Site,
-    date: Date,
-    caller: &Caller,
-    (began, ended): (u64, u64),
-) -> Result<Costs, Failure> {
-    let own = |name| site.venue.directory(1).join(name).display().to_string();
-    let database = args.database.clone().unwrap_or_else(|| own("reporter/report.db"));
-    let (logs, archive, out, date) =
-        (own("logs"), own("archive"), site.venue.path("out"), date.to_string());
+/// The reports and REST requests about the past date, its export, and a new host's database.
+fn queries(args: &Args, lives: &mut [Life<'_>]) -> Result<(), Failure> {
     let account = account(if args.large { REST_FIRM } else { 1 }, 0);
-    let report = |runs, words: &str, database: &str, more: &[&str]| {
-        let words = [
-            &["report"],
-            &words.split(' ').collect::<Vec<_>>()[..],
-            more,
-            &["--database", database],
-        ];
-        timed(runs, || rialto(site, &words.concat()))
+    let mut report = |runs, words: &str| {
+        let name = format!("report.{}_ms", words.split(' ').next().unwrap_or_default());
+        in_turns(lives, &name, runs, |life| life.report(&format!("{words} --database DB")))
     };
-    let mut costs = Costs::new();
     let of_account = ["orders --account", "trades --account", "tax --account", "statement"];
     let of_all = ["positions", "candles", "audit", "order-ratios", "closes"].map(str::to_owned);
     for words in of_account.map(|words| format!("{words} {account}")).iter().chain(&of_all) {
-        let time =
-            report(RUNS, words, &database, &["--from", &date, "--to", &date, "--format=csv"])?;
-        costs.insert(format!("report.{}_ms", words.split(' ').next().unwrap_or_default()), time);
+        report(RUNS, &format!("{words} --from DATE --to DATE --format=csv"))?;
     }
-    let span = format!("startTime={began}&endTime={ended}");
+    report(1, "reconcile --date DATE --logs LOGS --archive ARCHIVE")?;
+    let archive = if args.programs.is_some() { "" } else { " --archive ARCHIVE" };
+    report(1, &format!("regulators --date DATE --out OUT{archive}"))?;
     for (name, path) in [
-        ("orders", format!("/v1/orders?{span}")),
-        ("executions", format!("/v1/execution?{span}")),
-        ("statement", format!("/v1/account/statement?date={date}")),
-        ("holdings", "/v1/account/holdings".to_owned()),
+        ("orders", "/v1/orders?SPAN"),
+        ("executions", "/v1/execution?SPAN"),
+        ("statement", "/v1/account/statement?date=DATE"),
+        ("holdings", "/v1/account/holdings"),
     ] {
-        let ask = || match caller.get(&path) {
-            answer if answer.status == 200 => Ok(()),
-            answer => Err(format!("{path}: {}", answer.text()).into()),
-        };
-        costs.insert(format!("rest.{name}_ms"), timed(RUNS, ask)?);
+        in_turns(lives, &format!("rest.{name}_ms"), RUNS, |life| life.get(path))?;
     }
-    let places = ["--logs", &logs, "--archive", &archive];
-    let time = report(1, &format!("reconcile --date {date}"), &database, &places)?;
-    costs.insert("report.reconcile_ms".into(), time);
-    let export = ["--out", &out, "--archive", &archive];
-    let export = &export[..if args.programs.is_some() { 2 } else { 4 }];
-    let time = report(1, &format!("regulators --date {date}"), &database, export)?;
-    costs.insert("report.regulators_ms".into(), time);
     let mut fill = "run --once".to_owned();
     if args.large {
-        retry(|| Ok((site.archived() <= KEPT_DAYS).then_some(()).ok_or("old days stay")?))?;
-        fill = format!("load --from {date} --firm {}", code(REST_FIRM));
+        let is_pruned = || lives.iter().all(|life| life.site.archived() <= KEPT_DAYS);
+        retry(|| Ok(is_pruned().then_some(()).ok_or("old days stay")?))?;
+        fill = format!("load --from DATE --firm {}", code(REST_FIRM));
     }
-    costs.insert("new_database_ms".into(), report(1, &fill, &format!("{out}/new.db"), &places)?);
-    fs::remove_dir_all(out)?;
-    Ok(costs)
+    let fill = format!("{fill} --logs LOGS --archive ARCHIVE --database NEW");
+    in_turns(lives, "new_database_ms", 1, |life| life.report(&fill))
 }
 
 fn outcome(args: &Args, days: u64, [first, last]: [&Costs; 2], host: &Host) -> Outcome {

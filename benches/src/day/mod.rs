@@ -56,17 +56,18 @@ pub(crate) struct Args {
     #[arg(long, value_name = "N", default_value_t = 43_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(100..=10_000_000))]
     rate: u64,
-    /// Live through so many dates. For the first and the last, give the cost of each program, and
-    /// of reports, REST requests, a backup and a new host's database.
+    /// Live through so many dates. For the last, in turns with the first of a second venue, give
+    /// the cost of each program, and of reports, REST requests, a backup and a new host's database.
     #[arg(long, value_name = "N", conflicts_with_all = ["hold", "drop_segments", "plot"])]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000))]
     days: Option<u64>,
     /// The settings of a large venue: two days on the host, and rows of only the API's orders.
     #[arg(long, conflicts_with = "drop_segments")]
     large: bool,
-    /// An empty PostgreSQL database for the reporter, instead of its file.
-    #[arg(long, value_name = "URL", requires = "days")]
-    database: Option<String>,
+    /// Two empty PostgreSQL databases for the reporters, instead of their files: one for the last
+    /// date, and one for the first.
+    #[arg(long, value_name = "URL", num_args = 2, requires = "days")]
+    database: Vec<String>,
     /// Instead of a day, hold these rates of requests a second one after the other, and measure the
     /// latencies of OUCH, feed, FIX and REST.
     #[arg(long, value_name = "RATES", value_delimiter = ',')]

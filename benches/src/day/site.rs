@@ -123,7 +123,7 @@ fn plan(args: &Args, folder: &Path) -> Result<VenuePlan, Failure> {
              reporter.firms = ['{firm}']\nretention.disk_percent = 0"
         ));
     }
-    if let Some(database) = &args.database {
+    if let Some(database) = args.database.first() {
         plan = plan.settings(&format!("reporter.database = {database:?}"));
     }
     Ok(plan)
