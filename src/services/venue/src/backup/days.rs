@@ -12,6 +12,10 @@ use super::Filling;
 use super::manifest::{Sum, copy, open, write_new};
 use crate::Failure;
 
+const OTHER_HISTORY: &str = "it is of another history. After a restore, move it and all later days \
+    out of this directory, and keep them: they show the lost trades. Another venue needs its own \
+    directory";
+
 /// Copies the files of `day` that `days` lacks.
 fn store(day: &Path, summary: &Summary, days: &Path, stored: &Path) -> Result<(), Failure> {
     let lacks = |name: &&str| !stored.join(name).exists() && day.join(name).exists();
@@ -66,7 +70,7 @@ impl Filling<'_> {
             create_directory(days)?;
             let is_ours = |it: &Summary| it.events.hash_after == summary.events.hash_after;
             if stored.exists() && !is_ours(&Summary::read(&stored)?) {
-                return Err("it is of another history: name a new directory with --days".into());
+                return Err(OTHER_HISTORY.into());
             }
             store(day, summary, days, &stored)?;
             rialto_archive::verify_closing(&stored)

@@ -276,7 +276,8 @@ pub(crate) fn check_archive(backup: &Path, manifest: &Manifest) -> Result<(), Fa
     Ok(())
 }
 
-/// The finished days of an archive, each with its directory.
+/// The finished days of an archive, each with its directory. The oldest comes first, so that copying
+/// them stops before the days that follow a refused one.
 fn days_of(archive: &Path) -> Result<Vec<(PathBuf, Summary)>, Failure> {
     if !archive.exists() {
         return Ok(Vec::new());
@@ -289,7 +290,7 @@ fn days_of(archive: &Path) -> Result<Vec<(PathBuf, Summary)>, Failure> {
         })?;
         Ok((path.parent().unwrap_or(archive).to_owned(), summary))
     };
-    found.into_iter().map(day).collect()
+    found.into_iter().rev().map(day).collect()
 }
 
 /// Whether records are missing between the parts of a log, each with its first and last sequence,

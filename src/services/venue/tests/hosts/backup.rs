@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rialto_config::venue::{Endpoint, Program};
+use rialto_event_store::manifest::sessions;
 use rialto_event_store::{Identity, LogKind, Options, Writer};
 use rialto_protocol::types::{Cause, FrameKind, Line, Nanos};
 use rialto_site::{
@@ -369,6 +370,37 @@ fn a_backup_links_nothing_of_another_history() {
     let unneeded = fs::read_dir(venues[0].path("second")).unwrap().flatten();
     fs::remove_dir_all(venues[0].path("first")).unwrap();
     assert!(unneeded.map(|it| it.metadata().unwrap()).all(|it| it.is_dir() || it.nlink() == 1));
+}
+
+#[test]
+fn the_copies_get_no_restored_day_until_the_lost_one_is_moved_away() {
+    let mut venue = Venue::start(&VenuePlan::new(1).only(&[Program::Days]));
+    let (copies, earlier) = (venue.folder.join("days"), back_up(&venue, 1));
+    let ends_day = |venue: &Venue, days| {
+        venue.operate(&["day-end"]);
+        eventually("the day is archived", || {
+            sessions(&venue.directory(1).join("archive")).is_ok_and(|all| all.len() == days)
+        });
+    };
+    let daily = |venue: &Venue, name| {
+        venue.run(1, &["backup", &venue.folder.file(name), "--days", &venue.folder.file("days")])
+    };
+    trade(&venue, "25.03");
+    ends_day(&venue, 1);
+    daily(&venue, "lost").must_succeed();
+    venue.wipe(1);
+    succeeds(&mut restore(&earlier, &venue.directory(1)));
+    venue.start_host(1);
+    venue.await_ready(1);
+    reopen(&venue, 1);
+    ends_day(&venue, 2);
+
+    daily(&venue, "new").must_fail_with("move it and all later days");
+    let [(_, lost)] = sessions(&copies).unwrap().try_into().unwrap();
+    fs::rename(lost, venue.folder.join("kept")).unwrap();
+    daily(&venue, "new").must_succeed();
+    assert_eq!(sessions(&copies).unwrap().len(), 2);
+    succeeds(rialto().args(["archive", "verify"]).arg(&copies));
 }
 
 #[test]
