@@ -153,8 +153,8 @@ impl Reader {
         Ok(())
     }
 
-    /// Moves to `end`, if the frame before it has this chain hash and a committed one follows. Unlike
-    /// [`Reader::seek`] it reads no earlier frame, and searches after `end` then need not either.
+    /// Moves to `end`, if the frame before it has this chain hash and a committed one follows. It
+    /// reads no earlier frame, and later searches after `end` begin there.
     #[doc(hidden)]
     pub fn resume(&mut self, end: Position, hash: u64) -> bool {
         let start = self.log.next_start(end);

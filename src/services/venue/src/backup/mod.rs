@@ -276,8 +276,8 @@ pub(crate) fn check_archive(backup: &Path, manifest: &Manifest) -> Result<(), Fa
     Ok(())
 }
 
-/// The finished days of an archive, each with its directory. The oldest comes first, so that copying
-/// them stops before the days that follow a refused one.
+/// The finished days of an archive, each with its directory. The oldest comes first, so that
+/// copying stops before the days that follow a refused one.
 fn days_of(archive: &Path) -> Result<Vec<(PathBuf, Summary)>, Failure> {
     if !archive.exists() {
         return Ok(Vec::new());
