@@ -141,7 +141,10 @@ impl Trader {
     fn listen_until(&mut self, length: usize) {
         let (tell, _) = channel();
         while self.stream.len() < length {
-            self.hear(&tell).unwrap();
+            // It has sent no heartbeats while the test read the log, so it may have timed out.
+            if let Err(error) = self.hear(&tell) {
+                self.lost(&error);
+            }
         }
     }
 
@@ -154,7 +157,7 @@ impl Trader {
         assert!(stream.starts_with(heard), "{} heard something else than its stream", self.port);
     }
 
-    /// A killed node closes its connections. Any other error fails the test.
+    /// A node closes connections when it is killed, or they are silent. Other errors fail.
     fn lost(&mut self, error: &ClientError) {
         let is_loss = matches!(error, ClientError::Closed | ClientError::Io { .. });
         assert!(is_loss, "{}: {error}", self.port);

@@ -109,7 +109,7 @@ impl<'a> Life<'a> {
             site.venue.operate(&["day-end"]);
         }
         let archived = site.venue.directory(1).join("archive").join(self.date.session(1).text());
-        retry(|| Ok(archived.metadata()?))?;
+        retry(|| Ok(archived.exists().then_some(()).ok_or("the day was not archived")?))?;
         let orders = float(progress.orders.into_inner());
         let grown = site.stored()["reporter"].saturating_sub(stored["reporter"]);
         self.costs.insert("archive.stored_bytes".into(), float(bytes_below(&archived)) / orders);
