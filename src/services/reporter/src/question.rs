@@ -76,10 +76,9 @@ impl Span {
         format!("day IN ({})", days.join(", "))
     }
 
-    /// Its days and their neighbours: an order is carried into the next, and a signature holds
-    /// from the night before.
-    pub(crate) const fn around(self) -> (i64, i64) {
-        (self.days.0 - 1, self.days.1.saturating_add(1))
+    /// Its days and the next, which cancels or carries their orders.
+    pub(crate) const fn with_next_day(self) -> (i64, i64) {
+        (self.days.0, self.days.1.saturating_add(1))
     }
 }
 

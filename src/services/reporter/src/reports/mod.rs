@@ -67,11 +67,13 @@ impl Reports {
             |filter: &Filter, span| question.statement(filter, span, all.days.1, search);
         let text =
             if question.is_of_events() { statement(filter, all).text } else { String::new() };
-        let require = |store: &mut Store, (first, last): (i64, i64)| {
-            // The signature of an action in the night may be of the day before.
-            store.require(&text, (first - i64::from(question == Question::Audit), last))?;
+        // The signature of an action in the night may be of the day before.
+        let back = i64::from(question == Question::Audit);
+        let read = |span: Span| Span { days: (span.days.0 - back, span.days.1), ..span };
+        let require = |store: &mut Store, span: Span| {
+            store.require(&text, read(span).days)?;
             if question.is_of_orders() {
-                store.require_orders(filter.account, (first, last))?;
+                store.require_orders(filter.account, span.days)?;
             }
             Ok::<_, ReportError>(())
         };
@@ -80,19 +82,19 @@ impl Reports {
         parts.retain(|day| filter.before.is_none_or(|it| day.events.0.cast_unsigned() < it));
         let Some(mut left) = filter.limit else {
             // Before the first row, so that no part of an answer passes for the whole.
-            require(&mut self.database, all.days)?;
+            require(&mut self.database, all)?;
             let last = parts.pop().unwrap_or(Span::NONE);
             for day in parts {
-                self.run_within(day, statement(filter, day), see)?;
+                self.run_within(read(day), statement(filter, day), see)?;
             }
-            return self.run_within(last, statement(filter, last), see);
+            return self.run_within(read(last), statement(filter, last), see);
         };
         let mut pages = Vec::new();
         let columns = loop {
             let (day, mut page) = (parts.pop().unwrap_or(Span::NONE), Vec::new());
-            require(&mut self.database, day.days)?;
+            require(&mut self.database, day)?;
             let filter = Filter { limit: Some(left), ..filter.clone() };
-            let columns = self.run_within(day, statement(&filter, day), &mut |row| {
+            let columns = self.run_within(read(day), statement(&filter, day), &mut |row| {
                 page.push(row.values().to_vec());
                 left -= 1;
                 Ok(())
@@ -124,7 +126,7 @@ impl Reports {
         statement: Statement,
         see: See<'_>,
     ) -> Result<Columns, ReportError> {
-        let columns = self.run(&self.database.within(statement, span.around()), see)?;
+        let columns = self.run(&self.database.within(statement, span.with_next_day()), see)?;
         self.database.require("", span.days).map(|()| columns)
     }
 

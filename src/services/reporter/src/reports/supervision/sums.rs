@@ -91,7 +91,7 @@ impl DateSums {
         text: &str,
         (first, last): (i64, i64),
     ) -> Result<Vec<[i64; N]>, ReportError> {
-        let days = (self.closed.number, self.span.around().1);
+        let days = (self.closed.number, self.span.with_next_day().1);
         let mut rows = Vec::new();
         store.ask(&store.within(Statement::new(text, [first, last]), days), &mut |row| {
             rows.push(integers(row));
