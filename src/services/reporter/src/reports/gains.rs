@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use super::Reports;
 use super::holdings::Holdings;
 use crate::ReportError;
-use crate::answer::{Columns, Value};
+use crate::answer::{Columns, Record, Value};
 use crate::batch::Batch;
 use crate::days::{Day, Days};
 use crate::question::{Filter, Span, Statement, instrument_named};
@@ -14,6 +14,8 @@ use crate::store::{See, Store};
 
 /// Rows of lots in one transaction.
 const ROWS_MAX: usize = 20_000;
+/// Movements that a report keeps in memory, to need no second connection for the lots.
+const MOVEMENTS_MAX: usize = 1_000;
 
 impl Reports {
     /// The realised gains of accounts, for tax. Shares bought first are sold first. The dates of
@@ -42,9 +44,9 @@ impl Reports {
             "cash_decimals",
         ]);
         self.database.require_orders(filter.account, (0, span.days.1))?;
-        let mut holdings = Holdings::after(self.database.location(), closed.number)?;
-        self.movements(filter, closed, span, &mut |row| {
-            let gains = holdings.apply(row)?;
+        let mut holdings = Holdings::after(closed.number);
+        self.movements_with_store(filter, closed, span, |row, store| {
+            let gains = holdings.apply(row, store)?;
             if row.integer("day") < span.days.0 {
                 return Ok(());
             }
@@ -78,10 +80,12 @@ impl Reports {
     pub fn cost_basis(&mut self, account: u32) -> Result<BTreeMap<i64, [i64; 3]>, ReportError> {
         let closed = Days::read(&mut self.database)?.closed_before(i64::MAX);
         self.database.require_orders(Some(account), Span::ALL.days)?;
-        let mut holdings = Holdings::after(self.database.location(), closed.number)?;
-        holdings.turn_to(account.into())?;
+        let mut holdings = Holdings::after(closed.number);
+        holdings.turn_to(account.into(), &mut self.database)?;
         let filter = Filter { account: Some(account), ..Filter::default() };
-        self.movements(&filter, closed, Span::ALL, &mut |row| holdings.apply(row).map(drop))?;
+        self.movements_with_store(&filter, closed, Span::ALL, |row, store| {
+            holdings.apply(row, store).map(drop)
+        })?;
         Ok(holdings.totals())
     }
 
@@ -97,7 +101,7 @@ impl Reports {
              day <= {}) ORDER BY 1",
             day.number
         ))?;
-        let mut holdings = Holdings::after(store.location(), closed.number)?;
+        let mut holdings = Holdings::after(closed.number);
         let mut batch = Batch::default();
         self.movements(&Filter::default(), closed, day.span(), &mut |row| {
             let account = row.integer("account");
@@ -110,10 +114,33 @@ impl Reports {
             if batch.lots.len() >= ROWS_MAX {
                 store.put(&std::mem::take(&mut batch))?;
             }
-            holdings.apply(row).map(drop)
+            holdings.apply(row, store).map(drop)
         })?;
         batch.lots.extend(holdings.rows());
         store.put(&batch)
+    }
+
+    /// As [`Reports::movements`], each with a connection that is free for other queries.
+    fn movements_with_store(
+        &mut self,
+        filter: &Filter,
+        closed: Day,
+        span: Span,
+        mut see: impl FnMut(&Record<'_>, &mut Store) -> Result<(), ReportError>,
+    ) -> Result<(), ReportError> {
+        let (location, mut kept, mut second) = (self.database.location().clone(), Vec::new(), None);
+        let columns = self.movements(filter, closed, span, &mut |row| {
+            if let Some(store) = &mut second {
+                return see(row, store);
+            }
+            kept.push(row.values().to_vec());
+            if kept.len() == MOVEMENTS_MAX {
+                let store = second.insert(Store::open_to_read(&location)?);
+                kept.drain(..).try_for_each(|values| see(&row.columns().record(&values), store))?;
+            }
+            Ok(())
+        })?;
+        kept.iter().try_for_each(|values| see(&columns.record(values), &mut self.database))
     }
 
     /// The movements after a closed day, up to the end of `span`.
@@ -123,10 +150,10 @@ impl Reports {
         closed: Day,
         span: Span,
         see: See<'_>,
-    ) -> Result<(), ReportError> {
+    ) -> Result<Columns, ReportError> {
         let (days, events) = (closed.number + 1, closed.end.0.cast_signed() + 1);
         let span = Span { days: (days, span.days.1), events: (events, span.events.1) };
-        self.run_on(span, movements(filter, span), see).map(drop)
+        self.run_on(span, movements(filter, span), see)
     }
 }
 

@@ -6,11 +6,11 @@
 use std::collections::BTreeMap;
 
 use super::lots::{Gain, Lots};
+use crate::ReportError;
 use crate::answer::Record;
 use crate::question::Statement;
 use crate::rows::LotsRow;
 use crate::store::Store;
-use crate::{Location, ReportError};
 
 /// The last row of each instrument of the account `$1` up to the day `$2`. The recursion skips the
 /// rows of other days.
@@ -40,8 +40,6 @@ struct Holding {
 /// The lots of one account at a time.
 #[derive(Debug)]
 pub(super) struct Holdings {
-    /// A connection of its own, because the other reads the movements. `None` before any close.
-    store: Option<Store>,
     closed_day: i64,
     pub(super) account: i64,
     held: BTreeMap<i64, Holding>,
@@ -52,17 +50,18 @@ fn sum(a: [i64; 3], b: [i64; 3]) -> [i64; 3] {
 }
 
 impl Holdings {
-    pub(super) fn after(database: &Location, closed_day: i64) -> Result<Self, ReportError> {
-        let store = (closed_day > 0).then(|| Store::open_to_read(database)).transpose()?;
-        Ok(Self { store, closed_day, account: -1, held: BTreeMap::new() })
+    pub(super) const fn after(closed_day: i64) -> Self {
+        Self { closed_day, account: -1, held: BTreeMap::new() }
     }
 
-    pub(super) fn turn_to(&mut self, account: i64) -> Result<(), ReportError> {
+    pub(super) fn turn_to(&mut self, account: i64, store: &mut Store) -> Result<(), ReportError> {
         if std::mem::replace(&mut self.account, account) == account {
             return Ok(());
         }
         self.held.clear();
-        let Some(store) = &mut self.store else { return Ok(()) };
+        if self.closed_day == 0 {
+            return Ok(());
+        }
         let damaged = store.damaged("lots");
         let see = &mut |row: &Record<'_>| {
             let holding = Holding {
@@ -78,33 +77,44 @@ impl Holdings {
     }
 
     /// Applies a movement, and returns the gains that it realises.
-    pub(super) fn apply(&mut self, row: &Record<'_>) -> Result<Vec<Gain>, ReportError> {
+    pub(super) fn apply(
+        &mut self,
+        row: &Record<'_>,
+        store: &mut Store,
+    ) -> Result<Vec<Gain>, ReportError> {
         let [account, instrument, time, amount, notional, fee] =
             ["account", "instrument", "time", "amount", "notional", "fee"]
                 .map(|it| row.integer(it));
-        self.turn_to(account)?;
+        self.turn_to(account, store)?;
         let income =
             Gain { bought: time, sold: time, shares: 0, cost: Some(0), proceeds: notional };
         let mut gains = Vec::new();
         let realised = |gain| gains.push(gain);
         match row.text("kind") {
             "dividend" => gains.push(income),
-            "split" => self.lots(instrument, None)?.split(time, row.integer("balance"), realised),
+            "split" => {
+                self.lots(instrument, None, store)?.split(time, row.integer("balance"), realised)
+            }
             "fraction" => {
                 let ratio = ["new_shares", "old_shares"].map(|column| row.integer(column));
-                let lots = self.lots(instrument, None)?;
+                let lots = self.lots(instrument, None, store)?;
                 gains.push(lots.sell_fraction(time, ratio, notional).unwrap_or(income));
             }
             kind => {
                 let cash = (kind == "trade").then(|| notional + amount.signum() * fee);
-                self.lots(instrument, Some(amount))?.change(time, amount, cash, realised);
+                self.lots(instrument, Some(amount), store)?.change(time, amount, cash, realised);
             }
         }
         Ok(gains)
     }
 
     /// The lots that a change by `amount` needs; without it, all.
-    fn lots(&mut self, instrument: i64, amount: Option<i64>) -> Result<&mut Lots, ReportError> {
+    fn lots(
+        &mut self,
+        instrument: i64,
+        amount: Option<i64>,
+        store: &mut Store,
+    ) -> Result<&mut Lots, ReportError> {
         let Holding { oldest, taken_day, stored, newest, has_moved } =
             self.held.entry(instrument).or_default();
         *has_moved = true;
@@ -113,10 +123,10 @@ impl Holdings {
             return Ok(newest);
         }
         while !amount.is_some_and(|amount| oldest.cover(amount.abs())) {
-            let Some(store) = self.store.as_mut().filter(|_| stored[0] != 0) else {
+            if stored[0] == 0 {
                 oldest.append(newest);
                 break;
-            };
+            }
             let (key, mut next) = ([self.account, instrument, *taken_day, self.closed_day], None);
             store.ask(&Statement::new(NEXT_LOTS, key), &mut |row| {
                 (*taken_day, next) = (row.integer("day"), Lots::parse(row.text("newest")));

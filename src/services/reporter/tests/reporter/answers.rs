@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rialto::types::{Date, Side};
 use rialto_reporter::{Filter, Location, Question, Reports, reconcile};
-use rialto_site::history::{ALFA, Exchange, day_of_busts};
+use rialto_site::history::{ALFA, BETA, Exchange, day_of_busts};
 use serde_json::Value as Json;
 
 use crate::scratch::{ended_day, new_exchange, open_day};
@@ -175,6 +175,33 @@ fn busted_trades_are_in_no_candle_and_no_gain() {
             Reports::open(database)?.gains(&Filter { account: Some(1), ..Filter::default() }, see)
         });
         assert_eq!(told(&gains, "symbol quantity cost"), "ACME 30 unknown\nDOTS 7 unknown\n");
+    });
+}
+
+#[test]
+fn a_busy_day_sells_each_stored_lot_once_and_in_order() {
+    const LOTS: u32 = 1_200;
+    let (scratch, mut exchange) = new_exchange();
+    exchange.transfer(2, "ACME", -1_000_000_000_000);
+    exchange.start_day();
+    for lot in 1..=LOTS {
+        let terms = format!("1 ACME {}", 100_000 + 100 * lot);
+        exchange.sell(ALFA, lot, &terms);
+        exchange.buy(BETA, lot, &terms);
+    }
+    exchange.end_day();
+    exchange.start_day();
+    exchange.buy(ALFA, LOTS + 1, &format!("{LOTS} ACME 220000"));
+    for lot in 1..=LOTS {
+        exchange.sell(BETA, LOTS + lot, "1 ACME 220000");
+    }
+    let from = "2026-11-24".parse().ok();
+    in_both(&scratch, |database| {
+        let filter = Filter { account: Some(2), from, ..Filter::default() };
+        let gains = rows(|see| Reports::open(database)?.gains(&filter, see));
+        let costs: Vec<f64> = told(&gains, "cost").lines().map(|it| it.parse().unwrap()).collect();
+        assert_eq!(costs.len(), LOTS as usize);
+        assert!(costs.is_sorted_by(|a, b| a < b), "{costs:?}");
     });
 }
 

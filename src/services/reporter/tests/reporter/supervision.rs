@@ -162,6 +162,28 @@ fn sums_that_follow_a_date_with_busts_give_the_reports_of_its_end() {
 }
 
 #[test]
+fn a_signature_of_the_day_names_an_action_of_the_night_after_it() {
+    let (scratch, mut exchange) = new_exchange();
+    exchange.activate(4);
+    let port = At(Nanos::ZERO).port("OPER01", "ALFA", 0);
+    exchange.give(&PortDefine { kind: PortKind::Admin.byte(), ..port });
+    exchange.start_day();
+    let header = CommandHeader::new::<PortUp>(PortId(4), Epoch::NONE, Nanos::ZERO);
+    let epoch = Epoch(exchange.push(&PortUp { header, ..PortUp::new_zeroed() }));
+    let header = CommandHeader::new::<Put>(PortId(4), epoch, Nanos::ZERO);
+    exchange.push(&Put { header, ..Put::signature("desk", "") });
+    exchange.end_day();
+    let header = CommandHeader::new::<Halt>(PortId(4), epoch, Nanos::ZERO);
+    let symbol = Symbol::new("ACME").unwrap();
+    exchange.give(&Halt { header, request: 1, symbol, ..Halt::new_zeroed() });
+    in_both(&scratch, |database| {
+        let mut rows = ask(database, Question::Audit, &Filter::default());
+        rows.retain(|row| row["action"] == "TradingAction");
+        assert_eq!(told(&rows, "symbol person"), "ACME desk\n");
+    });
+}
+
+#[test]
 fn a_signature_names_the_commands_of_its_session_and_of_no_other() {
     let (scratch, mut exchange) = new_exchange();
     exchange.activate(4);
