@@ -78,8 +78,9 @@ fn tshark_accepts_every_frame_and_finds_the_messages_of_the_log() {
 
 /// A capture for each connection, with every byte that the node has sent once.
 ///
-/// A busy broker's late ACK causes a tail loss probe, which may have old and new bytes. It comes so
-/// soon that tshark takes it for a reordered segment, and fails to reassemble.
+/// A late ACK causes a tail loss probe, and so does a duty cycle of a millisecond in a debug build.
+/// It may have old and new bytes. It comes so soon that tshark takes it for a reordered segment,
+/// and fails to reassemble.
 fn without_retransmissions(files: &Capture) -> Vec<Capture> {
     let columns = ["frame.number", "tcp.stream", "tcp.seq_raw", "tcp.payload"];
     let mut streams = BTreeMap::<u32, (u32, Vec<u8>, String)>::new();
