@@ -185,18 +185,18 @@ impl<'a> Life<'a> {
 /// The reports and REST requests about the past date, its export, and a new host's database.
 fn queries(args: &Args, lives: &mut [Life<'_>]) -> Result<(), Failure> {
     let account = account(if args.large { REST_FIRM } else { 1 }, 0);
-    let mut report = |runs, words: &str| {
+    let mut report = |words: &str| {
         let name = format!("report.{}_ms", words.split(' ').next().unwrap_or_default());
-        in_turns(lives, &name, runs, |life| life.report(&format!("{words} --database DB")))
+        in_turns(lives, &name, RUNS, |life| life.report(&format!("{words} --database DB")))
     };
     let of_account = ["orders --account", "trades --account", "tax --account", "statement"];
     let of_all = ["positions", "candles", "audit", "order-ratios", "closes"].map(str::to_owned);
     for words in of_account.map(|words| format!("{words} {account}")).iter().chain(&of_all) {
-        report(RUNS, &format!("{words} --from DATE --to DATE --format=csv"))?;
+        report(&format!("{words} --from DATE --to DATE --format=csv"))?;
     }
-    report(1, "reconcile --date DATE --logs LOGS --archive ARCHIVE")?;
+    report("reconcile --date DATE --logs LOGS --archive ARCHIVE")?;
     let archive = if args.programs.is_some() { "" } else { " --archive ARCHIVE" };
-    report(1, &format!("regulators --date DATE --out OUT{archive}"))?;
+    report(&format!("regulators --date DATE --out OUT{archive}"))?;
     for (name, path) in [
         ("orders", "/v1/orders?SPAN"),
         ("executions", "/v1/execution?SPAN"),
