@@ -93,7 +93,7 @@ impl Holdings {
         match row.text("kind") {
             "dividend" => gains.push(income),
             "split" => {
-                self.lots(instrument, None, store)?.split(time, row.integer("balance"), realised)
+                self.lots(instrument, None, store)?.split(time, row.integer("balance"), realised);
             }
             "fraction" => {
                 let ratio = ["new_shares", "old_shares"].map(|column| row.integer(column));
