@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rialto::types::{Date, Side};
-use rialto_reporter::{Filter, Location, Question, Reports, reconcile};
+use rialto_reporter::{Filter, Keeper, Location, Question, Reports, reconcile};
 use rialto_site::history::{ALFA, BETA, Exchange, day_of_busts};
 use serde_json::Value as Json;
 
@@ -197,6 +197,7 @@ fn a_busy_day_sells_each_stored_lot_once_and_in_order() {
     }
     let from = "2026-11-24".parse().ok();
     in_both(&scratch, |database| {
+        Keeper::open(database).unwrap().close_days().unwrap();
         let filter = Filter { account: Some(2), from, ..Filter::default() };
         let gains = rows(|see| Reports::open(database)?.gains(&filter, see));
         let costs: Vec<f64> = told(&gains, "cost").lines().map(|it| it.parse().unwrap()).collect();
