@@ -42,6 +42,7 @@ pub fn run(args: &Args) -> Result<(), CliError> {
     let Command::Check { file, market } = &args.command;
     let file = &rialto_config::locate(file.as_deref())?;
     let config = Config::load(file)?;
+    rialto_node::FEATURES.check(&config, file)?;
     config.placement().fits(file, &cores())?;
     if let Some(line) = config.recovery().and_then(|recovery| recovery.aeron.as_ref()) {
         line.fits(file, &cores())?;

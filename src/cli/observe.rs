@@ -44,6 +44,7 @@ pub fn run(args: Args) -> Result<(), CliError> {
     rialto_runtime::sys::process::ignore_hang_ups();
     let path = rialto_config::locate(args.config.as_deref())?;
     let config = Config::load_observing(&path)?;
+    rialto_node::FEATURES.check(&config, &path)?;
     let start = Start {
         books_out: args.books_out,
         new_incarnation: args.new_incarnation,

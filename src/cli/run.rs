@@ -90,6 +90,7 @@ pub fn run(args: Args) -> Result<(), CliError> {
     ignore_hang_ups();
     let path = locate(args.config.as_deref())?;
     let config = Config::load_serving(&path)?;
+    rialto_node::FEATURES.check(&config, &path)?;
     let beginning = match (config.venue(), args.market.as_deref()) {
         (Some(_), market) => Some(Beginning::of_venue(&config, &path, market)?),
         (None, None) => None,

@@ -10,10 +10,6 @@ use super::Node;
 use super::error::{ConfigError, Source};
 use super::table::{parsed, quoted};
 
-/// The rule that a setting for Aeron breaks in a build without it.
-pub const NO_AERON: &str = "this rialto was built without Aeron: install the package, or run \
-    `hwconfig/setup.sh aeron` and build with `--workspace --features aeron`";
-
 /// Transport of messages between nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClusterTransport {
@@ -125,10 +121,6 @@ pub(super) fn transport(
         ("udp", None) => Ok(ClusterTransport::Udp),
         ("udp", Some(_)) => {
             let rule = "the section [cluster.aeron] is only for transport = \"aeron\": remove it";
-            Err(source.broken(key, quoted(name), rule))
-        }
-        ("aeron", _) if !cfg!(feature = "aeron") => {
-            let rule = format_args!("{NO_AERON}; or use \"udp\"");
             Err(source.broken(key, quoted(name), rule))
         }
         ("aeron", None) => {

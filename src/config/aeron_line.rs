@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use super::aeron::{NO_AERON, PayloadStream, stream};
+use super::aeron::{PayloadStream, stream};
 use super::error::{ConfigError, Source};
 use super::placement::{Placement, has_core};
 
@@ -74,7 +74,6 @@ impl AeronLineTable {
         others: [Option<SocketAddrV4>; 2],
     ) -> Result<AeronLine, ConfigError> {
         const TABLE: &str = "recovery.aeron";
-        source.rule(cfg!(feature = "aeron"), TABLE, "(a section)", NO_AERON)?;
         let (group, port) = match stream(source, TABLE, (self.group, self.control_port), None, 1)? {
             PayloadStream::Multicast { group, .. } => (Some(group), group.port()),
             PayloadStream::Destinations { control_port } => (None, control_port),
@@ -108,11 +107,11 @@ mod tests {
         Ok(config.recovery().unwrap().aeron.clone().unwrap())
     }
 
-    #[cfg(feature = "aeron")]
     #[test]
     fn a_line_has_a_free_pair_of_groups_or_a_control_port() {
         let line = parse("group = '239.9.9.11:9100'").unwrap();
         assert_eq!(line.group, Some("239.9.9.11:9100".parse().unwrap()));
+        #[cfg(feature = "aeron")]
         assert_eq!(line.stream, rialto_net::aeron::FEED_STREAM);
         let line = parse("control_port = 9103\nstream = 7").unwrap();
         assert_eq!((line.group, line.port, line.stream), (None, 9_103, 7));
@@ -129,7 +128,6 @@ mod tests {
         }
     }
 
-    #[cfg(feature = "aeron")]
     #[test]
     fn the_core_of_a_line_must_exist_and_be_its_own() {
         let with_core = |core: usize| {
@@ -147,11 +145,5 @@ mod tests {
             "{error}"
         );
         assert!(line.fits(path, &[0, 1, 2]).is_ok());
-    }
-
-    #[cfg(not(feature = "aeron"))]
-    #[test]
-    fn a_build_without_aeron_refuses_the_line() {
-        assert!(parse("control_port = 9103").unwrap_err().contains("built without Aeron"));
     }
 }

@@ -13,6 +13,7 @@ mod cluster;
 mod companions;
 mod dpdk;
 mod error;
+mod features;
 mod logs;
 pub mod market;
 mod network;
@@ -31,8 +32,6 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 
 pub use access::Access;
-#[doc(hidden)]
-pub use aeron::NO_AERON;
 pub use aeron::{Aeron, ClusterTransport, PayloadStream};
 pub use aeron_line::AeronLine;
 pub use cluster::{Cluster, Failover, Peer};
@@ -40,6 +39,8 @@ pub use companions::{Companions, Reporter};
 pub use dpdk::Dpdk;
 pub use error::ConfigError;
 use error::read;
+#[doc(hidden)]
+pub use features::{Features, NO_AERON};
 #[doc(hidden)]
 pub use network::{Capture, FeedNetwork, Network};
 pub use placement::{Placement, Stage, ThreadPlacement};

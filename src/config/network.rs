@@ -255,7 +255,7 @@ impl CaptureTable {
     }
 }
 
-#[cfg(all(test, feature = "dpdk"))]
+#[cfg(test)]
 mod tests {
     use std::path::Path;
 

@@ -107,12 +107,7 @@ impl OrderEntryTable {
             self;
         let backend = match backend.as_str() {
             "kernel" => Backend::Kernel,
-            "dpdk" if cfg!(feature = "dpdk") => Backend::Dpdk,
-            "dpdk" => {
-                let rule = "this rialto was built without DPDK; use \"kernel\", or build it \
-                            without --no-default-features";
-                return Err(source.broken("order_entry.backend", quoted(&backend), rule));
-            }
+            "dpdk" => Backend::Dpdk,
             other => {
                 let rule = "must be \"dpdk\" or \"kernel\"";
                 return Err(source.broken("order_entry.backend", quoted(other), rule));
@@ -223,9 +218,6 @@ impl TlsTable {
     fn prove(self, source: &Source, taken: Option<SocketAddrV4>) -> Result<Tls, ConfigError> {
         let Self { listen, certificate, key, connections_max, .. } = self;
         let at = "order_entry.tls.listen";
-        let rule = "cannot be used: this rialto was built without TLS; build it without \
-                    --no-default-features, or with --features tls";
-        source.rule(cfg!(feature = "tls"), at, quoted(&listen), rule)?;
         let rule = "must be an IPv4 address of the kernel and a port, such as 0.0.0.0:9443";
         let listen: SocketAddrV4 = parsed(source, at, &listen, rule)?;
         let unicast = !listen.ip().is_multicast() && !listen.ip().is_broadcast();

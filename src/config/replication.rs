@@ -212,9 +212,6 @@ impl ClusterPortTable {
         let Self { device, prefix, gateway, eal_args, mbufs, rx_descriptors, tx_descriptors } =
             self;
         let (key, said) = ("cluster.dpdk.device", quoted(&device));
-        let rule = "this rialto was built without DPDK: remove [cluster.dpdk], or build it without \
-                    --no-default-features";
-        source.rule(cfg!(feature = "dpdk"), key, &said, rule)?;
         let first = around.service.filter(|service| service.order_entry.backend == Backend::Dpdk);
         if let (Some(_), Some(arguments)) = (first, &eal_args) {
             let rule = "both ports share one EAL: put its arguments into dpdk.eal_args";

@@ -9,7 +9,7 @@ use rialto_runtime::agent::Idle;
 
 use super::*;
 
-const EXAMPLE: &str = include_str!("../../hwconfig/demo.toml");
+pub(crate) const EXAMPLE: &str = include_str!("../../hwconfig/demo.toml");
 
 pub(crate) const MINIMAL: &str = r#"
     [node]
@@ -59,7 +59,6 @@ fn a_minimal_file_gets_the_defaults() {
     assert!(!prefaults(&format!("{spins}[capacity]\nprefault = false")));
 }
 
-#[cfg(feature = "dpdk")]
 #[test]
 fn the_example_file_contains_the_defaults() {
     let example = parse(EXAMPLE).unwrap();
@@ -124,7 +123,6 @@ fn order_entry_is_placed_once_for_each_shard() {
 const TLS: &str =
     "[order_entry.tls]\nlisten = \"0.0.0.0:9443\"\ncertificate = \"c.pem\"\nkey = \"k.pem\"";
 
-#[cfg(feature = "tls")]
 #[test]
 fn order_entry_over_tls_has_its_own_thread() {
     let config = parse(&format!("{MINIMAL}\n{TLS}")).unwrap();
@@ -151,14 +149,6 @@ fn order_entry_over_tls_has_its_own_thread() {
     assert_eq!(said, "node.toml: order_entry.tls.certificate = \"\": must be a path");
 }
 
-#[cfg(not(feature = "tls"))]
-#[test]
-fn tls_in_a_build_without_it_is_refused() {
-    let said = error_with(TLS);
-    assert!(said.contains("this rialto was built without TLS"), "{said}");
-}
-
-#[cfg(feature = "dpdk")]
 #[test]
 fn a_dpdk_port_has_queues_and_buffers_for_each_shard() {
     let text = EXAMPLE.replace("shards = 1 ", "shards = 4 ").replace("mbufs = 8191 ", "# ");
@@ -171,16 +161,6 @@ fn a_dpdk_port_has_queues_and_buffers_for_each_shard() {
     let port = &config.service().unwrap().dpdk;
     assert_eq!((port.queues, port.mbufs), (4, 16_383));
     assert_eq!(port.device, "net_af_packet0,iface=rialto0,qpairs=4");
-}
-
-#[cfg(not(feature = "dpdk"))]
-#[test]
-fn dpdk_in_a_build_without_it_is_refused() {
-    assert_eq!(
-        parse(EXAMPLE).unwrap_err().to_string(),
-        "node.toml: order_entry.backend = \"dpdk\": this rialto was built without DPDK; use \
-         \"kernel\", or build it without --no-default-features"
-    );
 }
 
 #[test]
@@ -310,7 +290,6 @@ fn each_rule_names_file_key_value_and_rule() {
     }
 }
 
-#[cfg(feature = "dpdk")]
 #[test]
 fn a_dpdk_node_needs_a_specific_address() {
     let text = MINIMAL.replace("\"kernel\"", "\"dpdk\"");
@@ -321,7 +300,6 @@ fn a_dpdk_node_needs_a_specific_address() {
     );
 }
 
-#[cfg(feature = "dpdk")]
 #[test]
 fn a_dpdk_node_accepts_ethernet_addresses_of_local_hosts() {
     let dpdk = MINIMAL.replace("\"kernel\"", "\"dpdk\"").replace("127.0.0.1:0", "10.9.0.1:9001");

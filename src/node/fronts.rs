@@ -103,7 +103,7 @@ pub(super) fn order_entry(
             Ok((shards, devices))
         }
         #[cfg(not(feature = "dpdk"))]
-        Backend::Dpdk => unreachable!("a configuration for DPDK is not proven without it"),
+        Backend::Dpdk => unreachable!("the start has checked the features"),
     }
 }
 
@@ -184,7 +184,7 @@ pub(super) fn order_entry_tls(
     _: &mut CounterFile,
     _: &AccessFile,
 ) -> Result<Box<dyn Agent>, NodeError> {
-    unreachable!("a configuration with TLS is not proven without it")
+    unreachable!("the start has checked the features")
 }
 
 fn kernel_settings(service: &Service, receive_port: Option<u16>, shut: bool) -> KernelConfig {

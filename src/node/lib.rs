@@ -121,6 +121,14 @@ use threads::{Running, in_order_of_stopping, start_threads, stop_in_order};
 #[doc(hidden)]
 pub use time_jump::confirm_date;
 
+/// The optional parts of this build.
+#[doc(hidden)]
+pub const FEATURES: config::Features = config::Features {
+    dpdk: cfg!(feature = "dpdk"),
+    tls: cfg!(feature = "tls"),
+    aeron: cfg!(feature = "aeron"),
+};
+
 /// Makes the commands that define a market. Called only once the log is known to be empty.
 pub type MakeMarket = Box<dyn FnOnce() -> Result<Vec<Line>, ConfigError>>;
 
@@ -255,6 +263,7 @@ impl Node {
         now: Nanos,
         see: &mut dyn FnMut(&Engine),
     ) -> Result<Self, NodeError> {
+        FEATURES.check(config, Path::new("the configuration"))?;
         abort_on_panic();
         let (bench, shadow, host) = (start.bench.clone(), start.shadow.take(), start.host.take());
         let founds = start.market.is_some();

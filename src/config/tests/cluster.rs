@@ -101,18 +101,6 @@ fn an_unknown_transport_is_refused() {
     );
 }
 
-#[cfg(not(feature = "aeron"))]
-#[test]
-fn aeron_in_a_build_without_it_is_refused() {
-    assert_eq!(
-        error_with(&with_transport("transport = \"aeron\"")),
-        "node.toml: cluster.transport = \"aeron\": this rialto was built without Aeron: install \
-         the package, or run `hwconfig/setup.sh aeron` and build with `--workspace --features \
-         aeron`; or use \"udp\""
-    );
-}
-
-#[cfg(feature = "aeron")]
 #[test]
 fn aeron_sends_payloads_by_multicast_or_to_subscribers() {
     let transport_of = |more: &str| {

@@ -36,13 +36,10 @@ fn a_group_is_a_multicast_address_of_its_own() {
     refuses("group = '239.9.9.9:1'", "cluster.group = 239.9.9.9:1: must have another address");
     refuses("ttl = 2", "cluster.ttl = 2: is only for cluster.group");
     refuses("group = '239.9.8.1:1'\nttl = 0", "cluster.ttl = 0: must be at least 1");
-    if cfg!(feature = "aeron") {
-        let keys = "transport = 'aeron'\naeron.control_port = 1\ngroup = '239.9.8.1:1'";
-        refuses(keys, "cluster.group = \"239.9.8.1:1\": is for transport = \"udp\"");
-    }
+    let keys = "transport = 'aeron'\naeron.control_port = 1\ngroup = '239.9.8.1:1'";
+    refuses(keys, "cluster.group = \"239.9.8.1:1\": is for transport = \"udp\"");
 }
 
-#[cfg(feature = "aeron")]
 #[test]
 fn no_line_of_the_feed_shares_an_address_with_replication() {
     let lines = "[recovery]\nsecond_line = '239.9.9.22:9100'\naeron.group = '239.9.9.11:9100'";
@@ -81,13 +78,6 @@ fn a_network_gives_each_host_an_address_with_its_host_bits() {
     );
 }
 
-#[cfg(not(feature = "dpdk"))]
-#[test]
-fn a_second_port_is_refused_in_a_build_without_dpdk() {
-    refuses("dpdk.device = 'net_ring1'", "cluster.dpdk.device = \"net_ring1\": this rialto was");
-}
-
-#[cfg(feature = "dpdk")]
 #[test]
 fn a_second_port_must_reach_every_host() {
     let port = path("dpdk.device = '03:00.1'").port.unwrap();
@@ -102,7 +92,6 @@ fn a_second_port_must_reach_every_host() {
     refuses("dpdk.device = 'net_ring1'\nmtu = 9000", "cluster.mtu = 9000: must be at most 1500");
 }
 
-#[cfg(feature = "dpdk")]
 #[test]
 fn the_second_port_is_not_the_brokers_and_shares_their_eal() {
     let node = MINIMAL.replace("\"kernel\"", "\"dpdk\"").replace("127.0.0.1:0", "10.9.0.1:9001");
@@ -113,7 +102,6 @@ fn the_second_port_is_not_the_brokers_and_shares_their_eal() {
     assert!(said.ends_with("put its arguments into dpdk.eal_args"), "{said}");
 }
 
-#[cfg(feature = "dpdk")]
 #[test]
 fn a_venue_needs_a_network_for_the_second_port_and_a_host_may_have_another_card() {
     let mut host = venue::Host::new(2, "/data".into());

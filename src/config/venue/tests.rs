@@ -147,7 +147,6 @@ fn errors_name_key_and_rule_and_no_password() {
     assert!(said.contains("set `interface` in host.toml"), "{said}");
 }
 
-#[cfg(feature = "dpdk")]
 #[test]
 fn beside_a_dpdk_port_fix_serves_its_own_host_and_no_companion_reads_the_capture() {
     let text =

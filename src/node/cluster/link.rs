@@ -221,6 +221,7 @@ pub(super) fn open(
     cluster: &config::Cluster,
     counters: Option<&mut CounterFile>,
 ) -> Result<Box<dyn Link>, NodeError> {
+    crate::FEATURES.check_replication(config, "the configuration".as_ref())?;
     let (host, path) = (config.node().id, config.replication());
     let (own, peers): (Vec<&Peer>, Vec<&Peer>) =
         cluster.peers.iter().partition(|peer| peer.host == host);
@@ -235,7 +236,7 @@ pub(super) fn open(
         ClusterTransport::Aeron(aeron) => over_aeron(config, (cluster, aeron), hosts)?,
         #[cfg(not(feature = "aeron"))]
         ClusterTransport::Aeron(_) => {
-            unreachable!("a configuration for Aeron is not proven without it")
+            unreachable!("the features were checked")
         }
     };
     Ok(if path.network.is_some() { Box::new(InNetwork { link, path: path.clone() }) } else { link })

@@ -8,7 +8,7 @@ use std::time::Duration;
 use rialto_config::Config;
 use rialto_config::secrets::load_cluster_key;
 use rialto_config::venue::{Host, Venue};
-use rialto_node::answering_host;
+use rialto_node::{FEATURES, answering_host};
 
 use crate::Failure;
 
@@ -16,6 +16,11 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Fails if another host of the cluster still has the exchange.
 pub(super) fn check_lost(config: &Config) -> Result<(), Failure> {
+    if config.venue().is_some() && FEATURES.check_replication(config, Path::new("")).is_err() {
+        // Built without the nodes' transport. Each node that runs has a link, over TCP.
+        let mut peers = config.cluster().into_iter().flat_map(|cluster| &cluster.peers);
+        return peers.try_for_each(|it| check_silent(&format!("host {}", it.host), it.address));
+    }
     let key = load_cluster_key(&config.control().cluster_key_file)?;
     let Some(host) = answering_host(config, &key)? else { return Ok(()) };
     Err(format!(
