@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use rialto_event_store::{Frame, Reader, StoreError, Writer};
 use rialto_protocol::types::command::{CommandHeader, StateHash};
-use rialto_protocol::types::{FrameHeader, FrameSink, Line, Nanos, Position, Record as _};
+use rialto_protocol::types::{
+    FrameHeader, FrameSink, Line, Nanos, Position, Record as _, chain_hash,
+};
 use rialto_runtime::agent::{Agent, AgentError, Alarm, Progress, Step, Tracer, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::info;
@@ -152,7 +154,8 @@ impl EngineAgent {
 
     /// Applies every committed command from the position of `engine` and `commands` to the end of
     /// the log. Derived event frames are compared with those that `existing` still holds; missing
-    /// ones are appended to `events`. Counters are published in `published`:
+    /// ones are appended to `events`, and committed once their command frame is applied.
+    /// Counters are published in `published`:
     /// [`EngineCounters`](super::EngineCounters), then [`EngineGauges`]. `progress` is called after
     /// each frame with the position in the command log.
     ///
@@ -180,15 +183,20 @@ impl EngineAgent {
             fast_path: CounterBlock::none(),
         };
         let mut replayed = Replayed::default();
-        let mut sink = Compare { existing, events: &mut agent.events, replayed: &mut replayed };
+        let committed = existing.committed();
+        let mut sink =
+            Compare { existing, committed, events: &mut agent.events, replayed: &mut replayed };
         while let Some(frame) = agent.commands.next_frame()? {
             apply(&mut agent.engine, &frame, &mut sink)?;
+            if agent.engine.chain().end == sink.events.chain().end {
+                sink.events.commit(agent.engine.chain().end);
+            }
             sink.replayed.frames += 1;
             sink.replayed.commands += u64::from(frame.header.count);
             progress(frame.end());
         }
-        if let Some(frame) = sink.existing.next_frame()? {
-            return Err(RecoveryError::CommandsLost(frame.header.start));
+        if agent.engine.chain().end < agent.events.chain().end {
+            return Err(RecoveryError::CommandsLost(agent.engine.chain().next_start()));
         }
         agent.events.commit(agent.engine.chain().end);
         Ok((agent, replayed))
@@ -321,6 +329,8 @@ impl Agent for EngineAgent {
 /// Compares derived event frames with existing ones and appends those that are missing.
 struct Compare<'a> {
     existing: Reader,
+    /// The commit position before the replay.
+    committed: Position,
     events: &'a mut Writer,
     replayed: &'a mut Replayed,
 }
@@ -329,11 +339,20 @@ impl FrameSink for Compare<'_> {
     type Error = RecoveryError;
 
     fn frame(&mut self, header: &FrameHeader, payload: &[Line]) -> Result<(), RecoveryError> {
-        let Some(frame) = self.existing.next_frame()? else {
+        let log = self.events.chain();
+        let is_equal = if header.start < self.committed {
+            self.existing
+                .next_frame()?
+                .is_some_and(|it| (it.header, it.payload) == (header, payload))
+        } else if header.start < log.end {
+            // No reader sees these frames. The chain hash after the last one covers them all.
+            header.start.plus(header.frame_bytes()) < log.end
+                || chain_hash(header, payload) == log.hash
+        } else {
             self.replayed.regenerated += 1;
             return Ok(self.events.append(header, payload)?);
         };
-        if (frame.header, frame.payload) != (header, payload) {
+        if !is_equal {
             return Err(RecoveryError::Diverged { position: header.start, index: header.index });
         }
         self.replayed.compared += 1;

@@ -87,6 +87,8 @@ pub use identity::{ExchangeId, Identity};
 pub use indexed::IndexedWriter;
 pub use limits::venue_limits;
 pub use reader::{Frame, LogRecord, Reader, Records};
+#[doc(hidden)]
+pub use recovery::may_continue;
 pub use recovery::{CHECKED_AGAIN_BYTES, Landmark, Recovered, Torn, is_blank_log};
 pub use repair::{Mended, Repair, RepairError, repair};
 pub use retirement::{Retention, Retirement};

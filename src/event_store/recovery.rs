@@ -12,7 +12,8 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::{
-    FrameChain, FrameError, FrameHeader, LINE_BYTES, Line, Position, SEGMENT_HEADER_BYTES,
+    FRAME_PAYLOAD_LINES_MAX, FrameChain, FrameError, FrameHeader, LINE_BYTES, Line, Position,
+    RECORD_LINES_MAX, SEGMENT_HEADER_BYTES,
 };
 use rialto_runtime::sys::file;
 use rialto_runtime::sys::log_memory::segment_path;
@@ -73,6 +74,13 @@ impl Landmark {
     pub const fn of(chain: &FrameChain) -> Self {
         Self { end: chain.end, hash: chain.hash }
     }
+}
+
+/// Whether an event frame is so full that the events of its command frame may go on in the next.
+#[doc(hidden)]
+#[must_use]
+pub const fn may_continue(events: &FrameHeader) -> bool {
+    events.payload_bytes as usize / LINE_BYTES + RECORD_LINES_MAX > FRAME_PAYLOAD_LINES_MAX
 }
 
 /// Checks a frozen log and finds its end, which is before any frame with an index above

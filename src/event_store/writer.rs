@@ -18,7 +18,7 @@ use zerocopy::{FromBytes, IntoBytes};
 
 use super::log::{Log, LogSegment, extent, segment_numbers, stored_header};
 use super::preparer::{Preparer, prepare};
-use super::recovery::{Landmark, Recovered, keep_after, recover};
+use super::recovery::{Landmark, Recovered, keep_after, may_continue, recover};
 use super::retirement::{Retirement, discard_left};
 use super::segment::is_segment_size;
 use super::{Frame, LogKind, Reader, StoreError};
@@ -87,6 +87,8 @@ pub struct Writer {
     room: Position,
     /// Everything before this position is durable.
     synced: Position,
+    /// See [`Writer::found_whole`].
+    whole: Position,
     // Declared before `memory`, because its thread must end before the lock in `memory` is
     // released.
     preparer: Preparer,
@@ -135,7 +137,17 @@ impl Writer {
         let holds = committed.filter(|_| last_index == u64::MAX);
         let acknowledged = durable.max(holds.unwrap_or(Position::FIRST));
         let extent = extent(&frozen)?;
-        let mut see = |header: &FrameHeader| progress(header.start, extent);
+        let (mut whole, mut last) = (Position::FIRST, (0, Position::FIRST));
+        let mut see = |header: &FrameHeader| {
+            let end = header.start.plus(header.frame_bytes());
+            if !may_continue(header) {
+                whole = end;
+            } else if header.index > last.0 {
+                whole = last.1;
+            }
+            last = (header.index, end);
+            progress(header.start, extent);
+        };
         let landmark = landmark.filter(|landmark| committed >= Some(landmark.end));
         let mut recovered =
             recover(&frozen, acknowledged, unsynced, last_index, landmark, &mut see)?;
@@ -156,7 +168,7 @@ impl Writer {
         let chain = recovered.chain;
         let (blank, room) = (Vec::new(), Position::default());
         Ok((
-            Self { chain, segment, blank, log, room, synced: durable, preparer, memory },
+            Self { chain, segment, blank, log, room, synced: durable, whole, preparer, memory },
             recovered,
         ))
     }
@@ -339,6 +351,14 @@ impl Writer {
     /// caller.
     pub fn commit(&mut self, to: Position) {
         self.memory.commit(to);
+    }
+
+    /// For an event log: up to this position it had all events of their command frames when it was
+    /// opened. Later frames may be the first part of a large command in which the engine crashed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn found_whole(&self) -> Position {
+        self.whole.max(self.committed())
     }
 
     /// The commit position.

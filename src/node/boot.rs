@@ -4,9 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use rialto_config::{Config, secrets};
-use rialto_engine::{
-    EngineAgent, EngineCounters, EngineGauges, FastPathCounters, OnClose, VERSION_MAX,
-};
+use rialto_engine::{EngineAgent, OnClose, VERSION_MAX};
 use rialto_event_store::{
     Control, ControlFile, Damage, Durability, Landmark, LogKind, Options, Reader, Recovered,
     Snapshots, StoreError, Syncer, Writer, check_space, is_blank_log,
@@ -16,8 +14,8 @@ use rialto_protocol::types::command::{
 };
 use rialto_protocol::types::{ClusterKey, Line, Nanos, Position, Record, SessionId, split_record};
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
-use rialto_restart::{Restart, Resumed, index_seed, lacks_beginning, resume};
-use rialto_runtime::counters::{CounterFile, CounterSet as _};
+use rialto_restart::{Restart, index_seed, lacks_beginning};
+use rialto_runtime::counters::CounterFile;
 use rialto_runtime::log::{error, info, warn};
 use rialto_runtime::sys::file::{boot_id, is_volatile};
 use rialto_runtime::sys::log_memory::segment_path;
@@ -26,6 +24,7 @@ use zerocopy::FromZeros as _;
 use super::cluster::ReplicaParts;
 use super::data_loss::{Evidence, LogState, judge, unsynced};
 use super::days::{day_after_loss, first_day, used_by_now};
+use super::derived::{self, Derived};
 use super::durable::SharedControl;
 use super::locks::{open_control, when_unlocked};
 use super::progress::Progress;
@@ -135,16 +134,18 @@ pub(super) fn boot(
         }
     };
     let cluster_key = secrets::load_cluster_key(&config.control().cluster_key_file)?;
-    let (mut events, existing) = if lacks_beginning(&commands.reader()) {
-        // An event log that has events of lost commands must end with the events of the remaining
-        // commands.
-        let last_index =
-            if log_state == LogState::Whole { u64::MAX } else { recovered.chain.index };
-        let segment_bytes = limits.event_segment_bytes;
-        open_kept_events(config, segment_bytes, &snapshots, last_index, events_landmark)?
-    } else {
-        open_events(config, limits.event_segment_bytes, log_state, now, events_landmark)?
+    // The event log may have events of lost commands.
+    let is_whole = log_state == LogState::Whole;
+    if !is_whole && !lacks_beginning(&commands.reader()) {
+        set_aside(&config.logs().events(), now)?;
+    }
+    let options = Options {
+        unsynced: if cache_lost { u64::MAX } else { 0 },
+        last_index: if is_whole { u64::MAX } else { recovered.chain.index },
+        landmark: events_landmark,
+        ..Options::new(LogKind::Events, limits.event_segment_bytes)
     };
+    let events = derived::open(config, &commands, options, now)?;
     if durability == Durability::Disk {
         // A new term implies that everything before it is on disk, even if the previous durability
         // was "memory".
@@ -159,32 +160,8 @@ pub(super) fn boot(
     let path = config.logs().counters();
     let mut counters = CounterFile::create(&path, node, now)
         .map_err(|source| NodeError::Counters { path, source })?;
-    let published =
-        counters.block("engine", &[EngineCounters::NAMES, EngineGauges::NAMES].concat());
-    let fast_path = counters.block("engine", FastPathCounters::NAMES);
-
-    // The engine compares the existing events before any session is served from them.
-    events.commit(existing.chain.end);
-    let mut resumed = restart.resume(&limits, commands.reader(), events.reader())?;
-    if resumed.engine.next_command() == 1 && lacks_beginning(&events.reader()) {
-        warn!("the event log lacks its beginning and is derived again from the command log");
-        drop((resumed, events));
-        set_aside(&config.logs().events(), now)?;
-        (events, _) = open_events(config, limits.event_segment_bytes, log_state, now, None)?;
-        resumed = resume(&snapshots, (&limits, seed), commands.reader(), events.reader())?;
-    }
-    let (reader, held) = (events.reader(), Held::new(&commands, &events));
-    let Resumed { engine, commands: to_apply, events: existing } = resumed;
-    let entry_point = EntryPoint::of(&engine, &events.reader());
-    let mut progress = Progress::new("applying commands");
-    let all = commands.committed();
-    let (mut engine, replayed) =
-        EngineAgent::recover(engine, to_apply, existing, events, published, &mut |done| {
-            progress.at(done, all);
-        })?;
-    engine = engine.counting_fast_path(fast_path);
-    drop(progress);
-    info!(?replayed, term, "recovered");
+    let Derived { mut engine, events, entry_point, held } =
+        derived::recover(config, (&commands, events), (&limits, restart), &mut counters, now)?;
     time_jump::check(config, engine.engine(), (commands.chain().time, now), time_jump::CONFIRM)?;
     if cut {
         // A control file that is new, or comes from a backup, knows nothing of the lost days.
@@ -218,7 +195,7 @@ pub(super) fn boot(
     let booted = Booted {
         engine,
         commands: commands.reader(),
-        events: reader,
+        events,
         entry_point,
         held,
         durability,
@@ -369,55 +346,6 @@ pub(super) fn holds_a_day(commands: &mut Reader) -> Result<bool, NodeError> {
         }
     }
     Ok(false)
-}
-
-/// Opens the event log that belongs to a complete command log. A damaged event log is set aside,
-/// because it can be derived again.
-pub(super) fn open_events(
-    config: &Config,
-    segment_bytes: u64,
-    log_state: LogState,
-    now: Nanos,
-    landmark: Option<Landmark>,
-) -> Result<(Writer, Recovered), NodeError> {
-    if log_state != LogState::Whole {
-        // The event log may have events of lost commands.
-        set_aside(&config.logs().events(), now)?;
-    }
-    let options = Options { landmark, ..Options::new(LogKind::Events, segment_bytes) };
-    let open = || open_log(config, options);
-    match open() {
-        Err(NodeError::Store(
-            error @ (StoreError::Damaged { .. } | StoreError::Beginning { .. }),
-        )) => warn!(%error, "the event log is damaged and is derived again from the command log"),
-        opened => return opened,
-    }
-    set_aside(&config.logs().events(), now)?;
-    open()
-}
-
-/// Opens the event log that belongs to a command log without its beginning. Such a command log
-/// gives only the events after a snapshot, so the event log must reach at least the oldest
-/// snapshot. Up to there the events were made durable before anything was retired; later events
-/// that a machine failure destroyed are derived again.
-pub(super) fn open_kept_events(
-    config: &Config,
-    segment_bytes: u64,
-    snapshots: &Snapshots,
-    last_index: u64,
-    landmark: Option<Landmark>,
-) -> Result<(Writer, Recovered), NodeError> {
-    let marks = snapshots.newest_first()?.into_iter();
-    let ends = marks.filter_map(|path| Snapshots::mark(&path).ok()).map(|mark| mark.events.end);
-    let durable = ends.min().unwrap_or(Position::FIRST);
-    let options = Options::new(LogKind::Events, segment_bytes);
-    let options = Options { durable, unsynced: u64::MAX, last_index, landmark, ..options };
-    open_log(config, options).map_err(|error| match error {
-        NodeError::Store(why @ (StoreError::Damaged { .. } | StoreError::Beginning { .. })) => {
-            NodeError::EventsGone { directory: config.logs().events(), why: why.to_string() }
-        }
-        error => error,
-    })
 }
 
 /// Renames the directory of a log that is not empty; the new name has the time. The files are kept

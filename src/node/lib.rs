@@ -17,6 +17,7 @@ mod cluster;
 mod cores;
 mod data_loss;
 mod days;
+mod derived;
 #[cfg_attr(not(feature = "dpdk"), path = "no_devices.rs")]
 mod devices;
 mod disk;

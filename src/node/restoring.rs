@@ -15,6 +15,7 @@ use rialto_control_plane::registry::{Expect, TRANSFERS_BLOCKED, Table};
 use rialto_engine::{ApplyError, Engine};
 use rialto_event_store::{
     Control, ControlFile, Identity, LogKind, Options, Reader, Snapshots, Writer, is_blank_log,
+    may_continue,
 };
 use rialto_protocol::types::command::{CommandHeader, SetPhase, TermStart};
 use rialto_protocol::types::{
@@ -25,12 +26,12 @@ use rialto_restart::{Nowhere, current_state, lacks_beginning};
 use rialto_runtime::sys::file::{boot_id, is_volatile};
 use zerocopy::FromZeros as _;
 
-use super::boot::{holds_a_day, open_kept_events, open_log, set_aside};
+use super::boot::{holds_a_day, open_log, set_aside};
 use super::data_loss::CommandLogPast;
 use super::days::{day_around, used_by_now};
 use super::exchange::{self, KEYS_BLOCKED};
 use super::sequencer::Intake;
-use super::{NodeError, time_jump};
+use super::{NodeError, derived, time_jump};
 
 /// The row among the facts while which the market waits for an operator after a restore. It lists
 /// the symbols that were halted before.
@@ -191,11 +192,13 @@ pub fn end_log_before(
     Ok(Some(cut.first_sequence))
 }
 
-/// The index of the last command frame with events, if the event log can be read.
+/// The index of the last command frame with all its events, if the event log can be read.
 fn last_applied(config: &Config) -> Option<u64> {
     let mut events = Reader::open(&config.logs().events()).ok()?;
     let last_line = Position(events.committed().0.checked_sub(size_of::<Line>() as u64)?);
-    Some(events.frame_containing(last_line).ok()?.header.index)
+    let last = events.frame_containing(last_line).ok()?.header;
+    // After a reboot, and after a start of an earlier release, unfinished events count as committed.
+    Some(last.index - u64::from(may_continue(last)))
 }
 
 /// After a failure of the machine, the event log may have events of commands that are lost.
@@ -203,9 +206,9 @@ fn cut_events(config: &Config, commands: &Writer, now: Nanos) -> Result<(), Node
     if !lacks_beginning(&commands.reader()) {
         return set_aside(&config.logs().events(), now);
     }
-    let snapshots = Snapshots::new(&config.snapshots().directory);
-    let bytes = config.logs().event_segment_bytes;
-    open_kept_events(config, bytes, &snapshots, commands.chain().index, None).map(drop)
+    let options = Options::new(LogKind::Events, config.logs().event_segment_bytes);
+    let options = Options { last_index: commands.chain().index, ..options };
+    derived::open(config, commands, options, now).map(drop)
 }
 
 /// The rows that keep the venue closed until an operator has repeated what was lost `since`.

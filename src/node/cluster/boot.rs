@@ -8,13 +8,12 @@ use rialto_consensus::{
     CommandLog, FrameLog as _, Members, Moment, NodeId, STAGING_BYTES_MAX, Settings, Timing,
 };
 use rialto_control_plane::requests::Queue;
-use rialto_engine::{EngineAgent, EngineCounters, EngineGauges, FastPathCounters, VERSION_MAX};
+use rialto_engine::{EngineAgent, VERSION_MAX};
 use rialto_event_store::{
-    Control, Durability, Landmark, LogKind, Options, Snapshots, StoreError, Writer, is_blank_log,
+    Control, Durability, Landmark, LogKind, Options, Snapshots, is_blank_log,
 };
-use rialto_protocol::types::command::VenueLimits;
 use rialto_protocol::types::{ClusterKey, Line, Nanos, Position};
-use rialto_restart::{Restart, Resumed, index_seed, lacks_beginning};
+use rialto_restart::{Restart, index_seed, lacks_beginning};
 use rialto_runtime::agent::{real_time, steady_time};
 use rialto_runtime::counters::{CounterFile, CounterSet as _};
 use rialto_runtime::log::{info, warn};
@@ -28,17 +27,15 @@ use super::installing::{install, remove_taken};
 use super::peers::{PeerCounters, Peers};
 use super::{ConsensusNode, KeptControl, ReplicaParts, Role, SharedSettings, link};
 use crate::boot::{
-    Booted, Order, TERM_GRACE_MS, books_to, check_place, first_commands, landmarks, open_events,
-    open_kept_events, open_log, say_opened, set_aside,
+    Booted, Order, TERM_GRACE_MS, books_to, check_place, first_commands, landmarks, say_opened,
+    set_aside,
 };
-use crate::data_loss::LogState;
 use crate::days::{day_after_loss, first_day, used_by_now};
+use crate::derived::{self, Derived};
 use crate::durable::SharedControl;
-use crate::entry_point::EntryPoint;
 use crate::locks::{open_control, when_unlocked};
 use crate::progress::Progress;
 use crate::rehearsal::rehearse;
-use crate::retention::Held;
 use crate::unsynced::{is_cache_lost, open_written_again, remove_positions};
 use crate::{NodeError, Start, exchange, known_limits, time_jump};
 
@@ -107,11 +104,16 @@ pub(crate) fn boot(
     let cluster_key = secrets::load_cluster_key(&config.control().cluster_key_file)?;
     let limits = known_limits(&commands.reader(), &snapshots)?.unwrap_or(configured);
     let may_lack = cache_lost || matches!(life, Life::Begins(_));
-    let events = if lacks_beginning(&commands.reader()) {
-        open_late_events(config, (&limits, &commands, &snapshots), may_lack, events_landmark)?
-    } else {
-        open_derived(config, &limits, &commands, (may_lack, events_landmark), now)?
-    };
+    if commands.committed() == 0 && !lacks_beginning(&commands.reader()) {
+        set_aside(&logs.events(), now)?;
+    }
+    let mut options = Options::new(LogKind::Events, limits.event_segment_bytes);
+    options.landmark = events_landmark;
+    if may_lack {
+        // Later commands may be lost, or no longer known to be committed.
+        (options.unsynced, options.last_index) = (u64::MAX, commands.committed());
+    }
+    let events = derived::open(config, commands.writer(), options, now)?;
     file.begin(&Control { boot_id, ..begins }, cache_lost)?;
     let members = Members::from_records(&begins.members);
     info!(%id, ?life, ?members, "starting as a node of the cluster");
@@ -122,9 +124,9 @@ pub(crate) fn boot(
     let path = logs.counters();
     let mut counters = CounterFile::create(&path, id.host, now)
         .map_err(|source| NodeError::Counters { path, source })?;
-    let held = Held::new(commands.writer(), &events);
-    let reader = events.reader();
-    let (mut engine, entry_point) = recover(&commands, events, (&limits, restart), &mut counters)?;
+    let opened = (commands.writer(), events);
+    let Derived { mut engine, events, entry_point, held } =
+        derived::recover(config, opened, (&limits, restart), &mut counters, now)?;
     if let Some(path) = start.books_out {
         engine = engine.on_close(books_to(path, config));
     }
@@ -137,7 +139,7 @@ pub(crate) fn boot(
     };
     let settings = settings(config, cluster, id, cluster_key.clone());
     let moment = Moment { monotonic: steady_time(), wall: real_time() };
-    let readers = (commands_reader.clone(), reader.clone());
+    let readers = (commands_reader.clone(), events.clone());
     let images = NodeImages::new(config, snapshots, readers, control.clone());
     let kept = KeptControl::new(control.clone());
     let mut node = ConsensusNode::new(settings, commands, Box::new(images), kept, moment)?;
@@ -167,7 +169,7 @@ pub(crate) fn boot(
         })),
         engine,
         commands: commands_reader,
-        events: reader,
+        events,
         entry_point,
         held,
         durability: logs.durability,
@@ -223,20 +225,6 @@ fn day_that_goes_on(
     Ok([identity, day].into_iter().flatten().flatten().collect())
 }
 
-/// Opens the event log that belongs to a command log without its beginning.
-fn open_late_events(
-    config: &Config,
-    (limits, commands, snapshots): (&VenueLimits, &CommandLog, &Snapshots),
-    may_lack: bool,
-    landmark: Option<Landmark>,
-) -> Result<Writer, NodeError> {
-    let last_index = if may_lack { commands.committed() } else { u64::MAX };
-    let bytes = limits.event_segment_bytes;
-    let mut events = open_kept_events(config, bytes, snapshots, last_index, landmark)?.0;
-    events.commit(events.chain().end);
-    Ok(events)
-}
-
 /// Opens the command log, and commits the part that is known to be committed.
 fn open_commands(
     config: &Config,
@@ -275,64 +263,6 @@ fn open_commands(
     // Only committed frames are ever recorded as durable.
     log.commit_below(durable);
     Ok(log)
-}
-
-/// Opens the event log. If commands may be lost, or may no longer be known as committed, the event
-/// log is cut after the events of the committed commands.
-fn open_derived(
-    config: &Config,
-    limits: &VenueLimits,
-    commands: &CommandLog,
-    (may_lack, landmark): (bool, Option<Landmark>),
-    now: Nanos,
-) -> Result<Writer, NodeError> {
-    let bytes = limits.event_segment_bytes;
-    let committed = commands.committed();
-    let mut events = if committed == 0 {
-        open_events(config, bytes, LogState::None, now, None)?.0
-    } else if may_lack {
-        let options = Options::new(LogKind::Events, bytes);
-        let options = Options { unsynced: u64::MAX, last_index: committed, ..options };
-        match open_log(config, options) {
-            Err(NodeError::Store(
-                error @ (StoreError::Damaged { .. } | StoreError::Beginning { .. }),
-            )) => {
-                warn!(%error, "the event log is damaged and is derived again from the command log");
-                set_aside(&config.logs().events(), now)?;
-                open_log(config, Options::new(LogKind::Events, bytes))?.0
-            }
-            opened => opened?.0,
-        }
-    } else {
-        open_events(config, bytes, LogState::Whole, now, landmark)?.0
-    };
-    // The engine compares the existing events before any session is served from them.
-    events.commit(events.chain().end);
-    Ok(events)
-}
-
-/// Restores the engine up to the last command known to be committed.
-fn recover(
-    commands: &CommandLog,
-    events: Writer,
-    (limits, restart): (&VenueLimits, Restart),
-    counters: &mut CounterFile,
-) -> Result<(EngineAgent, EntryPoint), NodeError> {
-    let published =
-        counters.block("engine", &[EngineCounters::NAMES, EngineGauges::NAMES].concat());
-    let fast_path = counters.block("engine", FastPathCounters::NAMES);
-    let resumed = restart.resume(limits, commands.reader(), events.reader())?;
-    let Resumed { engine, commands: to_apply, events: existing } = resumed;
-    let entry_point = EntryPoint::of(&engine, &events.reader());
-    let mut progress = Progress::new("applying commands");
-    let all = commands.writer().committed();
-    let (engine, replayed) =
-        EngineAgent::recover(engine, to_apply, existing, events, published, &mut |done| {
-            progress.at(done, all);
-        })?;
-    drop(progress);
-    info!(?replayed, "recovered");
-    Ok((engine.counting_fast_path(fast_path), entry_point))
 }
 
 fn settings(config: &Config, cluster: &config::Cluster, id: NodeId, key: ClusterKey) -> Settings {
