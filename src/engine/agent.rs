@@ -3,6 +3,7 @@
 
 use std::cell::Cell;
 use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind, panic_any};
 use std::sync::Arc;
 
 use rialto_event_store::{Frame, Reader, StoreError, Writer};
@@ -12,8 +13,9 @@ use rialto_protocol::types::{
 };
 use rialto_runtime::agent::{Agent, AgentError, Alarm, Progress, Step, Tracer, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use rialto_runtime::log::info;
+use rialto_runtime::log::{error, info};
 use rialto_runtime::ring::Producer;
+use zerocopy::FromBytes as _;
 
 use super::{ApplyError, CommandError, Engine, StateSample};
 
@@ -21,19 +23,50 @@ use super::{ApplyError, CommandError, Engine, StateSample};
 const FRAMES_PER_CYCLE_MAX: usize = 8;
 
 thread_local! {
-    /// The first sequence and the number of the commands that this thread is applying.
-    static APPLYING: Cell<Option<(u64, u16)>> = const { Cell::new(None) };
+    /// Whether this thread is applying commands.
+    static APPLYING: Cell<bool> = const { Cell::new(false) };
 }
+
+/// The payload of the panic that follows one in the engine: cause and remedy, for the operator.
+#[derive(Debug)]
+pub struct Crash(pub String);
 
 fn apply<S: FrameSink>(
     engine: &mut Engine,
     frame: &Frame<'_>,
     out: &mut S,
 ) -> Result<(), ApplyError<S::Error>> {
-    APPLYING.set(Some((frame.header.first_sequence, frame.header.count)));
-    let applied = engine.apply(frame.header, frame.payload, out);
-    APPLYING.set(None);
+    APPLYING.set(true);
+    // After a panic the engine is only asked for the command and its port.
+    let applied = catch_unwind(AssertUnwindSafe(|| engine.apply(frame.header, frame.payload, out)));
+    APPLYING.set(false);
+    let Ok(applied) = applied else {
+        panic_any(Crash(format!(
+            "the engine crashed in {}. If every start does, stop all hosts and run on one of them: \
+             rialto restore --from-log --before {}",
+            last_command(engine, frame),
+            frame.header.first_sequence
+        )))
+    };
+    if let Err(ApplyError::Command(_)) = applied {
+        error!("the engine stopped in {}", last_command(engine, frame));
+    }
     applied
+}
+
+/// Names the command of `frame` that the engine began last, and its sender.
+#[cold]
+fn last_command(engine: &Engine, frame: &Frame<'_>) -> String {
+    let sequence = engine.sequence.max(frame.header.first_sequence);
+    let record = frame.records().map_while(Result::ok).find(|it| it.sequence == sequence);
+    let header = record.and_then(|it| CommandHeader::read_from_prefix(&it.lines[0].0).ok());
+    let mut ports = engine.manager.ports.rows().iter();
+    let sender = match header.and_then(|(header, _)| ports.find(|port| port.id == header.port)) {
+        Some(port) if port.firm.is_none() => format!("port {}", port.name),
+        Some(port) => format!("port {} of firm {}", port.name, port.firm_code),
+        None => "the node itself".to_owned(),
+    };
+    format!("command {sequence}, from {sender}")
 }
 
 /// Called once with the engine when the node stops.
@@ -132,11 +165,11 @@ pub struct Replayed {
 }
 
 impl EngineAgent {
-    /// For a panic hook: the first sequence and the number of the commands in the frame that this
-    /// thread is applying. No participant has had an answer to any of them from this engine.
+    /// For a panic hook: whether this thread is applying commands. If the hook then lets the panic
+    /// unwind, a second one follows with a [`Crash`].
     #[doc(hidden)]
     #[must_use]
-    pub fn applying() -> Option<(u64, u16)> {
+    pub fn is_applying() -> bool {
         APPLYING.get()
     }
 

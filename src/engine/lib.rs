@@ -53,6 +53,8 @@ mod version;
 
 use std::mem;
 
+#[doc(hidden)]
+pub use agent::Crash;
 pub use agent::{EngineAgent, EngineGauges, FastPathCounters, OnClose, RecoveryError, Replayed};
 pub use day::DAY_LENGTH_MAX;
 pub use error::{ApplyError, CommandError};

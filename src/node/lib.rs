@@ -15,6 +15,7 @@ mod boot;
 mod capture;
 mod cluster;
 mod cores;
+mod crash;
 mod data_loss;
 mod days;
 mod derived;
@@ -52,11 +53,10 @@ mod unsynced;
 mod views;
 mod wiring;
 
-use std::io::{self, Write as _};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Once};
 use std::time::{Duration, Instant};
 use std::{fmt, thread};
 
@@ -102,7 +102,7 @@ pub use rialto_control_plane::requests::Request;
 use rialto_control_plane::requests::{Handler, Queue, Task};
 pub use rialto_control_plane::supervisor::StartCompanion as StartShadow;
 use rialto_control_plane::supervisor::{Companion, CompanionCounters, Supervisor};
-use rialto_engine::{Engine, EngineAgent};
+use rialto_engine::Engine;
 pub use rialto_event_store::manifest::{REPORTED_FILE, reported_text};
 pub use rialto_event_store::venue_limits;
 use rialto_event_store::{
@@ -265,7 +265,7 @@ impl Node {
         see: &mut dyn FnMut(&Engine),
     ) -> Result<Self, NodeError> {
         FEATURES.check(config, Path::new("the configuration"))?;
-        abort_on_panic();
+        crash::abort_on_panic();
         let (bench, shadow, host) = (start.bench.clone(), start.shadow.take(), start.host.take());
         let founds = start.market.is_some();
         let (mut booted, control) = match config.cluster() {
@@ -552,26 +552,3 @@ const QUORUM_PATIENCE: Duration = Duration::from_secs(1);
 const READY_POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// Longer than the interval before, so as not to disturb the stages' cores. A stop is not urgent.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(20);
-
-/// Makes a panic in any thread end the process at once, because the other stages must not continue
-/// without one of them.
-fn abort_on_panic() {
-    static HOOK: Once = Once::new();
-    HOOK.call_once(|| {
-        let default = std::panic::take_hook();
-        std::panic::set_hook(Box::new(move |info| {
-            default(info);
-            if let Some((first, count)) = EngineAgent::applying() {
-                // Not through the log, whose thread may not run again.
-                let _aborts_anyway = writeln!(
-                    io::stderr(),
-                    "rialto: the engine crashed in the frame of {count} commands from command \
-                     {first} on. If every start does, stop all hosts and run on one of them: \
-                     rialto restore --from-log --before {first}"
-                );
-            }
-            error!(%info, "panic: aborting");
-            std::process::abort();
-        }));
-    });
-}

@@ -1,9 +1,9 @@
-//! Tests the agent on real logs: the state hashes that it proposes to the sequencer.
+//! Tests the agent on real logs: the state hashes that it proposes, and its crash.
 
 use rialto_event_store::{LogKind, Options};
 use rialto_protocol::types::command::Tick;
 use rialto_protocol::types::event::Event;
-use rialto_protocol::types::{Cause, FRAME_COMMANDS_MAX, FrameKind, RECORD_LINES_MAX};
+use rialto_protocol::types::{Cause, FRAME_COMMANDS_MAX, FrameChain, FrameKind, RECORD_LINES_MAX};
 use rialto_runtime::ring::ring;
 
 use super::*;
@@ -71,4 +71,26 @@ fn leader_proposes_each_new_sample_once_and_the_event_log_confirms_it() {
     }
     let sample = agent.engine().last_sample().unwrap();
     assert_eq!(confirmed, [(sample.at_sequence, sample.hash)]);
+}
+
+#[test]
+fn a_panic_in_the_engine_is_followed_by_one_with_the_command_and_the_remedy() {
+    struct Defect;
+    impl FrameSink for Defect {
+        type Error = ();
+
+        fn frame(&mut self, _: &FrameHeader, _: &[Line]) -> Result<(), ()> {
+            panic!("a defect")
+        }
+    }
+    let limits = Capacity::SMALL.limits(SEGMENT_BYTES);
+    let mut engine = Engine::new(&limits, IndexSeed::new([1; IndexSeed::BYTES]));
+    let tick = Tick { header: CommandHeader::internal::<Tick>(Nanos::ZERO), reserved: [0; 40] };
+    let payload = &[limits.lines(), tick.lines()].concat();
+    let cause = Cause { index: 1, term: 1, time: Nanos(1) };
+    let header = &FrameChain::empty(SEGMENT_BYTES).seal(FrameKind::Normal, cause, 2, payload);
+    let crashes = AssertUnwindSafe(|| apply(&mut engine, &Frame { header, payload }, &mut Defect));
+    let Crash(words) = *catch_unwind(crashes).unwrap_err().downcast().unwrap();
+    assert!(words.contains("in command 2, from the node itself"), "{words}");
+    assert!(words.ends_with("--before 1") && !EngineAgent::is_applying(), "{words}");
 }
