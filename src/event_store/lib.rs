@@ -93,7 +93,7 @@ pub use recovery::{CHECKED_AGAIN_BYTES, Landmark, Recovered, Torn, is_blank_log}
 pub use repair::{Mended, Repair, RepairError, repair};
 pub use retirement::{Retention, Retirement};
 #[doc(hidden)]
-pub use rewriting::write_again;
+pub use rewriting::{sync_committed, write_again};
 pub use rialto_runtime::sys::log_positions::WriterState;
 pub use segment::{LogKind, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN};
 pub use snapshots::{SNAPSHOTS_KEPT, SnapshotFileError, SnapshotMark, Snapshots};

@@ -48,6 +48,16 @@ pub fn write_again(directory: &Path, from: Position) -> Result<(), StoreError> {
     Ok(())
 }
 
+/// Makes all that is committed in the log in `directory` durable.
+///
+/// # Errors
+/// The log cannot be opened, or [`StoreError::Unsynced`].
+#[doc(hidden)]
+pub fn sync_committed(directory: &Path) -> Result<(), StoreError> {
+    let log = Reader::open(directory)?;
+    log.sync_between(Position::FIRST, log.committed())
+}
+
 /// Makes segments of a log in use durable. After a failure the next attempt writes them again.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct SegmentSync {
@@ -75,6 +85,24 @@ impl SegmentSync {
 }
 
 impl Reader {
+    /// Makes the committed bytes between two positions durable, as far as they exist. The pages
+    /// that the writer is about to fill are left alone, if this process may write the files.
+    ///
+    /// # Errors
+    /// Like [`Reader::sync_segments`].
+    #[doc(hidden)]
+    pub fn sync_between(&self, from: Position, to: Position) -> Result<(), StoreError> {
+        let size = self.segment_bytes();
+        (from.max(self.beginning().end).0 / size..to.0.div_ceil(size)).try_for_each(|number| {
+            let path = self.segment_path(number);
+            let Ok(map) = log_sync::SyncMap::open(&path) else {
+                return SegmentSync::default().sync(&self.log, number);
+            };
+            let end = usize::try_from(to.0 - number * size).unwrap_or(usize::MAX);
+            map.sync(0..end).map_err(StoreError::unsynced(&path))
+        })
+    }
+
     /// Like [`Reader::sync_segments`] after a failed sync: writes the committed part again.
     ///
     /// # Errors

@@ -2,8 +2,8 @@
 //! continue.
 //!
 //! A file is never changed. It is written under another name, made durable and then renamed; the
-//! previous snapshot is kept. A lost snapshot costs only time, because the command log has
-//! everything. Only the engine interprets the content.
+//! previous snapshot is kept. Once commands are retired, a start needs a snapshot that both logs
+//! reach. Only the engine interprets the content.
 //!
 //! | bytes | contents |
 //! |---|---|
@@ -142,11 +142,25 @@ impl Snapshots {
     }
 
     /// Writes a snapshot durably, and removes those that are no longer kept. Returns its path.
+    /// If commands were retired, both logs must be durable up to `mark`.
     ///
     /// # Errors
     /// [`SnapshotFileError::Io`], for example if the disk is full. The existing snapshots are
     /// unchanged.
     pub fn store(&self, mark: &SnapshotMark, content: &[u8]) -> Result<PathBuf, SnapshotFileError> {
+        let path = self.add(mark, content)?;
+        for old in self.newest_first()?.into_iter().skip(SNAPSHOTS_KEPT) {
+            fs::remove_file(&old).map_err(io_error("remove", &old))?;
+        }
+        Ok(path)
+    }
+
+    /// As [`Snapshots::store`], but removes none.
+    ///
+    /// # Errors
+    /// As there.
+    #[doc(hidden)]
+    pub fn add(&self, mark: &SnapshotMark, content: &[u8]) -> Result<PathBuf, SnapshotFileError> {
         create_directory(&self.directory).map_err(io_error("create", &self.directory))?;
         let name = format!("{:020}.{EXTENSION}", mark.commands.next_sequence - 1);
         let path = self.directory.join(name);
@@ -166,9 +180,6 @@ impl Snapshots {
             // After a failure of the machine, the name could be missing without notice.
             let _ = fs::remove_file(&path);
             return Err(error);
-        }
-        for old in self.newest_first()?.into_iter().skip(SNAPSHOTS_KEPT) {
-            fs::remove_file(&old).map_err(io_error("remove", &old))?;
         }
         Ok(path)
     }

@@ -1,6 +1,8 @@
 //! The shadow engine: follows a command log in its own process and takes snapshots of the state, so
 //! that the trading engine neither stops nor forks for a snapshot.
 
+mod durable;
+
 use std::convert::Infallible;
 use std::os::fd::AsFd as _;
 use std::os::unix::process::CommandExt as _;
@@ -23,6 +25,7 @@ use rialto_runtime::logging::pass_on;
 use rialto_runtime::sys::memory;
 use rialto_runtime::sys::process::{die_with, give_way, leave_real_time};
 
+use self::durable::DurableSnapshots;
 use super::{LogError, walk};
 
 /// Arguments of `rialto log replay` for snapshots.
@@ -145,7 +148,7 @@ struct Shadow {
     taken: Position,
     /// The command before which the next snapshot is taken.
     due: u64,
-    snapshots: Snapshots,
+    snapshots: DurableSnapshots,
 }
 
 /// How long to wait for more commands. Snapshots are not urgent.
@@ -187,6 +190,7 @@ impl Shadow {
         let (engine, commands) = resume_shadow(&snapshots, venue, &commands)?;
         let end = commands.position();
         let due = engine.next_command() + args.every;
+        let snapshots = DurableSnapshots::new(snapshots);
         Ok(Some(Self { engine, commands, due, end, taken: end, snapshots }))
     }
 
@@ -292,7 +296,7 @@ impl Shadow {
         let last = self.commands.frame_containing(Position(self.end.0 - LINE_BYTES as u64))?;
         let mark = SnapshotMark::behind(&last, segment_bytes, (&events, state_hash));
         let content = self.engine.snapshot();
-        let path = self.snapshots.store(&mark, &content)?;
+        let path = self.snapshots.store(&self.commands, &mark, &content)?;
         self.taken = self.end;
         let (sequence, bytes) = (mark.commands.next_sequence - 1, content.len());
         let (millis, path) = (start.elapsed().as_millis(), path.display());

@@ -357,7 +357,7 @@ impl Keeper {
     }
 
     /// Makes the events durable up to the oldest snapshot, because they cannot be derived again
-    /// without the commands.
+    /// without the commands. The shadow engine has done so, unless a start has derived them anew.
     fn sync_events(&mut self) -> Result<(), NotNow> {
         let Some(oldest) = self.oldest_snapshot()? else { return Ok(()) };
         self.snapshots.sync_names()?;
