@@ -83,6 +83,14 @@ pub(super) fn load(directory: &Path, segment_bytes: u64) -> Result<FrameChain, S
     })
 }
 
+/// The chain after the retired segments of the log in `directory`, whose frames may be damaged.
+///
+/// # Errors
+/// There is no log, or its file `beginning` is damaged.
+pub fn beginning_of(directory: &Path) -> Result<FrameChain, StoreError> {
+    load(directory, super::log::format_of(directory)?.0)
+}
+
 /// Durably records that the log in `directory` begins after the frames of `chain`. If this fails,
 /// the file has either the old or the new contents.
 ///

@@ -72,6 +72,8 @@ mod writer;
 
 pub use background::{BackgroundSync, Watermark};
 #[doc(hidden)]
+pub use beginning::beginning_of;
+#[doc(hidden)]
 pub use columns::ColumnWriter;
 #[doc(hidden)]
 pub use control::FailedSyncs;

@@ -91,6 +91,7 @@ pub enum NodeError {
     #[error(
         "the command log in {} begins with sequence {sequence}, because earlier commands were \
          retired, so the node must start from a snapshot, but none in {} is usable ({why}): \
+         rebuild one from the archive with `rialto restore --snapshot`, \
          restore a snapshot taken after that sequence from a copy or another node, or restore the \
          retired segments and remove the file `beginning`; to repair a damaged log, use `rialto \
          log repair DIR --from COPY`",
@@ -110,8 +111,9 @@ pub enum NodeError {
     /// retired.
     #[error(
         "the event log in {} cannot be used ({why}) and cannot be derived again, because the first \
-         commands were retired: repair it with `rialto log repair {} --from COPY`, or restore it \
-         from a copy or another node",
+         commands were retired. After a power cut, run `rialto restore --snapshot`, which takes \
+         them from the archive and undoes nothing. Otherwise repair it with `rialto log repair {} \
+         --from COPY`, or restore it from a copy or another node",
         directory.display(), directory.display()
     )]
     EventsGone {

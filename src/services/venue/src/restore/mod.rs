@@ -5,6 +5,7 @@ mod drill;
 mod hosts;
 mod living;
 mod release;
+mod snapshot;
 mod unpack;
 
 use std::net::Ipv4Addr;
@@ -31,7 +32,9 @@ use crate::backup::manifest::{Manifest, keys_path, name};
 
 /// Arguments of `rialto restore`.
 #[derive(Debug, clap::Args)]
-#[command(group(ArgGroup::new("what").required(true).args(["backup", "from_log", "release"])))]
+#[command(group(
+    ArgGroup::new("what").required(true).args(["backup", "from_log", "release", "snapshot"])
+))]
 #[command(after_help = "Examples:\n  \
     rialto restore /mnt/backups/monday --hosts 10.9.1.1,10.9.1.2,10.9.1.3    on an empty host\n  \
     rialto restore --from-log --hosts 10.8.1.1,10.8.1.2,10.8.1.3             on an observer\n  \
@@ -59,6 +62,10 @@ pub(crate) struct Args {
     #[arg(long, value_name = "SEQUENCE", conflicts_with_all = ["backup", "release"])]
     #[arg(value_parser = clap::value_parser!(u64).range(1..))]
     before: Option<u64>,
+    /// Only rebuild a snapshot from the archive, for a node that cannot start. Undoes nothing.
+    #[arg(long, conflicts_with_all = ["keys", "drill", "today", "before", "hosts", "address"])]
+    #[arg(conflicts_with_all = ["directory", "auction_ms", "keep"])]
+    snapshot: bool,
     /// The addresses of the new hosts, this one first; by default the hosts stay.
     #[arg(long, value_name = "ADDRESS,...", value_delimiter = ',', conflicts_with = "release")]
     hosts: Vec<Ipv4Addr>,
@@ -105,6 +112,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         Some(part) => {
             release::run(&Config::load(&file)?, part, args.auction_ms.unwrap_or(0), &args.keep)
         }
+        None if args.snapshot => snapshot::run(&Config::load(&file)?),
         None => from_log(args, &file),
     }
 }
