@@ -173,7 +173,7 @@ impl PreparedSecrets {
         check_absent(&kept.path)?;
         let moved = fs::rename(&kept.waiting, &kept.path);
         moved
-            .and_then(|()| sync_parent(&kept.path))
+            .and_then(|()| file::sync_name(&kept.path))
             .map_err(|source| unwritable(&kept.path, source))
     }
 }
@@ -244,18 +244,13 @@ pub fn write_private(path: &Path, text: &str) -> Result<(), ConfigError> {
         fs::rename(unfinished, path)?;
         // The directory entry may not survive a crash: remove a new file, so that nobody relies on
         // it.
-        sync_parent(path).inspect_err(|_| {
+        file::sync_name(path).inspect_err(|_| {
             if is_new {
                 let _ = fs::remove_file(path);
             }
         })
     });
     written.map_err(|source| unwritable(path, source))
-}
-
-fn sync_parent(path: &Path) -> io::Result<()> {
-    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-    file::sync_directory(directory.unwrap_or(Path::new(".")))
 }
 
 fn unreadable(path: &Path, source: io::Error) -> ConfigError {

@@ -526,7 +526,10 @@ fn resume(
         }
         // After a power loss, complete frames must not return. Other lines would be removed again.
         if torn.frames > 0 {
-            segment.sync().map_err(StoreError::unsynced(&path))?;
+            segment
+                .sync()
+                .and_then(|()| file::sync_name(&path))
+                .map_err(StoreError::unsynced(&path))?;
         }
     }
     Ok(LogSegment { memory: segment, hints: log.index.segment(last) })

@@ -17,7 +17,7 @@ use rialto_protocol::wire::itch::PRICE_DECIMALS;
 use rialto_restart::{Restart, index_seed, lacks_beginning};
 use rialto_runtime::counters::CounterFile;
 use rialto_runtime::log::{error, info, warn};
-use rialto_runtime::sys::file::{boot_id, is_volatile};
+use rialto_runtime::sys::file::{boot_id, is_volatile, sync_name};
 use rialto_runtime::sys::log_memory::segment_path;
 use zerocopy::FromZeros as _;
 
@@ -357,6 +357,7 @@ pub(super) fn set_aside(directory: &Path, now: Nanos) -> Result<(), NodeError> {
     let aside = directory.with_extension(format!("aside-{}", now.0));
     warn!(from = %directory.display(), to = %aside.display(), "renamed the log's directory");
     fs::rename(directory, &aside)
+        .and_then(|()| sync_name(directory))
         .map_err(|source| NodeError::SetAside { directory: directory.to_owned(), source })
 }
 

@@ -23,7 +23,7 @@ use rialto_protocol::types::{
     SessionId,
 };
 use rialto_restart::{Nowhere, current_state, lacks_beginning};
-use rialto_runtime::sys::file::{boot_id, is_volatile};
+use rialto_runtime::sys::file::{boot_id, is_volatile, sync_name};
 use zerocopy::FromZeros as _;
 
 use super::boot::{holds_a_day, open_log, set_aside};
@@ -183,7 +183,8 @@ pub fn end_log_before(
         file.store(Control { durable: Position::FIRST, durable_sequence: 1, cut: true, ..state })?;
     }
     let refused = |source| NodeError::SetAside { directory: logs.directory.clone(), source };
-    later.into_iter().try_for_each(fs::remove_file).map_err(refused)?;
+    let remove = |path: &PathBuf| fs::remove_file(path).and_then(|()| sync_name(path));
+    later.into_iter().try_for_each(remove).map_err(refused)?;
     let options = Options::new(LogKind::Commands, logs.command_segment_bytes);
     let options = Options { unsynced: u64::MAX, last_index: cut.index - 1, ..options };
     let mut log = open_log(config, options)?.0;

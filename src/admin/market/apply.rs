@@ -13,6 +13,7 @@ use rialto_control_plane::market::{self as host, learn_trades, read_defined};
 use rialto_protocol::types::SessionId;
 use rialto_restart::current_state;
 use rialto_runtime::agent::real_time;
+use rialto_runtime::sys::file::sync_name;
 
 use super::calendar;
 use super::operator::{Answer, Operator, load_to_read};
@@ -70,16 +71,18 @@ pub(super) fn export(args: &ExportArgs) -> Result<(), CliError> {
             io::stdout().write_all(market.to_string().as_bytes()).map_err(CliError::from),
         );
     };
-    let mut old = path.as_os_str().to_owned();
-    old.push(".old");
-    let written = match fs::copy(path, old) {
+    let old = path.with_added_extension("old");
+    let sync = |file| fs::File::open(file)?.sync_all().and_then(|()| sync_name(file));
+    let written = match fs::copy(path, &old) {
         Err(error) if error.kind() == ErrorKind::NotFound => {
             write_private(path, market.to_string().as_bytes())
         }
         // In place, which keeps its owner and mode.
-        copied => {
-            copied.and_then(|_| fs::write(path, market.to_string())).map_err(|it| about(path, &it))
-        }
+        copied => copied
+            .and_then(|_| sync(&old))
+            .and_then(|()| fs::write(path, market.to_string()))
+            .and_then(|()| sync(path))
+            .map_err(|it| about(path, &it)),
     };
     written.and_then(|()| host::set_exported(&config, path, &market))?;
     println!("wrote {}", path.display());

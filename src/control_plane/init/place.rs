@@ -1,11 +1,9 @@
 //! Lays down the files of a new host, for `init`, `join` and `restore`: all of them or none.
 
-use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
+use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{self, Write as _};
 use std::net::Ipv4Addr;
-use std::os::unix::fs::{
-    DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _,
-};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -13,7 +11,7 @@ use rialto_config::market::Market;
 use rialto_config::venue::{HOST_FILE, Host};
 use rialto_config::{CONFIG_VARIABLE, Config, PACKAGE_CONFIG};
 use rialto_net::ipv4::Ipv4Network;
-use rialto_runtime::sys::file::sync_directory;
+use rialto_runtime::sys::file::{create_directory_with, sync_name};
 use rialto_runtime::sys::interface::{Link, links};
 
 /// The data of a host that runs the shipped service, and the user who runs it.
@@ -54,7 +52,7 @@ pub fn named(path: &Path) -> impl Fn(io::Error) -> io::Error {
 
 /// Makes a directory that only its owner can enter, and its parents.
 pub fn private_directory(path: &Path) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(named(path))
+    create_directory_with(path, 0o700).map_err(named(path))
 }
 
 /// Writes a new file durably.
@@ -63,7 +61,7 @@ pub(super) fn write_new(path: &Path, text: &str, mode: u32) -> io::Result<()> {
         let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
-        sync_directory(&path.with_file_name("."))
+        sync_name(path)
     };
     write().map_err(named(path))
 }
@@ -226,16 +224,16 @@ impl Plan {
     /// Replaces the settings of a host that is set up already.
     pub fn replace(self) -> io::Result<Config> {
         let (file, hosts) = (self.place.config(), self.config.control().hosts_file());
-        if self.hosts_toml.is_none() && hosts.exists() {
-            fs::remove_file(&hosts).map_err(named(&hosts))?;
-        }
         let host = (file.with_file_name(HOST_FILE), self.host.text());
         for (path, text) in [host, (file, self.node_toml)] {
             let unfinished = path.with_added_extension("new");
             drop(fs::remove_file(&unfinished));
             write_new(&unfinished, &text, 0o640)?;
             fs::rename(&unfinished, &path).map_err(named(&path))?;
-            sync_directory(&path.with_file_name("."))?;
+            sync_name(&path)?;
+        }
+        if self.hosts_toml.is_none() && hosts.exists() {
+            fs::remove_file(&hosts).and_then(|()| sync_name(&hosts)).map_err(named(&hosts))?;
         }
         Ok(self.config)
     }
@@ -336,7 +334,7 @@ impl Undo {
     fn make(&mut self, folder: &Path, mode: u32) -> io::Result<()> {
         let missing: Vec<_> = folder.ancestors().take_while(|above| !above.exists()).collect();
         self.made.extend(missing.iter().rev().map(|made| made.to_path_buf()));
-        DirBuilder::new().recursive(true).mode(mode).create(folder).map_err(named(folder))?;
+        create_directory_with(folder, mode).map_err(named(folder))?;
         // Whatever root's umask is, the service's user must reach its settings.
         let set = |made: &Path| fs::set_permissions(made, Permissions::from_mode(mode));
         missing.into_iter().try_for_each(set).map_err(named(folder))

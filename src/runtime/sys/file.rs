@@ -4,12 +4,13 @@
 //! Mapped memory is in [`super::log_memory`].
 
 use std::ffi::CString;
-use std::fs::{File, TryLockError};
+use std::fs::{DirBuilder, File, TryLockError};
 use std::io;
 use std::mem::MaybeUninit;
 use std::ops::Range;
 use std::os::fd::AsRawFd;
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::log::warn;
@@ -279,15 +280,33 @@ pub fn sync_directory(path: &Path) -> io::Result<()> {
 /// # Errors
 /// An error of the operating system.
 pub fn create_directory(path: &Path) -> io::Result<()> {
+    create_directory_with(path, 0o777)
+}
+
+/// As [`create_directory`], with a mode.
+///
+/// # Errors
+/// An error of the operating system.
+#[doc(hidden)]
+pub fn create_directory_with(path: &Path, mode: u32) -> io::Result<()> {
     if path.as_os_str().is_empty() || path.is_dir() {
         return Ok(());
     }
-    let parent = path.parent().unwrap_or(Path::new("/"));
-    create_directory(parent)?;
-    match std::fs::create_dir(path) {
+    create_directory_with(path.parent().unwrap_or(Path::new("/")), mode)?;
+    match DirBuilder::new().mode(mode).create(path) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
-        _ => sync_directory(if parent.as_os_str().is_empty() { Path::new(".") } else { parent }),
+        _ => sync_name(path),
     }
+}
+
+/// Makes the creation, renaming or removal of `path` durable.
+///
+/// # Errors
+/// An error of the operating system.
+#[doc(hidden)]
+pub fn sync_name(path: &Path) -> io::Result<()> {
+    let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+    sync_directory(parent.unwrap_or(Path::new(".")))
 }
 
 /// A random number that the kernel chooses at each boot. If it is unchanged, the page cache was not

@@ -7,6 +7,8 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
 
+use rialto_runtime::sys::file::sync_name;
+
 use crate::Failure;
 
 const EXTENSION: &str = "loss";
@@ -37,12 +39,13 @@ impl Loss {
         loss.ok_or_else(|| Failure::File { path, why: why.to_owned() })
     }
 
-    /// Replaces the file atomically.
+    /// Replaces the file atomically and durably.
     pub(super) fn write(&self, journal: &Path) -> io::Result<()> {
         let new = journal.with_extension("loss.new");
         let mut file = File::create(&new)?;
         write!(file, "{}\n{}", self.marked_event, self.notice)?;
         file.sync_all()?;
-        fs::rename(new, journal.with_extension(EXTENSION))
+        fs::rename(new, journal.with_extension(EXTENSION))?;
+        sync_name(journal)
     }
 }

@@ -360,7 +360,7 @@ impl Records {
         self.file.sync_all()?;
         std::fs::rename(self.path.with_extension("new"), &self.path)?;
         *old = self;
-        Ok(())
+        rialto_runtime::sys::file::sync_name(&old.path)
     }
 
     /// Approximate size of the messages below this `MsgSeqNum`.

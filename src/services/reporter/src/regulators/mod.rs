@@ -14,6 +14,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::{Date, Nanos};
+use rialto_runtime::sys::file::{create_directory, sync_name};
 
 use self::events::Events;
 use self::line::{KINDS, Lines};
@@ -64,7 +65,7 @@ pub fn export_day_with_archive(
         return Err(ReportError::NoDay { database: database.clone() });
     }
     let existed = directory.exists();
-    fs::create_dir_all(directory).map_err(ReportError::io("create", directory))?;
+    create_directory(directory).map_err(ReportError::io("create", directory))?;
     let parts = KINDS.map(|kind| directory.join(format!("{}_{kind}.part", date.number())));
     let files = write(&mut store, archive, (&all, &days), &parts).inspect_err(|_| {
         for part in &parts {
@@ -75,7 +76,9 @@ pub fn export_day_with_archive(
     // All files are complete before the first gets its name.
     let name = |(part, events): (&PathBuf, u64)| {
         let path = part.with_extension("jsonl");
-        fs::rename(part, &path).map_err(ReportError::io("rename", part))?;
+        fs::rename(part, &path)
+            .and_then(|()| sync_name(&path))
+            .map_err(ReportError::io("rename", part))?;
         Ok(Exported { path, events })
     };
     parts.iter().zip(files).map(name).collect()

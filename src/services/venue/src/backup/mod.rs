@@ -6,9 +6,9 @@ pub(crate) mod manifest;
 mod shared;
 
 use std::collections::BTreeMap;
-use std::fs::{self, DirBuilder, Permissions};
+use std::fs::{self, Permissions};
 use std::io::{self, Read};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{self, Path, PathBuf};
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ use rialto_event_store::{Control, Identity, LogRange, Reader};
 use rialto_node::{LAST_BACKUP, has_begun};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
-use rialto_runtime::sys::file::sync_directory;
+use rialto_runtime::sys::file::{create_directory_with, sync_directory};
 use rusqlite::{Connection, OpenFlags};
 
 use self::logs::Image;
@@ -156,7 +156,7 @@ fn make_empty(backup: &Path) -> Result<bool, Failure> {
         }
         return Ok(true);
     }
-    let made = DirBuilder::new().recursive(true).mode(0o700).create(backup);
+    let made = create_directory_with(backup, 0o700);
     made.map(|()| false).map_err(|error| format!("cannot create {shown}: {error}").into())
 }
 
