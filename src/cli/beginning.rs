@@ -224,7 +224,14 @@ impl<'a> Beginning<'a> {
     /// Hands the secrets over to the user. Called once the log has their ports.
     pub(super) fn hand_over(&self) -> Result<(), ConfigError> {
         let founding = self.config.control().founding();
-        if self.config.venue().is_some() && founding.exists() {
+        let has_founded = self.config.venue().is_some() && founding.exists();
+        if has_founded || self.made.borrow().is_some() {
+            // After a power cut the log alone has the market and the ports.
+            let path = self.config.logs().commands();
+            rialto_event_store::sync_committed(&path)
+                .map_err(|why| ConfigError::Write { path, source: std::io::Error::other(why) })?;
+        }
+        if has_founded {
             // Otherwise this host would found the venue again if it lost its log.
             return fs::remove_dir_all(&founding)
                 .and_then(|()| sync_directory(&self.config.control().directory))

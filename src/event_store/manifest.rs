@@ -102,7 +102,24 @@ pub fn verify_copy(day: &Path, is_wanted: fn(&str) -> bool) -> Result<Summary, S
             return Err(format!("{name} does not match its SHA-256"));
         }
     }
+    sync_copy(day).map_err(|why| format!("cannot sync it: {why}"))?;
     Ok(summary)
+}
+
+/// A copy that `cp` or `rsync` has made reads well long before the disk has it.
+fn sync_copy(day: &Path) -> io::Result<()> {
+    let files = fs::read_dir(day)?.flatten().map(|file| file.path()).filter(|path| path.is_file());
+    let paths = files.chain(day.ancestors().take(2).map(Path::to_owned));
+    // The files that matter were opened before.
+    paths.flat_map(fs::File::open).try_for_each(|file| match file.sync_all() {
+        // Such a file system has nothing to write.
+        Err(why)
+            if matches!(why.kind(), ErrorKind::InvalidInput | ErrorKind::ReadOnlyFilesystem) =>
+        {
+            Ok(())
+        }
+        synced => synced,
+    })
 }
 
 /// The directories in `archive` that are named after a session, with their dates, oldest first.

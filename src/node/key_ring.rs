@@ -14,6 +14,7 @@ use rialto_control_plane::registry::{
     Expect, Grant, Registry, RegistryError, Role, Write, Writer, renew_grants,
 };
 use rialto_engine::Engine;
+use rialto_event_store::sync_committed;
 use rialto_protocol::types::event::{PortDefined, VersionActivated};
 use rialto_protocol::types::{ClusterKey, Line, Record as _, Rules, Table};
 use rialto_runtime::log::{debug, info, warn};
@@ -30,6 +31,7 @@ pub(super) struct KeyRing {
     host: u32,
     path: PathBuf,
     control: PathBuf,
+    commands: PathBuf,
     /// The keys in force, which the file has too.
     file: KeyFile,
     /// The ring that the gateways and the replica share.
@@ -66,6 +68,7 @@ impl KeyRing {
             venue: venue.clone(),
             host: config.node().id,
             path,
+            commands: config.logs().commands(),
             control: config.control().directory.clone(),
             file,
             ring: ring.clone(),
@@ -124,6 +127,11 @@ impl KeyRing {
         }
         rotation::follow(&mut file, &self.registry);
         if file != self.file {
+            if self.file.ids().iter().any(|id| !file.ids().contains(id)) {
+                // A power cut must not take the log back to rows that need the dropped key.
+                sync_committed(&self.commands)
+                    .map_err(|why| RegistryError::File(why.to_string()))?;
+            }
             // The file first: after a crash the node must have every key that it has confirmed.
             file.write(&self.path)?;
             renew_grants(&self.control, &file)?;

@@ -27,7 +27,7 @@ use rialto_protocol::types::{LINE_BYTES, Nanos, Position};
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::log::{info, warn};
-use rialto_runtime::sys::file::used_percent;
+use rialto_runtime::sys::file::{sync_directory, used_percent};
 
 use self::days::{Days, Start};
 use super::NodeError;
@@ -136,6 +136,8 @@ enum NotNow {
     Archive(#[from] ArchiveSignError),
     #[error("cannot determine how full {} is: {source}", path.display())]
     Disk { path: PathBuf, source: io::Error },
+    #[error("cannot sync {}: {source}", path.display())]
+    Sync { path: PathBuf, source: io::Error },
 }
 
 struct Keeper {
@@ -220,6 +222,10 @@ impl Keeper {
         }
         if below.commands > begins[0] {
             self.sync_events()?;
+        }
+        if let Some(path) = &self.kept.archive {
+            // The archiver may have named a day just now, or died before it synced the name.
+            sync_directory(path).map_err(|source| NotNow::Sync { path: path.clone(), source })?;
         }
         self.held.commands.below(below.commands);
         self.held.events.below(below.events);

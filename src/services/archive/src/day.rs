@@ -188,6 +188,9 @@ impl Day {
         let _absent_with_one_part = fs::remove_file(folder.join(CHECKPOINT));
         sync_directory(folder).map_err(ArchiveError::io("sync", folder))?;
         let manifest = self.manifest();
+        // A power cut must not take the log back before the end of an archived day.
+        let commands = self.commands.walk().reader();
+        commands.sync_between(Position(manifest.commands.first_frame), commands.committed())?;
         // A part may have been removed or cut since it was read back.
         for FileEntry { name, bytes, .. } in &manifest.files {
             let path = folder.join(name);
