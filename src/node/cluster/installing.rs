@@ -36,6 +36,10 @@ pub(super) fn install(config: &Config) -> Result<Option<Description>, NodeError>
     if !installed.exists() {
         return Ok(None);
     }
+    if ![DESCRIPTION, SNAPSHOTS].iter().all(|name| installed.join(name).exists()) {
+        // An earlier release was interrupted while it removed the image.
+        return remove_taken(config).map(|()| None);
+    }
     let described = fs::read(installed.join(DESCRIPTION)).map_err(failed)?;
     let description: Option<Description> = postcard::from_bytes(&described).ok();
     // Logs are moved only after the whole image was checked.
@@ -49,7 +53,7 @@ pub(super) fn install(config: &Config) -> Result<Option<Description>, NodeError>
     };
     let (Some(description), Ok(())) = (description, &sound) else {
         warn!(why = sound.err(), "removed an invalid image");
-        remove(&installed).map_err(failed)?;
+        remove_taken(config)?;
         return Ok(None);
     };
     put_in_place(config, &installed).map_err(failed)?;
@@ -65,8 +69,15 @@ pub(super) fn install(config: &Config) -> Result<Option<Description>, NodeError>
 pub(super) fn remove_taken(config: &Config) -> Result<(), NodeError> {
     let directory = &config.logs().directory;
     let failed = |source| NodeError::Install { directory: directory.clone(), source };
-    remove(&directory.join(INCOMING)).map_err(failed)?;
-    remove(&directory.join(INSTALLED)).map_err(failed)
+    let [incoming, installed] = [INCOMING, INSTALLED].map(|name| directory.join(name));
+    remove(&incoming).map_err(failed)?;
+    if installed.exists() {
+        // In one step: a start would take a half-removed image for one that is half installed.
+        fs::rename(installed, &incoming)
+            .and_then(|()| sync_directory(directory))
+            .map_err(failed)?;
+    }
+    remove(&incoming).map_err(failed)
 }
 
 /// Checks that all parts are undamaged and belong together.
