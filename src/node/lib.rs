@@ -47,6 +47,7 @@ mod restoring;
 mod retention;
 mod service_address;
 mod threads;
+mod ticker;
 mod time_jump;
 mod unsynced;
 #[cfg(test)]
@@ -80,7 +81,7 @@ use exchange::Exchange;
 pub use exchange::{KEYS_BLOCKED, LAST_BACKUP};
 #[doc(hidden)]
 pub use health::checks;
-use health::{Health, SharedFitness, Upkeep, UpkeepCounters};
+use health::{Health, SharedFitness, UpkeepCounters};
 pub use host::{HostCheck, HostChecks};
 use key_ring::KeyRing;
 use latency::Latency;
@@ -119,6 +120,7 @@ use rialto_runtime::ring::Producer;
 use rialto_runtime::sys::file::is_volatile;
 use service_address::Addresses;
 use threads::{Running, in_order_of_stopping, start_threads, stop_in_order};
+use ticker::Ticker;
 #[doc(hidden)]
 pub use time_jump::confirm_date;
 
@@ -187,16 +189,16 @@ pub struct Node {
     access: Option<AccessFile>,
     /// Reads the node's files again at SIGHUP.
     reload: Reload,
-    /// The service address of a venue, if order entry does not hold it.
-    addresses: Addresses,
+    /// The threads that renew the node's fitness, and the service address of FIX and API.
+    leases: Vec<Ticker>,
     /// Follows the identity of the exchange.
     exchange: Exchange,
     /// Watches how full the disk is.
     disk: DiskGuard,
-    /// Checks whether the node is fit.
+    /// Reports to the watchdog.
     health: Health,
     /// Publishes the age of snapshots, archive and certificates, if there are any.
-    upkeep: Option<Upkeep>,
+    upkeep: Vec<Ticker>,
     /// Follows the cluster keys and keeps the venue's own ports; none outside a venue.
     key_ring: Option<KeyRing>,
     /// Latency histograms.
@@ -284,10 +286,9 @@ impl Node {
                 (Some(parts.role.clone()), parts.requests.clone(), parts.peers.fitness.clone())
             }
         };
-        let day_open = booted.engine.engine().day().is_some();
-        let mut health = Health::new(config, (fitness, day_open), &mut booted.counters)?;
-        let upkeep = UpkeepCounters::new(config, &mut health, &mut booted.counters);
-        let ties = (Reload::new(&mut booted, &upkeep), Addresses::open(config)?);
+        let (health, watchdog) = Health::start(config, fitness, &mut booted)?;
+        let upkeep = UpkeepCounters::new(config, &health, &mut booted.counters);
+        let (reload, addresses) = (Reload::new(&mut booted, &upkeep), Addresses::open(config)?);
         let mut supervisor = Supervisor::new(config, &mut booted.counters);
         supervisor.hanging.extend(upkeep.services.hanging());
         let served = booted.counters.block("node", &["ready"]);
@@ -349,12 +350,12 @@ impl Node {
             threads,
             control,
             access,
-            reload: ties.0,
-            addresses: ties.1,
+            reload,
+            leases: vec![watchdog],
             exchange,
             disk: DiskGuard::new(config.logs(), refuses),
             health,
-            upkeep: None,
+            upkeep: Vec::new(),
             key_ring,
             latency: stages.latency,
             devices: stages.devices,
@@ -395,9 +396,10 @@ impl Node {
             }
             if let Some((start, published)) = shadow {
                 let shadow = Companion::start("shadow engine", start, published);
-                node.health.watch(node.shadow.insert(shadow.map_err(NodeError::Thread)?));
+                node.health.watch(node.shadow.insert(shadow.map_err(NodeError::Thread)?).failing());
             }
-            node.upkeep = Upkeep::start(config, upkeep)?;
+            node.upkeep = upkeep.start(config)?;
+            node.leases.extend(addresses.start(node.role.clone())?);
             Ok(())
         };
         if let Err(error) = start_the_rest() {
@@ -415,7 +417,7 @@ impl Node {
     pub fn supervise(&mut self, config: &Config, path: &Path, reload: Arc<AtomicBool>) {
         self.handler.iter().for_each(|handler| handler.admit_hosts(path));
         self.supervisor.start(config, path);
-        self.supervisor.companions().for_each(|companion| self.health.watch(companion));
+        self.supervisor.companions().for_each(|companion| self.health.watch(companion.failing()));
         self.reload.source = Some((reload, path.to_owned()));
     }
 
@@ -465,7 +467,8 @@ impl Node {
         self.note_days()?;
         self.served.is_due(Nanos::MAX);
         self.served.put(1);
-        self.look_at_health();
+        self.report_health();
+        self.leases.iter().for_each(Ticker::tick);
         Ok(true)
     }
 
@@ -491,7 +494,7 @@ impl Node {
         if !self.has_failed() {
             self.hand_over();
         }
-        self.addresses.look(false);
+        self.leases.clear();
         let stopped = stop_in_order(std::mem::take(&mut self.threads));
         self.handler = None;
         self.latency.close();
@@ -499,9 +502,7 @@ impl Node {
         if let Some(retention) = self.retention.take() {
             retention.stop();
         }
-        if let Some(upkeep) = self.upkeep.take() {
-            upkeep.stop();
-        }
+        self.upkeep.clear();
         if let Some(shadow) = self.shadow.take() {
             drop(shadow);
         }

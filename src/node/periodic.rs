@@ -39,7 +39,6 @@ impl Node {
         }
         self.note_days()?;
         let leads = self.role.as_ref().is_none_or(|role| role.term() != 0);
-        self.addresses.look(leads);
         self.reload.look(self.access.as_mut(), &self.supervisor);
         self.disk.look(leads, &mut self.proposals);
         if let Some(key_ring) = &mut self.key_ring {
@@ -47,7 +46,7 @@ impl Node {
         }
         self.exchange.look(leads, &mut self.proposals)?;
         if self.health.is_due() {
-            self.look_at_health();
+            self.report_health();
         }
         self.look_at_requests();
         if self.background.is_none() {
@@ -56,11 +55,14 @@ impl Node {
         Ok(())
     }
 
-    pub(super) fn look_at_health(&mut self) {
-        self.health.look(Seen {
-            disk: &self.disk,
+    pub(super) fn report_health(&mut self) {
+        self.health.report(Seen {
+            disk_troubles: self.disk.troubles(),
+            disk_percent: self.disk.used(),
+            refuses_orders: self.disk.refuses(),
             port_has_link: self.devices.has_link(),
-            committed: self.commands.committed(),
+            syncs_behind: self.background.is_some(),
+            day_open: self.health.day_open,
             overdue_before: self.exchange.overdue_before(real_time()),
             has_joined: self.role.as_ref().is_none_or(Role::has_joined),
         });

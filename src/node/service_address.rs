@@ -19,7 +19,11 @@ use rialto_runtime::log::warn;
 use rialto_runtime::sys::listener::listen;
 
 use crate::NodeError;
+use crate::cluster::Role;
+use crate::ticker::Ticker;
 
+/// How soon the address follows the lead, and a forwarded connection is accepted.
+const INTERVAL: Duration = Duration::from_millis(20);
 /// Forwarded connections of one server. Each takes two threads.
 const FORWARDED_MAX: usize = 256;
 /// A server on this machine accepts at once, unless it hangs with a full backlog.
@@ -57,12 +61,22 @@ impl Addresses {
         Ok(Self {
             lease: lease.transpose().map_err(NodeError::front)?,
             forwarders: ways.map(forwarder).collect(),
-            ..Self::default()
+            is_leased: false,
+            is_failing: false,
         })
     }
 
+    /// Starts the thread that holds the address, if there is one to hold. It touches no file.
+    pub(crate) fn start(mut self, role: Option<Role>) -> Result<Option<Ticker>, NodeError> {
+        if self.lease.is_none() && self.forwarders.is_empty() {
+            return Ok(None);
+        }
+        let look = move || self.look(role.as_ref().is_none_or(|it| it.serves(steady_time()) != 0));
+        Ticker::start("address", INTERVAL, look).map(Some)
+    }
+
     /// Holds the address while the node leads. A failure is repeated at the next call.
-    pub(crate) fn look(&mut self, leads: bool) {
+    fn look(&mut self, leads: bool) {
         let mut done = self.lease(leads);
         for forwarder in &mut self.forwarders {
             done = done.and(forwarder.look(leads));
@@ -83,6 +97,12 @@ impl Addresses {
         }
         self.is_leased = leads;
         Ok(())
+    }
+}
+
+impl Drop for Addresses {
+    fn drop(&mut self) {
+        self.look(false);
     }
 }
 

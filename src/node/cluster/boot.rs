@@ -141,7 +141,8 @@ pub(crate) fn boot(
     let moment = Moment { monotonic: steady_time(), wall: real_time() };
     let readers = (commands_reader.clone(), events.clone());
     let images = NodeImages::new(config, snapshots, readers, control.clone());
-    let kept = KeptControl::new(control.clone());
+    let role = Role::default();
+    let kept = KeptControl::new(control.clone(), role.clone());
     let mut node = ConsensusNode::new(settings, commands, Box::new(images), kept, moment)?;
     if config.replication().refuses_old_messages {
         node.refuse_version_1();
@@ -151,13 +152,13 @@ pub(crate) fn boot(
     let mut peers = Peers::new(SharedSettings::new(config), published);
     peers.is_manual = cluster.failover == Failover::Manual;
     peers.jump_limit = time_jump::limit(config, engine.engine(), node.log().chain().time, now);
-    peers.tell(&mut node);
+    peers.tell(&mut node, moment.monotonic);
     let booted = Booted {
         order: Order::Replicated(Box::new(ReplicaParts {
             node,
             link,
             heap: HeapReserve::new(config.prefaults()),
-            role: Role::default(),
+            role,
             requests: Queue::default(),
             peers,
             address: AddressCheck::start(config).map_err(NodeError::Thread)?,

@@ -77,15 +77,16 @@ impl ReplicaLog for CommandLog {
 pub(super) struct KeptControl {
     file: SharedControl,
     state: ControlState,
+    role: Role,
 }
 
 impl KeptControl {
     /// Reads the state from `file`.
-    pub(super) fn new(file: SharedControl) -> Self {
+    pub(super) fn new(file: SharedControl, role: Role) -> Self {
         let Control { term, vote, members, members_index, .. } = file.state();
         let members = Members::from_records(&members);
         let state = ControlState { term: term.into(), vote, members, members_index };
-        Self { file, state }
+        Self { file, state, role }
     }
 }
 
@@ -97,6 +98,8 @@ impl consensus::Control for KeptControl {
     fn save(&mut self, state: &ControlState) -> Result<(), StoreFailure> {
         let &ControlState { term, vote, ref members, members_index } = state;
         let term = u32::try_from(term).expect("terms count elections");
+        // Before the disk, which may hang: a later term ends the lead at once.
+        self.role.give_up(term.saturating_sub(1));
         let members = members.to_records();
         self.file.update(|was| Control { term, vote, members, members_index, ..was })?;
         self.state = state.clone();

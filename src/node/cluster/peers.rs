@@ -63,7 +63,7 @@ counter_set! {
 /// Connects consensus with the node's health and counters.
 #[derive(Debug)]
 pub(crate) struct Peers {
-    /// This node's fitness, which its main thread determines.
+    /// This node's fitness, which its watchdog determines.
     pub(crate) fitness: SharedFitness,
     pub(crate) settings: SharedSettings,
     /// The identity of the exchange, which the main thread follows.
@@ -87,9 +87,9 @@ impl Peers {
         }
     }
 
-    /// Tells consensus what the main thread has found.
-    pub(super) fn tell(&mut self, node: &mut Node<impl FrameLog, impl Control>) {
-        node.set_health(self.fitness.get(), self.settings.get());
+    /// Tells consensus what the other threads have found.
+    pub(super) fn tell(&mut self, node: &mut Node<impl FrameLog, impl Control>, now: Nanos) {
+        node.set_health(self.fitness.get(now), self.settings.get());
         node.set_identity(self.identity.get());
         if self.fitness.confirmed() != Nanos::ZERO {
             self.jump_limit.confirmed = self.fitness.confirmed();
@@ -104,7 +104,7 @@ impl Peers {
         link: &mut dyn Link,
         now: Moment,
     ) {
-        self.tell(node);
+        self.tell(node, now.monotonic);
         for (host, why) in node.new_strangers() {
             let remedy = match why {
                 Stranger::EarlierRelease => "upgrade that host",
@@ -141,8 +141,11 @@ impl Peers {
             );
         }
         if seen.hand_overs > last.hand_overs {
-            let troubles =
-                self.fitness.get().troubles.with(Troubles::CLOCK, node.has_wrong_clock());
+            let troubles = self
+                .fitness
+                .get(now.monotonic)
+                .troubles
+                .with(Troubles::CLOCK, node.has_wrong_clock());
             warn!(%troubles, "unfit to lead: handing over to a fitter voter");
         }
         if u64::from(seen.differing_settings) & !last.differing_settings != 0 {

@@ -34,6 +34,10 @@ use crate::sequencer::{FRAMES_PER_CYCLE_MAX, Intake, is_tick_due};
 /// seconds.
 const SILENCE_MAX: Nanos = Nanos::from_millis(100);
 
+/// Interval at which a leader tells the stages that its replica runs. They read that cache line in
+/// every duty cycle.
+const RENEW_INTERVAL: Nanos = Nanos::from_millis(500);
+
 /// Limit of messages that are handled in a duty cycle.
 const MESSAGES_PER_CYCLE_MAX: usize = 64;
 
@@ -87,6 +91,8 @@ pub struct Replica<L: FrameLog, C> {
     counters: ReplicaCounters,
     published: CounterBlock,
     publish_at: Nanos,
+    /// When the lease of the lead is next renewed.
+    renew_at: Nanos,
     /// For the counters of the link.
     moved: CounterBlock,
 }
@@ -181,6 +187,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             counters: ReplicaCounters::default(),
             published,
             publish_at: Nanos::ZERO,
+            renew_at: Nanos::ZERO,
             moved,
         }
     }
@@ -201,6 +208,10 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     /// The node must stop.
     pub fn cycle(&mut self, moment: Moment) -> WorkResult {
         let now = moment.monotonic;
+        if self.term != 0 && now >= self.renew_at {
+            self.renew_at = now.after(RENEW_INTERVAL);
+            self.parts.role.renew(self.renew_at.after(self.parts.stall_max));
+        }
         self.parts.heap.make();
         let mut work = self.parts.link.do_work()?;
         work += self.listen(moment)?;
@@ -334,7 +345,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             node.is_serving() && node.held_promotions() >= lacking && !node.has_wrong_clock();
         if self.term == 0 && may_lead && address.may_take(now.monotonic) {
             info!(term, id = %node.id(), "leads");
-            self.term = term;
+            (self.term, self.renew_at) = (term, Nanos::ZERO);
             // The stages must know before the log can have the start of the term.
             role.set(term);
             self.intake.discard();

@@ -16,6 +16,8 @@ pub(crate) struct Role(Arc<Terms>);
 struct Terms {
     leads: AtomicU32,
     given_up: AtomicU32,
+    /// The steady time at which the term is given up, unless the replica renews it.
+    until: AtomicU64,
     /// Whether the node has been part of a quorum since its start.
     joined: AtomicBool,
     durable: AtomicU64,
@@ -29,7 +31,23 @@ impl Role {
 
     /// Sets the term that the node leads; 0 = it follows.
     pub(super) fn set(&self, term: u32) {
+        self.renew(Nanos::MAX);
         self.0.leads.store(term, Ordering::Release);
+    }
+
+    /// Extends the lease of the lead. A replica that hangs cannot say that it has lost it.
+    pub(super) fn renew(&self, until: Nanos) {
+        self.0.until.store(until.0, Ordering::Relaxed);
+    }
+
+    /// The term in which the node may serve now; 0 = none.
+    pub(crate) fn serves(&self, now: Nanos) -> u32 {
+        let term = self.term();
+        if !self.is_given_up(term) && now.0 > self.0.until.load(Ordering::Relaxed) {
+            warn!(term, "consensus has stalled for an election timeout: no longer leads");
+            self.give_up(term);
+        }
+        if self.is_given_up(term) { 0 } else { term }
     }
 
     /// Whether the node has led, or followed a leader, since its start.
@@ -54,7 +72,7 @@ impl Role {
     }
 
     /// Records that a stage no longer serves in `term`, so that the node resigns.
-    fn give_up(&self, term: u32) {
+    pub(super) fn give_up(&self, term: u32) {
         self.0.given_up.fetch_max(term, Ordering::Release);
     }
 
@@ -97,8 +115,7 @@ impl<A: Leads> Agent for Led<A> {
             warn!(stage, term, ?stall, "stalled for an election timeout: no longer leads");
             self.role.give_up(term);
         }
-        let term = self.role.term();
-        let term = if self.role.is_given_up(term) { 0 } else { term };
+        let term = self.role.serves(now);
         if term != self.term {
             // A new term needs a new start of the stage, even if this node also led the previous
             // term.
@@ -179,6 +196,18 @@ mod tests {
         assert_eq!(told(&mut led, 6_201), [Told::Work]);
         role.set(8);
         assert_eq!(told(&mut led, 6_202), [Told::Lead(8), Told::Work]);
+    }
+
+    #[test]
+    fn a_stage_stops_serving_when_the_replica_hangs() {
+        let role = Role::default();
+        let mut led = Led::new(Front::default(), role.clone(), STALL_MAX);
+        role.set(3);
+        role.renew(Nanos::from_millis(1_050));
+        assert_eq!(told(&mut led, 1_000), [Told::Lead(3), Told::Work]);
+        assert_eq!(told(&mut led, 1_051), [Told::Follow, Told::Work]);
+        role.renew(Nanos::MAX);
+        assert_eq!(role.serves(Nanos::from_millis(1_052)), 0, "another node may have led since");
     }
 
     #[test]

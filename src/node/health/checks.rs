@@ -189,7 +189,8 @@ impl Diagnosis {
             }
             Some((_, seconds)) if seconds > CHECKED_AGE_MAX_S => {
                 let text = format!("the node has not checked itself for {}", span(seconds));
-                return Self::without_node(&text, "it is paused or hangs: continue or restart it");
+                let remedy = "it is paused or hangs: check its disk, then continue or restart it";
+                return Self::without_node(&text, remedy);
             }
             Some(_) => {}
         }
@@ -302,7 +303,7 @@ fn commits(facts: &Facts) -> Option<Outcome> {
         let remedy = "restore the leader and its quorum; if it has both, see the log of this node";
         failed(format!("nothing was committed here for {}", span(age / 1_000)), remedy)
     } else if facts.serving_troubles().has(Troubles::LAG) {
-        let remedy = "see `rialto top` on its host; restart the node if a thread hangs";
+        let remedy = "check the disk and `rialto top` on its host; restart it if a thread hangs";
         failed("the node that serves is far behind its log, or hangs", remedy)
     } else {
         ok("commands are committed")
@@ -465,8 +466,8 @@ fn disk(facts: &Facts) -> Option<Outcome> {
 }
 
 fn lag(facts: &Facts) -> Option<Outcome> {
-    let remedy = "wait if it is catching up; otherwise see `rialto top`";
-    let text = "this node has not caught up with the log, or a thread hangs";
+    let remedy = "wait if it is catching up; otherwise its log names what is `hanging`";
+    let text = "this node has not caught up with the log, or a thread or the disk hangs";
     facts.is("health.lags").then(|| failed(text, remedy))
 }
 

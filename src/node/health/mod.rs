@@ -1,38 +1,47 @@
-//! The health of a node. Its main thread determines whether it is fit to lead, tells the replica,
+//! The health of a node. A watchdog thread determines whether it is fit to lead, tells the replica,
 //! and publishes the facts as counters. [`checks`] turns counters into findings, here for the
 //! metrics and in `rialto doctor` for the operator.
+//!
+//! The watchdog opens and syncs no file: the main thread does, and is watched itself. The kernel
+//! can still stop the watchdog, at a page of the counters or at `mmap_lock`, so fitness is a lease.
 
 pub mod checks;
+mod lease;
 mod services;
 mod upkeep;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use checks::{Diagnosis, Facts};
+pub(crate) use lease::SharedFitness;
 use rialto_config::{Backend, Config, OrderEntry};
 use rialto_consensus::{Fitness, Troubles};
-use rialto_control_plane::supervisor::Companion;
+use rialto_event_store::Reader;
 use rialto_protocol::types::{Nanos, Position};
-use rialto_runtime::agent::real_time;
-use rialto_runtime::counters::{
-    CounterBlock, CounterFile, CounterReader, CounterSet as _, counter_set,
-};
+use rialto_runtime::agent::{real_time, steady_time};
+use rialto_runtime::counters::{CounterBlock, CounterReader, CounterSet as _, counter_set};
 use rialto_runtime::log::{info, warn};
+use rialto_runtime::sync::lock;
 use rialto_runtime::sys::interface;
 #[cfg(test)]
 pub(crate) use services::Services;
 pub(crate) use services::read_status;
-pub(crate) use upkeep::{RenewedCertificate, Upkeep, UpkeepCounters};
+pub(crate) use upkeep::{RenewedCertificate, UpkeepCounters};
 
-use crate::disk::DiskGuard;
+use crate::boot::Booted;
+use crate::ticker::Ticker;
 use crate::{NodeError, time_jump};
 
 /// Interval between two checks.
 const INTERVAL: Duration = Duration::from_millis(500);
+/// Interval between two reports of the main thread.
+const REPORT_INTERVAL: Duration = Duration::from_millis(100);
+/// How long the result of a check holds.
+const LEASE: Nanos = Nanos::from_secs(5);
 /// A thread without a duty cycle in this many checks hangs. Checks are counted instead of time, so
 /// that a pause of the whole process does not count.
 const HUNG_CHECKS: u32 = 10;
@@ -53,7 +62,7 @@ counter_set! {
         disk_percent,
         /// Whether the node refuses new orders if it leads.
         disk_low,
-        /// Whether the node is far behind the log, or a thread hangs.
+        /// Whether the node is far behind the log, or a thread or the disk hangs.
         lags,
         /// Companions that end again and again, or hang.
         companions_failing,
@@ -78,157 +87,159 @@ counter_set! {
     }
 }
 
-/// A node's fitness, written by its main thread and read by the replica. Until the first check the
-/// node lags.
-#[derive(Clone, Debug)]
-pub(crate) struct SharedFitness {
-    fitness: Arc<AtomicU64>,
-    /// The time that an operator has last confirmed.
-    confirmed: Arc<AtomicU64>,
-    /// The last event of the newest reconciled day.
-    reconciled: Arc<AtomicU64>,
-}
-
-impl Default for SharedFitness {
-    fn default() -> Self {
-        Self {
-            fitness: Arc::new(AtomicU64::new(Troubles::LAG.0.into())),
-            confirmed: Arc::default(),
-            reconciled: Arc::default(),
-        }
-    }
-}
-
-impl SharedFitness {
-    pub(crate) fn get(&self) -> Fitness {
-        let both = self.fitness.load(Ordering::Relaxed);
-        let [troubles, companions] =
-            [both << 32 >> 32, both >> 32].map(|half| u32::try_from(half).expect("32 bits"));
-        Fitness { troubles: Troubles(troubles), companions }
-    }
-
-    pub(crate) fn confirmed(&self) -> Nanos {
-        Nanos(self.confirmed.load(Ordering::Relaxed))
-    }
-
-    pub(crate) fn reconciled(&self) -> u64 {
-        self.reconciled.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn set(&self, Fitness { troubles, companions }: Fitness) {
-        self.fitness.store(u64::from(companions) << 32 | u64::from(troubles.0), Ordering::Relaxed);
-    }
-}
-
-/// The inputs of a health check from other parts of the node.
+/// The main thread's findings.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Seen<'a> {
-    pub(crate) disk: &'a DiskGuard,
+pub(crate) struct Seen {
+    pub(crate) disk_troubles: Troubles,
+    pub(crate) disk_percent: u64,
+    pub(crate) refuses_orders: bool,
     /// Whether every DPDK port has a link; `true` without one.
     pub(crate) port_has_link: bool,
-    /// The commit position of the command log.
-    pub(crate) committed: Position,
     /// Whether a node of a cluster has led or followed a leader; `true` without a cluster.
     pub(crate) has_joined: bool,
+    /// Whether a thread syncs the command log in the background.
+    pub(crate) syncs_behind: bool,
+    pub(crate) day_open: bool,
     pub(crate) overdue_before: Option<Nanos>,
 }
 
-/// Checks the node regularly.
+/// Shared by the main thread and the watchdog. Nobody waits for anything else under its lock.
+#[derive(Clone, Debug, Default)]
+struct Inputs {
+    seen: Option<Seen>,
+    /// How often the main thread has renewed `seen`.
+    reports: u64,
+    /// For each companion, whether it keeps failing.
+    companions: Vec<Arc<AtomicBool>>,
+    /// Whether the node waits for an operator to confirm the date.
+    refuses_jump: bool,
+}
+
+/// The main thread's side of the watchdog.
 #[derive(Debug)]
 pub(crate) struct Health {
     /// Whether a trading day is open, according to the event log.
     pub(crate) day_open: bool,
+    inputs: Arc<Mutex<Inputs>>,
     fitness: SharedFitness,
     confirmation_file: PathBuf,
-    /// Order entry, if it uses an interface of the kernel.
-    entry: Option<OrderEntry>,
-    /// The interface of a venue's service address, if order entry does not hold that.
-    leases_on: Option<String>,
-    /// For each companion, whether it keeps failing.
-    companions: Vec<Arc<AtomicBool>>,
-    /// The node's own counters: all that the stages tell about themselves.
-    counters: CounterReader,
-    /// For each thread: its duty cycles, and for how many checks they have not risen.
-    cycles: BTreeMap<String, (u64, u32)>,
-    /// The commit position, and when it was first seen.
-    commit: (Position, Instant),
-    /// The troubles that the log has last been told of.
-    logged: Troubles,
     due: Instant,
-    published: [CounterBlock; 2],
 }
 
 impl Health {
-    pub(crate) fn new(
+    /// Starts the watchdog, which waits for the first [`Health::report`].
+    pub(crate) fn start(
         config: &Config,
-        (fitness, day_open): (SharedFitness, bool),
-        counters: &mut CounterFile,
-    ) -> Result<Self, NodeError> {
+        fitness: SharedFitness,
+        booted: &mut Booted,
+    ) -> Result<(Self, Ticker), NodeError> {
         let entry = config.service().map(|service| service.order_entry.clone());
         let unread = |error| NodeError::Counters {
             path: config.logs().counters(),
             source: std::io::Error::other(error),
         };
-        Ok(Self {
-            day_open,
-            fitness,
+        let health = Self {
+            day_open: booted.engine.engine().day().is_some(),
+            inputs: Arc::default(),
+            fitness: fitness.clone(),
             confirmation_file: time_jump::confirmation_file(config),
+            due: Instant::now(),
+        };
+        let mut watchdog = Watchdog {
+            inputs: Arc::clone(&health.inputs),
+            fitness,
             entry: entry.filter(|entry| entry.backend == Backend::Kernel),
             leases_on: config.venue().and_then(|venue| Some(venue.lease.clone()?.0)),
-            companions: Vec::new(),
             counters: CounterReader::open(&config.logs().directory).map_err(unread)?,
-            cycles: BTreeMap::new(),
+            commands: booted.commands.clone(),
+            progress: BTreeMap::new(),
             commit: (Position::FIRST, Instant::now()),
             logged: Troubles::NONE,
-            due: Instant::now(),
             published: [HealthCounters::NAMES, AnswerCounters::NAMES]
-                .map(|names| counters.block("health", names)),
-        })
+                .map(|names| booted.counters.block("health", names)),
+        };
+        Ok((health, Ticker::start("watchdog", INTERVAL, move || watchdog.check())?))
     }
 
-    /// Makes the node's fitness depend on `companion`.
-    pub(crate) fn watch(&mut self, companion: &Companion) {
-        self.companions.push(companion.failing());
+    /// Makes the node's fitness depend on a companion.
+    pub(crate) fn watch(&self, is_failing: Arc<AtomicBool>) {
+        lock(&self.inputs).companions.push(is_failing);
     }
 
     pub(crate) fn is_due(&self) -> bool {
         Instant::now() >= self.due
     }
 
-    /// Checks the node, and publishes the result.
-    pub(crate) fn look(&mut self, seen: Seen<'_>) {
-        self.due = Instant::now() + INTERVAL;
-        let now = real_time();
+    /// Gives the watchdog the main thread's findings, which also show that it does not hang.
+    pub(crate) fn report(&mut self, seen: Seen) {
+        self.due = Instant::now() + REPORT_INTERVAL;
+        let refuses_jump = {
+            let mut inputs = lock(&self.inputs);
+            inputs.seen = Some(seen);
+            inputs.reports += 1;
+            inputs.refuses_jump
+        };
+        if refuses_jump {
+            let confirmed = time_jump::confirmed(&self.confirmation_file);
+            self.fitness.confirmed.store(confirmed.0, Ordering::Relaxed);
+        }
+    }
+}
+
+struct Watchdog {
+    inputs: Arc<Mutex<Inputs>>,
+    fitness: SharedFitness,
+    /// Order entry, if it uses an interface of the kernel.
+    entry: Option<OrderEntry>,
+    /// The interface of a venue's service address, if order entry does not hold that.
+    leases_on: Option<String>,
+    /// The node's own counters: all that the stages tell about themselves.
+    counters: CounterReader,
+    /// Only for its commit position.
+    commands: Reader,
+    /// For each thread and the disk: its progress, and for how many checks that has been overdue.
+    progress: BTreeMap<String, (u64, u32)>,
+    /// The commit position, and when it was first seen.
+    commit: (Position, Instant),
+    /// The troubles that the log has last been told of.
+    logged: Troubles,
+    published: [CounterBlock; 2],
+}
+
+impl Watchdog {
+    /// Checks the node, renews its lease, and publishes the result.
+    fn check(&mut self) {
+        let Inputs { seen, reports, companions, .. } = lock(&self.inputs).clone();
+        let Some(seen) = seen else { return };
+        let (now, committed) = (real_time(), self.commands.committed());
         let facts = Facts::new(&self.counters, now);
-        if self.commit.0 != seen.committed {
-            self.commit = (seen.committed, Instant::now());
+        if self.commit.0 != committed {
+            self.commit = (committed, Instant::now());
         }
         let link_up = seen.port_has_link
             && self.entry.as_ref().is_none_or(has_link)
             && self.leases_on.as_deref().is_none_or(is_up);
         let is_behind = facts.get("replica.behind_frames") > BEHIND_FRAMES_MAX
             || facts.get("engine.behind_bytes") > BEHIND_BYTES_MAX;
-        let lags = self.hangs(&facts) || is_behind || !seen.has_joined;
-        let failing = self.companions.iter().filter(|flag| flag.load(Ordering::Relaxed)).count();
-        let troubles = (seen.disk.troubles())
+        let hanging = self.hanging(&facts, reports, seen.syncs_behind);
+        let lags = hanging.is_some() || is_behind || !seen.has_joined;
+        let failing = companions.iter().filter(|flag| flag.load(Ordering::Relaxed)).count();
+        let troubles = (seen.disk_troubles)
             .with(Troubles::NO_LINK, !link_up)
             .with(Troubles::LAG, lags)
             .with(Troubles::CERTIFICATE, facts.certificate_seconds() == Some(0))
             .with(Troubles::COMPANION, failing > 0);
-        let companions = u32::try_from(self.companions.len() - failing).expect("few");
-        self.fitness.set(Fitness { troubles, companions });
+        let companions = u32::try_from(companions.len() - failing).expect("few");
+        self.fitness.renew(Fitness { troubles, companions }, steady_time().after(LEASE));
         self.fitness.reconciled.store(facts.get("health.reconciled_event"), Ordering::Relaxed);
-        if facts.get("replica.refuses_jump") != 0 {
-            let confirmed = time_jump::confirmed(&self.confirmation_file);
-            self.fitness.confirmed.store(confirmed.0, Ordering::Relaxed);
-        }
+        lock(&self.inputs).refuses_jump = facts.get("replica.refuses_jump") != 0;
         // Consensus knows this one first, and adds it by itself.
         let troubles = troubles.with(Troubles::CLOCK, facts.get("replica.wrong_clock") != 0);
         if seen.has_joined && std::mem::replace(&mut self.logged, troubles) != troubles {
             if troubles == Troubles::NONE {
                 info!("the node is fit again");
             } else {
-                warn!(%troubles, "the node is unfit: `rialto doctor` names the remedy");
+                warn!(%troubles, hanging, "the node is unfit: `rialto doctor` names the remedy");
             }
         }
         let counters = HealthCounters {
@@ -236,12 +247,12 @@ impl Health {
             overdue_before_s: seen.overdue_before.map_or(0, Nanos::second),
             troubles: troubles.0.into(),
             link_up: link_up.into(),
-            disk_percent: seen.disk.used(),
+            disk_percent: seen.disk_percent,
             disk_low: troubles.has(Troubles::DISK_LOW).into(),
             lags: lags.into(),
             companions_failing: failing as u64,
-            day_open: self.day_open.into(),
-            entry_refused: seen.disk.refuses().into(),
+            day_open: seen.day_open.into(),
+            entry_refused: seen.refuses_orders.into(),
             commit_age_ms: u64::try_from(self.commit.1.elapsed().as_millis()).unwrap_or(u64::MAX),
         };
         let [facts, answers] = &mut self.published;
@@ -254,15 +265,25 @@ impl Health {
             .publish(answers);
     }
 
-    /// Whether a thread of the stages has stopped running duty cycles.
-    fn hangs(&mut self, facts: &Facts) -> bool {
-        let is_cycles = |name: &str| name.starts_with("thread.") && name.ends_with(".cycles");
-        for (name, &cycles) in facts.counters.iter().filter(|(name, _)| is_cycles(name)) {
-            let (last, checks) = self.cycles.entry(name.clone()).or_default();
-            *checks = if *last == cycles { checks.saturating_add(1) } else { 0 };
-            *last = cycles;
+    /// Names the threads that have stopped, and the disk if a sync of the command log has.
+    fn hanging(&mut self, facts: &Facts, reports: u64, syncs_behind: bool) -> Option<String> {
+        let (synced, written) = if syncs_behind {
+            (facts.get("durable.position"), self.commit.0.0)
+        } else {
+            (facts.get("replica.durable_index"), facts.get("replica.last_index"))
+        };
+        let threads = facts.counters.iter().filter_map(|(name, &cycles)| {
+            Some((name.strip_prefix("thread.")?.strip_suffix(".cycles")?, cycles, true))
+        });
+        let others = [("main", reports, true), ("disk", synced, synced < written)];
+        let mut hanging = Vec::new();
+        for (name, reached, has_work) in threads.chain(others) {
+            let (last, checks) = self.progress.entry(name.to_owned()).or_default();
+            *checks = if has_work && *last == reached { checks.saturating_add(1) } else { 0 };
+            *last = reached;
+            hanging.extend((*checks >= HUNG_CHECKS).then_some(name));
         }
-        self.cycles.values().any(|(_, checks)| *checks >= HUNG_CHECKS)
+        (!hanging.is_empty()).then(|| hanging.join(", "))
     }
 }
 

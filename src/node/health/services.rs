@@ -14,6 +14,9 @@ use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterBlock, CounterFile};
 use rialto_runtime::log::warn;
 
+use crate::NodeError;
+use crate::ticker::Ticker;
+
 /// A server is probed in one of this many rounds.
 const PROBE_EVERY: u32 = 5;
 /// A server that leaves a probe unanswered for this many rounds hangs. Rounds are counted instead
@@ -57,7 +60,7 @@ impl Services {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.probes.is_empty() && self.statuses.is_empty()
+        self.statuses.is_empty()
     }
 
     /// For each server, a flag that is set while it hangs.
@@ -65,9 +68,17 @@ impl Services {
         self.probes.iter().map(|probe| (probe.program, Arc::clone(&probe.hangs)))
     }
 
-    /// One round.
+    /// Moves the probes to a thread, if there are any.
+    pub(super) fn start_probes(&mut self, round: Duration) -> Result<Option<Ticker>, NodeError> {
+        let mut probes = std::mem::take(&mut self.probes);
+        if probes.is_empty() {
+            return Ok(None);
+        }
+        Ticker::start("probes", round, move || probes.iter_mut().for_each(Probe::look)).map(Some)
+    }
+
+    /// Publishes the status files.
     pub(super) fn look(&mut self) {
-        self.probes.iter_mut().for_each(Probe::look);
         for (path, names, block) in &mut self.statuses {
             let status = read_status(path).unwrap_or_default();
             block.is_due(Nanos::MAX);

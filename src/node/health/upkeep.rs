@@ -5,8 +5,6 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
-use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use std::{fs, io};
 
@@ -23,6 +21,7 @@ use x509_cert::der::Decode as _;
 use super::Health;
 use super::services::Services;
 use crate::NodeError;
+use crate::ticker::Ticker;
 
 const ROUND: Duration = Duration::from_secs(1);
 /// Snapshots, archive and certificates are read in one of this many rounds.
@@ -64,12 +63,12 @@ impl UpkeepCounters {
     pub(crate) const ARCHIVE: &[&str] = &["archive_age_s"];
     pub(crate) const CERTIFICATES: &[&str] = &["certificate_expires_s"];
 
-    pub(crate) fn new(config: &Config, health: &mut Health, counters: &mut CounterFile) -> Self {
+    pub(crate) fn new(config: &Config, health: &Health, counters: &mut CounterFile) -> Self {
         let venue = config.venue();
         let services = venue
             .map(|venue| Services::new(venue, config.cluster().is_some(), counters))
             .unwrap_or_default();
-        health.companions.extend(services.hanging().map(|(_, hangs)| hangs));
+        services.hanging().for_each(|(_, hangs)| health.watch(hangs));
         let mut block = |names| counters.block("health", names);
         let every = config.snapshots().every_commands;
         let snapshots = Snapshots::new(&config.snapshots().directory);
@@ -116,50 +115,27 @@ impl UpkeepCounters {
             publish(block, &[ends.chain(self.renewed.expiry()).min().unwrap_or(0)]);
         }
     }
-}
 
-/// The running thread.
-#[derive(Debug)]
-pub(crate) struct Upkeep {
-    thread: JoinHandle<()>,
-    /// The thread ends when this is dropped.
-    running: Sender<()>,
-}
-
-impl Upkeep {
-    /// Starts the thread, if it has anything to publish.
-    pub(crate) fn start(
-        config: &Config,
-        mut counters: UpkeepCounters,
-    ) -> Result<Option<Self>, NodeError> {
-        if let UpkeepCounters {
-            snapshots: None, archive: None, certificates: None, services, ..
-        } = &counters
+    /// Starts the threads that have anything to do. The probes have their own, which reads no file.
+    pub(crate) fn start(mut self, config: &Config) -> Result<Vec<Ticker>, NodeError> {
+        let mut threads = Vec::from_iter(self.services.start_probes(ROUND)?);
+        if let Self { snapshots: None, archive: None, certificates: None, services, .. } = &self
             && services.is_empty()
         {
-            return Ok(None);
+            return Ok(threads);
         }
-        let (directory, (running, stopped)) = (config.logs().commands(), channel());
-        let thread = thread::Builder::new().name("upkeep".to_owned()).spawn(move || {
-            for round in 0_u64.. {
-                counters.services.look();
-                // A new reader each time shares no lock with a stage, and keeps no old segment.
-                if round.is_multiple_of(FILES_EVERY)
-                    && let Ok(mut commands) = Reader::open(&directory)
-                {
-                    counters.look(&mut commands);
-                }
-                if stopped.recv_timeout(ROUND) != Err(RecvTimeoutError::Timeout) {
-                    return;
-                }
+        let (directory, mut round) = (config.logs().commands(), 0_u64);
+        threads.push(Ticker::start("upkeep", ROUND, move || {
+            self.services.look();
+            // A new reader each time shares no lock with a stage, and keeps no old segment.
+            if round.is_multiple_of(FILES_EVERY)
+                && let Ok(mut commands) = Reader::open(&directory)
+            {
+                self.look(&mut commands);
             }
-        });
-        Ok(Some(Self { thread: thread.map_err(NodeError::Thread)?, running }))
-    }
-
-    pub(crate) fn stop(self) {
-        drop(self.running);
-        self.thread.join().expect("a panic ends the process");
+            round += 1;
+        })?);
+        Ok(threads)
     }
 }
 

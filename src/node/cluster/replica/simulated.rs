@@ -72,7 +72,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
 
     /// Sets the result of the health checks.
     pub fn set_fitness(&mut self, fitness: Fitness) {
-        self.parts.peers.fitness.set(fitness);
-        self.parts.peers.tell(&mut self.parts.node);
+        self.parts.peers.fitness.renew(fitness, Nanos::MAX);
+        self.parts.peers.tell(&mut self.parts.node, Nanos::ZERO);
     }
 }
