@@ -35,6 +35,10 @@ const SUCCESSOR_AGE_MAX: Nanos = Nanos::SECOND;
 /// a leader that serves nobody, if its successor would.
 const HAND_OVER_PAUSE: Nanos = Nanos::from_secs(60);
 
+/// A successor counts as lagging for this long after it last did. When all disks are slow, each
+/// node is fit for a moment after each sync.
+const LAG_HOLD_DOWN: Nanos = Nanos::from_secs(10);
+
 /// A node's own health, and the latest reports of its peers.
 #[derive(Debug, Default)]
 pub(super) struct Health {
@@ -42,6 +46,8 @@ pub(super) struct Health {
     pub(super) own: Option<Report>,
     /// The last report of each other host, and when it arrived.
     reports: BTreeMap<u32, (NodeId, Nanos, Report)>,
+    /// For each host that has reported lag, the end of its hold-down.
+    held_down: BTreeMap<u32, Nanos>,
     next_survey: Nanos,
     /// While this node leads and is unfit: the patience with its troubles, and when it began.
     unfit: Option<(Nanos, Nanos)>,
@@ -233,10 +239,17 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     pub(super) fn successor(&self, now: Nanos) -> Option<NodeId> {
         let others = self.saved.members.voters.iter().filter(|id| **id != self.settings.id);
         others.copied().max_by_key(|id| {
-            let fitness = self.report_of(now, *id).map(|report| report.fitness);
+            let fitness = self.fitness_of(now, *id);
             let matched = self.progress(*id).map(|other| other.matched);
             (self.can_take_over(now, *id), Reverse(fitness.unwrap_or_default().rank()), matched)
         })
+    }
+
+    /// The fitness of another node as a successor.
+    fn fitness_of(&self, now: Nanos, node: NodeId) -> Option<Fitness> {
+        let fitness = self.report_of(now, node)?.fitness;
+        let has_lagged = self.health.held_down.get(&node.host).is_some_and(|end| now < *end);
+        Some(Fitness { troubles: fitness.troubles.with(Troubles::LAG, has_lagged), ..fitness })
     }
 
     /// Asks the members for their health when that is due, and hands over if this node should not
@@ -276,10 +289,13 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let Some(to) = self.successor(now).filter(|to| self.can_take_over(now, *to)) else {
             return;
         };
-        let theirs = self.report_of(now, to).map(|report| report.fitness);
+        let theirs = self.fitness_of(now, to);
         // Nothing is known of an earlier release, but it cannot be worse than no link.
-        let is_better =
-            theirs.map_or(own.troubles.has(Troubles::NO_LINK), |theirs| theirs.rank() < own.rank());
+        let is_better = theirs.map_or(own.troubles.has(Troubles::NO_LINK), |theirs| {
+            // On a slow disk companions fail in turns, so their number decides nothing.
+            let lags = theirs.troubles.has(Troubles::LAG);
+            if lags { theirs.rank().0 < own.rank().0 } else { theirs.rank() < own.rank() }
+        });
         let serves = |fitness: Fitness| !fitness.troubles.has(Troubles::SERVES_NOBODY);
         let is_urgent = !serves(own) && theirs.is_some_and(serves);
         let own_pause = if failed.is_some() { Nanos::ZERO } else { self.health.pause_end() };
@@ -349,6 +365,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let now = now.monotonic;
         let ends = now.after(report.pause.min(HAND_OVER_PAUSE));
         self.health.others_pause = self.health.others_pause.max(ends);
+        if report.fitness.troubles.has(Troubles::LAG) {
+            self.health.held_down.insert(from.host, now.after(LAG_HOLD_DOWN));
+        }
         self.health.reports.insert(from.host, (from, now, *report));
     }
 

@@ -66,6 +66,20 @@ fn a_leader_bears_a_short_trouble_and_one_that_all_voters_have() {
 }
 
 #[test]
+fn the_lead_stays_while_all_disks_are_slow_and_moves_once_one_has_recovered() {
+    let (mut world, leader, others) = cluster();
+    world.host_mut(leader).suffer(Troubles::LAG);
+    for troubles in [Troubles::LAG, Troubles::NONE].repeat(2) {
+        for host in others {
+            world.host_mut(host).suffer(troubles);
+        }
+        assert_eq!(after(&mut world, 4), leader);
+    }
+    world.host_mut(others[0]).suffer(Troubles::LAG);
+    assert_eq!(after(&mut world, 7), others[1]);
+}
+
+#[test]
 fn the_cluster_waits_a_minute_between_hand_overs_even_if_the_first_leader_restarts() {
     let (mut world, first, _) = cluster();
     world.host_mut(first).suffer(Troubles::NO_LINK);
