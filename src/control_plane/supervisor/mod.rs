@@ -5,6 +5,7 @@
 pub mod confined;
 
 mod copies;
+mod mounts;
 mod process;
 mod rights;
 mod separate;
@@ -12,6 +13,7 @@ mod venue;
 
 use std::io;
 use std::path::Path;
+use std::process::Child;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -75,7 +77,7 @@ impl Supervisor {
     pub fn start(&mut self, config: &Config, path: &Path) {
         if config.venue().is_none() {
             for program in separate::programs(config, path) {
-                self.supervise(config, program.kind, Box::new(move || program.start()));
+                self.supervise(config, program.kind, move |_| program.start());
             }
             return;
         }
@@ -85,7 +87,7 @@ impl Supervisor {
         };
         for program in starter.programs() {
             let starter = Arc::clone(&starter);
-            self.supervise(config, program, Box::new(move || starter.start(program)));
+            self.supervise(config, program, move |is_back| starter.start(program, is_back));
         }
         if !self.running.is_empty() && !confined::has_landlock() {
             warn!(
@@ -98,15 +100,21 @@ impl Supervisor {
         self.starter = Some(starter);
     }
 
-    fn supervise(&mut self, config: &Config, program: Program, start: StartCompanion) {
+    fn supervise(
+        &mut self,
+        config: &Config,
+        program: Program,
+        mut start: impl FnMut(&Arc<AtomicBool>) -> io::Result<Child> + Send + 'static,
+    ) {
         let (name, ..) = line(program);
         let at = self.counters.iter().position(|(known, _)| *known == program);
         let none = || [(); 2].map(|()| CounterBlock::none());
         let counters = at.map_or_else(none, |at| self.counters.swap_remove(at).1);
         let hangs = self.hanging.iter().find(|it| it.0 == program).map(|it| Arc::clone(&it.1));
         let files = config.venue().map(|venue| rights::database_files(program, venue));
-        let signs = Signs { hangs, files: files.unwrap_or_default() };
-        match Companion::watched(name, start, counters, signs) {
+        let signs = Signs { hangs, files: files.unwrap_or_default(), ..Signs::default() };
+        let is_back = Arc::clone(&signs.storage_is_back);
+        match Companion::watched(name, Box::new(move || start(&is_back)), counters, signs) {
             Ok(companion) => self.running.push((program, companion)),
             Err(error) => warn!(%error, "cannot start the {name}"),
         }

@@ -86,6 +86,8 @@ pub(super) struct Signs {
     pub(super) hangs: Option<Arc<AtomicBool>>,
     /// Landlock knows a file by its inode, so the process cannot read a replacement of these.
     pub(super) files: Vec<PathBuf>,
+    /// Set when storage answers that the process had to start without.
+    pub(super) storage_is_back: Arc<AtomicBool>,
 }
 
 impl Signs {
@@ -219,6 +221,8 @@ fn watch(
             hung = if hangs { hung + 1 } else { 0 };
             if hung >= HUNG_SECONDS {
                 why = Some("it hangs".to_owned());
+            } else if signs.storage_is_back.swap(false, Ordering::Relaxed) {
+                why = Some("its storage answers again".to_owned());
             } else if signs.inodes() != inodes {
                 why = Some("a file that it needs to reach its database was replaced".to_owned());
             }

@@ -1,12 +1,16 @@
 //! The files that each companion of a venue may read and write.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::{env, fs, io};
 
 use rialto_config::Config;
 use rialto_config::venue::{Program, Venue};
 use rialto_runtime::log::warn;
 use rialto_runtime::sys::file::create_directory;
+
+use super::mounts::answers;
 
 /// Libraries, name resolution and trusted certificates. The rest of `/etc` can have private keys.
 const SYSTEM: [&str; 22] = [
@@ -69,13 +73,15 @@ pub(super) fn database_files(program: Program, venue: &Venue) -> Vec<PathBuf> {
 
 impl Rights {
     /// Also makes the directories that get a rule: Landlock needs them to exist. `path` is the
-    /// node's file, and `programs` the directory of the companions.
+    /// node's file, and `programs` the directory of the companions. Storage that hangs gets no
+    /// rule, and sets `is_back` when it answers.
     pub(super) fn of(
         program: Program,
         config: &Config,
         venue: &Venue,
         path: &Path,
         programs: &Path,
+        is_back: &Arc<AtomicBool>,
     ) -> io::Result<Self> {
         let (control, logs) = (config.control(), &config.logs().directory);
         let private = [path, &control.directory, &control.cluster_key_file, &venue.directory, logs];
@@ -90,16 +96,21 @@ impl Rights {
         rights.read.push(super::copies::folder(config, program));
         rights.folder(&control.hosts_file().with_file_name(""), false)?;
         rights.folder(logs, false)?;
-        rights.folder(&venue.archive, matches!(program, Program::Days | Program::Link))?;
+        // These two never read the archive.
+        if !matches!(program, Program::Fix | Program::Metrics) && answers(&venue.archive, is_back)?
+        {
+            rights.folder(&venue.archive, matches!(program, Program::Days | Program::Link))?;
+        }
         rights.folder(&venue.state(program), true)?;
         rights.read.extend(venue.root_certificates());
         if matches!(program, Program::Days | Program::Reporter) {
             if let Some(closings) = venue.closings() {
                 rights.folder(&closings, false)?;
             }
-            if let Some((_, copies)) = &venue.kept_days {
-                // Without the copies the days only stay, and the companions say why.
-                let _may_be_read_only = create_directory(copies);
+            // Without the copies the days only stay, and the companions say why.
+            if let Some((_, copies)) = &venue.kept_days
+                && answers(copies, is_back)?
+            {
                 rights.read_around_private(copies);
             }
         }

@@ -2,7 +2,8 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
-use std::sync::Mutex;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
 use std::{env, io};
 
 use rialto_config::venue::{Endpoint, Program, Venue};
@@ -105,9 +106,10 @@ impl Starter {
         Ok(copy)
     }
 
-    pub(super) fn start(&self, program: Program) -> io::Result<Child> {
+    /// `is_back` is set when storage answers that the companion had to start without.
+    pub(super) fn start(&self, program: Program, is_back: &Arc<AtomicBool>) -> io::Result<Child> {
         let (venue, copy) = (self.venue(), self.copy(program)?);
-        let rights = Rights::of(program, &self.config, venue, &self.path, &self.programs)?;
+        let rights = Rights::of(program, &self.config, venue, &self.path, &self.programs, is_back)?;
         let mut command = child("confined");
         let listens_at = match program {
             Program::Api => Some(Endpoint::Api),

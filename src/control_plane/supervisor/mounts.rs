@@ -1,0 +1,62 @@
+//! Directories that may be on a network mount. A Landlock rule must open its directory, so a mount
+//! that hangs would keep a companion from starting, and with the calendar the market from opening.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::sync_channel;
+use std::time::Duration;
+use std::{fs, io, thread};
+
+use rialto_runtime::log::warn;
+use rialto_runtime::sys::file::create_directory;
+
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// Creates `folder` if it can, and returns whether its storage has answered in time, even with an
+/// error. If it answers later, `is_back` is set.
+pub(super) fn answers(folder: &Path, is_back: &Arc<AtomicBool>) -> io::Result<bool> {
+    let path = folder.to_owned();
+    let touch = move || drop(create_directory(&path).and_then(|()| fs::read_dir(&path)));
+    let answers = ends_within(PATIENCE, touch, Arc::clone(is_back))?;
+    if !answers {
+        warn!(
+            folder = %folder.display(),
+            "the storage does not answer: a companion starts without it, and again when it does"
+        );
+    }
+    Ok(answers)
+}
+
+fn ends_within(
+    patience: Duration,
+    job: impl FnOnce() + Send + 'static,
+    ended_late: Arc<AtomicBool>,
+) -> io::Result<bool> {
+    // Without a buffer, both sides agree on whether it was in time.
+    let (end, ended) = sync_channel(0);
+    thread::Builder::new().name("storage".to_owned()).spawn(move || {
+        job();
+        ended_late.fetch_or(end.send(()).is_err(), Ordering::Relaxed);
+    })?;
+    Ok(ended.recv_timeout(patience).is_ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn storage_that_hangs_is_left_behind_and_says_when_it_is_back() {
+        let is_back = Arc::new(AtomicBool::new(false));
+        assert!(ends_within(Duration::from_mins(5), || (), Arc::clone(&is_back)).unwrap());
+        let (thaw, frozen) = sync_channel(0);
+        let hangs = move || frozen.recv().unwrap();
+        assert!(!ends_within(Duration::ZERO, hangs, Arc::clone(&is_back)).unwrap());
+        assert!(!is_back.load(Ordering::Relaxed));
+        thaw.send(()).unwrap();
+        while !is_back.load(Ordering::Relaxed) {
+            thread::yield_now();
+        }
+    }
+}
