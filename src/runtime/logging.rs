@@ -1,10 +1,12 @@
 //! The log of a program: lines on standard error, as text or as JSON. All programs of the exchange
 //! share this, so that one setting applies to all of them.
 
+mod queue;
+
 use std::fmt::Display;
 use std::io::{IsTerminal as _, Write as _, stderr};
 use std::process::Command;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use serde_json::json;
 use tracing_subscriber::filter::LevelFilter;
@@ -13,6 +15,7 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer as _, Registry};
 
+use self::queue::LogQueue;
 use crate::counters::ErrorLayer;
 
 /// The variable that chooses the form where no option does. Programs pass it to those they start.
@@ -37,6 +40,14 @@ pub struct LogArgs {
 }
 
 static CHOSEN: OnceLock<LogFormat> = OnceLock::new();
+static QUEUE: OnceLock<Arc<LogQueue>> = OnceLock::new();
+
+/// Standard error behind a queue, for a program that must go on while that is blocked. From the
+/// first call on, [`tell`] uses it too.
+#[doc(hidden)]
+pub fn queued_stderr() -> Arc<LogQueue> {
+    Arc::clone(QUEUE.get_or_init(|| LogQueue::start(stderr())))
+}
 
 impl LogArgs {
     /// Starts the log, which `writer` writes. `RUST_LOG` says which lines it has.
@@ -95,17 +106,20 @@ pub struct UnknownFormat(String);
 
 /// Logs a line of the program `name` that belongs to no module.
 pub fn tell(name: &str, words: impl Display) {
-    say(name, "INFO", &words);
+    let line = line(name, "INFO", &words);
+    let _may_be_closed = match QUEUE.get() {
+        Some(queue) => (&**queue).write_all(line.as_bytes()),
+        None => stderr().write_all(line.as_bytes()),
+    };
 }
 
 /// Logs the error that ends the program `name`.
 pub fn fail(name: &str, error: impl Display) {
-    say(name, "ERROR", &error);
+    let _may_be_closed = stderr().write_all(line(name, "ERROR", &error).as_bytes());
 }
 
-fn say(name: &str, level: &str, words: &dyn Display) {
-    // `eprintln!` panics if standard error is closed.
-    let _ = match CHOSEN.get() {
+fn line(name: &str, level: &str, words: &dyn Display) -> String {
+    match CHOSEN.get() {
         Some(LogFormat::Json) => {
             let line = json!({
                 "timestamp": jiff::Timestamp::now().to_string(),
@@ -113,10 +127,10 @@ fn say(name: &str, level: &str, words: &dyn Display) {
                 "message": words.to_string(),
                 "target": name,
             });
-            writeln!(stderr(), "{line}")
+            format!("{line}\n")
         }
-        _ => writeln!(stderr(), "{name}: {words}"),
-    };
+        _ => format!("{name}: {words}\n"),
+    }
 }
 
 /// Makes a program that this one starts log in the same form.

@@ -51,12 +51,11 @@ mod tape;
 mod term;
 mod views;
 
-use std::io::stderr;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use rialto_broker::failure::Failure;
-use rialto_runtime::logging::{LogArgs, fail};
+use rialto_runtime::logging::{LogArgs, fail, queued_stderr};
 
 /// Serves the exchange's REST and WebSocket interfaces and its web page.
 #[derive(Debug, Parser)]
@@ -88,16 +87,17 @@ enum Command {
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-api");
     let arguments = Arguments::parse();
-    let done = arguments.log.start(stderr).map_err(Failure::from).and_then(|()| {
-        match &arguments.command {
+    let done =
+        arguments.log.start(queued_stderr()).map_err(Failure::from).and_then(|()| match &arguments
+            .command
+        {
             Command::Serve(args) => serve::run(args),
             Command::Key(args) => key_commands::run(args),
             Command::Link(args) => link::run(args),
             Command::Migrate(args) => migrate::run(args),
             Command::Bench(args) => bench::run(args),
             Command::Openapi => openapi::print(),
-        }
-    });
+        });
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -1,16 +1,15 @@
 //! The `rialto-desk` program, which `rialto desk` runs.
 
-use std::io::stderr;
 use std::process::ExitCode;
 
 use clap::Parser as _;
 use rialto_desk::{Arguments, run};
-use rialto_runtime::logging::fail;
+use rialto_runtime::logging::{fail, queued_stderr};
 
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-desk");
     let arguments = Arguments::parse();
-    if let Err(error) = arguments.log.start(stderr) {
+    if let Err(error) = arguments.log.start(queued_stderr()) {
         fail("rialto", error);
         return ExitCode::FAILURE;
     }

@@ -43,12 +43,12 @@ mod settings;
 mod takeover;
 mod wire;
 
-use std::io::{self, Write as _, stderr};
+use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use rialto_broker::failure::Failure;
-use rialto_runtime::logging::{LogArgs, fail};
+use rialto_runtime::logging::{LogArgs, fail, queued_stderr};
 
 use crate::settings::Version;
 
@@ -84,8 +84,10 @@ enum Command {
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-fix");
     let arguments = Arguments::parse();
-    let result = arguments.log.start_with("info", stderr).map_err(Failure::from).and_then(|()| {
-        match &arguments.command {
+    let result =
+        arguments.log.start(queued_stderr()).map_err(Failure::from).and_then(|()| match &arguments
+            .command
+        {
             Command::Serve(args) => serve::run(args),
             Command::Logout(args) => control::run(args),
             Command::Messages => writeln!(io::stdout(), "{}", rules::page()).map_err(Failure::from),
@@ -94,8 +96,7 @@ fn main() -> ExitCode {
                     .map_err(Failure::from)
             }
             Command::Bench(args) => bench::run(args),
-        }
-    });
+        });
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

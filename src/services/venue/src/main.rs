@@ -14,11 +14,10 @@ mod link;
 mod migrate;
 mod restore;
 
-use std::io::stderr;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use rialto_runtime::logging::{LogArgs, fail};
+use rialto_runtime::logging::{LogArgs, fail, queued_stderr};
 
 /// An error whose text names cause and remedy.
 type Failure = Box<dyn std::error::Error + Send + Sync>;
@@ -64,7 +63,7 @@ fn main() -> ExitCode {
 }
 
 fn run(Arguments { log, command }: Arguments) -> Result<ExitCode, Failure> {
-    log.start_with("info", stderr)?;
+    log.start(queued_stderr())?;
     rialto_runtime::sys::process::keep_files_private();
     match command {
         Command::Init(args) => init::run(&args)?,

@@ -1,10 +1,9 @@
 //! The `rialto-metrics` program, which `rialto metrics` runs.
 
-use std::io::stderr;
 use std::process::ExitCode;
 
 use clap::Parser;
-use rialto_runtime::logging::{LogArgs, fail};
+use rialto_runtime::logging::{LogArgs, fail, queued_stderr};
 use rialto_top::serve::{Args, run};
 
 /// Prometheus exporter of a node's counters, with liveness and readiness probes.
@@ -26,7 +25,7 @@ struct Arguments {
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-metrics");
     let arguments = Arguments::parse();
-    if let Err(error) = arguments.log.start(stderr) {
+    if let Err(error) = arguments.log.start(queued_stderr()) {
         fail("rialto", error);
         return ExitCode::FAILURE;
     }
