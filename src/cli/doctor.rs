@@ -52,6 +52,7 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
             diagnosis.can_trade &= (found.level, found.question) != (Level::Failed, Question::Now);
             diagnosis.findings.push(found);
         }
+        diagnosis.findings.extend(rialto_node::check_file_system(&config));
         diagnosis.findings.extend(market::findings(&config, &file));
     }
     if args.json {

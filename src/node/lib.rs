@@ -79,9 +79,9 @@ use duty::Threads;
 use exchange::Exchange;
 #[doc(hidden)]
 pub use exchange::{KEYS_BLOCKED, LAST_BACKUP};
-#[doc(hidden)]
-pub use health::checks;
 use health::{Health, SharedFitness, UpkeepCounters};
+#[doc(hidden)]
+pub use health::{check_file_system, checks};
 pub use host::{HostCheck, HostChecks};
 use key_ring::KeyRing;
 use latency::Latency;

@@ -6,6 +6,7 @@
 //! can still stop the watchdog, at a page of the counters or at `mmap_lock`, so fitness is a lease.
 
 pub mod checks;
+mod file_system;
 mod lease;
 mod services;
 mod upkeep;
@@ -17,6 +18,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use checks::{Diagnosis, Facts};
+pub use file_system::check_file_system;
 pub(crate) use lease::SharedFitness;
 use rialto_config::{Backend, Config, OrderEntry};
 use rialto_consensus::{Fitness, Troubles};

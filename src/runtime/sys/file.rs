@@ -235,6 +235,19 @@ fn statvfs(path: &Path) -> io::Result<libc::statvfs> {
 pub fn is_volatile(path: &Path) -> io::Result<bool> {
     const RAMFS_MAGIC: i64 = 0x8584_58F6;
 
+    Ok([libc::TMPFS_MAGIC, RAMFS_MAGIC].contains(&file_system(path)?))
+}
+
+/// Whether `path`, which need not exist yet, is on ext4 or one of its predecessors.
+#[doc(hidden)]
+#[must_use]
+pub fn is_ext4(path: &Path) -> bool {
+    let mut paths = path.ancestors().chain([Path::new(".")]);
+    paths.find_map(|path| file_system(path).ok()) == Some(libc::EXT4_SUPER_MAGIC)
+}
+
+/// The magic number of the file system of `path`.
+fn file_system(path: &Path) -> io::Result<i64> {
     let path = c_path(path)?;
     let mut answer = MaybeUninit::<libc::statfs>::uninit();
     // SAFETY: `path` is a NUL-terminated string and `answer` has room for one `statfs`; both are
@@ -245,7 +258,7 @@ pub fn is_volatile(path: &Path) -> io::Result<bool> {
     }
     // SAFETY: `statfs` returned 0, so it has filled the struct.
     let answer = unsafe { answer.assume_init() };
-    Ok([libc::TMPFS_MAGIC, RAMFS_MAGIC].contains(&answer.f_type))
+    Ok(answer.f_type)
 }
 
 /// Removes the pages of `file` that are on the disk from the page cache, so that the next read

@@ -144,6 +144,9 @@ fn tell(args: &Args, config: &Config) {
     );
     println!("hand them to their owners, and then remove the files.");
     println!("{}", durability(config));
+    if let Some(found) = rialto_node::check_file_system(config) {
+        println!("Note: {};\n{}.", found.text, found.remedy.unwrap_or_default());
+    }
     if let Some(advice) = sizing::jumbo_frames(config) {
         println!("{advice}");
     }
