@@ -80,7 +80,8 @@ impl Summary {
     }
 }
 
-/// Checks the wanted files in the directory of a day against the hashes of its manifest.
+/// Checks the wanted files in the directory of a day against the hashes of its manifest, and makes
+/// the copy durable.
 ///
 /// # Errors
 /// The first file that is missing or differs; or that none is wanted.
