@@ -243,6 +243,18 @@ fn followers_have_everything_that_the_leader_acknowledges() {
 }
 
 #[test]
+fn a_node_starts_beside_the_rest_of_an_image_whose_removal_was_interrupted() {
+    let mut cluster = Cluster::steady(Logs::OnDisk);
+    let at = (cluster.traded().0 + 1) % 3;
+    cluster.nodes[at].kill9();
+    let rest = cluster.nodes[at].site.logs.join("installed");
+    fs::create_dir_all(rest.join("snapshots")).unwrap();
+    cluster.rejoin(at, &[]);
+    assert!(!rest.exists());
+    cluster.stop();
+}
+
+#[test]
 fn a_killed_leader_is_replaced_and_every_session_continues() {
     // Each agent on its own thread, and a snapshot about every second.
     let placement = PLACEMENTS[2];

@@ -6,11 +6,15 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use rialto::event_store::Control;
-use rialto_site::{Broker, Logs, Node, STEADY_MS, Setup, Site, eventually, installed, must_say};
+use rialto_site::{
+    Broker, Logs, Node, Outcome as _, STEADY_MS, Setup, Site, eventually, installed, must_say,
+    rialto, run,
+};
 
 use crate::cluster::Cluster;
-use crate::recovery::{control_of, durable_now};
+use crate::recovery::{control_of, durable_now, lose_from};
 use crate::replay::{Replay, damage_at, read_log};
+use crate::snapshots::{snapshots_of, take_snapshot};
 
 /// A library that makes syncs of the command log fail while the file named in `DISK_FAILS` exists,
 /// and wait while that in `DISK_STALLS` does.
@@ -196,4 +200,80 @@ fn a_leader_with_a_stalled_disk_trades_on_and_does_not_call_those_orders_durable
     fs::remove_file(&stalls).unwrap();
     eventually("the disk catches up", || counter("replica.durable_index") >= committed);
     cluster.stop();
+}
+
+#[test]
+fn both_logs_are_synced_before_a_snapshot_replaces_an_older_one() {
+    let (site, fails) = site(Logs::BehindOnDisk);
+    let mut node = Node::start_at(site);
+    let _alfa = Broker::with_a_bid(&node);
+    node.stop_in_order();
+    let site = &node.site;
+    let old = [1, 2].map(|before_end| take_snapshot(site, before_end));
+    let (snapshots, trace) = (site.logs.join("snapshots"), site.disk.join("trace"));
+    let shadow = || {
+        let mut strace = installed("strace", "strace");
+        strace.args(["-y", "-e", "trace=%file,mmap,msync,fsync", "-o"]).arg(&trace);
+        strace.arg(rialto().get_program()).args(["log", "replay"]).arg(site.commands());
+        run(strace.arg("--snapshot").arg(&snapshots).envs(site.environment.clone()))
+    };
+    let assert_calls = |expected: &[[&str; 2]]| {
+        let trace = fs::read_to_string(&trace).unwrap();
+        let mut calls = trace.lines();
+        for words in expected {
+            assert!(
+                calls.any(|it| words.iter().all(|word| it.contains(word))),
+                "{words:?}\n{trace}"
+            );
+        }
+    };
+    let [renames, removes] = [["rename", ".snapshot"], ["unlink", ".snapshot"]];
+    let take_back = || {
+        fs::remove_file(&snapshots_of(site)[0]).unwrap();
+        take_snapshot(site, 2);
+    };
+
+    shadow().must_succeed();
+    let (maps, syncs) = (|log| ["PROT_WRITE", log], ["msync", "MS_SYNC) = 0"]);
+    assert_calls(&[maps("/commands/0"), syncs, maps("/events/0"), syncs, renames, removes]);
+    take_back();
+
+    fs::write(&fails, "").unwrap();
+    shadow().must_fail_with("the disk did not take");
+    assert_eq!(snapshots_of(site), old);
+    fs::remove_file(fails).unwrap();
+    shadow().must_succeed();
+    assert_calls(&[["O_DIRECT", "/events/0"], ["fsync", "/events/0"], renames, removes]);
+    take_back();
+
+    // A start could not use the new snapshot, so the others stay.
+    lose_from(read_log(&site.events()).0.last().unwrap().0.start, &site.events());
+    shadow().must_succeed();
+    assert_eq!(snapshots_of(site)[1..], old);
+}
+
+#[test]
+fn a_node_whose_disk_hangs_says_so_until_the_disk_recovers() {
+    let mut site = Site::new(&Setup { logs: Logs::BehindOnDisk, ..Setup::default() });
+    let [_, stalls] = give_bad_disk(&mut site);
+    let node = Node::start_at(site);
+    fs::write(&stalls, "").unwrap();
+    eventually("it is unfit", || node.stat("health.lags") == 1);
+    node.site.await_log("hanging=\"disk");
+    fs::remove_file(stalls).unwrap();
+    eventually("it is fit", || node.stat("health.lags") == 0);
+}
+
+#[test]
+fn a_node_notices_that_its_main_thread_waits_for_a_file() {
+    let node = Node::start();
+    // The list of errors is written under this name, and a pipe without a reader does not open.
+    let pipe = node.site.logs.join("errors.new");
+    eventually("the name is free", || run(installed("mkfifo", "coreutils").arg(&pipe)).0);
+    fs::write(node.site.config(), "no settings").unwrap();
+    node.signal("HUP");
+    eventually("it is unfit", || node.stat("health.lags") == 1);
+    node.site.await_log("hanging=\"main");
+    fs::read(pipe).unwrap();
+    eventually("it is fit", || node.stat("health.lags") == 0);
 }

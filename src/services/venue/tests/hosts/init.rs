@@ -190,3 +190,16 @@ fn each_host_of_a_new_venue_sends_lost_messages_of_the_feed_again() {
         assert_eq!(header[..], request);
     }
 }
+
+#[test]
+fn init_recommends_xfs_only_for_logs_on_ext4() {
+    let (folder, memory) = (with_market(SMALL_MARKET), Scratch::in_memory());
+    for (name, logs) in [("disk", &folder), ("memory", &memory)] {
+        let settings = format!("logs.directory = '{}'", logs.file("logs"));
+        fs::write(folder.join("more.toml"), settings).unwrap();
+        let said =
+            succeeds(&mut init(&folder, &format!("--directory {name} --settings more.toml")));
+        let kind = succeeds(Command::new("stat").args(["-f", "-c", "%T", &logs.file(".")]));
+        assert_eq!(said.contains("put logs.directory on XFS"), kind.starts_with("ext"), "{said}");
+    }
+}

@@ -4,6 +4,7 @@
 mod backup;
 mod capacity;
 mod confinement;
+mod crashes;
 mod days;
 mod init;
 mod joining;
