@@ -4,7 +4,7 @@
 # shellcheck source=.ci/steps.sh
 source "$(dirname "$0")/steps.sh"
 
-PARTS=(features rustdoc tests drawing seeds fuzz released package guests dependencies advisories)
+PARTS=(features rustdoc tests drawing seeds fuzz released install package guests dependencies advisories)
 
 export RIALTO_SEED=${RIALTO_SEED:-$((RANDOM << 15 | RANDOM))}
 export PROPTEST_RNG_SEED=$RIALTO_SEED
@@ -49,6 +49,7 @@ part() {
             tests/released/program.sh
             tests/released/programs.py
             ;;
+        install) tests/install.sh ;;
         package) PROFILE=dev hwconfig/deb.sh ;;
         guests)
             rm -f target/debian/rialto_*.deb
