@@ -16,8 +16,14 @@ pub use {
     rialto_event_store as event_store, rialto_gateway as gateway, rialto_lab::sim,
     rialto_market_data as market_data, rialto_net as net, rialto_node as node,
     rialto_node::sequencer, rialto_protocol::types, rialto_protocol::wire, rialto_runtime::agent,
-    rialto_runtime::counters, rialto_runtime::ring,
+    rialto_runtime::ring,
 };
+
+/// Counters of a running node, which other processes read from a memory-mapped file.
+pub mod counters {
+    pub use rialto_meanings::*;
+    pub use rialto_runtime::counters::*;
+}
 
 /// Safe types over the operating system and foreign libraries: files, memory, devices.
 pub mod sys {

@@ -17,7 +17,7 @@ const LAYERS: &[&[&str]] = &[
     &["config"],
     &["control-plane", "restart"],
     &["node", "admin"],
-    &["lab"],
+    &["lab", "meanings"],
     &["cli", "replay"],
     &["sandbox"],
 ];

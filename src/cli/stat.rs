@@ -7,10 +7,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto_admin::{CliError, quiet_end, units};
+use rialto_meanings::{Kind, Meaning, Meanings};
 use rialto_protocol::types::Nanos;
-use rialto_runtime::counters::{
-    CounterReader, Kind, LoggedError, Meaning, Meanings, logged_errors, sums,
-};
+use rialto_runtime::counters::{CounterReader, LoggedError, logged_errors, sums};
 use serde_json::{Map, Value, json};
 
 /// Arguments of `rialto stat`.

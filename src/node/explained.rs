@@ -9,6 +9,7 @@ use rialto_gateway::GatewayCounters;
 use rialto_market_data::recovery::AeronLineCounters;
 use rialto_market_data::recovery::{RequestsCounters, SnapshotsCounters};
 use rialto_market_data::{CapCounters, FeedCounters};
+use rialto_meanings::Meanings;
 use rialto_net::KernelCounters;
 #[cfg(feature = "dpdk")]
 use rialto_net::dpdk::QueueStats;
@@ -17,7 +18,7 @@ use rialto_net::tls::TlsCounters;
 #[cfg(feature = "dpdk")]
 use rialto_net::{CaptureCounters, DpdkDevice, PortCounters, StackCounters};
 use rialto_runtime::agent::STAGES;
-use rialto_runtime::counters::{CounterSet as _, Meanings};
+use rialto_runtime::counters::CounterSet as _;
 
 use super::access::AccessCounters;
 use super::cluster::{LinkCounters, PeerCounters, ReplicaCounters};

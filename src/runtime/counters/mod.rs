@@ -7,12 +7,10 @@
 
 mod errors;
 mod file;
-mod meanings;
 mod reader;
 
 pub use errors::{ERRORS_FILE, ErrorLayer, ErrorsFile, LoggedError, logged_errors};
 pub use file::{CounterBlock, CounterFile, PUBLISH_INTERVAL};
-pub use meanings::{Explained, Kind, Meaning, Meanings};
 pub use reader::{CounterReader, CountersError};
 
 /// The name of the counters file in a node's logs directory.

@@ -252,7 +252,7 @@ impl Files {
 
 #[cfg(test)]
 mod tests {
-    use rialto_runtime::counters::Meanings;
+    use rialto_meanings::Meanings;
 
     use super::*;
 

@@ -11,7 +11,8 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric, prometheus_te
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
-use rialto_runtime::counters::{Kind, LoggedError, Meaning, Meanings};
+use rialto_meanings::{Kind, Meaning, Meanings};
+use rialto_runtime::counters::LoggedError;
 use rialto_runtime::sync::lock;
 
 use crate::market::{Activity, Market, Session, State, Traffic};

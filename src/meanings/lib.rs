@@ -1,7 +1,9 @@
 //! What each counter means. The page of the documentation that lists them is read here too, so the
 //! page, `rialto stat --describe` and the metrics for Prometheus say the same.
+//!
+//! A crate of its own, so that an edit of that page compiles no stage again.
 
-const PAGE: &str = include_str!("../../../docs/reference/counters.md");
+const PAGE: &str = include_str!("../../docs/reference/counters.md");
 
 /// How a value changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
