@@ -229,7 +229,7 @@ impl<'a> Beginning<'a> {
             // After a power cut the log alone has the market and the ports.
             let path = self.config.logs().commands();
             rialto_event_store::sync_committed(&path)
-                .map_err(|why| ConfigError::Write { path, source: std::io::Error::other(why) })?;
+                .map_err(|why| ConfigError::Write { path, source: io::Error::other(why) })?;
         }
         if has_founded {
             // Otherwise this host would found the venue again if it lost its log.
