@@ -1,6 +1,7 @@
 //! The in-memory market and accounts. One follower thread applies the event log to them; all other
 //! threads only read.
 
+use std::cell::Cell;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -86,6 +87,7 @@ pub(crate) struct State {
 /// The frames of one step.
 #[derive(Debug, Default)]
 struct Batch {
+    /// [`BATCH_FRAMES`] unless the end of the log was reached.
     frames: usize,
     /// This server's barriers in them.
     barriers: usize,
@@ -250,24 +252,32 @@ impl State {
             ))?;
         }
         let (mut barriers, mut of_last_term) = (0, None);
-        let frames = follower.follow_records(BATCH_FRAMES, |event, header, record, time| {
-            let sequence = record.sequence;
-            if let LogEvent::TermStarted(started) = event {
-                *logged_term = Some(started.term);
-                if let Some(term) = term {
-                    *term = term.next(time, real_time());
-                    of_last_term.get_or_insert_with(|| ledger.take_answers());
+        let has_day_ended = Cell::new(false);
+        let mut apply =
+            |event: &LogEvent<'_>, header: &EventHeader, record: &LogRecord<'_>, time| {
+                has_day_ended.update(|had| had || matches!(event, LogEvent::DayEnded(_)));
+                let sequence = record.sequence;
+                if let LogEvent::TermStarted(started) = event {
+                    *logged_term = Some(started.term);
+                    if let Some(term) = term {
+                        *term = term.next(time, real_time());
+                        of_last_term.get_or_insert_with(|| ledger.take_answers());
+                    }
                 }
-            }
-            if let LogEvent::TimeZoneSet(zone) = event {
-                *time_zone = String::from_utf8_lossy(zone.name.trim_ascii()).into();
-            }
-            ledger.apply_logged(event, header, sequence, time);
-            tape.apply(event, header, sequence, time);
-            limits.apply(event);
-            barriers +=
-                usize::from(is_barrier(&event.released()) && ledger.is_own_port(header.port));
-        })?;
+                if let LogEvent::TimeZoneSet(zone) = event {
+                    *time_zone = String::from_utf8_lossy(zone.name.trim_ascii()).into();
+                }
+                ledger.apply_logged(event, header, sequence, time);
+                tape.apply(event, header, sequence, time);
+                limits.apply(event);
+                barriers +=
+                    usize::from(is_barrier(&event.released()) && ledger.is_own_port(header.port));
+            };
+        let mut frames = 0;
+        while frames < BATCH_FRAMES && follower.follow_records(1, &mut apply)? > 0 {
+            // The next day's start forgets the expired orders, so they are published before it.
+            frames = if has_day_ended.get() { BATCH_FRAMES } else { frames + 1 };
+        }
         Ok(Batch { frames, barriers, of_last_term })
     }
 }

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use rialto_config::venue::Program;
+use rialto_site::signal;
 use rialto_site::websocket::{Socket, hear, subscribed};
 use serde_json::{Value, json};
 
@@ -106,4 +108,17 @@ fn streams_go_on_in_the_next_day_and_name_the_balance_of_each_currency() {
     site.await_trading();
     assert_eq!(site.trader.post("/v1/order", &order("BUY", "5", "25.00")).status, 201);
     assert_eq!(rows(&mut trades, "trades", 1)[0][3], "5");
+}
+
+#[test]
+fn a_server_that_reads_a_whole_night_at_once_reports_the_expired_orders() {
+    let site = Site::new();
+    let mut orders = subscribed(&site.reader, "orders");
+    site.trader.post("/v1/order", &order("BUY", "100", "24.00"));
+    assert_eq!(rows(&mut orders, "orders", 1)[0]["status"], "NEW");
+    let server = site.venue.companion(1, Program::Api);
+    signal(server, "STOP");
+    site.venue.next_day();
+    signal(server, "CONT");
+    assert_eq!(rows(&mut orders, "orders", 1)[0]["status"], "EXPIRED");
 }
