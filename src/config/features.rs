@@ -86,7 +86,8 @@ mod tests {
             (
                 crate::tests::EXAMPLE.to_owned(),
                 no_dpdk,
-                "order_entry.backend = \"dpdk\": this rialto was built without DPDK; use \"kernel\"",
+                "order_entry.backend = \"dpdk\": this rialto was built without DPDK; use \
+                 \"kernel\"",
             ),
             (
                 format!("{MINIMAL}\n{tls}"),

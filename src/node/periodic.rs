@@ -62,7 +62,6 @@ impl Node {
             refuses_orders: self.disk.refuses(),
             port_has_link: self.devices.has_link(),
             syncs_behind: self.background.is_some(),
-            day_open: self.health.day_open,
             overdue_before: self.exchange.overdue_before(real_time()),
             has_joined: self.role.as_ref().is_none_or(Role::has_joined),
         });

@@ -198,7 +198,7 @@ fn last_applied(config: &Config) -> Option<u64> {
     let mut events = Reader::open(&config.logs().events()).ok()?;
     let last_line = Position(events.committed().0.checked_sub(size_of::<Line>() as u64)?);
     let last = events.frame_containing(last_line).ok()?.header;
-    // After a reboot, and after a start of an earlier release, unfinished events count as committed.
+    // After a reboot or a start of an earlier release, unfinished events count as committed.
     Some(last.index - u64::from(may_continue(last)))
 }
 

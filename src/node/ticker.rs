@@ -1,4 +1,4 @@
-//! A thread that repeats one job, so that a disk or a mount that blocks another job cannot delay it.
+//! A thread that repeats one job, which a disk or a mount that blocks another job cannot delay.
 
 use std::fmt;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};

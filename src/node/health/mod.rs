@@ -101,7 +101,6 @@ pub(crate) struct Seen {
     pub(crate) has_joined: bool,
     /// Whether a thread syncs the command log in the background.
     pub(crate) syncs_behind: bool,
-    pub(crate) day_open: bool,
     pub(crate) overdue_before: Option<Nanos>,
 }
 
@@ -109,6 +108,7 @@ pub(crate) struct Seen {
 #[derive(Clone, Debug, Default)]
 struct Inputs {
     seen: Option<Seen>,
+    day_open: bool,
     /// How often the main thread has renewed `seen`.
     reports: u64,
     /// For each companion, whether it keeps failing.
@@ -178,6 +178,7 @@ impl Health {
         let refuses_jump = {
             let mut inputs = lock(&self.inputs);
             inputs.seen = Some(seen);
+            inputs.day_open = self.day_open;
             inputs.reports += 1;
             inputs.refuses_jump
         };
@@ -211,7 +212,7 @@ struct Watchdog {
 impl Watchdog {
     /// Checks the node, renews its lease, and publishes the result.
     fn check(&mut self) {
-        let Inputs { seen, reports, companions, .. } = lock(&self.inputs).clone();
+        let Inputs { seen, day_open, reports, companions, .. } = lock(&self.inputs).clone();
         let Some(seen) = seen else { return };
         let (now, committed) = (real_time(), self.commands.committed());
         let facts = Facts::new(&self.counters, now);
@@ -253,7 +254,7 @@ impl Watchdog {
             disk_low: troubles.has(Troubles::DISK_LOW).into(),
             lags: lags.into(),
             companions_failing: failing as u64,
-            day_open: seen.day_open.into(),
+            day_open: day_open.into(),
             entry_refused: seen.refuses_orders.into(),
             commit_age_ms: u64::try_from(self.commit.1.elapsed().as_millis()).unwrap_or(u64::MAX),
         };

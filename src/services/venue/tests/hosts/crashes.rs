@@ -124,7 +124,7 @@ fn events_that_end_before_both_snapshots_come_back_by_way_of_the_archive() {
     let rebuild = |venue: &Venue| venue.run(1, &["restore", "--snapshot"]);
     rebuild(&venue).must_fail_with("another node");
     venue.stop(1);
-    let last = frames(&logs.events()).pop().unwrap();
+    let newest = frames(&logs.events()).pop().unwrap();
     lose_from(lost, &logs.events());
     venue.run(1, &["run"]).must_fail_with("run `rialto restore --snapshot`");
 
@@ -137,5 +137,5 @@ fn events_that_end_before_both_snapshots_come_back_by_way_of_the_archive() {
     assert_eq!(venue.broker("ALFA01").client.session(), alfa.client.session());
     assert_eq!(trades(&venue), 1);
     venue.stop(1);
-    assert!(frames(&logs.events()).contains(&last));
+    assert!(frames(&logs.events()).contains(&newest));
 }
