@@ -145,8 +145,8 @@ pub(super) fn run_to_end(
         if let Some(venue) = config.venue().filter(|_| is_watched() && again.0 == "run") {
             tell("rialto", summary(venue, again.1));
         }
-        // The reader of standard output may have gone; the node serves all the same.
-        let _ = writeln!(io::stdout(), "ready");
+        // The reader of standard output may have gone, or hang; the node serves all the same.
+        std::thread::spawn(|| writeln!(io::stdout(), "ready"));
     }
     let ended = node.join(&stop);
     if let Some(beginning) = beginning {

@@ -4,7 +4,6 @@
 mod durable;
 
 use std::convert::Infallible;
-use std::os::fd::AsFd as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -15,6 +14,7 @@ use std::{io, thread};
 use rialto_admin::CliError;
 use rialto_config::{Config, secrets};
 use rialto_control_plane::signals;
+use rialto_control_plane::supervisor::output_to_log;
 use rialto_engine::{ApplyError, Engine, IndexSeed};
 use rialto_event_store::{LogKind, Reader, SnapshotMark, Snapshots, WriterState};
 use rialto_node::{Progress, StartShadow, known_limits, resume_shadow};
@@ -95,8 +95,6 @@ pub(crate) fn start_shadow(config: &Config) -> Option<StartShadow> {
     let snapshots = config.snapshots().clone();
     let (commands, prefaults) = (config.logs().commands(), config.prefaults());
     let start = move || {
-        // The output of the shadow engine goes to the node's log.
-        let out = io::stderr().as_fd().try_clone_to_owned()?;
         let mut command = Command::new("/proc/self/exe");
         command.arg0("rialto").args(["log", "replay"]).arg(&commands);
         // It does not end when the log does: the node's thread that watches over it stops it.
@@ -107,7 +105,7 @@ pub(crate) fn start_shadow(config: &Config) -> Option<StartShadow> {
         command.args((!prefaults).then_some("--spare-memory"));
         pass_on(&mut command);
         // In its own process group, so that an interrupt from the keyboard reaches only the node.
-        command.stdin(Stdio::null()).stdout(out).process_group(0).spawn()
+        command.stdin(Stdio::null()).stdout(output_to_log()?).process_group(0).spawn()
     };
     (config.snapshots().every_commands > 0).then(|| Box::new(start) as StartShadow)
 }

@@ -24,7 +24,9 @@ use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
 use rialto_runtime::log::warn;
 
 use self::process::Signs;
-pub use self::process::{Companion, CompanionCounters, StartCompanion, WatchCounters};
+pub use self::process::{
+    Companion, CompanionCounters, StartCompanion, WatchCounters, output_to_log,
+};
 use self::venue::{Starter, line};
 
 /// Whether a person reads the log at a terminal, and has not asked for more than warnings.

@@ -3,8 +3,7 @@
 //!
 //! No stage waits for the thread or the process. Without the process, the node continues to trade.
 
-use std::io;
-use std::os::fd::AsFd as _;
+use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
@@ -18,7 +17,7 @@ use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::{info, warn};
-use rialto_runtime::logging::pass_on;
+use rialto_runtime::logging::{pass_on, queued_stderr};
 use rialto_runtime::sys::process::{hang_up, terminate};
 
 /// Starts the process. Always called on the same thread, because the process may be set to end with
@@ -283,13 +282,28 @@ pub(super) fn child(subcommand: &str) -> Command {
     command
 }
 
+/// Standard output for a companion. Its lines go to the node's standard error, and the companion
+/// goes on while that is blocked.
+///
+/// # Errors
+/// No pipe or thread can be made.
+pub fn output_to_log() -> io::Result<Stdio> {
+    let ((lines, out), log) = (io::pipe()?, queued_stderr());
+    thread::Builder::new().name("output".to_owned()).spawn(move || {
+        let mut lines = BufReader::new(lines).split(b'\n');
+        lines.try_for_each(|line| (&*log).write_all(&[line?, vec![b'\n']].concat()))
+    })?;
+    Ok(out.into())
+}
+
 pub(super) fn spawn(command: &mut Command) -> io::Result<Child> {
     // Its output, the line `ready`, goes to the node's log.
-    let mut out = Stdio::from(io::stderr().as_fd().try_clone_to_owned()?);
-    if super::is_watched() {
+    let out = if super::is_watched() {
         command.env("RUST_LOG", "warn");
-        out = Stdio::null();
-    }
+        Stdio::null()
+    } else {
+        output_to_log()?
+    };
     // In its own process group, so that an interrupt from the keyboard reaches only the node.
     command.stdin(Stdio::null()).stdout(out).process_group(0).spawn()
 }

@@ -1,7 +1,12 @@
-//! A venue after a crash that has left its event log unfinished.
+//! A venue after a crash that has left its event log unfinished, and one whose output is blocked.
 
+use std::collections::BTreeSet;
 use std::fs;
+use std::io::Write as _;
+use std::net::TcpStream;
+use std::os::fd::OwnedFd;
 use std::os::unix::fs::FileExt as _;
+use std::os::unix::net::UnixStream;
 use std::path::Path;
 
 use rialto_config::venue::Program;
@@ -138,4 +143,28 @@ fn events_that_end_before_both_snapshots_come_back_by_way_of_the_archive() {
     assert_eq!(trades(&venue), 1);
     venue.stop(1);
     assert!(frames(&logs.events()).contains(&newest));
+}
+
+#[test]
+fn snapshots_and_servers_go_on_while_nobody_reads_the_output() {
+    let venue = Venue::prepare(&plan(&[Program::Api]).settings("snapshots.every_commands = 20"));
+    let (_unread, mut full) = UnixStream::pair().unwrap();
+    full.set_nonblocking(true).unwrap();
+    while full.write(b"\n").is_ok() {}
+    full.set_nonblocking(false).unwrap();
+    let full = OwnedFd::from(full);
+    let mut node = venue.command(1, &["run", "--child-of", &std::process::id().to_string()]);
+    let mut node = node.stdout(full.try_clone().unwrap()).stderr(full).spawn().unwrap();
+    let snapshots = Snapshots::new(&venue.config(1).snapshots().directory);
+    let (mut beta, mut taken) = (venue.broker("BETA01"), BTreeSet::new());
+    eventually("three snapshots are taken", || {
+        sell_singly(&mut beta, 5, "NOSUCH");
+        taken.extend(snapshots.newest_first().unwrap());
+        taken.len() >= 3
+    });
+    let caller = venue.caller(&["--account=1001", "--scope=read"]).unwrap();
+    eventually("the API listens", || TcpStream::connect(caller.address).is_ok());
+    eventually("the API answers", || caller.get("/v1/account").status == 200);
+    node.kill().unwrap();
+    node.wait().unwrap();
 }
