@@ -46,12 +46,16 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
         Err(error) => return Err(error.into()),
     };
     // A node that hangs would only make the trials wait.
-    if diagnosis.findings.iter().all(|found| found.check != "node") {
+    let [is_silent, lags] =
+        ["node", "lag"].map(|check| diagnosis.findings.iter().any(|found| found.check == check));
+    if !is_silent && !lags {
         for found in trials::connection(&config).into_iter().chain(trials::hosts(&config)) {
             diagnosis.ok &= found.level != Level::Failed;
             diagnosis.can_trade &= (found.level, found.question) != (Level::Failed, Question::Now);
             diagnosis.findings.push(found);
         }
+    }
+    if !is_silent {
         diagnosis.findings.extend(rialto_node::check_file_system(&config));
         diagnosis.findings.extend(market::findings(&config, &file));
     }

@@ -8,11 +8,13 @@ use std::time::Duration;
 
 use rialto_runtime::sync::lock;
 
-use super::message::Task;
+use super::message::{Request, Task};
 use crate::error::{Cause, Refusal, UNANSWERED};
 
 /// Longer than a hand-over, which is the slowest request.
 pub(super) const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
+/// An operator who asks for the status must soon learn that the node hangs.
+const QUESTION_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// A message for the operator, or the refusal.
 pub type Reply = Result<String, Refusal>;
@@ -67,6 +69,8 @@ impl Queue {
     /// Adds a request, and waits for its answer. One that is not taken in time is withdrawn, so
     /// that it has no effect after its sender has heard of the failure.
     pub(super) fn ask(&self, task: Task, timeout: Duration) -> Reply {
+        let is_question = matches!(task, Task::Node(Request::Peers));
+        let timeout = if is_question { timeout.min(QUESTION_TIMEOUT) } else { timeout };
         let (number, reply) = self.push(task);
         reply.recv_timeout(timeout).unwrap_or_else(|_| {
             Err(match lock(&self.0.state).waiting.remove(&number) {
