@@ -110,10 +110,10 @@ pub enum NodeError {
     /// The event log is damaged, and cannot be derived again because the first commands were
     /// retired.
     #[error(
-        "the event log in {} cannot be used ({why}) and cannot be derived again, because the first \
+        "the event log in {} cannot be used and cannot be derived again, because the first \
          commands were retired. After a power cut, run `rialto restore --snapshot`, which takes \
          them from the archive and undoes nothing. Otherwise repair it with `rialto log repair {} \
-         --from COPY`, or restore it from a copy or another node",
+         --from COPY`, or restore it from a copy or another node. Found: {why}",
         directory.display(), directory.display()
     )]
     EventsGone {

@@ -51,7 +51,7 @@ pub(super) fn run(config: &Config) -> Result<(), Failure> {
             let mark = SnapshotMark::behind(&frame, first.segment_bytes, state);
             let snapshots = Snapshots::new(&config.snapshots().directory);
             println!("Wrote {}.", snapshots.add(&mark, &engine.snapshot())?.display());
-            println!("Start the node: it derives the later events again. Nothing is undone.");
+            println!("Start the node: it derives the later events again. The trades stay.");
             return Ok(());
         }
     }
