@@ -54,9 +54,8 @@ pub(crate) struct Index {
 impl AuditLog {
     /// Makes this audit log an index of a venue's log.
     pub(crate) fn indexing(mut self, ledger: Ledger) -> Result<Self, DeskError> {
-        // The log is the durable copy.
-        let prepared = self.connection.pragma_update(None, "synchronous", "NORMAL");
-        prepared.and_then(|()| self.connection.execute_batch(TABLES)).map_err(self.failed())?;
+        // Its commits stay durable: retention and pruning remove the events that it is made from.
+        self.connection.execute_batch(TABLES).map_err(self.failed())?;
         self.index = Some(Index {
             ledger,
             checked: None,
