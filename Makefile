@@ -69,7 +69,7 @@ test: ## everything that a change must pass
 test-long: ## slow tests, new seeds, fuzzing, released programs, the package; PARTS="fuzz seeds"
 	@.ci/test-long.sh $(PARTS)
 
-surface: setup-aeron ## rewrite the lists of public items and options in tests/surface
+surface: setup-aeron setup-test ## rewrite the lists of public items and options in tests/surface
 	@cargo test --workspace --features aeron --locked --no-run --quiet
 	@tests/surface/check.py --write
 

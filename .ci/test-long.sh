@@ -30,6 +30,7 @@ part() {
             # Built first, so that the tests of mixed clusters do not time out waiting for it.
             tests/released/program.sh
             tests/released/program.sh cd49a822
+            tests/released/program.sh e9d1af8c
             cargo nextest run "${ALL[@]}" --profile long --filterset 'test(long::)'
             ;;
         drawing)
@@ -47,6 +48,7 @@ part() {
         fuzz) tests/fuzz/guided.sh ;;
         released)
             tests/released/program.sh
+            tests/released/program.sh cd49a822
             tests/released/programs.py
             ;;
         install) tests/install.sh ;;

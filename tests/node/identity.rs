@@ -217,9 +217,17 @@ pub(crate) mod long {
 
     #[test]
     fn an_upgrade_from_the_newest_release_rolls_is_taken_back_and_rolls_again() {
-        let newest = || program_of("cd49a822");
-        let (mut cluster, mut orders) = (start_with(&[1, 2, 3], newest), 0);
-        for program in [None, Some(&newest()), None] {
+        roll_back_and_forth(|| program_of("e9d1af8c"));
+    }
+
+    #[test]
+    fn an_upgrade_from_version_4_rolls_is_taken_back_and_rolls_again() {
+        roll_back_and_forth(|| program_of("cd49a822"));
+    }
+
+    fn roll_back_and_forth(release: fn() -> PathBuf) {
+        let (mut cluster, mut orders) = (start_with(&[1, 2, 3], release), 0);
+        for program in [None, Some(&release()), None] {
             roll(&mut cluster, program, &mut orders);
         }
         let leader = trade(&cluster, &mut orders);

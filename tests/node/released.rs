@@ -66,6 +66,11 @@ fn logs_of_format_4_are_valid_and_give_the_same_events_byte_for_byte() {
     logs_replay("format-4", 4, "2612290004");
 }
 
+#[test]
+fn logs_of_format_5_are_valid_and_give_the_same_events_byte_for_byte() {
+    logs_replay("format-5", 5, "2612310004");
+}
+
 fn logs_replay(format: &str, version: u32, session: &str) {
     let site = site_of(format);
     for log in [site.commands(), site.events()] {
@@ -84,7 +89,7 @@ fn logs_replay(format: &str, version: u32, session: &str) {
 
 #[test]
 fn a_node_starts_from_each_released_snapshot_and_trades() {
-    let formats = ["format-1", "format-2", "format-3", "format-4"];
+    let formats = ["format-1", "format-2", "format-3", "format-4", "format-5"];
     for (format, place) in formats.into_iter().flat_map(|format| [(format, 0), (format, 1)]) {
         let site = site_of(format);
         // Under version 4, trading would resume with an auction after so long a pause.
@@ -101,7 +106,7 @@ fn a_node_starts_from_each_released_snapshot_and_trades() {
         alfa.next_ref = 1_000;
         alfa.buys(10, "ACME", "24.95");
         alfa.must_hear(&["accepted #1000 B 10 ACME 24.95", "executed #1000 10 24.95 R"]);
-        if format == "format-4" {
+        if format >= "format-4" {
             // A trade at 24.40 triggers a stop order of the day before, which sells one share.
             let mut beta = Broker::login_at(&node, "BETA01", 0).unwrap();
             beta.next_ref = 1_000;
@@ -115,10 +120,15 @@ fn a_node_starts_from_each_released_snapshot_and_trades() {
 
 #[test]
 fn a_released_venue_gives_the_same_events_and_its_digest_stands_for_its_segment() {
+    venue_replays("venue-4");
+    venue_replays("venue-5");
+}
+
+fn venue_replays(venue: &str) {
     let folder = Scratch::on_disk();
     let mut tar = Command::new("tar");
     tar.current_dir(&*folder).args(["--no-same-owner", "-xf"]);
-    succeeds(tar.arg(released("venue-4/files.tar.xz")).arg("1/logs"));
+    succeeds(tar.arg(released(venue).join("files.tar.xz")).arg("1/logs"));
     let events = folder.join("1/logs/events");
     assert!(replay(&read_log(&folder.join("1/logs/commands"))).events == read_log(&events));
 

@@ -46,14 +46,19 @@ LEFT_OUT = [
     "test(=site::a_node) | test(=onboarding::a_desk) | test(=process::child)",
     # It checks the release's own page, and nothing of this tree.
     "test(the_page_passes_its_own_checks)",
-    # These read the page's wording, which is not promised: rows had codes without names.
-    "test(page::a_customer) | test(an_order_of_the_page_trades_and_is_in_the_feed)",
+    # It clones the release's own tree, which is unpacked without git.
+    "test(the_package_installs_from_a_wheel_and_from_git_and_trades)",
     # These compare the release's pages with lists that have grown.
     "test(the_reference_has_every_configuration_key)",
     "test(the_committed_document_is_that_of_the_program)",
     "test(the_tables_are_those_of_the_program)",
     "test(the_dictionaries_are_those_of_the_program)",
     "test(=replay::every_figure_is_reported_and_no_file_remains)",
+]
+# Those that are left out of the releases before version 5 of the rules.
+BEFORE_VERSION_5 = [
+    # These read the page's wording, which is not promised: rows had codes without names.
+    "test(page::a_customer) | test(an_order_of_the_page_trades_and_is_in_the_feed)",
     # These expect the release's schema of the reporter.
     "test(the_dictionary_has_every_table_and_every_column)",
     "test(a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_version)",
@@ -70,6 +75,7 @@ LEFT_OUT = [
 ]
 # Those that are left out of the releases before version 4 of the rules.
 BEFORE_VERSION_4 = [
+    *BEFORE_VERSION_5,
     # These expect FIX to know neither GTC nor stop orders.
     "test(what_is_refused_has_its_reason)",
     "test(no_answer_repeats_a_value_that_is_not_valid_fix)",
@@ -84,13 +90,13 @@ BEFORE_VERSION_4 = [
 OF_LAYOUT = ["tests/architecture.rs"]
 # The releases, and the further tests that are left out of each.
 RELEASES: dict[str, list[str]] = {}
+RELEASES["e9d1af8c"] = []
 RELEASES["cd49a822"] = [
+    *BEFORE_VERSION_5,
     # It expects a replay to lose the volume of an execution out of turn.
     "test(a_user_gains_nothing_by_a_skipped_order_or_a_midpoint_trade)",
     # It expects a close to be measured against the trade before, and not over twenty minutes.
     "test(each_report_finds_its_account_in_a_date_of_two_sessions)",
-    # It clones the release's own tree, which is unpacked without git.
-    "test(the_package_installs_from_a_wheel_and_from_git_and_trades)",
 ]
 RELEASES["836a6f34"] = [
     *BEFORE_VERSION_4,

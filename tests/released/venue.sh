@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # `make-N` packs the files of a venue that RIALTO has run. `open-N` checks that RIALTO continues from
-# them. N is the version of the rules, as in the name of the fixture.
+# them. N is the version of the rules of the first fixture with these files.
 # The files name their paths and addresses, so both run in namespaces, with FOLDER at /mnt.
 # usage: hwconfig/lab.sh tests/released/venue.sh make-N|open-N RIALTO FILE FOLDER
 set -euxo pipefail
@@ -88,7 +88,8 @@ open-3() {
 
 # Browser sessions, GTC orders and corporate actions depend on the date, so programs get this one.
 set_clock() {
-    mkdir clock
+    unset LD_PRELOAD
+    mkdir -p clock
     cc -shared -fPIC -DSHIFT=$(($(date -ud "$1" +%s) - EPOCHSECONDS)) -o clock/clock.so "$here/clock.c"
     # Companions may read the libraries of LD_LIBRARY_PATH.
     export LD_LIBRARY_PATH=/mnt/clock:${LD_LIBRARY_PATH:-/lib} LD_PRELOAD=/mnt/clock/clock.so
@@ -198,6 +199,73 @@ open-4() {
     start restored
     has_all restored
     says "waits for 2027-02-01 INIT: delist" on restored market show
+    stop
+}
+
+# next_date DATE: restarts both hosts on this date, and begins its session.
+next_date() {
+    set_clock "$1 10:00"
+    start 1
+    start 2
+    says "" on 1 market day-start
+}
+
+end_date() {
+    on 1 market day-end
+    for host in 1 2; do says "${1}0001" ls $host/archive; done
+    on 1 backup "backup-$1" --days days --keys backup.keys
+}
+
+tax() { "$rialto" report tax --account 1001 --format csv --database "$@" 2>&1; }
+lacks_first_date() { [[ ! -e $1/archive/2612280001 ]] && ! tax "$1/reporter/report.db" --from 2026-12-28; }
+
+make-5() {
+    set_clock "2026-12-28 10:00"
+    mkdir days
+    printf '%s\n' 'archive = { keep_days = 2, copies = "/mnt/days" }' 'reporter.firms = ["ALFA"]' >settings.toml
+    found "$here/venue-4/market.toml"
+    on 1 market dividend GLOBX 0.50 --date 2026-12-29
+    on 1 market split GLOBX 1:3 --date 2026-12-29
+    # The next trade triggers this stop order, which then rests.
+    order ALFA01 buy 7 ACME 24.90 stop=25.04 gtc
+    order BETA01 sell 1 ACME 25.04
+    order ALFA01 buy 1 ACME 25.04
+    end_date 261228
+    for day in 29 30 31; do
+        stop
+        next_date 2026-12-$day
+        for host in 1 2; do says closing ls $host/archive/2612$((day - 1))0001; done
+        end_date 2612$day
+    done
+    for host in 1 2; do says "report load" lacks_first_date $host; done
+    stop
+    XZ_OPT=-9 tar --create --xz --file "$packed" 1 2 days backup-26123? backup.keys
+}
+
+open-5() {
+    tar --extract --no-same-owner --file "$packed"
+    next_date 2027-01-01
+    says "7 at 24.90" order BETA01 sell 9 ACME 24.90 ioc
+    order BETA01 buy 10 ACME 25.10
+    order ALFA01 sell 10 ACME 25.10
+    # The cost of these shares is that of a lot of the removed first date.
+    says 250.3 tax 1/reporter/report.db --from 2027-01-01
+    says "report load" lacks_first_date 1
+    end_date 270101
+    reconcile 1
+    stop
+    "$rialto" archive verify days
+    "$rialto" report load --archive days --from 2026-12-28 --to 2026-12-29 --database first.db
+    says GLOBX tax first.db --from 2026-12-28 --to 2026-12-29
+    # Without the first date, only a closing file has that lot.
+    mv days/2612280001 .
+    "$rialto" report load --archive days --from 2027-01-01 --to 2027-01-01 --database last.db
+    says 250.3 tax last.db --from 2027-01-01
+    mv 2612280001 days
+    for backup in backup-*; do "$rialto" backup "$backup" --verify --keys backup.keys; done
+    "$rialto" restore backup-261231 --keys backup.keys --hosts 127.0.1.1 --directory /mnt/restored
+    start restored
+    says 4711 desk restored admin2 action 1
     stop
 }
 

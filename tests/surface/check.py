@@ -53,12 +53,14 @@ def main() -> None:
     ]
     built = Path(workspace["target_directory"])
     programs = [built / "debug" / each["name"] for each in targets if each["kind"] == ["bin"]]
+    views = [names.ROOT / ".python/bin/python3", "-B", HERE / "views.py"]
     lists = {
         "items.txt": items.lines(["rialto", *sorted(libraries)], built / "surface"),
         "options.txt": options.lines(sorted(programs)),
         "routes.txt": names.routes(),
         "keys.txt": names.keys(),
         "python.txt": names.python(),
+        "views.txt": subprocess.check_output(views, text=True).splitlines(),
     }
     if complaints := compare(HERE, lists, writes=sys.argv[1:] == ["--write"]):
         sys.exit("\n".join(complaints))

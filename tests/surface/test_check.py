@@ -22,6 +22,7 @@ a::Stage trait
     "routes.txt": "api /v1/orders GET: after limit\n",
     "keys.txt": "node.toml [logs]: directory prefault\n",
     "python.txt": "a.buy(): 1.symbol 2.price=\n",
+    "views.txt": "reporter fees: 1.day 2.fee\n",
 }
 ADDITIONS = [
     ("!Sync, Clone", "Copy, Eq"),
@@ -32,6 +33,7 @@ ADDITIONS = [
     ("json --quiet", "json|table -q/--quiet"),
     ("limit", "limit open\napi /v1/time GET:"),
     ("1.symbol 2.price=", "1.symbol= 2.price= hidden="),
+    ("2.fee", "2.fee 3.firm"),
 ]
 BREAKS = [
     ("a::Side", "a::Way", "a::Side is removed"),
@@ -51,6 +53,7 @@ BREAKS = [
     (" prefault", "", "loses prefault"),
     ("2.price=", "2.side= 3.price=", "loses 2.price"),
     ("2.price=", "2.price= account", "gains account"),
+    ("2.fee", "2.firm 3.fee", "reporter fees loses 2.fee"),
 ]
 
 

@@ -3,6 +3,7 @@
 usage, in an empty directory: hwconfig/lab.sh .python/bin/python compare.py RIALTO
 """
 
+import re
 import shutil
 import sqlite3
 import sys
@@ -64,6 +65,13 @@ def compare(engine: Engine, views: dict[str, Rows]) -> None:
         assert found == wanted, f"{engine}, {view}:\n{found}\nthe reporter has:\n{wanted}"
 
 
+def has_promised_columns(engine: Engine) -> None:
+    listed = (market.ROOT / "tests/surface/views.txt").read_text()
+    for view, columns in re.findall(r"^archive (\w+): (.*)", listed, re.MULTILINE):
+        found = list(engine.rows(f"SELECT * FROM {view} LIMIT 1")[0])
+        assert found == re.findall(r"\.(\w+)", columns), f"{engine}, {view}: {found}"
+
+
 def add_unfinished_days(archive: Path) -> None:
     """A short open day has no files yet. A long one has whole files, and one without its end."""
     for name in ".open", "2612300001.copy", "lost+found":
@@ -104,6 +112,7 @@ def main() -> None:
         on_disk = [DuckDB(venue.archive), ClickHouse(venue.archive)]
         for engine in on_disk:
             compare(engine, reported(venue, sessions=1))
+            has_promised_columns(engine)
     with venue.running("2026-12-31"):
         market.two_sessions_of_one_date(venue)
     with venue.running("2027-01-04"), ThreadPoolExecutor() as threads:

@@ -14,6 +14,7 @@ fn archives_of_all_releases_are_valid() {
         ("format-2", 3, "2612260003"),
         ("format-3", 3, "2612270003"),
         ("format-4", 3, "2612290003"),
+        ("format-5", 3, "2612310003"),
     ] {
         let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/released");
         let found = archives(&released.join(format).join("archive")).unwrap();
@@ -23,7 +24,7 @@ fn archives_of_all_releases_are_valid() {
         assert_eq!(manifest.session, last);
         let rows = |table| manifest.files_of(table).map(|file| file.rows).sum::<u64>();
         assert!(rows("executions") > 100 && rows("orders") > 100, "{manifest:?}");
-        assert_eq!(rows("order_conditions") > 0, format == "format-4");
+        assert_eq!(rows("order_conditions") > 0, format >= "format-4");
     }
 }
 
@@ -40,8 +41,15 @@ fn the_feed_of_a_released_archive_is_exported_if_it_has_the_log() {
     assert!(String::from_utf8_lossy(&refused.stderr).contains("without a copy"), "{refused:?}");
     assert!(!file.exists());
 
-    assert!(export("format-2/archive/2612260003").status.success());
-    let (bytes, mut books) = (fs::read(&file).unwrap(), BookBuilder::new());
+    for day in ["format-2/archive/2612260003", "format-5/archive/2612310003"] {
+        assert!(export(day).status.success());
+        assert_is_whole_day(&file);
+        fs::remove_file(&file).unwrap();
+    }
+}
+
+fn assert_is_whole_day(file: &Path) {
+    let (bytes, mut books) = (fs::read(file).unwrap(), BookBuilder::new());
     let (mut rest, mut messages) = (&bytes[..], Vec::new());
     while let Some((length, after)) = rest.split_first_chunk() {
         let message;

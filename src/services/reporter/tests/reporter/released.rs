@@ -62,6 +62,20 @@ fn contents(database: &Location) -> Vec<String> {
     all
 }
 
+/// Checks that the views have the columns of `tests/surface/views.txt`.
+fn assert_has_listed_views(database: &Location) {
+    let list = String::from_utf8(stored("../surface/views.txt")).unwrap();
+    for line in list.lines().filter_map(|line| line.strip_prefix("reporter ")) {
+        let (view, columns) = line.split_once(": ").unwrap();
+        let in_file = format!("SELECT (cid + 1) || '.' || name FROM pragma_table_info('{view}')");
+        let on_server = format!(
+            "SELECT attnum || '.' || attname FROM pg_attribute \
+             WHERE attrelid = '{view}'::regclass ORDER BY attnum"
+        );
+        assert_eq!(texts(database, &in_file, &on_server).join(" "), columns, "{view}");
+    }
+}
+
 /// Continues both databases of a schema from logs with this `segment`, and compares them with new
 /// ones. `before` and `after` check more of each.
 fn continues(
@@ -94,6 +108,7 @@ fn continues(
         assert_eq!(reconciled(&scratch, &old).days, ended_days);
         // What no log has is still there.
         assert_eq!(texts(&old, "SELECT * FROM own", "SELECT * FROM own").len(), 4);
+        assert_has_listed_views(&old);
         after(&old);
     }
 }
@@ -113,12 +128,21 @@ fn a_database_of_schema_5_is_migrated_and_then_equals_a_new_one() {
 
 #[test]
 fn a_database_of_schema_7_carries_its_orders_into_the_next_day_and_then_equals_a_new_one() {
+    carries_orders(7, "format-4");
+}
+
+#[test]
+fn a_database_of_schema_8_carries_its_orders_into_the_next_day_and_then_equals_a_new_one() {
+    carries_orders(8, "format-5");
+}
+
+fn carries_orders(schema: u32, logs: &str) {
     let segment = |log: &str| {
-        let mut bytes = stored(&format!("format-4/{log}/00000000.seg"));
+        let mut bytes = stored(&format!("{logs}/{log}/00000000.seg"));
         bytes.resize(1 << 20, 0);
         bytes
     };
     let sql = "SELECT CAST(count(*) AS text) FROM order_conditions";
     let has = |count| move |old: &Location| assert_eq!(texts(old, sql, sql), [count]);
-    continues(7, 3, segment, has("3"), has("6"));
+    continues(schema, 3, segment, has("3"), has("6"));
 }

@@ -15,6 +15,16 @@ mod long {
         open("open-4", "tests/released/venue-4/files.tar.xz");
     }
 
+    #[test]
+    fn a_venue_of_version_5_keeps_its_parked_orders_actions_sessions_and_archive() {
+        open("open-4", "tests/released/venue-5/files.tar.xz");
+    }
+
+    #[test]
+    fn a_venue_of_version_5_keeps_its_tax_lots_removed_days_and_shared_backups() {
+        open("open-5", "tests/released/venue-5/days.tar.xz");
+    }
+
     fn open(story: &str, files: &str) {
         let folder = Scratch::on_disk();
         let mut lab = Command::new("sh");
