@@ -28,6 +28,10 @@ pub(super) trait RaftExt<T> {
     /// Breaks Raft, for a test of the simulator.
     #[cfg(feature = "sabotage")]
     fn forget_vote(&mut self);
+
+    /// Breaks Raft too: commits the entries that a quorum has, whatever their term.
+    #[cfg(feature = "sabotage")]
+    fn commit_by_count(&mut self);
 }
 
 impl<T: Storage> RaftExt<T> for RawNode<T> {
@@ -58,5 +62,13 @@ impl<T: Storage> RaftExt<T> for RawNode<T> {
     #[cfg(feature = "sabotage")]
     fn forget_vote(&mut self) {
         self.raft.vote = INVALID_ID;
+    }
+
+    #[cfg(feature = "sabotage")]
+    fn commit_by_count(&mut self) {
+        if self.raft.state == raft::StateRole::Leader {
+            let (index, _) = self.raft.mut_prs().maximal_committed_index();
+            self.raft.r.raft_log.commit_to(index);
+        }
     }
 }

@@ -248,6 +248,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// the message is then ignored as if it were lost.
     pub(super) fn step_raft(&mut self, message: Message) {
         drop(self.raft.step(message));
+        #[cfg(feature = "sabotage")]
+        if crate::sabotage::FLAW.get() == Some(crate::sabotage::Flaw::CommitEarlierTerms) {
+            crate::raft_ext::RaftExt::commit_by_count(&mut self.raft);
+        }
     }
 
     /// Handles an append, whose entries are given apart from `message`.

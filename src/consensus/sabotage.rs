@@ -28,6 +28,8 @@ pub enum Flaw {
     EqualLogsAllRecover,
     /// Log time that is behind all clocks is only slewed.
     NeverStepForward,
+    /// A leader commits frames of earlier terms by counting replicas: figure 8 of the Raft paper.
+    CommitEarlierTerms,
 }
 
 thread_local! {

@@ -81,7 +81,7 @@ impl World {
         let any = u32::try_from(self.rng.between(1, hosts.into())).expect("few");
         let leader = self.leader();
         let host = if self.rng.permille(400) { leader.unwrap_or(any) } else { any };
-        match self.rng.below(19) {
+        match self.rng.below(21) {
             0 | 1 => self.crash(host),
             2 => self.lose_power(host),
             3 => self.flip_bit(host),
@@ -132,7 +132,8 @@ impl World {
                 self.host(host).fuse.set(writes);
             }
             17 => self.restart_with_wrong_clock(host),
-            _ => self.set_clock(host),
+            18 => self.set_clock(host),
+            _ => self.begin_election_storm(),
         }
     }
 

@@ -10,6 +10,7 @@ mod checks;
 #[cfg(test)]
 mod commit_tests;
 mod disk;
+mod elections;
 mod faults;
 #[cfg(test)]
 mod health_tests;
@@ -91,6 +92,8 @@ pub(crate) enum Sabotage {
     Flaw(rialto_consensus::sabotage::Flaw),
     /// A node that lost data keeps its incarnation.
     KeepIdentity,
+    /// A restarted node has forgotten its vote.
+    ForgetVoteAtRestart,
     /// Orders are acknowledged before their commit.
     AcknowledgeEarly,
     /// A client repeats orders that are not acknowledged yet.

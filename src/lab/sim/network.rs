@@ -29,6 +29,8 @@ pub(super) struct Network {
     pub(super) late: u64,
     /// Pairs of sender and receiver between which no message passes.
     pub(super) blocked: BTreeSet<(u32, u32)>,
+    /// The host that an election storm has cut off from all others.
+    pub(super) isolated: Option<u32>,
     /// Hosts that the payload stream does not reach.
     pub(super) deaf: BTreeSet<u32>,
     /// Hosts to which all messages are delayed.
@@ -50,6 +52,7 @@ impl Network {
     ) -> impl Iterator<Item = Nanos> + use<> {
         let loss = if is_stream { self.payload_loss } else { self.loss };
         let is_lost = self.blocked.contains(&(from, to))
+            || self.isolated.is_some_and(|host| host == from || host == to)
             || (is_stream && self.deaf.contains(&to))
             || (self.no_repair && message.get(FETCH_KIND.0) == Some(&FETCH_KIND.1))
             || rng.permille(loss);
@@ -111,4 +114,14 @@ impl Link for SimLink {
 /// Whether a message asks for a vote or a pre-vote.
 pub(super) fn asks_for_vote(message: &[u8]) -> bool {
     matches!(message.get(FETCH_KIND.0), Some(5 | 7))
+}
+
+/// Whether a message grants or refuses a vote.
+pub(super) fn answers_vote(message: &[u8]) -> bool {
+    matches!(message.get(FETCH_KIND.0), Some(6))
+}
+
+/// Whether a message acknowledges or rejects an append.
+pub(super) fn answers_append(message: &[u8]) -> bool {
+    matches!(message.get(FETCH_KIND.0), Some(2))
 }

@@ -60,6 +60,9 @@ impl World {
         if self.plan.sabotage == Some(Sabotage::KeepIdentity) {
             loss = Loss::None;
         }
+        if self.plan.sabotage == Some(Sabotage::ForgetVoteAtRestart) {
+            file.state.vote = 0;
+        }
         let was = Control {
             incarnation: file.incarnation,
             vote: file.state.vote,

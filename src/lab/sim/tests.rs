@@ -52,9 +52,13 @@ fn seeds_have_no_violation_and_all_nodes_converge() {
 
 /// Of the usual plans from `RIALTO_SEED` on, the first violation under `flaw`.
 fn found_within_200_seeds(flaw: Flaw) -> String {
+    violation_within_200_seeds(Sabotage::Flaw(flaw))
+}
+
+fn violation_within_200_seeds(sabotage: Sabotage) -> String {
     let first = std::env::var("RIALTO_SEED").map_or(1, |seed| seed.parse().unwrap());
     let found = (first..first + 200).find_map(|seed| {
-        let plan = Plan { sabotage: Some(Sabotage::Flaw(flaw)), ..Plan::new(seed, 60) };
+        let plan = Plan { sabotage: Some(sabotage), ..Plan::new(seed, 60) };
         Some(format!("seed {seed}: {}", run(&plan).violations.first()?))
     });
     found.inspect(|it| println!("{it}")).expect("a violation")
@@ -101,6 +105,19 @@ fn an_entry_without_its_payload_is_detected() {
 fn a_forgotten_vote_is_detected_as_two_leaders_of_a_term() {
     let violation = found_within_200_seeds(Flaw::ForgetVotes);
     assert!(violation.contains("two leaders"), "{violation}");
+}
+
+#[test]
+fn a_vote_forgotten_at_a_restart_is_detected_as_two_leaders_of_a_term() {
+    let violation = violation_within_200_seeds(Sabotage::ForgetVoteAtRestart);
+    assert!(violation.contains("two leaders"), "{violation}");
+}
+
+#[test]
+fn a_commit_of_an_earlier_term_by_counting_replicas_is_detected() {
+    let violation = found_within_200_seeds(Flaw::CommitEarlierTerms);
+    let seen = ["committed another frame", "conflict with committed entry"];
+    assert!(seen.iter().any(|words| violation.contains(words)), "{violation}");
 }
 
 #[test]

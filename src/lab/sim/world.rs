@@ -11,6 +11,7 @@ use rialto_protocol::types::{FrameKind, Nanos};
 use twox_hash::XxHash3_64;
 
 use super::checks::Checks;
+use super::elections::ElectionStorm;
 use super::faults::Fault;
 use super::host::Host;
 use super::images::Image;
@@ -45,6 +46,8 @@ pub(super) enum Event {
     Synced { host: u32, life: u32 },
     PowerLoss { host: u32 },
     KillAndIsolate { host: u32 },
+    Isolate { host: u32 },
+    Restart { host: u32 },
     Orders,
     Strike,
     Heal(Fault),
@@ -65,6 +68,7 @@ pub(super) struct World {
     scheduled: u64,
     pub(super) next_order: u64,
     pub(super) calm: bool,
+    pub(super) election_storm: ElectionStorm,
     /// Time at which the leader was killed; `None` once another one serves.
     pub(super) killed_at: Option<Nanos>,
     gaps: Vec<Nanos>,
@@ -96,6 +100,7 @@ impl World {
             scheduled: 0,
             next_order: 1,
             calm: false,
+            election_storm: ElectionStorm::default(),
             killed_at: None,
             gaps: Vec::new(),
             committed_at: None,
@@ -223,6 +228,8 @@ impl World {
                     self.cycle(host);
                 }
             }
+            Event::Isolate { host } => self.network.isolated = Some(host),
+            Event::Restart { host } => self.restart_quickly(host),
             Event::Orders => self.enter_orders(),
             Event::Strike => self.strike(),
             Event::Heal(fault) => self.heal(fault),
@@ -291,6 +298,7 @@ impl World {
         if node.leader().is_none() && sent.iter().any(|(_, message)| asks_for_vote(message)) {
             self.checks.campaigns(node);
         }
+        self.disturb_election(host, &sent);
         self.dispatch(host, sent);
         let committed = self.checks.committed();
         self.observe(host);
