@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Write as _;
 use std::net::Ipv4Addr;
+use std::os::unix::fs::FileExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -12,8 +13,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use rialto_runtime::counters::CounterReader;
 
-use crate::Failure;
+use crate::disks::FileSystem;
 use crate::records::now;
+use crate::{Arguments, Durability, Failure, market};
 
 pub(crate) const HOSTS: [u32; 3] = [1, 2, 3];
 /// Hosts that are empty, except during a fault.
@@ -25,9 +27,18 @@ const UNIT: &str = include_str!("../../../../hwconfig/systemd/rialto.service");
 const OWN_ETC: &str = "mkdir /run/etc && mount --rbind /etc /run/etc && mount -t tmpfs none /etc \
     && ln -s /run/etc/* /etc/ && rm -f /etc/rialto /etc/passwd && mkdir /etc/rialto \
     && sed /^rialto:/d /run/etc/passwd > /etc/passwd";
+/// Lets the checker change the boot id that it sees.
+const OWN_BOOT_ID: &str = "cat /proc/sys/kernel/random/boot_id > /run/boot_id \
+    && mount --bind /run/boot_id /proc/sys/kernel/random/boot_id";
 /// Runs a command with the directories of the host in `$0`, in the mount namespace that
 /// `ip netns exec` makes. A fault may have given the host's node a clock of its own.
 const ON_HOST: &str = r#"[ ! -e "$0/clock.so" ] || export LD_PRELOAD="$0/clock.so"
+    [ ! -e "$0/off" ] || { echo "the host has no power"; exit 1; }
+    if [ -e "$0/boot_id" ]; then
+        mount --bind "$0/boot_id" /proc/sys/kernel/random/boot_id || exit
+        # With two cores, every node would reserve the second and leave all upkeep to the first.
+        core=/sys/devices/system/cpu/cpu1; [ ! -e $core ] || { exec 9<$core; flock --shared 9; }
+    fi
     [ ! -d "/dev/shm/rialto-${0##*/}" ] || mount --bind "/dev/shm/rialto-${0##*/}" /dev/shm
     mount --bind "$0/etc" /etc/rialto && mount --rbind "$0/lib" /var/lib && exec "$@""#;
 
@@ -156,15 +167,36 @@ pub(crate) struct Hosts {
     nodes: BTreeMap<u32, Child>,
     /// Size of the file system of a host's logs.
     disk_mib: u64,
+    /// The file system of the hosts' block devices. Without them the logs are on a tmpfs.
+    pub(crate) file_system: Option<FileSystem>,
+    pub(crate) durability: Durability,
+    /// The host whose disk hangs. Reading its files could block the checker.
+    pub(crate) hung: Option<u32>,
 }
 
 impl Hosts {
     /// Makes the empty hosts.
-    pub(crate) fn new(site: Site, disk_mib: u64) -> Result<Self, Failure> {
+    pub(crate) fn new(site: Site, arguments: &Arguments) -> Result<Self, Failure> {
         output(Command::new("sh").args(["-c", OWN_ETC]))?;
-        let hosts = Self { site, nodes: BTreeMap::new(), disk_mib };
-        HOSTS.into_iter().chain(SPARES).try_for_each(|host| hosts.give_disk(host))?;
+        let &Arguments { file_system, durability, .. } = arguments;
+        let (nodes, disk_mib) = (BTreeMap::new(), market::disk_mib(arguments));
+        let hosts = Self { site, nodes, disk_mib, file_system, durability, hung: None };
+        if let Some(kind) = file_system {
+            output(Command::new("sh").args(["-c", OWN_BOOT_ID]))?;
+            HOSTS.into_iter().try_for_each(|host| hosts.site.format(host, kind))?;
+        } else {
+            HOSTS.into_iter().chain(SPARES).try_for_each(|host| hosts.give_disk(host))?;
+        }
         Ok(hosts)
+    }
+
+    /// Gives the checker a host's boot id, because a reader ignores the logs of another boot.
+    pub(crate) fn share_boot_id(&self, host: u32) -> Result<(), Failure> {
+        if self.file_system.is_some() {
+            let id = fs::read(self.site.root(host).join("boot_id"))?;
+            File::options().write(true).open("/run/boot_id")?.write_all_at(&id, 0)?;
+        }
+        Ok(())
     }
 
     fn give_disk(&self, host: u32) -> Result<(), Failure> {
@@ -285,6 +317,7 @@ impl Hosts {
     /// The host that leads in the highest term.
     pub(crate) fn leader(&self) -> Option<u32> {
         let term = |host: &u32| self.site.counter(*host, "replica.leads");
-        self.running().into_iter().filter(|host| term(host) > 0).max_by_key(term)
+        let readable = self.running().into_iter().filter(|host| self.hung != Some(*host));
+        readable.filter(|host| term(host) > 0).max_by_key(term)
     }
 }

@@ -6,6 +6,7 @@
 #![expect(clippy::print_stdout, reason = "the report is this program's output")]
 
 mod clients;
+mod disks;
 mod faults;
 mod hosts;
 mod log;
@@ -17,6 +18,7 @@ mod run;
 mod script;
 mod soak;
 mod upgrade;
+mod upkeep;
 mod views;
 mod witness;
 
@@ -27,10 +29,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{env, fs};
 
-use clap::{Parser, ValueEnum as _};
+use clap::{Parser, ValueEnum};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 
+use crate::disks::FileSystem;
 use crate::faults::Fault;
 use crate::hosts::Site;
 use crate::records::now;
@@ -41,9 +44,24 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 const LAB: &str = include_str!("../../../../hwconfig/lab.sh");
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Durability {
+    Memory,
+    Disk,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Threads {
+    #[value(name = "1")]
+    One,
+    #[value(name = "4")]
+    Four,
+}
+
 /// Runs a venue of three hosts under faults, and compares what its clients heard with its log.
 #[derive(Debug, Parser)]
 #[command(version, after_help = "The other programs of Rialto must lie beside this one.")]
+#[expect(clippy::struct_excessive_bools, reason = "flags of the command line")]
 struct Arguments {
     /// New directory for the hosts' files and for the logs of the run; must be on a disk.
     directory: PathBuf,
@@ -70,6 +88,16 @@ struct Arguments {
     /// Aeron, and several threads. The programs must be built with Aeron.
     #[arg(long, conflicts_with = "released")]
     drawing: bool,
+    /// Gives each host a block device with this file system, for the faults of disks. Snapshots,
+    /// retention, archiving, pruning and backups run meanwhile. Needs root and xfsprogs.
+    #[arg(long, conflicts_with_all = ["released", "drawing"])]
+    file_system: Option<FileSystem>,
+    /// The venue's `logs.durability`.
+    #[arg(long, default_value = "memory", requires = "file_system")]
+    durability: Durability,
+    /// Threads for the agents of a node [default: as `rialto init` chooses].
+    #[arg(long, conflicts_with = "released")]
+    threads: Option<Threads>,
     /// Length of a trading day.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(5..=600))]
     day_seconds: u64,
@@ -94,6 +122,9 @@ struct Arguments {
     /// Set for the inner process.
     #[arg(long, hide = true)]
     inside: bool,
+    /// Set for the process that starts the next date on a host.
+    #[arg(long, hide = true)]
+    roll_date: bool,
 }
 
 fn main() -> ExitCode {
@@ -104,7 +135,13 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         });
     }
-    let outcome = if arguments.inside { check(&mut arguments) } else { Err(enter_lab()) };
+    let outcome = if arguments.roll_date {
+        upkeep::roll_date()
+    } else if arguments.inside {
+        check(&mut arguments)
+    } else {
+        enter_lab(&arguments)
+    };
     match outcome {
         Ok(()) => {
             println!("nothing was found");
@@ -118,15 +155,18 @@ fn main() -> ExitCode {
 }
 
 /// Replaces this process by `lab.sh`, which runs the inner one.
-fn enter_lab() -> Failure {
-    match env::current_exe() {
-        Ok(this) => {
-            let mut lab = Command::new("sh");
-            lab.args(["-c", LAB, "lab", "--nodes", "5"]).arg(this).args(env::args_os().skip(1));
-            lab.arg("--inside").exec().into()
-        }
-        Err(error) => error.into(),
+fn enter_lab(arguments: &Arguments) -> Result<(), Failure> {
+    let has_disks = arguments.file_system.is_some();
+    if let Some(fault) = arguments.faults.iter().find(|fault| !fault.applies(has_disks)) {
+        let only = if has_disks { "without" } else { "with" };
+        return Err(format!("the fault {} works only {only} --file-system", fault.name()).into());
     }
+    let directory = path::absolute(&arguments.directory)?;
+    let mut lab =
+        if has_disks { disks::shell_with_backing(&directory)? } else { Command::new("sh") };
+    fs::create_dir(&directory).map_err(|e| format!("cannot make {}: {e}", directory.display()))?;
+    lab.args(["-c", LAB, "lab", "--nodes", "5"]).arg(env::current_exe()?);
+    Err(lab.args(env::args_os().skip(1)).arg("--inside").exec().into())
 }
 
 fn check(arguments: &mut Arguments) -> Result<(), Failure> {
@@ -135,7 +175,6 @@ fn check(arguments: &mut Arguments) -> Result<(), Failure> {
         flag::register_conditional_shutdown(signal, 1, Arc::new(true.into()))?;
     }
     let directory = path::absolute(&arguments.directory)?;
-    fs::create_dir(&directory).map_err(|e| format!("cannot make {}: {e}", directory.display()))?;
     arguments.python = arguments.python.as_ref().map(path::absolute).transpose()?;
     let seed = arguments.seed.unwrap_or(now() % 1_000_000);
     println!("seed {seed}; the logs of hosts, clients and commands are in {}", directory.display());
@@ -157,6 +196,10 @@ fn check(arguments: &mut Arguments) -> Result<(), Failure> {
     if !findings.is_empty() {
         return Err(format!("{} findings with seed {seed}", findings.len()).into());
     }
+    // The self-test is slow, and the other runs make it with the same rules.
+    if arguments.file_system.is_some() {
+        return Ok(());
+    }
     let unnoticed = planted::unnoticed(&evidence);
     if !unnoticed.is_empty() {
         return Err(format!("the rules miss planted faults: {}", unnoticed.join("; ")).into());
@@ -167,17 +210,29 @@ fn check(arguments: &mut Arguments) -> Result<(), Failure> {
 
 fn disturb(arguments: &Arguments, run: &mut Run) -> Result<(), Failure> {
     run.await_trading()?;
+    if arguments.file_system.is_none() {
+        return cause_faults(arguments, run);
+    }
+    upkeep::start(&run.shared, arguments.day_seconds);
+    let before = run.await_upkeep(Vec::new())?;
+    cause_faults(arguments, run)?;
+    run.await_upkeep(before).map(drop)
+}
+
+fn cause_faults(arguments: &Arguments, run: &mut Run) -> Result<(), Failure> {
+    let has_disks = arguments.file_system.is_some();
     let (began, whole) = (Instant::now(), Duration::from_mins(arguments.minutes));
     let mut left: Vec<_> = arguments.faults.iter().rev().copied().collect();
     loop {
         if left.is_empty() && arguments.faults.is_empty() {
             // Each round has every fault once.
-            for fault in Fault::value_variants() {
+            for fault in Fault::value_variants().iter().filter(|fault| fault.applies(has_disks)) {
                 left.insert(run.random.below(left.len() + 1), *fault);
             }
         }
         let is_over = arguments.faults.is_empty() && began.elapsed() > whole;
         let Some(fault) = left.pop().filter(|_| !is_over) else { return Ok(()) };
+
         let calm = 500 + run.random.below(if arguments.faults.is_empty() { 6_000 } else { 1_000 });
         run.venue.pass(calm as u64)?;
         println!("{} ({} s): {}", now(), began.elapsed().as_secs(), fault.name());

@@ -2,11 +2,13 @@
 
 use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::path::Path;
 use std::sync::LazyLock;
 
-use crate::Arguments;
 use crate::faults::Fault;
 use crate::records::now;
+use crate::upkeep::KEPT_DATES;
+use crate::{Arguments, Durability, Threads};
 
 /// The address that follows the leader.
 pub(crate) const SERVICE: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 1);
@@ -22,9 +24,12 @@ pub(crate) const API_PORT: u16 = 8_080;
 const THREADS: &str = "placement.idle_sleep_us = 1000\nplacement.threads = [\
     { agents = ['order_entry'] }, { agents = ['sequencer'] }, { agents = ['engine'] }, \
     { agents = ['market_data', 'admin'] }]\n";
+const SLOW_TICKS: &str = "cluster.tick_ms = 20\ncluster.heartbeat_ms = 100\n";
+const ONE_THREAD: &str = "placement.threads = [\
+    { agents = ['order_entry', 'sequencer', 'engine', 'market_data', 'admin'] }]\n";
 
 /// Seconds between two trading days.
-const NIGHT: u64 = 2;
+pub(crate) const NIGHT: u64 = 2;
 /// Seconds without a leader after which trading resumes by an auction.
 pub(crate) const OUTAGE_S: u64 = 20;
 /// Trading days in the calendar.
@@ -115,8 +120,10 @@ pub(crate) fn port(Party { port, firm, account, .. }: Party) -> String {
 pub(crate) fn market(arguments: &Arguments) -> String {
     let east = *EAST;
     let zone = if east <= 14 { format!("-{east}") } else { format!("+{}", 24 - east) };
+    let zone =
+        if arguments.file_system.is_some() { "UTC".into() } else { format!("Etc/GMT{zone}") };
     let mut text = format!(
-        "time_zone = 'Etc/GMT{zone}'\n\
+        "time_zone = '{zone}'\n\
          [[currency]]\ncode = 'USD'\ncash_decimals = 4\n\
          [[instrument]]\nsymbol = 'ACME'\ncurrency = 'USD'\ntick_size = '0.01'\n\
          reference_price = '25.00'\nissuer_account = 1004\n\
@@ -145,11 +152,13 @@ pub(crate) fn market(arguments: &Arguments) -> String {
 /// Additions to the `node.toml` that `rialto init` writes. Segments are small so that old ones are
 /// retired within minutes, and all clients have one address, so its rate is not limited.
 pub(crate) fn settings(arguments: &Arguments) -> String {
-    let retires = arguments.faults.is_empty() || arguments.faults.contains(&Fault::Image);
+    let has_disks = arguments.file_system.is_some();
+    let retires =
+        has_disks || arguments.faults.is_empty() || arguments.faults.contains(&Fault::Image);
     format!(
         "cluster.election_ms = {}\n\
          logs.command_segment_mib = 1\nlogs.event_segment_mib = 1\n\
-         snapshots.every_commands = 5000\n\
+         snapshots.every_commands = {}\n\
          retention.keep = '{}'\n\
          capacity = {{ orders = 65536, ports = 64, accounts = 64, instruments = 64 }}\n\
          feed.group = '{FEED}'\n\
@@ -157,7 +166,23 @@ pub(crate) fn settings(arguments: &Arguments) -> String {
          order_entry.messages_per_second_max = 1000000\n\
          api.rate = 0\nnode.outage_s = {OUTAGE_S}\nnode.reopening_s = 2\n{}",
         arguments.election_ms,
+        if has_disks { 1_000 } else { 5_000 },
         if retires { "needed" } else { "all" },
-        if arguments.drawing { THREADS } else { "" },
+        match arguments.threads {
+            Some(Threads::One) => ONE_THREAD,
+            None if !arguments.drawing => "",
+            _ => THREADS,
+        },
+    )
+}
+
+/// Further settings of hosts with block devices. `copies` is the storage of the backups' days.
+pub(crate) fn disk_settings(arguments: &Arguments, copies: &Path) -> String {
+    format!(
+        "logs.durability = '{}'\narchive = {{ keep_days = {KEPT_DATES}, copies = {} }}\n{}",
+        if arguments.durability == Durability::Disk { "disk" } else { "memory" },
+        serde_json::Value::from(copies.to_string_lossy()),
+        // Fewer heartbeats leave more of the machine to the upkeep.
+        if arguments.election_ms.is_multiple_of(500) { SLOW_TICKS } else { "" },
     )
 }

@@ -281,13 +281,15 @@ impl Loss {
 /// The databases and views of a host.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Views {
+    /// Index of the first day that the orders and fills are of. Earlier days may be pruned.
+    pub(crate) first_day: usize,
     /// Of the REST client's account.
     pub(crate) orders: Vec<OrderRow>,
     pub(crate) fills: Vec<FillRow>,
     /// The reporter's number, leaves and executed shares of each order, and whether it is open.
     pub(crate) reported_orders: Vec<([u64; 3], bool)>,
     pub(crate) reported_fills: Vec<FillRow>,
-    /// The sessions in the archive.
+    /// The sessions in the archive, and the earlier ones in its copies.
     pub(crate) archived: BTreeSet<String>,
     /// The desk's latest actions.
     pub(crate) actions: Vec<DeskAction>,

@@ -14,9 +14,11 @@ use crate::records::{Fix, Ouch, Time, now};
 use crate::rules::{self, Evidence, Finding, Rule};
 use crate::script::Random;
 use crate::witness::Witness;
-use crate::{Arguments, Failure, views};
+use crate::{Arguments, Failure, upkeep, views};
 
 const LOOK: Duration = Duration::from_millis(100);
+/// After so many crashes of nodes the run has failed, and no wait goes on.
+const CRASHES_MAX: usize = 30;
 /// The hosts' addresses in their own network, which `lab.sh` gives them.
 pub(crate) const MEMBERS: &str = "10.9.1.1,10.9.1.2,10.9.1.3";
 
@@ -33,17 +35,19 @@ pub(crate) struct Venue {
 impl Venue {
     /// Three empty hosts.
     pub(crate) fn new(arguments: &Arguments, site: Site) -> Result<Self, Failure> {
-        let (hosts, patience) = (
-            Hosts::new(site, market::disk_mib(arguments))?,
-            Duration::from_secs(arguments.patience),
-        );
+        let (hosts, patience) =
+            (Hosts::new(site, arguments)?, Duration::from_secs(arguments.patience));
         Ok(Self { hosts, witness: Witness::new(), patience, crashes: Vec::new() })
     }
 
     /// Reads the new events of all hosts, and notices nodes that have ended.
     pub(crate) fn look(&mut self) -> Result<(), Failure> {
         self.crashes.extend(self.hosts.restart_ended()?);
-        HOSTS.into_iter().try_for_each(|host| self.witness.read(host, &self.hosts.site.logs(host)))
+        for host in HOSTS.into_iter().filter(|host| self.hosts.hung != Some(*host)) {
+            self.hosts.share_boot_id(host)?;
+            self.witness.read(host, &self.hosts.site.logs(host))?;
+        }
+        Ok(())
     }
 
     /// Repeats an attempt until it succeeds. An error at the end has the last one.
@@ -58,7 +62,9 @@ impl Venue {
             let tried = Instant::now();
             match attempt(self) {
                 Ok(result) => return Ok(result),
-                Err(error) if began.elapsed() > self.patience => {
+                Err(error)
+                    if began.elapsed() > self.patience || self.crashes.len() > CRASHES_MAX =>
+                {
                     return Err(format!("waited in vain until {what}: {error}").into());
                 }
                 // Dear attempts get longer pauses, so that they leave time to the venue.
@@ -153,9 +159,15 @@ impl Run {
     /// Builds the venue by the commands of the manual, and lets the clients trade.
     pub(crate) fn begin(arguments: &Arguments, site: &Site, seed: u64) -> Result<Self, Failure> {
         let file = |name: &str| site.directory.join(name);
-        let market = market::market(arguments) + &market::calendar(arguments.day_seconds);
+        let (mut market, mut settings) = (market::market(arguments), market::settings(arguments));
+        if arguments.file_system.is_some() {
+            fs::create_dir_all(file(upkeep::COPIES))?;
+            settings += &market::disk_settings(arguments, &file(upkeep::COPIES));
+        } else {
+            market += &market::calendar(arguments.day_seconds);
+        }
         fs::write(file("market.toml"), market)?;
-        fs::write(file("settings.toml"), market::settings(arguments))?;
+        fs::write(file("settings.toml"), settings)?;
         let mut venue = Venue::new(arguments, site.clone())?;
         let mut init = format!(
             "init --market market.toml --hosts {MEMBERS} --address {SERVICE} \
@@ -252,14 +264,16 @@ impl Run {
         })?;
         // The findings of the last attempt are those of the report.
         let _found = self.venue.until("the venue has come to rest", |venue| {
-            let views = HOSTS.map(|host| (host, views::read(shared, host)));
+            let log = venue.witness.log();
+            let first_day = venue.hosts.file_system.map_or(0, |_| upkeep::first_kept(log));
+            let views = HOSTS.map(|host| (host, views::read(shared, host, log, first_day)));
             shared.records().views = views.into();
             let findings = rules::check(&evidence(shared, venue)?, false);
             let may_pass = [Rule::Delivery, Rule::Outcome, Rule::Views];
             let waits = findings.iter().any(|finding| may_pass.contains(&finding.rule));
             if waits { Err("something is missing".into()) } else { Ok(()) }
         });
-        Ok(())
+        if self.venue.hosts.file_system.is_some() { self.verify_backup() } else { Ok(()) }
     }
 
     /// Applies the rules, and writes `findings.log`. A run that is not complete has no views.

@@ -6,26 +6,36 @@ use serde_json::Value;
 
 use crate::Failure;
 use crate::clients::Shared;
-use crate::records::{DeskAction, FillRow, OrderRow, Views, number};
+use crate::log::Log;
+use crate::records::{DeskAction, FillRow, OrderRow, Time, Views, number};
+use crate::upkeep::{COPIES, date_of, numbered};
 
 /// Paths as a host sees them.
 const DATABASE: &str = "--database /var/lib/rialto/reporter/report.db";
 const ARCHIVE: &str = "/var/lib/rialto/archive";
 const LOGS: &str = "/var/lib/rialto/logs";
 
-pub(crate) fn read(shared: &Shared, host: u32) -> Views {
-    let mut views = Views::default();
-    let readers = [read_rest, read_reporter, read_archive, read_desk];
-    let errors = readers.map(|read| read(shared, host, &mut views).err());
+pub(crate) fn read(shared: &Shared, host: u32, log: &Log, first_day: usize) -> Views {
+    let mut views = Views { first_day, ..Views::default() };
+    let first = log.days.get(first_day).filter(|_| first_day > 0);
+    let from = first.and_then(|day| date_of(&day.session)).map(|date| format!(" --from {date}"));
+    let errors = [
+        read_rest(shared, host, first.map_or(1, |day| day.began + 1), &mut views).err(),
+        read_reporter(shared, host, &from.unwrap_or_default(), &mut views).err(),
+        read_archive(shared, host, &mut views).err(),
+        read_desk(shared, host, &mut views).err(),
+    ];
+    let copies = numbered(&shared.site.directory.join(COPIES)).into_iter();
+    views.archived.extend(copies.filter(|copy| first.is_some_and(|day| *copy < day.session)));
     views.errors = errors.iter().flatten().map(ToString::to_string).collect();
     views
 }
 
-fn read_rest(shared: &Shared, host: u32, views: &mut Views) -> Result<(), Failure> {
+fn read_rest(shared: &Shared, host: u32, from: Time, views: &mut Views) -> Result<(), Failure> {
     let all = |path: &str, rows: &str, (parameter, next): (&str, &str)| -> Result<_, Failure> {
         let (mut all, mut after) = (Vec::new(), Some(0));
         while let Some(at) = after {
-            let path = format!("/v1/{path}?startTime=1&limit=1000&{parameter}={at}");
+            let path = format!("/v1/{path}?startTime={from}&limit=1000&{parameter}={at}");
             let (status, page) = shared.key.call(Some(host), ("GET", &path, ""), 60);
             let rows = page[rows].as_array().ok_or_else(|| format!("{path}: {status} {page}"))?;
             all.extend_from_slice(rows);
@@ -41,15 +51,15 @@ fn read_rest(shared: &Shared, host: u32, views: &mut Views) -> Result<(), Failur
     Ok(())
 }
 
-fn read_reporter(shared: &Shared, host: u32, views: &mut Views) -> Result<(), Failure> {
+fn read_reporter(shared: &Shared, host: u32, from: &str, views: &mut Views) -> Result<(), Failure> {
     let report = |line: &str| shared.site.rialto(host, &format!("report {line} {DATABASE}"));
-    for line in report("orders --format json")?.lines() {
+    for line in report(&format!("orders --format json{from}"))?.lines() {
         let row: Value = serde_json::from_str(line)?;
         let numbers = ["order_number", "leaves", "executed"].map(|name| number(&row[name]));
         let is_open = row["state"] == "open" || row["state"] == "partly filled";
         views.reported_orders.push((numbers.map(|number| number.unwrap_or(u64::MAX)), is_open));
     }
-    for line in report("executions --format json")?.lines() {
+    for line in report(&format!("executions --format json{from}"))?.lines() {
         let row = FillRow::new(&serde_json::from_str(line)?, ["match_number", "order_number"]);
         views.reported_fills.extend(row);
     }

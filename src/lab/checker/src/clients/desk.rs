@@ -30,7 +30,7 @@ pub(super) fn run(shared: &Shared) -> ! {
     let mut random = Random::new(shared.seed, "desk");
     let mut turn = 0;
     loop {
-        thread::sleep(INTERVAL);
+        thread::sleep(INTERVAL * shared.throttle());
         if !shared.sends() {
             continue;
         }
@@ -74,7 +74,7 @@ pub(super) fn run(shared: &Shared) -> ! {
 
 pub(super) fn ask_doctors(shared: &Shared) -> Result<(), Failure> {
     for host in HOSTS.into_iter().cycle() {
-        thread::sleep(INTERVAL);
+        thread::sleep(INTERVAL * shared.throttle());
         // Its exit status is also 1 if only a failover would fail.
         let asked = now();
         let said = shared.site.command(host, "doctor --json").output()?.stdout;

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::fs::File;
 use std::io::Write as _;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
@@ -45,6 +45,10 @@ pub(crate) struct Shared {
     pub(crate) key: Key,
     records: Mutex<Records>,
     sends: AtomicBool,
+    /// After this time the clients slow down, so that a long day does not overload the archivers.
+    pub(crate) full_load_until: AtomicU64,
+    /// Whether the command log of hosts with block devices is filled with cancels.
+    pub(crate) fills_log: AtomicBool,
     transcript: File,
 }
 
@@ -53,7 +57,17 @@ impl Shared {
         let path = site.directory.join("clients.log");
         let transcript = File::options().create(true).append(true).open(path)?;
         let (records, sends) = (Mutex::default(), AtomicBool::new(false));
-        Ok(Self { site, seed, secrets: Mutex::default(), key, records, sends, transcript })
+        Ok(Self {
+            site,
+            seed,
+            secrets: Mutex::default(),
+            key,
+            records,
+            sends,
+            full_load_until: Time::MAX.into(),
+            fills_log: true.into(),
+            transcript,
+        })
     }
 
     pub(crate) fn records(&self) -> MutexGuard<'_, Records> {
@@ -80,8 +94,13 @@ impl Shared {
         self.sends.store(sends, Ordering::Relaxed);
     }
 
-    fn sends(&self) -> bool {
+    pub(crate) fn sends(&self) -> bool {
         self.sends.load(Ordering::Relaxed)
+    }
+
+    /// The factor by which clients slow down.
+    fn throttle(&self) -> u32 {
+        if now() > self.full_load_until.load(Ordering::Relaxed) { 8 } else { 1 }
     }
 
     /// Adds a line to `clients.log`, which people read to find the cause of a finding.
@@ -141,7 +160,7 @@ impl Pace {
     }
 
     fn due(&mut self, shared: &Shared) -> Vec<Step> {
-        let pause = if self.is_answered { BURST_MS } else { 1_000 };
+        let pause = if self.is_answered { BURST_MS * Time::from(shared.throttle()) } else { 1_000 };
         if !shared.sends() || now() < self.sent + pause {
             return Vec::new();
         }
@@ -158,6 +177,7 @@ impl Pace {
         if !shared.sends() || unanswered as u64 >= 2 * rate {
             return Vec::new();
         }
+        let rate = rate.div_ceil(shared.throttle().into());
         (from * rate / 1_000..to * rate / 1_000).map(|_| self.script.matching_order()).collect()
     }
 }

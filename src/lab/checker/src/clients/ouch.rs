@@ -14,8 +14,9 @@ use rialto_protocol::wire::ouch::{
 use rialto_protocol::wire::soup::{LoginReject, LoginRequest, Packet};
 
 use super::{CONNECT, PAUSE, Pace, SILENCE_MS, Shared, field};
+use crate::Failure;
 use crate::hosts::trading;
-use crate::market::{OUCH_PORT, Party, SERVICE};
+use crate::market::{OUCH_PORT, Party, SERVICE, SPARE};
 use crate::records::{Numbered, Time, Wire, now};
 use crate::script::{Action, Step, id};
 
@@ -32,6 +33,15 @@ pub(crate) fn log_in(
     let request = LoginRequest { name, secret, session, sequence, heartbeat_timeout_ms: None };
     let accepted = connection.login(&request, Duration::from_millis(SILENCE_MS))?;
     Ok((connection, accepted.session))
+}
+
+/// Sends cancels of an unknown order, which fill the command log and cause no events.
+pub(crate) fn fill_log(shared: &Shared, count: usize) -> Result<(), Failure> {
+    let cancel = Step { number: 1, is_buy: true, action: Action::Cancel { of: 1 } };
+    let cancel = message(&cancel).ok_or("no cancel")?;
+    let (mut session, _) = log_in(SPARE.port, &shared.secret(SPARE.port), SessionId::BLANK, 0)?;
+    (0..count).try_for_each(|_| session.queue(&cancel))?;
+    Ok(session.logout()?)
 }
 
 /// The message of a step. OUCH has no status request.

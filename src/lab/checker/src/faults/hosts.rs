@@ -4,15 +4,13 @@ use std::fs;
 use std::os::unix::fs::FileExt as _;
 
 use rialto_event_store::LogTail;
-use rialto_protocol::types::SessionId;
 
 use crate::Failure;
 use crate::clients::ouch;
 use crate::hosts::{HOSTS, Hosts, Network};
-use crate::market::{FIX, SPARE};
+use crate::market::FIX;
 use crate::records::{Loss, Time, now};
 use crate::run::{MEMBERS, Run};
-use crate::script::{Action, Step};
 
 const DESTROYED: &str = "destroyed";
 const COMPANIONS: [&str; 9] =
@@ -200,17 +198,11 @@ impl Run {
             Ok(LogTail::open(&site.logs(host))?.ok_or("a host has no logs")?.commands())
         };
         let end = commands(follower)?.committed();
-        // Cancels of an unknown order fill the command log, and cause no events.
-        let secret = self.shared.secret(SPARE.port);
-        let cancel = Step { number: 1, is_buy: true, action: Action::Cancel { of: 1 } };
-        let cancel = ouch::message(&cancel).ok_or("no cancel")?;
         self.venue.until("the others have retired the follower's end", |_| {
             if commands(leader)?.beginning().end > end && commands(other)?.beginning().end > end {
                 return Ok(());
             }
-            let (mut session, _) = ouch::log_in(SPARE.port, &secret, SessionId::BLANK, 0)?;
-            (0..200).try_for_each(|_| session.queue(&cancel))?;
-            session.logout()?;
+            ouch::fill_log(&self.shared, 200)?;
             Err("they have it".into())
         })?;
         self.venue.hosts.start(follower)

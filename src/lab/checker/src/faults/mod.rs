@@ -1,6 +1,7 @@
 //! The faults. Each waits until it has had its effect, so that none passes by doing nothing, and
 //! then until the venue is whole again.
 
+mod disks;
 mod hosts;
 mod market;
 mod night;
@@ -79,9 +80,35 @@ pub(crate) enum Fault {
     CorporateActions,
     /// Stop orders and orders that are good till canceled lose their leader in the night.
     Night,
+    /// A host loses its power, and all that was not synced. From here on: only with --file-system.
+    BlackoutOne,
+    /// All hosts lose their power, and all that was not synced.
+    BlackoutAll,
+    /// The leader's disk hangs until clients trade on another host.
+    HangLeaderDisk,
+    /// A follower's disk hangs, and clients must trade meanwhile.
+    HangFollowerDisk,
+    /// A disk takes a second for each write, and clients must trade meanwhile.
+    SlowOneDisk,
+    /// All disks take a second for each write, and the lead must not circle.
+    SlowAllDisks,
 }
 
 impl Fault {
+    /// Whether it can happen to hosts that have block devices, or to hosts that have none.
+    pub(crate) const fn applies(self, has_disks: bool) -> bool {
+        match self {
+            Self::KillLeader | Self::KillFollower | Self::KillCompanion | Self::HandOver => true,
+            Self::BlackoutOne
+            | Self::BlackoutAll
+            | Self::HangLeaderDisk
+            | Self::HangFollowerDisk
+            | Self::SlowOneDisk
+            | Self::SlowAllDisks => has_disks,
+            _ => !has_disks,
+        }
+    }
+
     pub(crate) fn name(self) -> String {
         self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
     }
@@ -127,6 +154,12 @@ impl Run {
             Fault::Outage => self.outage(),
             Fault::CorporateActions => self.take_actions(),
             Fault::Night => self.park(),
+            Fault::BlackoutOne => self.black_out_one(),
+            Fault::BlackoutAll => self.black_out_all(),
+            Fault::HangLeaderDisk => self.hang_disk(true),
+            Fault::HangFollowerDisk => self.hang_disk(false),
+            Fault::SlowOneDisk => self.slow_one_disk(),
+            Fault::SlowAllDisks => self.slow_all_disks(),
         }?;
         self.venue.await_whole()?;
         self.await_trading()?;

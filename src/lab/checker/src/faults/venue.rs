@@ -41,6 +41,12 @@ impl Run {
         output(
             Command::new("mount").arg("--bind").arg(boot).arg("/proc/sys/kernel/random/boot_id"),
         )?;
+        self.recover_quorum(kept)
+    }
+
+    /// Starts all hosts after a boot, and follows the manual. The first `kept` events must survive.
+    pub(super) fn recover_quorum(&mut self, kept: u64) -> Result<(), Failure> {
+        let site = self.shared.site.clone();
         HOSTS.into_iter().try_for_each(|host| self.venue.hosts.start(host))?;
         let knows = |host| site.counter(host, "replica.quorum_lost") == 1;
         // Without a look at the logs: after a boot, a reader would keep the node from opening them.

@@ -41,7 +41,9 @@ pub(super) fn check(evidence: &Evidence, findings: &mut Vec<Finding>) {
         };
         same("a command", views.errors.first().cloned());
 
-        let own = log.orders.iter().filter(|(_, order)| order.account == REST.account);
+        let is_kept = |order: u64| log.orders[&order].day >= views.first_day;
+        let orders = log.orders.iter().filter(|(id, _)| is_kept(**id));
+        let own = orders.clone().filter(|(_, order)| order.account == REST.account);
         same(
             "REST's orders",
             difference(views.orders.iter().map(|o| o.id), own.map(|(id, _)| *id)),
@@ -58,16 +60,14 @@ pub(super) fn check(evidence: &Evidence, findings: &mut Vec<Finding>) {
         let sorted = |rows: &[FillRow]| -> BTreeMap<_, _> {
             rows.iter().map(|row| (row.key, present(row))).collect()
         };
-        same(
-            "REST's fills",
-            difference(sorted(&views.fills).into_values(), fills(log, 0..u64::MAX)),
-        );
+        let logged = fills(log, 0..u64::MAX).filter(|fill| is_kept(fill.key.1));
+        same("REST's fills", difference(sorted(&views.fills).into_values(), logged));
 
         // A row has the shares of its own order, without those of the orders that it replaced.
-        let orders = log.orders.iter();
         let orders = orders.map(|(id, o)| ([*id, o.leaves.into(), o.own.0.into()], o.leaves > 0));
         same("the reporter's orders", difference(views.reported_orders.iter().copied(), orders));
-        let mut standing: Vec<_> = log.fills.iter().filter(|(_, fill)| !fill.is_busted).collect();
+        let mut standing: Vec<_> =
+            log.fills.iter().filter(|(key, fill)| !fill.is_busted && is_kept(key.1)).collect();
         standing.sort_by_key(|(_, fill)| fill.sequence);
         let standing = standing.iter().map(|(key, f)| (**key, f.shares.into(), f.price()));
         let reported = views.reported_fills.iter().map(|row| (row.key, row.shares, row.cents));

@@ -1,0 +1,117 @@
+//! Faults of block devices: power cuts, and disks that hang or are slow.
+
+use std::sync::atomic::Ordering;
+
+use crate::disks::Stall;
+use crate::hosts::{HOSTS, Hosts, Network};
+use crate::records::{Time, now};
+use crate::run::Run;
+use crate::{Durability, Failure};
+
+/// Longer than a node needs to become unfit and to hand over.
+const STALL_MS: Time = 17_000;
+/// The time that a slow disk takes for a write. A sync needs several.
+const SLOW_WRITE_S: u32 = 1;
+
+fn plug(host: u32, is_in: bool) -> Result<(), Failure> {
+    Hosts::plug(host, Network::Brokers, is_in)?;
+    Hosts::plug(host, Network::Hosts, is_in)
+}
+
+impl Run {
+    fn stall(&self, hosts: &[u32], write_s: Option<u32>) -> Result<Vec<Stall>, Failure> {
+        hosts.iter().map(|host| self.shared.site.stall(*host, write_s)).collect()
+    }
+
+    /// Mostly the leader.
+    fn victim(&mut self) -> Result<u32, Failure> {
+        let (leader, [follower, _]) = self.roles()?;
+        let host = self.random.pick(&[leader, leader, follower]);
+        eprintln!("    host {host}, while {leader} leads");
+        Ok(host)
+    }
+
+    /// Cuts the power of these hosts and boots them, but does not start their services. The disks
+    /// stop first, so that an order that is acknowledged before its sync is lost.
+    fn power_cycle(&mut self, hosts: &[u32]) -> Result<(), Failure> {
+        let site = self.shared.site.clone();
+        let kind = self.venue.hosts.file_system.ok_or("the hosts have no block devices")?;
+        // A cut always meets the full load.
+        self.shared.full_load_until.fetch_max(now() + 4_000, Ordering::Relaxed);
+        self.venue.pass(500 + self.random.below(3_000) as u64)?;
+        let stalls = self.stall(hosts, None)?;
+        let all: Vec<_> = hosts.iter().flat_map(|host| self.venue.hosts.processes(*host)).collect();
+        Hosts::signal(&all, "STOP");
+        hosts.iter().try_for_each(|host| plug(*host, false))?;
+        hosts.iter().try_for_each(|host| site.power_off(*host))?;
+        drop(stalls);
+        hosts.iter().try_for_each(|host| self.venue.hosts.stop(*host, "KILL"))?;
+        // The old page cache has every event that a client has heard. After the boot each log is
+        // compared with these from its beginning.
+        self.venue.look()?;
+        for &host in hosts {
+            site.power_on(host, kind)?;
+            self.venue.witness.forget(host);
+            plug(host, true)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn black_out_one(&mut self) -> Result<(), Failure> {
+        let host = self.victim()?;
+        self.power_cycle(&[host])?;
+        self.venue.hosts.start(host)
+    }
+
+    pub(super) fn black_out_all(&mut self) -> Result<(), Failure> {
+        self.power_cycle(&HOSTS)?;
+        if self.venue.hosts.durability == Durability::Disk {
+            return HOSTS.into_iter().try_for_each(|host| self.venue.hosts.start(host));
+        }
+        // Clients read what they were sent.
+        self.venue.pass(4_000)?;
+        self.recover_quorum(0)
+    }
+
+    pub(super) fn hang_disk(&mut self, is_leader: bool) -> Result<(), Failure> {
+        let (leader, [follower, _]) = self.roles()?;
+        let host = if is_leader { leader } else { follower };
+        eprintln!("    host {host}, while {leader} leads");
+        let _stall = self.stall(&[host], None)?;
+        self.venue.hosts.hung = Some(host);
+        let traded = if is_leader {
+            // At the end of a segment even a leader that notices nothing would fall silent.
+            self.shared.fills_log.store(false, Ordering::Relaxed);
+            self.await_successor(leader)
+        } else {
+            self.venue.pass(STALL_MS).and_then(|()| self.await_trading())
+        };
+        self.venue.hosts.hung = None;
+        self.shared.fills_log.store(true, Ordering::Relaxed);
+        traded
+    }
+
+    pub(super) fn slow_one_disk(&mut self) -> Result<(), Failure> {
+        let host = self.victim()?;
+        let _stall = self.stall(&[host], Some(SLOW_WRITE_S))?;
+        self.venue.pass(STALL_MS)?;
+        self.await_trading()
+    }
+
+    /// The lead may move, because the hosts notice at different times. It must not come back.
+    pub(super) fn slow_all_disks(&mut self) -> Result<(), Failure> {
+        let mut leaders = vec![self.venue.leader()?];
+        let _stalls = self.stall(&HOSTS, Some(SLOW_WRITE_S))?;
+        let end = now() + 3 * STALL_MS;
+        while now() < end {
+            self.venue.pass(100)?;
+            leaders.extend(self.venue.hosts.leader());
+            leaders.dedup();
+        }
+        eprintln!("    leaders: {leaders:?}");
+        if (1..leaders.len()).any(|at| leaders[..at].contains(&leaders[at])) {
+            return Err(format!("the lead has circled: {leaders:?}").into());
+        }
+        Ok(())
+    }
+}
