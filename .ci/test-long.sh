@@ -4,7 +4,8 @@
 # shellcheck source=.ci/steps.sh
 source "$(dirname "$0")/steps.sh"
 
-PARTS=(features rustdoc tests drawing seeds fuzz released install package guests dependencies advisories)
+PARTS=(features rustdoc tests drawing disks seeds fuzz released install package guests)
+PARTS+=(dependencies advisories)
 
 export RIALTO_SEED=${RIALTO_SEED:-$((RANDOM << 15 | RANDOM))}
 export PROPTEST_RNG_SEED=$RIALTO_SEED
@@ -22,6 +23,19 @@ STORIES='package(=rialto-venue) & kind(test) - test(/^(namespaces|released|confi
 STORIES+=' - test(another_program_answers_at_its_address) - test(a_wiped_founder_joins)'
 STORIES+=' | binary(=fix) & test(/^(failover|night)::/) | binary(=desk) & test(/^cluster::/)'
 
+# check_disks FILE_SYSTEM THREADS DURABILITY CUTS FAULTS: one run of the checker, with so many power
+# cuts before these faults. Two of three cuts hit all hosts. A run that fails stays in target/disks.
+check_disks() {
+    local cuts=(blackout-all blackout-one blackout-all) faults='' at
+    for ((at = 0; at < $4; at++)); do faults+=${cuts[at % 3]},; done
+    echo "-- $*"
+    rm -rf target/disks
+    target/debug/rialto-checker target/disks --file-system "$1" --threads "$2" --durability "$3" \
+        --faults "$faults$5" --seed "$((RIALTO_SEED + runs++))" \
+        --brokers 1 --rate 50 --day-seconds 5 --election-ms 2000
+    rm -r target/disks
+}
+
 part() {
     case $1 in
         features) cargo clippy --workspace --no-default-features --locked --all-targets -- -D warnings ;;
@@ -36,6 +50,16 @@ part() {
         drawing)
             RIALTO_DRAWING=1 cargo nextest run "${ALL[@]}" --profile long --filterset "$STORIES" \
                 --config "target.'cfg(unix)'.runner = '$PWD/hwconfig/lab.sh'"
+            ;;
+        disks)
+            cargo build "${ALL[@]}" --bins
+            local runs=0
+            check_disks ext4 1 disk 11 hang-leader-disk
+            check_disks xfs 4 disk 11 hang-leader-disk,slow-all-disks
+            check_disks ext4 4 disk 11 hang-follower-disk
+            check_disks xfs 1 disk 11 slow-one-disk
+            check_disks ext4 4 memory 3 hang-leader-disk
+            check_disks xfs 1 memory 3 hang-follower-disk
             ;;
         seeds)
             PROPTEST_CASES=${PROPTEST_CASES:-1000} cargo nextest run "${ALL[@]}" --profile long \

@@ -65,6 +65,7 @@ missing_other_packages() {
     wants test || return 0
     missing_commands "$TEST_COMMANDS"
     ! wants long || missing_commands perf:linux-perf
+    ! wants long || PATH=$PATH:/usr/sbin missing_commands mkfs.xfs:xfsprogs
     # The header files with which QuickFIX is compiled.
     python3 -c 'import os, sysconfig; os.stat(sysconfig.get_path("include") + "/Python.h")' \
         2>/dev/null || printf 'python3-dev '
