@@ -15,9 +15,9 @@ const LAYERS: &[&[&str]] = &[
     &["engine", "gateway", "consensus", "client"],
     &["market-data"],
     &["config"],
-    &["control-plane", "restart"],
+    &["control-plane", "restart", "meanings"],
     &["node", "admin"],
-    &["lab", "meanings"],
+    &["lab"],
     &["cli", "replay"],
     &["sandbox"],
 ];

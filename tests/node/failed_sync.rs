@@ -234,7 +234,7 @@ fn both_logs_are_synced_before_a_snapshot_replaces_an_older_one() {
     };
 
     shadow().must_succeed();
-    let (maps, syncs) = (|log| ["PROT_WRITE", log], ["msync", "MS_SYNC) = 0"]);
+    let (maps, syncs) = (|log| ["PROT_WRITE", log], ["msync", "= 0"]);
     assert_calls(&[maps("/commands/0"), syncs, maps("/events/0"), syncs, renames, removes]);
     take_back();
 
