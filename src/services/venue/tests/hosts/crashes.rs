@@ -1,4 +1,4 @@
-//! A venue after a crash that has left its event log unfinished, and one whose output is blocked.
+//! A venue with a real disk: unfinished event logs, unsynced writes and blocked output.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,13 +9,13 @@ use std::os::unix::fs::FileExt as _;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 
-use rialto_config::venue::Program;
+use rialto_config::venue::{Endpoint, Program};
 use rialto_event_store::{
     Control, ControlFile, LogKind, Options, Reader, Snapshots, Writer, may_continue,
 };
 use rialto_protocol::types::{Cause, FrameHeader, FrameKind, Line, Position};
 use rialto_runtime::sys::log_memory::segment_path;
-use rialto_site::{Broker, Outcome as _, Venue, VenuePlan, eventually};
+use rialto_site::{Broker, Outcome as _, Venue, VenuePlan, eventually, installed, rialto};
 
 const SEGMENT: u64 = 1 << 20;
 
@@ -167,4 +167,18 @@ fn snapshots_and_servers_go_on_while_nobody_reads_the_output() {
     eventually("the API answers", || caller.get("/v1/account").status == 200);
     node.kill().unwrap();
     node.wait().unwrap();
+}
+
+#[test]
+fn the_desk_syncs_its_audit_because_pruning_removes_the_source() {
+    let venue = Venue::prepare(&plan(&[Program::Desk]));
+    let (mut strace, trace) = (installed("strace", "strace"), venue.path("trace"));
+    strace.args(["-Dfy", "--seccomp-bpf", "-e", "trace=fsync,fdatasync", "-o", &trace]);
+    strace.arg(rialto().get_program()).args(["run", "--config"]).arg(venue.config_file(1));
+    let _node = venue.start_beside("node", &mut strace);
+    eventually("the desk listens", || TcpStream::connect(venue.address(1, Endpoint::Desk)).is_ok());
+    let syncs = || fs::read_to_string(&trace).unwrap().matches("desk.db-wal").count();
+    // It stores its position every few seconds.
+    let at_start = syncs();
+    eventually("a commit is synced", || syncs() > at_start);
 }
