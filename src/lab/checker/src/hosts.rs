@@ -37,7 +37,7 @@ const ON_HOST: &str = r#"[ ! -e "$0/clock.so" ] || export LD_PRELOAD="$0/clock.s
     if [ -e "$0/boot_id" ]; then
         mount --bind "$0/boot_id" /proc/sys/kernel/random/boot_id || exit
         # With two cores, every node would reserve the second and leave all upkeep to the first.
-        core=/sys/devices/system/cpu/cpu1; [ ! -e $core ] || { exec 9<$core; flock --shared 9; }
+        core=/sys/devices/system/cpu/cpu1; [ ! -e $core ] || { exec 9<$core; flock -n -s 9; }
     fi
     [ ! -d "/dev/shm/rialto-${0##*/}" ] || mount --bind "/dev/shm/rialto-${0##*/}" /dev/shm
     mount --bind "$0/etc" /etc/rialto && mount --rbind "$0/lib" /var/lib && exec "$@""#;
