@@ -31,7 +31,7 @@ if [[ ${1:-} == venue ]]; then
     says executed order ALFA01 buy 40 ACME 25.00
     eventually says 25.00 curl -sf 'http://10.9.1.1:8080/v1/marketdata/orderBook/L2?symbol=ACME'
     eventually says 'rialto_fix_up 1' curl -sf http://127.0.0.1:9464/metrics
-    eventually says ACME rialto report trades
+    eventually says ACME rialto report trades --database venue/reporter/report.db
     eventually curl -s http://127.0.0.1:8090/v1/actions
     rialto market day-end
     eventually says verified: rialto archive verify venue/archive
