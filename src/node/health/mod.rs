@@ -275,14 +275,16 @@ impl Watchdog {
         } else {
             (facts.get("replica.durable_index"), facts.get("replica.last_index"))
         };
+        // The main thread publishes the cycles of the others, so without it they say nothing.
+        let are_fresh = self.progress.get("main").is_none_or(|(last, _)| *last != reports);
         let threads = facts.counters.iter().filter_map(|(name, &cycles)| {
-            Some((name.strip_prefix("thread.")?.strip_suffix(".cycles")?, cycles, true))
+            Some((name.strip_prefix("thread.")?.strip_suffix(".cycles")?, cycles, are_fresh))
         });
         let others = [("main", reports, true), ("disk", synced, synced < written)];
         let mut hanging = Vec::new();
-        for (name, reached, has_work) in threads.chain(others) {
+        for (name, reached, is_due) in threads.chain(others) {
             let (last, checks) = self.progress.entry(name.to_owned()).or_default();
-            *checks = if has_work && *last == reached { checks.saturating_add(1) } else { 0 };
+            *checks = if *last == reached { checks.saturating_add(is_due.into()) } else { 0 };
             *last = reached;
             hanging.extend((*checks >= HUNG_CHECKS).then_some(name));
         }
