@@ -10,6 +10,8 @@ use crate::{Durability, Failure};
 
 /// Longer than a node needs to become unfit and to hand over.
 const STALL_MS: Time = 17_000;
+/// Over twice the 15 s that the manual gives a leader whose disk hangs.
+const HAND_OVER_MAX_MS: Time = 35_000;
 /// The time that a slow disk takes for a write. A sync needs several.
 const SLOW_WRITE_S: u32 = 1;
 
@@ -82,13 +84,24 @@ impl Run {
         let traded = if is_leader {
             // At the end of a segment even a leader that notices nothing would fall silent.
             self.shared.fills_log.store(false, Ordering::Relaxed);
-            self.await_successor(leader)
+            self.await_hand_over(leader)
         } else {
             self.venue.pass(STALL_MS).and_then(|()| self.await_trading())
         };
         self.venue.hosts.hung = None;
         self.shared.fills_log.store(true, Ordering::Relaxed);
         traded
+    }
+
+    fn await_hand_over(&mut self, leader: u32) -> Result<(), Failure> {
+        let end = now() + HAND_OVER_MAX_MS;
+        while self.venue.hosts.leader().is_none_or(|host| host == leader) {
+            if now() > end {
+                return Err(format!("host {leader} keeps the lead while its disk hangs").into());
+            }
+            self.venue.pass(100)?;
+        }
+        self.await_trading()
     }
 
     pub(super) fn slow_one_disk(&mut self) -> Result<(), Failure> {
