@@ -1,8 +1,9 @@
 //! Follows a host's event log, and keeps the registry's rows and a program's own state current.
 
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use rialto_event_store::freshness::LAG_MAX;
 use rialto_event_store::{LogTail, Reader, StoreError, TailState};
 use rialto_protocol::types::Nanos;
 use rialto_protocol::types::event::LogEvent;
@@ -52,7 +53,7 @@ impl<P: Projection> Events<P> {
     /// [`RegistryError::NoLog`], or the log cannot be read.
     pub fn poll(&mut self) -> Result<TailState, RegistryError> {
         loop {
-            let is_new = self.open.is_none();
+            let (is_new, began) = (self.open.is_none(), Instant::now());
             let (mut tail, mut events) = self.open.take().map_or_else(|| self.open(), Ok)?;
             let (first, is_sought) = (events.beginning().end, is_new && !P::NEEDS_WHOLE_LOG);
             let sought = if is_sought { seek_last_day(&mut events) } else { Ok(()) };
@@ -63,7 +64,10 @@ impl<P: Projection> Events<P> {
                 (state, read) => {
                     read?;
                     self.open = Some((tail, events));
-                    return Ok(state);
+                    // Otherwise the end that it has reached is out of date already.
+                    if began.elapsed() <= LAG_MAX {
+                        return Ok(state);
+                    }
                 }
             }
         }

@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Venue};
-use rialto_event_store::{LogTail, StoreError};
+use rialto_event_store::{LogTail, NodeCounters, StoreError};
 
 use crate::events::{Events, Projection};
 use crate::registry::{Grant, Registry, RegistryError, Table, Writer};
-use crate::role::{NodeCounters, Role};
+use crate::role::Role;
 
 /// Interval between two looks for the logs of a node that has not started.
 const OPEN_INTERVAL: Duration = Duration::from_millis(100);
@@ -84,7 +84,7 @@ impl ControlPlane {
     /// role ends in an error, never in a wrong result.
     #[must_use]
     pub fn role(&self) -> Role {
-        self.counters.as_deref().map_or(Role::Alone, NodeCounters::role_in_cluster)
+        self.counters.as_deref().map_or(Role::Alone, Role::in_cluster)
     }
 
     /// A reader of the events that keeps the rows of `tables`. Its first poll opens the log.

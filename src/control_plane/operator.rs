@@ -8,10 +8,11 @@ use std::time::{Duration, Instant};
 use rialto_client::{ClientError, SessionClient};
 use rialto_config::venue::Endpoint;
 use rialto_config::{Config, ConfigError};
+use rialto_event_store::NodeCounters;
 
 use crate::error::Error;
 use crate::registry::Grant;
-use crate::role::{NodeCounters, Role};
+use crate::role::Role;
 use crate::wait::within;
 
 /// How long a command waits for an election to end.
@@ -37,7 +38,7 @@ pub(crate) fn leader(config: &Config) -> Result<u32, Error> {
         return Ok(config.node().id);
     }
     let counters = NodeCounters::new(&config.logs().directory);
-    let leader = || match counters.role_in_cluster() {
+    let leader = || match Role::in_cluster(&counters) {
         Role::Down => Err(Error::Down),
         role => Ok(role.leader()),
     };

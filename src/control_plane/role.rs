@@ -1,11 +1,7 @@
 //! The one rule for whether a host leads. The node publishes the facts in its counters, every
 //! 100 ms.
 
-use std::path::{Path, PathBuf};
-use std::sync::Mutex;
-
-use rialto_runtime::counters::CounterReader;
-use rialto_runtime::sync::lock;
+use rialto_event_store::NodeCounters;
 
 const COUNTERS: [&str; 3] = ["replica.host", "replica.leads", "replica.leader"];
 
@@ -34,6 +30,15 @@ impl Role {
     /// The role of a node whose counters have these values, by their names.
     pub fn of(counter: impl Fn(&str) -> Option<u64>) -> Self {
         Self::of_values(COUNTERS.map(counter))
+    }
+
+    /// The role of a node that is in a cluster.
+    pub(crate) fn in_cluster(counters: &NodeCounters) -> Self {
+        match counters.read(COUNTERS).map_or(Self::Down, Self::of_values) {
+            // It is starting, and has no replica yet.
+            Self::Alone => Self::Follower { leader: None },
+            role => role,
+        }
     }
 
     /// The counters are not read in one step. So only the term decides whether the node leads, and
@@ -77,44 +82,6 @@ impl Role {
     }
 }
 
-/// The counters of a host's node, across its restarts.
-#[derive(Debug)]
-pub(crate) struct NodeCounters {
-    logs: PathBuf,
-    reader: Mutex<Option<CounterReader>>,
-}
-
-impl NodeCounters {
-    /// The counters in this directory of logs.
-    pub(crate) fn new(logs: &Path) -> Self {
-        Self { logs: logs.to_owned(), reader: Mutex::default() }
-    }
-
-    /// The present values, unless the node does not run.
-    pub(crate) fn read<const N: usize>(&self, names: [&str; N]) -> Option<[Option<u64>; N]> {
-        let mut reader = lock(&self.reader);
-        // A node that starts again writes another file.
-        let open = || CounterReader::open(&self.logs).ok().filter(CounterReader::is_running);
-        *reader = reader.take().filter(CounterReader::is_running).or_else(open);
-        let mut values = [None; N];
-        for (name, value) in reader.as_ref()?.counters() {
-            if let Some(at) = names.iter().position(|wanted| *wanted == name) {
-                values[at] = Some(value);
-            }
-        }
-        Some(values)
-    }
-
-    /// The role of a node that is in a cluster.
-    pub(crate) fn role_in_cluster(&self) -> Role {
-        match self.read(COUNTERS).map_or(Role::Down, Role::of_values) {
-            // It is starting, and has no replica yet.
-            Role::Alone => Role::Follower { leader: None },
-            role => role,
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use rialto_protocol::types::Nanos;
@@ -127,10 +94,10 @@ mod tests {
         let logs = tempfile::tempdir().unwrap();
         let counters = NodeCounters::new(logs.path());
         for term in [4, 5] {
-            assert_eq!(counters.role_in_cluster(), Role::Down);
+            assert_eq!(Role::in_cluster(&counters), Role::Down);
             let mut file =
                 CounterFile::create(&logs.path().join(COUNTERS_FILE), 2, Nanos::ZERO).unwrap();
-            assert_eq!(counters.role_in_cluster(), Role::Follower { leader: None });
+            assert_eq!(Role::in_cluster(&counters), Role::Follower { leader: None });
             let mut block = file.block("replica", &["host", "leads", "leader"]);
             for (values, role) in [
                 ([2, 0, 3], Role::Follower { leader: Some(3) }),
@@ -141,7 +108,7 @@ mod tests {
                 for value in values {
                     block.put(value.into());
                 }
-                assert_eq!(counters.role_in_cluster(), role);
+                assert_eq!(Role::in_cluster(&counters), role);
             }
         }
     }

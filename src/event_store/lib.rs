@@ -46,6 +46,8 @@ mod digest;
 mod error;
 #[doc(hidden)]
 pub mod fields;
+#[doc(hidden)]
+pub mod freshness;
 mod identity;
 mod index;
 mod indexed;
@@ -53,6 +55,8 @@ mod limits;
 mod log;
 #[doc(hidden)]
 pub mod manifest;
+mod node_counters;
+mod pace;
 mod preparer;
 mod reader;
 mod recovery;
@@ -88,6 +92,8 @@ pub use error::{Damage, StoreError};
 pub use identity::{ExchangeId, Identity};
 pub use indexed::IndexedWriter;
 pub use limits::venue_limits;
+#[doc(hidden)]
+pub use node_counters::NodeCounters;
 pub use reader::{Frame, LogRecord, Reader, Records};
 #[doc(hidden)]
 pub use recovery::may_continue;

@@ -1,32 +1,29 @@
-//! Tells a program that follows a node's logs whether what it reads is current.
+//! Tells a program that follows a node's logs whether they are current. Whether it keeps up with
+//! them is its [`freshness`](super::freshness).
 //!
 //! An idle event log looks like a dead one. So the command log is watched: a node commits a tick
 //! to it at least once a second.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 use std::{fmt, fs};
 
 use rialto_protocol::types::{Nanos, Position};
 use rialto_runtime::sys::log_positions::{POSITIONS_FILE, committed_in_this_boot};
 
-use super::{Identity, Reader, StoreError, WriterState};
+use super::pace::{Commit, Node, Pace};
+use super::{Identity, NodeCounters, Reader, StoreError, WriterState};
 
 /// The logs are examined at most this often; that takes some system calls.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
-/// Three missed ticks.
-const SILENCE_MAX: Duration = Duration::from_secs(3);
-/// The most that the engine may be behind the commands.
-const ENGINE_LAG_MAX: Duration = Duration::from_secs(1);
-/// The age of the newest commit varies by this much between two ticks.
-const TICK_JITTER: Duration = Duration::from_millis(1_500);
 
 /// The two logs of a node, watched by a program beside it.
 #[derive(Debug)]
 pub struct LogTail {
     commands: Watched,
     events: Watched,
+    counters: NodeCounters,
     pace: Pace,
     checked: Option<(Instant, TailState)>,
 }
@@ -76,7 +73,8 @@ impl LogTail {
     pub fn open(logs: &Path) -> Result<Option<Self>, StoreError> {
         let Some(commands) = Watched::open(&logs.join("commands"))? else { return Ok(None) };
         let Some(events) = Watched::open(&logs.join("events"))? else { return Ok(None) };
-        Ok(Some(Self { commands, events, pace: Pace::default(), checked: None }))
+        let counters = NodeCounters::new(logs);
+        Ok(Some(Self { commands, events, counters, pace: Pace::default(), checked: None }))
     }
 
     /// A reader before the first frame of the event log.
@@ -118,7 +116,7 @@ impl LogTail {
     #[doc(hidden)]
     #[must_use]
     pub fn log_time(&self) -> Option<Nanos> {
-        self.pace.newest.and_then(|(_, time)| time.as_nanos().try_into().ok()).map(Nanos)
+        self.pace.log_time()?.as_nanos().try_into().ok().map(Nanos)
     }
 
     /// The state of the logs at this moment.
@@ -128,10 +126,9 @@ impl LogTail {
         let state = if was_replaced || self.commands.is_replaced() || self.events.is_replaced() {
             TailState::Replaced
         } else {
-            let clock = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
             // Events first, so that none is newer than the command.
             let (event, command) = (self.events.new_commit(), self.commands.new_commit());
-            let stall = self.pace.observe(now, clock, command, event);
+            let stall = self.pace.observe(now, command, event, Node::of(&self.counters));
             let is_written = self.commands.is_written() && self.events.is_written();
             let stall = if is_written { stall } else { Some(Stall::NoWriter) };
             stall.map_or(TailState::Live, TailState::Stalled)
@@ -178,118 +175,17 @@ impl Watched {
         self.reader.writer().is_ok_and(|writer| writer == WriterState::Lives)
     }
 
-    /// The log time of the newest frame, if it was committed since the last call.
-    fn new_commit(&mut self) -> Option<Duration> {
+    /// The newest frame, if it was committed since the last call.
+    fn new_commit(&mut self) -> Option<Commit> {
         let committed = self.reader.committed();
         if std::mem::replace(&mut self.seen, committed) == committed {
             return None;
         }
-        let Nanos(time) = self.reader.frame_before(committed).ok()??.header.time;
-        Some(Duration::from_nanos(time))
+        let header = self.reader.frame_before(committed).ok()??.header;
+        Some(Commit { term: header.term, time: Duration::from_nanos(header.time.0) })
     }
 }
 
 fn identity_of(path: &Path) -> Option<(u64, u64)> {
     fs::metadata(path).ok().map(|file| (file.dev(), file.ino()))
-}
-
-/// Judges whether commits keep pace with time.
-///
-/// Log time is the leader's clock. A constant difference from this host's clock is no lag, so that
-/// a wrong clock does not close the venue.
-#[derive(Debug, Default)]
-struct Pace {
-    /// When the newest command was first seen, and its log time.
-    newest: Option<(Instant, Duration)>,
-    /// The lowest age at which a command was seen: the difference of the clocks.
-    age_min: Option<Duration>,
-    /// The age of the newest command when it was last sampled, about once a second.
-    sample: Option<(Instant, Duration)>,
-    is_catching_up: bool,
-    /// When the engine was last seen to lag.
-    engine_lagged: Option<Instant>,
-}
-
-impl Pace {
-    /// `command` and `event` are the log times of the newest frames, if those are new. `clock` is
-    /// this host's time since the epoch.
-    fn observe(
-        &mut self,
-        now: Instant,
-        clock: Duration,
-        command: Option<Duration>,
-        event: Option<Duration>,
-    ) -> Option<Stall> {
-        // Commands without events are normal, so only a new event can show that the engine lags.
-        if let Some((event, (_, known))) = event.zip(self.newest) {
-            self.engine_lagged = (event + ENGINE_LAG_MAX < known).then_some(now);
-        }
-        self.newest = command.map(|time| (now, time)).or(self.newest);
-        let Some((seen, time)) = self.newest else { return Some(Stall::Silent) };
-        let age = clock.saturating_sub(time);
-        let age_min = *self.age_min.insert(self.age_min.map_or(age, |least| least.min(age)));
-        if self.sample.is_none_or(|(at, _)| now - at >= Duration::from_secs(1)) {
-            let before = self.sample.replace((now, age));
-            self.is_catching_up = before.is_some_and(|(_, before)| age + TICK_JITTER < before);
-        }
-        if now - seen > SILENCE_MAX {
-            Some(Stall::Silent)
-        } else if age > age_min + SILENCE_MAX || (self.is_catching_up && age > SILENCE_MAX) {
-            Some(Stall::NodeLags)
-        } else {
-            self.engine_lagged.filter(|&at| now - at < ENGINE_LAG_MAX).map(|_| Stall::EngineLags)
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The verdicts on observations of (this host's clock, new command, new event), in seconds.
-    fn verdicts(observed: &[(u64, Option<u64>, Option<u64>)]) -> Vec<Option<Stall>> {
-        let (mut pace, start, seconds) = (Pace::default(), Instant::now(), Duration::from_secs);
-        let observe = |&(clock, command, event): &(u64, Option<u64>, Option<u64>)| {
-            let clock = seconds(clock);
-            pace.observe(start + clock, clock, command.map(seconds), event.map(seconds))
-        };
-        observed.iter().map(observe).collect()
-    }
-
-    #[test]
-    fn an_idle_node_is_live_while_it_ticks() {
-        let ticks = [(100, Some(100), Some(5)), (101, Some(101), None), (104, None, None)];
-        assert_eq!(verdicts(&ticks), [None; 3]);
-        let paused = [(100, Some(100), None), (104, None, None), (105, Some(105), None)];
-        assert_eq!(verdicts(&paused), [None, Some(Stall::Silent), None]);
-    }
-
-    #[test]
-    fn a_clock_that_differs_from_the_leaders_is_no_lag() {
-        for leader in [40, 160] {
-            let ticks: Vec<_> = (0..10).map(|at| (100 + at, Some(leader + at), None)).collect();
-            assert_eq!(verdicts(&ticks), [None; 10]);
-        }
-    }
-
-    #[test]
-    fn a_node_that_falls_behind_or_catches_up_lags() {
-        let lags = Some(Stall::NodeLags);
-        let slow = [(100, Some(100), None), (105, Some(101), None), (106, Some(106), None)];
-        assert_eq!(verdicts(&slow), [None, lags, None]);
-        let returned = [(100, Some(10), None), (101, Some(50), None), (102, Some(102), None)];
-        assert_eq!(verdicts(&returned), [None, lags, None]);
-    }
-
-    #[test]
-    fn an_engine_lags_while_it_writes_the_events_of_old_commands() {
-        let lags = Some(Stall::EngineLags);
-        let replay = [
-            (100, Some(100), Some(20)),
-            (101, Some(101), Some(60)),
-            (102, Some(102), Some(90)),
-            (103, Some(103), None),
-        ];
-        assert_eq!(verdicts(&replay), [None, lags, lags, None]);
-    }
 }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use rialto_config::Config;
+use rialto_event_store::NodeCounters;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::log::info;
 use rialto_runtime::sync::lock;
@@ -17,7 +18,7 @@ use super::message::{Request, Signed, Task};
 use super::queue::{Queue, REPLY_TIMEOUT, Reply};
 use crate::error::{Cause, Refusal};
 use crate::membership::hosts::Hosts;
-use crate::role::NodeCounters;
+use crate::role::Role;
 
 /// Interval between two checks whether the node knows all listed hosts.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -143,7 +144,7 @@ impl HostList {
             let _changing = lock(&self.changing);
             let Ok(hosts) = Hosts::current(&self.config) else { continue };
             for new in hosts.all().filter(|new| known.all().all(|old| old != *new)) {
-                let term = self.counters.role_in_cluster().term();
+                let term = Role::in_cluster(&self.counters).term();
                 if told.insert(new, term) != Some(term) {
                     let (host, address, votes) = new;
                     // A follower refuses, but keeps the address.

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use rialto_control_plane::ControlPlane;
 use rialto_event_store::TailState;
+use rialto_event_store::freshness::Freshness;
 use rialto_market_data::views::{Follower, ViewError};
 use rialto_protocol::events;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
@@ -146,6 +147,7 @@ fn follow(
         return Ok(Some("the node has not run since the last boot"));
     };
     lock(state).follower = Some(Follower::new(tail.events())?);
+    let freshness = Freshness::default();
     while !stop.load(Ordering::Relaxed) {
         let stall = match tail.state() {
             TailState::Live => None,
@@ -160,13 +162,15 @@ fn follow(
         let applied = follower.follow_records(FRAMES_MAX, |event, header, record, time| {
             activity.apply(event, header, record.sequence, time);
         })?;
-        let (at, end) = (follower.events().position().0, follower.events().committed().0);
+        let (at, end) = (follower.events().position(), follower.events().committed());
+        freshness.note(at, end);
         if applied < FRAMES_MAX {
             *is_reading = false;
             let has_no_day = follower.view().day().is_none();
             *lacks = stall.or_else(|| has_no_day.then(|| "no trading day has begun".to_owned()));
-        } else if *is_reading {
-            *lacks = Some(format!("catching up with the event log: {} MiB left", (end - at) >> 20));
+        } else if *is_reading || freshness.is_behind() {
+            *lacks =
+                Some(format!("catching up with the event log: {} MiB left", (end.0 - at.0) >> 20));
         }
         drop(state);
         if applied == 0 {

@@ -1,0 +1,174 @@
+//! Judges whether a node's commits keep pace with time. No wall clock takes part, so a clock that
+//! is wrong or is set closes nothing.
+
+use std::time::{Duration, Instant};
+
+use super::freshness::{Backlog, LAG_MAX};
+use super::{NodeCounters, Stall};
+
+/// Three missed ticks.
+const SILENCE_MAX: Duration = Duration::from_secs(3);
+/// Log time may lose this share of steady time. It loses a tenth while it is slewed.
+const SLACK: u32 = 8;
+/// A node that lacks more frames at the first look has been behind before.
+const BEHIND_FRAMES_MAX: u64 = 1_024;
+
+/// A committed frame.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Commit {
+    pub(super) term: u32,
+    /// Log time.
+    pub(super) time: Duration,
+}
+
+/// What the node's counters say.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Node {
+    /// The frames that it has committed, and the further ones that its leader has.
+    committed: u64,
+    behind: u64,
+    /// The commands that its engine has applied.
+    applied: Option<u64>,
+}
+
+impl Node {
+    pub(super) fn of(counters: &NodeCounters) -> Self {
+        let names = ["replica.committed_index", "replica.behind_frames", "engine.commands"];
+        let [committed, behind, applied] = counters.read(names).unwrap_or_default();
+        Self { committed: committed.unwrap_or(0), behind: behind.unwrap_or(0), applied }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Pace {
+    /// The newest command, when it was first seen, and how old it was then at least.
+    newest: Option<(Commit, Instant, Duration)>,
+    /// The node's backlog of its leader's commits, and whether it has ever reached one in time.
+    backlog: Backlog,
+    has_caught_up: bool,
+    /// When the engine was last seen to lag.
+    engine_lagged: Option<Instant>,
+    /// [`Node::applied`], and since when commands have arrived without changing it.
+    unapplied: Option<(u64, Instant)>,
+}
+
+impl Pace {
+    pub(super) fn log_time(&self) -> Option<Duration> {
+        self.newest.map(|(commit, ..)| commit.time)
+    }
+
+    /// `command` and `event` are the newest frames, if those are new.
+    pub(super) fn observe(
+        &mut self,
+        now: Instant,
+        command: Option<Commit>,
+        event: Option<Commit>,
+        node: Node,
+    ) -> Option<Stall> {
+        // Commands without events are normal, so only a new event can show that the engine lags.
+        if let Some((event, known)) = event.zip(self.log_time()) {
+            self.engine_lagged = (event.time + LAG_MAX < known).then_some(now);
+        }
+        self.unapplied.take_if(|(applied, _)| Some(*applied) != node.applied);
+        if let Some(command) = command {
+            self.newest = Some((command, now, self.age(command, now)));
+            self.unapplied = self.unapplied.or(node.applied.map(|applied| (applied, now)));
+        }
+        let reached = self.backlog.note(now, node.committed, node.committed + node.behind);
+        self.has_caught_up |= reached.is_some();
+        let Some((newest, ..)) = self.newest.filter(|(_, seen, _)| now - *seen <= SILENCE_MAX)
+        else {
+            self.unapplied = None;
+            return Some(Stall::Silent);
+        };
+        if self.age(newest, now).max(self.backlog.age(now)) > SILENCE_MAX
+            || (!self.has_caught_up && node.behind > BEHIND_FRAMES_MAX)
+        {
+            return Some(Stall::NodeLags);
+        }
+        let is_slow = self.engine_lagged.is_some_and(|at| now - at < LAG_MAX);
+        let hangs = self.unapplied.is_some_and(|(_, since)| now - since > SILENCE_MAX);
+        (is_slow || hangs).then_some(Stall::EngineLags)
+    }
+
+    /// How old a command is at least. Between two terms log time may stand still.
+    fn age(&self, command: Commit, now: Instant) -> Duration {
+        let known = self.newest.filter(|(known, ..)| known.term == command.term);
+        known.map_or(Duration::ZERO, |(known, seen, age)| {
+            (known.time + age + (now - seen) / SLACK * (SLACK - 1)).saturating_sub(command.time)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LAGS: Option<Stall> = Some(Stall::NodeLags);
+
+    /// The verdicts on (second, log time of a new command, of a new event), and on the node then.
+    fn verdicts_with(
+        observed: &[(u64, Option<u64>, Option<u64>)],
+        node: impl Fn(u64) -> Node,
+    ) -> Vec<Option<Stall>> {
+        let (mut pace, start, seconds) = (Pace::default(), Instant::now(), Duration::from_secs);
+        let commit = |time| Commit { term: 1, time: seconds(time) };
+        let observe = |&(at, command, event): &(u64, Option<u64>, Option<u64>)| {
+            pace.observe(start + seconds(at), command.map(commit), event.map(commit), node(at))
+        };
+        observed.iter().map(observe).collect()
+    }
+
+    fn verdicts(observed: &[(u64, Option<u64>, Option<u64>)]) -> Vec<Option<Stall>> {
+        verdicts_with(observed, |_| Node::default())
+    }
+
+    /// A tick each second, while log time runs at so many tenths of steady time.
+    fn ticks(count: u64, tenths: u64) -> Vec<(u64, Option<u64>, Option<u64>)> {
+        (0..count).map(|at| (at, Some(40 + at * tenths / 10), None)).collect()
+    }
+
+    #[test]
+    fn an_idle_node_is_live_while_it_ticks() {
+        let ticks = [(100, Some(100), Some(5)), (101, Some(101), None), (104, None, None)];
+        assert_eq!(verdicts(&ticks), [None; 3]);
+        let paused = [(100, Some(100), None), (104, None, None), (105, Some(105), None)];
+        assert_eq!(verdicts(&paused), [None, Some(Stall::Silent), None]);
+    }
+
+    #[test]
+    fn log_time_that_is_slewed_after_a_step_of_the_clock_is_no_lag() {
+        for tenths in 9..=11 {
+            assert_eq!(verdicts(&ticks(600, tenths)), [None; 600]);
+        }
+    }
+
+    #[test]
+    fn a_node_that_falls_behind_or_catches_up_lags() {
+        let slow = [(100, Some(100), None), (105, Some(101), None), (106, Some(106), None)];
+        assert_eq!(verdicts(&slow), [None, LAGS, None]);
+        let returned =
+            |at| Node { committed: 5_000 * at, behind: 5_000 * (2 - at), ..Node::default() };
+        assert_eq!(verdicts_with(&ticks(3, 400), returned), [LAGS, LAGS, None]);
+    }
+
+    #[test]
+    fn a_node_that_stays_ten_ticks_behind_its_leader_lags_for_good() {
+        let node = |committed| Node { committed, behind: 10, ..Node::default() };
+        assert_eq!(verdicts_with(&ticks(600, 10), node)[4..], [LAGS; 596]);
+    }
+
+    #[test]
+    fn an_engine_lags_while_it_writes_the_events_of_old_commands_or_hangs() {
+        let lags = Some(Stall::EngineLags);
+        let replay = [
+            (100, Some(100), Some(20)),
+            (101, Some(101), Some(60)),
+            (102, Some(102), Some(90)),
+            (103, Some(103), None),
+        ];
+        assert_eq!(verdicts(&replay), [None, lags, lags, None]);
+        let hung = |at| Node { applied: Some(at / 5), ..Node::default() };
+        assert_eq!(verdicts_with(&ticks(6, 10), hung), [None, None, None, None, lags, None]);
+    }
+}
