@@ -3,6 +3,17 @@
 groups:
   - name: rialto
     rules:
+      # The metrics end with their node. These two need the job to be named `rialto`.
+      - alert: RialtoHostDown
+        expr: up{job="rialto"} == 0
+        for: 15s
+        annotations:
+          summary: "the host does not answer: it is down or cut off, or its node does not run"
+      - alert: RialtoVenueDown
+        expr: absent(up{job="rialto"} == 1)
+        for: 15s
+        annotations:
+          summary: "no host of the venue answers, or Prometheus has no job named rialto"
       - alert: RialtoNodeDown
         expr: rialto_up == 0
         annotations:
@@ -18,10 +29,10 @@ groups:
         annotations:
           summary: "trading would not survive the loss of the leader: run rialto doctor"
       - alert: RialtoNodeHangs
-        expr: time() - rialto_health_checked_s > 120 and rialto_up == 1
-        for: 1m
+        expr: timestamp(rialto_up) - rialto_health_checked_s > 20 and rialto_up == 1
+        for: 10s
         annotations:
-          summary: "the node is paused or hangs, so its counters are stale"
+          summary: "the node is paused or hangs, so its counters are stale; or its clock is behind"
       - alert: RialtoNoLink
         expr: rialto_health_link_up == 0
         for: 10s
@@ -40,6 +51,11 @@ groups:
         expr: increase(rialto_network_link_crc_errors_total[10m]) > 0
         annotations:
           summary: "a port receives damaged frames: a bad cable or transceiver"
+      - alert: RialtoDiskFilling
+        expr: rialto_health_disk_percent > 80
+        for: 15s
+        annotations:
+          summary: "the disk of the logs is {{ $value }} % full; at 90 %, by default, new orders are refused"
       - alert: RialtoDiskLow
         expr: rialto_health_disk_low == 1
         annotations:
@@ -58,6 +74,21 @@ groups:
         for: 1m
         annotations:
           summary: "a program beside the node ends again and again, or hangs"
+      - alert: RialtoReaderLags
+        expr: rialto_reader_lag_ms{reader!="reporter"} > 1000
+        for: 15s
+        annotations:
+          summary: "{{ $labels.reader }} is {{ $value }} ms behind the log, and refuses requests"
+      - alert: RialtoReporterLags
+        expr: rialto_reader_lag_ms{reader="reporter"} > 30000
+        for: 15s
+        annotations:
+          summary: "the reporter is stuck or slow, so reports lack the newest events: run rialto doctor"
+      - alert: RialtoLogStalled
+        expr: max without (reader) (rialto_reader_stalled) == 1
+        for: 15s
+        annotations:
+          summary: "this host's log does not show the present, so its gateways take only cancels"
       - alert: RialtoSettingsDiffer
         expr: rialto_replica_differing_settings > 0
         for: 5m
@@ -145,6 +176,11 @@ groups:
         for: 1m
         annotations:
           summary: "this host's clock and another's differ by {{ $value }} ms: see rialto cluster status"
+      - alert: RialtoClockOff
+        expr: abs(rialto_health_checked_s - (rialto_sequencer_log_time_ns > 0) / 1e9) > 5 and rialto_health_commit_age_ms < 2000
+        for: 15s
+        annotations:
+          summary: "this host's clock and log time differ by {{ $value }} s"
       - alert: RialtoPathMtu
         expr: rialto_replica_small_packets_for > 0
         annotations:

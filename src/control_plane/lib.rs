@@ -12,6 +12,8 @@
 pub mod files;
 pub mod init;
 #[doc(hidden)]
+pub mod lags;
+#[doc(hidden)]
 pub mod market;
 pub mod membership;
 pub mod operator;

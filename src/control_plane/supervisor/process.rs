@@ -252,7 +252,7 @@ fn watch(
 #[derive(Debug, Default)]
 struct Activity {
     switches: String,
-    /// Looks in a row at which a signal or a debugger had stopped it.
+    /// Looks in a row since which a signal or a debugger has stopped it.
     paused: u32,
     /// Looks in a row since which it has slept. Waiting for a core does not count.
     still: u64,
@@ -266,9 +266,9 @@ impl Activity {
         let field = |name| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
         let state = field("State:").unwrap_or("R");
         let switches = field("voluntary_ctxt_switches:").unwrap_or_default();
-        self.paused = if state.starts_with(['T', 't']) { self.paused + 1 } else { 0 };
         self.is_busy = state.starts_with(['R', 'D', 't']);
         let has_run = state.starts_with('R') || switches != self.switches;
+        self.paused = if state.starts_with(['T', 't']) && !has_run { self.paused + 1 } else { 0 };
         self.still = if has_run { 0 } else { self.still + 1 };
         switches.clone_into(&mut self.switches);
     }

@@ -1,15 +1,17 @@
 //! Answers from a node's counters whether a broker can trade, now and after a failover. A new check
 //! is one function and one entry in `CHECKS`.
 
+mod companions;
+
 use std::collections::BTreeMap;
 
-use rialto_config::venue::Program;
 use rialto_consensus::Troubles;
 use rialto_control_plane::Role;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::CounterReader;
 use serde::Serialize;
 
+use self::companions::{companions, readers, reporter};
 use crate::setting_names;
 
 /// Every check: its name, the question that it helps to answer, and its function, which returns
@@ -33,6 +35,8 @@ const CHECKS: &[(&str, Question, Check)] = &[
     ("lag", Question::Host, lag),
     ("cores", Question::Host, cores),
     ("companions", Question::Host, companions),
+    ("readers", Question::Host, readers),
+    ("reporter", Question::Host, reporter),
     ("certificates", Question::Host, certificates),
     ("snapshot", Question::Host, snapshot),
     ("archive", Question::Host, archive),
@@ -45,12 +49,12 @@ type Check = fn(&Facts) -> Option<Outcome>;
 const DAY_S: u64 = 86_400;
 /// A thread that waits for a core for this share of its time shares it.
 const SHARED_CORE_PERCENT: u64 = 10;
-/// Three times the longest sleep of a companion between two attempts.
-const STILL_MAX_S: u64 = 30;
 /// A node checks itself twice a second. After this time its counters say nothing about the present.
 const CHECKED_AGE_MAX_S: u64 = 5;
 /// A leader commits at least one command a second.
 const COMMIT_AGE_MAX_MS: u64 = 5_000;
+/// By default new orders are refused at 90 %.
+const DISK_WARNING_PERCENT: u64 = 80;
 const CERTIFICATE_WARNING_S: u64 = 30 * DAY_S;
 /// A snapshot may be late by this many intervals, and by this time, while the node is busy.
 const SNAPSHOTS_MISSED_MAX: u64 = 2;
@@ -458,9 +462,13 @@ fn cables(facts: &Facts) -> Option<Outcome> {
 }
 
 fn disk(facts: &Facts) -> Option<Outcome> {
-    let text = format!("the disk of the logs is {} % full", facts.find("health.disk_percent")?);
+    let percent = facts.find("health.disk_percent")?;
+    let text = format!("the disk of the logs is {percent} % full");
+    let remedy = "free space, or set [retention] to remove old segments";
     Some(if facts.is("health.disk_low") {
-        failed(text, "free space, or set [retention] to remove old segments")
+        failed(text, remedy)
+    } else if percent > DISK_WARNING_PERCENT {
+        warning(format!("{text}; at logs.refuse_orders_percent new orders are refused"), remedy)
     } else {
         ok(text)
     })
@@ -484,22 +492,6 @@ fn cores(facts: &Facts) -> Option<Outcome> {
         text,
         "move other programs off that core, or give the node more cores or CPU quota",
     ))
-}
-
-fn companions(facts: &Facts) -> Option<Outcome> {
-    let get = |program: Program, name| facts.get(&format!("companion.{}.{name}", program.name()));
-    if let failing @ 1.. = facts.get("health.companions_failing") {
-        let names = Program::ALL.into_iter().filter(|program| get(*program, "failing") != 0);
-        let names = names.flat_map(|program| [", ", program.name()]).collect::<String>();
-        let remedy = "the node's log names them in `is started again` or `a companion hangs`";
-        let text = format!("companions that end again and again, or hang: {failing}{names}");
-        return Some(failed(text, remedy));
-    }
-    // These poll the log. The servers wait for clients, and are probed.
-    let still = [Program::Days, Program::Reporter].map(|it| (get(it, "still_s"), it.name()));
-    let (seconds, name) = still.into_iter().find(|(seconds, _)| *seconds > STILL_MAX_S)?;
-    let remedy = "check its disk or database; if those work, kill it, and it restarts";
-    Some(failed(format!("the companion `{name}` has stood still for {}", span(seconds)), remedy))
 }
 
 fn certificates(facts: &Facts) -> Option<Outcome> {

@@ -1,5 +1,5 @@
 //! Watches the companions of a venue: probes whether its servers still serve, and publishes the
-//! status that the calendar and the reporter write into their directories.
+//! status and the lags that they write into their directories.
 
 use std::collections::BTreeMap;
 use std::io::{ErrorKind, Read as _};
@@ -7,10 +7,13 @@ use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rialto_config::venue::{Endpoint, Program, Venue};
+use rialto_control_plane::lags::{self, READERS, millis};
+use rialto_event_store::freshness::{LAG_MAX, Lag};
 use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::steady_time;
 use rialto_runtime::counters::{CounterBlock, CounterFile};
 use rialto_runtime::log::warn;
 
@@ -22,6 +25,8 @@ const PROBE_EVERY: u32 = 5;
 /// A server that leaves a probe unanswered for this many rounds hangs. Rounds are counted instead
 /// of time, so that a pause of the whole host does not count.
 const HUNG_ROUNDS: u32 = 10;
+/// A reader that is behind, and has advanced within this time, is catching up.
+const ADVANCED_WITHIN: Duration = Duration::from_secs(5);
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(100);
 /// A companion is not trusted to keep its file short.
 const STATUS_BYTES_MAX: u64 = 4_096;
@@ -31,9 +36,36 @@ const STATUS_BYTES_MAX: u64 = 4_096;
 pub(crate) struct Services {
     probes: Vec<Probe>,
     statuses: Vec<(PathBuf, &'static [&'static str], CounterBlock)>,
+    readers: Vec<Watched>,
+}
+
+/// A companion's reader of the event log.
+#[derive(Debug)]
+struct Watched {
+    name: &'static str,
+    directory: PathBuf,
+    /// The start of the node. The file may be older.
+    since: Instant,
+    /// [`Probe::catches_up`] of its server.
+    catches_up: Arc<AtomicBool>,
+    published: CounterBlock,
+}
+
+impl Watched {
+    fn look(&mut self) {
+        let Lag { lag, still, is_stalled } =
+            lags::read(&self.directory, self.name, steady_time()).unwrap_or_default();
+        self.catches_up.fetch_or(lag > LAG_MAX && still < ADVANCED_WITHIN, Ordering::Relaxed);
+        let [lag, still] = [lag, still].map(|time| time.min(self.since.elapsed()));
+        self.published.is_due(Nanos::MAX);
+        for value in [millis(lag), still.as_secs(), is_stalled.into()] {
+            self.published.put(value);
+        }
+    }
 }
 
 impl Services {
+    pub(crate) const READER: &[&str] = &["lag_ms", "still_s", "stalled"];
     pub(crate) const DAYS: &[&str] = &["calendar_due_s", "archive_failing_s"];
     pub(crate) const REPORTER: &[&str] =
         &["reconciled_s", "reconcile_failing_s", "supervision_alerts", "reconciled_event"];
@@ -51,16 +83,25 @@ impl Services {
             writers.filter(|(program, _)| venue.runs(*program)).map(|(program, names)| {
                 (venue.status_file(program), names, counters.block("health", names))
             });
-        Self {
-            probes: servers
-                .map(|(program, at)| Probe::new(program, venue.own(at).into()))
-                .collect(),
-            statuses: statuses.collect(),
-        }
+        let statuses = statuses.collect();
+        let probes: Vec<_> =
+            servers.map(|(program, at)| Probe::new(program, venue.own(at).into())).collect();
+        let readers = READERS.into_iter().filter(|(_, program)| venue.runs(*program));
+        let readers = readers.map(|(name, program)| {
+            let probe = probes.iter().find(|probe| probe.program == program);
+            Watched {
+                name,
+                directory: venue.state(program),
+                since: Instant::now(),
+                catches_up: probe.map(|probe| Arc::clone(&probe.catches_up)).unwrap_or_default(),
+                published: counters.block(&format!("reader.{name}"), Self::READER),
+            }
+        });
+        Self { readers: readers.collect(), probes, statuses }
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.statuses.is_empty()
+        self.statuses.is_empty() && self.readers.is_empty()
     }
 
     /// For each server, a flag that is set while it hangs.
@@ -77,8 +118,9 @@ impl Services {
         Ticker::start("probes", round, move || probes.iter_mut().for_each(Probe::look)).map(Some)
     }
 
-    /// Publishes the status files.
+    /// Publishes the lags and the status files.
     pub(super) fn look(&mut self) {
+        self.readers.iter_mut().for_each(Watched::look);
         for (path, names, block) in &mut self.statuses {
             let status = read_status(path).unwrap_or_default();
             block.is_due(Nanos::MAX);
@@ -104,15 +146,20 @@ struct Probe {
     /// Rounds since the last answer.
     rounds: u32,
     hangs: Arc<AtomicBool>,
+    /// Set each round while the server replays the log or is behind it, and advances. A restart or
+    /// a failover would only add to its work.
+    catches_up: Arc<AtomicBool>,
 }
 
 impl Probe {
     fn new(program: Program, address: SocketAddr) -> Self {
-        Self { program, address, waiting: None, rounds: 0, hangs: Arc::default() }
+        let (hangs, catches_up) = Default::default();
+        Self { program, address, waiting: None, rounds: 0, hangs, catches_up }
     }
 
     fn look(&mut self) {
-        self.rounds = if self.is_answered() { 0 } else { self.rounds.saturating_add(1) };
+        let lives = self.catches_up.swap(false, Ordering::Relaxed) || self.is_answered();
+        self.rounds = if lives { 0 } else { self.rounds.saturating_add(1) };
         let hangs = self.rounds >= PROBE_EVERY + HUNG_ROUNDS;
         if hangs && !self.hangs.load(Ordering::Relaxed) {
             warn!(
@@ -164,5 +211,17 @@ mod tests {
         while hangs_after(1) {}
         drop(server);
         assert!(!hangs_after(10 * HUNG_ROUNDS));
+    }
+
+    #[test]
+    fn a_server_that_accepts_nothing_does_not_hang_while_it_catches_up() {
+        let server = TcpListener::bind("127.0.0.1:0").unwrap();
+        let mut probe = Probe::new(Program::Api, server.local_addr().unwrap());
+        for round in 0..100 {
+            probe.catches_up.fetch_or(round <= 50, Ordering::Relaxed);
+            probe.look();
+            let is_overdue = round >= 50 + PROBE_EVERY + HUNG_ROUNDS;
+            assert_eq!(probe.hangs.load(Ordering::Relaxed), is_overdue, "{round}");
+        }
     }
 }

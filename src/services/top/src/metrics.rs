@@ -160,8 +160,10 @@ impl Families {
 
 /// The label name of a placeholder.
 fn label(word: &str) -> &'static str {
-    let labels =
-        ["gateway", "agent", "thread", "feed", "step", "message", "reason", "part", "program"];
+    let labels = [
+        "gateway", "agent", "thread", "feed", "step", "message", "reason", "part", "program",
+        "reader",
+    ];
     labels.into_iter().find(|label| word.eq_ignore_ascii_case(label)).unwrap_or("name")
 }
 

@@ -1,12 +1,15 @@
 //! `rialto report run`: stores events in the database until it is stopped.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{env, fs, io, thread};
 
 use rialto_config::Config;
 use rialto_config::venue::{Program, Venue};
+use rialto_control_plane::lags::Lags;
 use rialto_control_plane::{ControlPlane, signals};
+use rialto_event_store::freshness::Freshness;
 use rialto_event_store::{LogTail, Stall, TailState};
 use rialto_reporter::{Keeper, Load, Location, Progress, ReportError, Reporter};
 use rialto_runtime::sys::process::execute_again;
@@ -118,7 +121,7 @@ pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
     // SIGHUP has the other services reload their files. The reporter has none, and goes on.
     let path = PathBuf::from("SIGHUP");
     signals::reload().map_err(|source| ReportError::Io { action: "handle", path, source })?;
-    let mut watch = Watch::open(&args.logs)?;
+    let mut watch = Watch::open(&args.logs, args.venue.as_ref())?;
     let mut holes = Failures::default();
     // A host that was away for longer than the others keep their days needs the copies.
     let kept = args.venue.as_ref().and_then(|venue| venue.kept_days.as_ref());
@@ -219,6 +222,9 @@ fn store(
         match reporter.step() {
             Ok(progress) => {
                 failures.end();
+                if let Some(watch) = &watch {
+                    watch.freshness.note(progress.position, watch.tail.events().committed());
+                }
                 if super::says_all() {
                     speed.say(&progress);
                 }
@@ -255,24 +261,33 @@ fn store(
 #[derive(Debug)]
 struct Watch {
     tail: LogTail,
+    freshness: Arc<Freshness>,
     /// `None` during a stall.
     live_since: Option<Instant>,
 }
 
 impl Watch {
     /// Waits until a node has opened the logs.
-    fn open(logs: &Path) -> Result<Self, ReportError> {
+    fn open(logs: &Path, venue: Option<&Venue>) -> Result<Self, ReportError> {
+        let lags = Lags::publish(venue, Program::Reporter).map_err(|source| ReportError::Io {
+            action: "follow",
+            path: logs.into(),
+            source,
+        })?;
+        let freshness = lags.reader("reporter");
         let plane = ControlPlane::of_logs(logs);
         if plane.logs()?.is_none() {
             let logs = logs.display();
             say(&format!("{logs}: waiting for a node to open these logs; --once needs none"));
         }
         let tail = plane.await_logs(&false.into())?.expect("only a signal ends the wait");
-        Ok(Self { tail, live_since: Some(Instant::now()) })
+        Ok(Self { tail, freshness, live_since: Some(Instant::now()) })
     }
 
     fn is_replaced(&mut self) -> bool {
-        match self.tail.state() {
+        let state = self.tail.state();
+        self.freshness.note_log(state);
+        match state {
             TailState::Live if self.live_since.is_none() => {
                 self.live_since = Some(Instant::now());
                 if super::says_all() {

@@ -110,6 +110,8 @@ fn each_alert_of_health_fires_for_its_fault_alone(prometheus: SocketAddr) {
         ("health_link_up", "1", "0", Some("NoLink")),
         ("network_link_up", "1", "0", None),
         ("network_link_devices_down", "0", "1", Some("NoStandbyLink")),
+        ("health_disk_percent", "80", "81", Some("DiskFilling")),
+        ("reader_stalled", "0", "1", Some("LogStalled")),
         ("health_disk_low", "0", "1", Some("DiskLow")),
         ("health_entry_refused", "0", "1", Some("EntryRefused")),
         ("health_lags", "0", "1", Some("NodeLags")),
@@ -136,7 +138,9 @@ fn each_alert_of_health_fires_for_its_fault_alone(prometheus: SocketAddr) {
         let fires = |(_, rule): &(&str, &str)| {
             let query = metrics.iter().fold((*rule).to_owned(), |query, &(name, good, bad, _)| {
                 let value = if name == faulty { bad } else { good };
-                query.replace(&format!("rialto_{name} "), &format!("vector({value}) "))
+                [' ', ')'].iter().fold(query, |query, end| {
+                    query.replace(&format!("rialto_{name}{end}"), &format!("vector({value}){end}"))
+                })
             });
             names_in(&query).is_empty() && {
                 let path = format!("/api/v1/query?query={}", encoded(&query));

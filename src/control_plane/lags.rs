@@ -1,0 +1,127 @@
+//! The lags of a companion's readers, in a file of its directory.
+//!
+//! The file has the steady time of its writing, so the lag of a companion that is paused or dead
+//! rises too.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::Duration;
+
+use rialto_config::venue::{Program, Venue};
+use rialto_event_store::freshness::{Freshness, LAG_MAX, Lag};
+use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::steady_time;
+use rialto_runtime::sync::lock;
+
+/// The readers of the event log, by their names in counters, each with its companion.
+pub const READERS: [(&str, Program); 5] = [
+    ("fix", Program::Fix),
+    ("fix_books", Program::Fix),
+    ("api", Program::Api),
+    ("api_books", Program::Api),
+    ("reporter", Program::Reporter),
+];
+
+const FILE: &str = "lags";
+/// The length is fixed, so that the file can be overwritten in place, also on a full disk.
+const FILE_BYTES: usize = 256;
+const INTERVAL: Duration = Duration::from_millis(500);
+
+/// The steady time of the writing, and for each reader the fields of [`Lag`], in milliseconds.
+type Contents = (Nanos, BTreeMap<String, (u64, u64, bool)>);
+type Named = (&'static str, Arc<Freshness>);
+
+/// The readers of a program.
+#[derive(Clone, Debug, Default)]
+pub struct Lags(Arc<Mutex<Vec<Named>>>);
+
+/// Whole milliseconds.
+#[must_use]
+pub fn millis(time: Duration) -> u64 {
+    time.as_millis().try_into().unwrap_or(u64::MAX)
+}
+
+impl Lags {
+    /// In a venue, starts a thread that writes the file, so that no reader waits for the disk.
+    ///
+    /// # Errors
+    /// No thread can be started.
+    pub fn publish(venue: Option<&Venue>, program: Program) -> io::Result<Self> {
+        let lags = Self::default();
+        if let Some(directory) = venue.map(|venue| venue.state(program)) {
+            let lags = lags.clone();
+            thread::Builder::new().name("lags".to_owned()).spawn(move || {
+                loop {
+                    // First, so that a program which ends at each start does not look current.
+                    thread::sleep(INTERVAL);
+                    let _shows_as_lag = lags.write(&directory);
+                }
+            })?;
+        }
+        Ok(lags)
+    }
+
+    /// Adds a reader with a name of [`READERS`]. Of several with one name the worst counts.
+    #[must_use]
+    pub fn reader(&self, name: &'static str) -> Arc<Freshness> {
+        let freshness = Arc::default();
+        lock(&self.0).push((name, Arc::clone(&freshness)));
+        freshness
+    }
+
+    fn write(&self, directory: &Path) -> io::Result<()> {
+        let mut contents: Contents = (steady_time(), BTreeMap::new());
+        lock(&self.0).retain(|(_, freshness)| Arc::strong_count(freshness) > 1);
+        for (name, freshness) in &*lock(&self.0) {
+            let Lag { lag, still, is_stalled } = freshness.lag();
+            let worst = contents.1.entry((*name).to_owned()).or_default();
+            *worst = (millis(lag), millis(still), is_stalled).max(*worst);
+        }
+        let text = format!("{:FILE_BYTES$}", serde_json::to_string(&contents)?);
+        let mut options = File::options();
+        options.write(true).create(true).truncate(false);
+        options.open(directory.join(FILE))?.write_all_at(text.as_bytes(), 0)
+    }
+}
+
+/// A reader's state at the steady time `now`, from the file in its companion's `directory`.
+#[must_use]
+pub fn read(directory: &Path, reader: &str, now: Nanos) -> Option<Lag> {
+    let path = directory.join(FILE);
+    // A companion is not trusted.
+    path.symlink_metadata().ok().filter(std::fs::Metadata::is_file)?;
+    let text = io::read_to_string(File::open(path).ok()?.take(FILE_BYTES as u64)).ok()?;
+    let (written, readers): Contents = serde_json::from_str(&text).ok()?;
+    let &(lag, still, is_stalled) = readers.get(reader)?;
+    // After a reboot the file may seem to be of the future.
+    let age = Duration::from_nanos(now.0.abs_diff(written.0));
+    let since = |ms| Duration::from_millis(ms) + if age > LAG_MAX { age } else { Duration::ZERO };
+    Some(Lag { lag: since(lag), still: since(still), is_stalled })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lag_of_a_program_that_writes_no_more_keeps_rising() {
+        let (scratch, lags) = (tempfile::tempdir().unwrap(), Lags::default());
+        let books = lags.reader("fix_books");
+        books.rest();
+        drop(lags.reader("fix"));
+        lags.write(scratch.path()).unwrap();
+        let (written, _): Contents =
+            serde_json::from_reader(File::open(scratch.path().join(FILE)).unwrap()).unwrap();
+        let after = |reader, seconds| {
+            let lag = read(scratch.path(), reader, written.after(Nanos::from_secs(seconds)));
+            lag.map(|it| (it.lag.as_secs(), it.still.as_secs()))
+        };
+        assert_eq!([1, 60].map(|it| after("fix_books", it)), [Some((0, 0)), Some((60, 60))]);
+        assert_eq!(after("fix", 60), None);
+    }
+}

@@ -1,0 +1,69 @@
+//! The checks of the programs beside the node.
+
+use rialto_config::venue::Program;
+use rialto_control_plane::lags::{READERS, millis};
+use rialto_event_store::freshness::LAG_MAX;
+
+use super::{Facts, Outcome, failed, ok, span, warning};
+
+/// Three times the longest sleep of a companion between two attempts.
+const STILL_MAX_S: u64 = 30;
+/// A gateway that starts, or has met a burst, is behind for a shorter time.
+const GATEWAY_PATIENCE_MS: u64 = 10_000;
+/// The reporter commits up to a second of events at once, and no broker waits for it.
+const REPORTER_LAG_MAX_MS: u64 = 30_000;
+/// Without progress it is stuck after the first time, unless it builds an index.
+const REPORTER_STILL_MAX_S: (u64, u64) = (15, 600);
+
+pub(super) fn companions(facts: &Facts) -> Option<Outcome> {
+    let get = |program: Program, name| facts.get(&format!("companion.{}.{name}", program.name()));
+    if let failing @ 1.. = facts.get("health.companions_failing") {
+        let names = Program::ALL.into_iter().filter(|program| get(*program, "failing") != 0);
+        let names = names.flat_map(|program| [", ", program.name()]).collect::<String>();
+        let remedy = "the node's log names them in `is started again` or `a companion hangs`";
+        let text = format!("companions that end again and again, or hang: {failing}{names}");
+        return Some(failed(text, remedy));
+    }
+    // These poll the log. The servers wait for clients, and are probed.
+    let still = [Program::Days, Program::Reporter].map(|it| (get(it, "still_s"), it.name()));
+    let (seconds, name) = still.into_iter().find(|(seconds, _)| *seconds > STILL_MAX_S)?;
+    let remedy = "check its disk or database; if those work, kill it, and it restarts";
+    Some(failed(format!("the companion `{name}` has stood still for {}", span(seconds)), remedy))
+}
+
+pub(super) fn readers(facts: &Facts) -> Option<Outcome> {
+    let gateways = READERS.into_iter().filter(|(_, program)| *program != Program::Reporter);
+    let lags: Vec<_> = gateways
+        .filter_map(|(name, _)| Some((facts.find(&format!("reader.{name}.lag_ms"))?, name)))
+        .collect();
+    let (worst, _) = *lags.iter().max()?;
+    let behind = lags.iter().filter(|(lag, _)| *lag > millis(LAG_MAX));
+    let behind: Vec<_> = behind.map(|(lag, it)| format!("{it} {}", span(lag / 1_000))).collect();
+    Some(if !behind.is_empty() {
+        let text = format!("behind the log, and refusing requests: {}", behind.join(", "));
+        let remedy = "wait if the lag falls; otherwise give the program more CPU time, or check \
+                      whether it is paused or its disk hangs";
+        if worst > GATEWAY_PATIENCE_MS { failed(text, remedy) } else { warning(text, remedy) }
+    } else if lags.iter().any(|(_, name)| facts.is(&format!("reader.{name}.stalled"))) {
+        let remedy = "the node's log has the cause; on a follower, check the line to the leader";
+        warning("this host's log is stalled, so its gateways take only cancels", remedy)
+    } else {
+        ok("the gateways keep up with the log")
+    })
+}
+
+pub(super) fn reporter(facts: &Facts) -> Option<Outcome> {
+    let (lag, still) =
+        (facts.find("reader.reporter.lag_ms")?, facts.get("reader.reporter.still_s"));
+    Some(if still > REPORTER_STILL_MAX_S.0 {
+        let text = format!("the reporter is stuck: it has stored nothing for {}", span(still));
+        let remedy = "the node's log has its error; without one, see what its database waits for";
+        if still > REPORTER_STILL_MAX_S.1 { failed(text, remedy) } else { warning(text, remedy) }
+    } else if lag > REPORTER_LAG_MAX_MS {
+        let remedy =
+            "wait if the lag falls; otherwise give it more CPU time, or set reporter.firms";
+        warning(format!("the reporter's database is {} behind", span(lag / 1_000)), remedy)
+    } else {
+        ok("the reporter keeps up with the log")
+    })
+}
