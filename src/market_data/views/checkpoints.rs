@@ -2,6 +2,7 @@
 
 use rialto_event_store::checkpoint::Checkpoint;
 use rialto_event_store::{Cursor, Place, Reader};
+use rialto_protocol::types::{Nanos, Position};
 use rialto_runtime::log::{info, warn};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -63,7 +64,35 @@ impl Follower {
         objection: impl FnOnce(&T) -> Option<String>,
     ) -> Result<(Self, Option<T>), ViewError> {
         // This locks the directory, before reading a checkpoint cuts the files in it.
-        let mut trades = settings.map(Trades::new).transpose()?;
+        let trades = settings.map(Trades::new).transpose()?;
+        Self::resume_or(past, (MarketView::new(), trades), file, objection)
+    }
+
+    /// As [`Follower::resume`], for [`Follower::follow_orders`]. Without a checkpoint it begins
+    /// with the last day, or with the log if that has none.
+    ///
+    /// # Errors
+    /// The log cannot be read.
+    pub fn resume_orders<T: DeserializeOwned>(
+        past: Reader,
+        file: Checkpoint,
+        objection: impl FnOnce(&T) -> Option<String>,
+    ) -> Result<(Self, Option<T>), ViewError> {
+        let has_day = past.last_day(Nanos::MAX)?.is_some();
+        let (mut follower, saved) =
+            Self::resume_or(past, (MarketView::without_orders(), None), file, objection)?;
+        if saved.is_none() && !has_day {
+            follower.begin_at(Position::FIRST)?;
+        }
+        Ok((follower, saved))
+    }
+
+    fn resume_or<T: DeserializeOwned>(
+        past: Reader,
+        (blank, mut trades): (MarketView, Option<Trades>),
+        file: Checkpoint,
+        objection: impl FnOnce(&T) -> Option<String>,
+    ) -> Result<(Self, Option<T>), ViewError> {
         let saved: Option<(Cursor, MarketView, Option<Saved>, T)> = file.read();
         let mut checkpoints = Checkpoints::new(file);
         if let Some((cursor, view, saved, state)) = saved {
@@ -81,7 +110,7 @@ impl Follower {
                 _ => checkpoints.discard("the event log lacks its last event"),
             }
         }
-        let follower = Self::begin(past, MarketView::new(), trades)?;
+        let follower = Self::begin(past, blank, trades)?;
         Ok((Self { checkpoints: Some(checkpoints), ..follower }, None))
     }
 

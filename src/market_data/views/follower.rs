@@ -3,7 +3,7 @@
 
 use rialto_event_store::{Frame, LogRecord, Reader, StoreError};
 use rialto_protocol::types::event::{Event, EventHeader, LogEvent};
-use rialto_protocol::types::{Nanos, RecordError};
+use rialto_protocol::types::{Nanos, Position, RecordError};
 
 use super::books::Books;
 use super::change::{Change, change};
@@ -154,6 +154,20 @@ impl Follower {
         Ok(frames_max)
     }
 
+    /// Like `follow_records`, for the frames up to `end`.
+    ///
+    /// # Errors
+    /// As [`Follower::follow`].
+    #[doc(hidden)]
+    pub fn follow_until(
+        &mut self,
+        end: Position,
+        mut hand_on: impl FnMut(&LogEvent<'_>, &EventHeader, &LogRecord<'_>, Nanos),
+    ) -> Result<(), ViewError> {
+        while self.events.position() < end && self.follow_records(1, &mut hand_on)? > 0 {}
+        Ok(())
+    }
+
     /// The market after the last applied event.
     #[must_use]
     pub const fn view(&self) -> &MarketView {
@@ -172,7 +186,7 @@ impl Follower {
         &self.events
     }
 
-    fn begin_again(&mut self) -> Result<(), ViewError> {
+    pub(super) fn begin_again(&mut self) -> Result<(), ViewError> {
         let (view, mut checkpoints) = (self.view.blank(), self.checkpoints.take());
         if let Some(checkpoints) = &mut checkpoints {
             checkpoints.discard("events were retired unread");
@@ -183,11 +197,11 @@ impl Follower {
 }
 
 /// An event of a frame, read and ready to be applied.
-struct Taken<'a> {
-    event: LogEvent<'a>,
-    header: &'a EventHeader,
+pub(super) struct Taken<'a> {
+    pub(super) event: LogEvent<'a>,
+    pub(super) header: &'a EventHeader,
     record: LogRecord<'a>,
-    change: Option<Change>,
+    pub(super) change: Option<Change>,
 }
 
 /// Applies the events of a frame in batches. Without prefetching, a view would mostly wait for
@@ -232,7 +246,7 @@ fn take(
 
 /// Reads a record. `None` if this program does not know its kind and the feed has no message for
 /// it: such an event changes no view.
-fn read(record: LogRecord<'_>) -> Result<Option<Taken<'_>>, ViewError> {
+pub(super) fn read(record: LogRecord<'_>) -> Result<Option<Taken<'_>>, ViewError> {
     let sequence = record.sequence;
     let wrong = |why| ViewError::Record { sequence, why };
     let header = EventHeader::view(record.lines).ok_or(wrong(RecordError::Short))?;

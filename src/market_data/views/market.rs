@@ -243,6 +243,12 @@ impl MarketView {
         Ok(())
     }
 
+    /// Passes an event that changes nothing which this view maintains.
+    #[inline]
+    pub(super) const fn pass(&mut self, sequence: u64, time: Nanos) {
+        (self.sequence, self.time) = (sequence, time);
+    }
+
     /// The trading day. `None` while the view is empty because it has seen no beginning of a day.
     #[must_use]
     pub const fn day(&self) -> Option<&Day> {

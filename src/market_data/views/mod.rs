@@ -38,12 +38,15 @@ mod change;
 mod checkpoints;
 mod follower;
 mod market;
+mod order_side;
 mod references;
 mod trades;
 
 pub use books::{Books, VisibleOrder};
 pub use follower::{Follower, ViewError};
 pub use market::{Contradiction, Day, Instrument, MarketView, Told};
+#[doc(hidden)]
+pub use order_side::OrderSide;
 pub use trades::{
     Amended, Candle, CandleError, Resolution, Trade, TradeSettings, Trades, UnknownResolution,
 };

@@ -15,3 +15,5 @@ pub mod session;
 #[doc(hidden)]
 pub mod terms;
 pub mod tls;
+#[doc(hidden)]
+pub mod trail;

@@ -14,9 +14,9 @@ use ironfix_core::message::{MsgType, RawMessage};
 use rialto_broker::ledger::{Order, Status};
 use rialto_protocol::types::{ClientOrderId, Nanos};
 
-use crate::execution_reports::{DAY_OVER, DUPLICATE, NOT_READ, Named, UNKNOWN, stamp};
+use crate::execution_reports::{DAY_OVER, DUPLICATE, Named, UNKNOWN, stamp};
 use crate::fields::{flag, text, time_of};
-use crate::log_follower::{STALLED, State};
+use crate::log_follower::{BEHIND, State};
 use crate::market_data;
 use crate::orders::{self, Rejection, reject, rejected};
 use crate::protocol::CLOCK_SKEW_MAX;
@@ -84,17 +84,15 @@ impl Session {
             return true;
         }
         let outcome = match message.msg_type().as_str() {
-            "D" | "F" | "G" if handler.may_mean_unread_order() => {
-                handler.reject_business(BusinessReject::NOT_AVAILABLE, NOT_READ.into());
-                Ok(())
-            }
             "D" => handler.new_order(),
             "F" => handler.cancel(),
             "G" => handler.replace(),
             "q" => handler.mass_cancel(),
             // An unsubscribe needs no current view.
-            _ if handler.state.is_stalled() && text(message, 263) != Some("2") => {
-                handler.reject_business(BusinessReject::NOT_AVAILABLE, STALLED.into());
+            _ if let Some(why) = handler.state.stale()
+                && text(message, 263) != Some("2") =>
+            {
+                handler.reject_business(BusinessReject::NOT_AVAILABLE, why.into());
                 Ok(())
             }
             "H" => {
@@ -361,8 +359,9 @@ impl Handler<'_, '_> {
 
     /// The last checks of an order or replace that the view does not have.
     fn may_add_risk(&self, id: ClientOrderId) -> Result<(), Rejection> {
+        let is_behind = self.state.is_behind();
         if self.state.is_day_over() {
-            return Err(DAY_OVER);
+            return if is_behind { rejected(reject::EXCHANGE, BEHIND) } else { Err(DAY_OVER) };
         }
         if self.is_resend {
             let requests = &self.session.session_state().requests;
@@ -372,25 +371,8 @@ impl Handler<'_, '_> {
             }
             requests.refusals.check_resend(id, self.is_doubted)?;
         }
-        if self.state.is_stalled() && !self.session.is_failing_over() {
-            return rejected(reject::EXCHANGE, STALLED);
-        }
-        Ok(())
-    }
-
-    /// Whether it may repeat or name a closed order that the backfill has yet to find. The engine
-    /// would enter it again, if its id has left the window.
-    fn may_mean_unread_order(&self) -> bool {
-        let (session, reports) = (self.session, &self.state.reports);
-        let is_unknown = |tag| {
-            self.id_in(tag).is_ok_and(|id| {
-                reports.asked_order(session, id).is_none() && !self.is_under_way(id)
-            })
-        };
-        let is_new = *self.message.msg_type() == MsgType::NewOrderSingle;
-        (self.is_resend || !is_new)
-            && reports.lacks_orders(session)
-            && is_unknown(if is_new { 11 } else { 41 })
+        let stale = self.state.stale().filter(|_| is_behind || !self.session.is_failing_over());
+        stale.map_or(Ok(()), |why| rejected(reject::EXCHANGE, why))
     }
 
     fn is_under_way(&self, id: ClientOrderId) -> bool {

@@ -8,22 +8,17 @@ use std::sync::Arc;
 
 use rialto_event_store::LogTail;
 use rialto_event_store::checkpoint::Checkpoint;
-use rialto_market_data::views::{Follower, TradeSettings, ViewError};
+use rialto_market_data::views::{Follower, ViewError};
 
 use crate::execution_reports::ReportBuilder;
 use crate::journal::Recalled;
-use crate::market_data::Prints;
 use crate::session::Session;
 use crate::session_state;
 
-type Saved = (ReportBuilder, Prints, Vec<(Option<Recalled>, session_state::Saved)>);
+type Saved = (ReportBuilder, Vec<(Option<Recalled>, session_state::Saved)>);
 
 /// Writes a checkpoint if one is due.
-pub(crate) fn write(
-    follower: &mut Follower,
-    reports: &ReportBuilder,
-    prints: &Prints,
-) -> Result<(), ViewError> {
+pub(crate) fn write(follower: &mut Follower, reports: &ReportBuilder) -> Result<(), ViewError> {
     // These sessions get no reports any more.
     let has_left = |session: &Arc<Session>| session.is_removed() || session.is_deposed();
     let sessions = &reports.sessions;
@@ -32,28 +27,29 @@ pub(crate) fn write(
     }
     let save =
         |session: &Arc<Session>| (session.journal.recalled(), session.session_state().save());
-    follower.checkpoint(&(reports, prints, sessions.iter().map(save).collect::<Vec<_>>()))
+    follower.checkpoint(&(reports, sessions.iter().map(save).collect::<Vec<_>>()))
 }
 
 /// Returns a follower that writes checkpoints to `directory`. If it continues from one, the
 /// sessions are restored, and the rest of the state is returned.
 pub(crate) fn resume(
     tail: &LogTail,
-    (directory, settings): (&Path, TradeSettings),
+    directory: &Path,
     sessions: &[Arc<Session>],
-) -> Result<(Follower, Option<(ReportBuilder, Prints)>), ViewError> {
+) -> Result<(Follower, Option<ReportBuilder>), ViewError> {
     let terms: Vec<_> = sessions.iter().map(|it| (&it.settings, it.seat.is_some())).collect();
     let file = Checkpoint::new(directory.join("checkpoint"), format!("{terms:?}"));
-    let (follower, saved) = Follower::resume(tail.events(), Some(settings), file, |it: &Saved| {
-        let (lacking, _) = sessions.iter().zip(&it.2).find(|(session, (_, saved))| {
-            !session.session_state().can_restore(saved, session.is_unmarked())
+    let (follower, saved) = Follower::resume_orders(tail.events(), file, |it: &Saved| {
+        let (lacking, _) = sessions.iter().zip(&it.1).find(|(session, (_, saved))| {
+            it.0.lacks_orders(session) && !session.is_unmarked()
+                || !session.session_state().can_restore(saved, session.is_unmarked())
         })?;
         Some(format!("{} needs reports that it lacks", lacking.settings.comp_id))
     })?;
-    let Some((reports, prints, saved)) = saved else { return Ok((follower, None)) };
+    let Some((reports, saved)) = saved else { return Ok((follower, None)) };
     for (session, (recalled, saved)) in sessions.iter().zip(saved) {
         session.journal.set_recalled(recalled);
         session.session_state().restore(saved, reports.ledger.day().0);
     }
-    Ok((follower, Some((reports.restored(sessions.to_vec(), tail.commands()), prints))))
+    Ok((follower, Some(reports.restored(sessions.to_vec(), tail.commands()))))
 }

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use rialto_config::Config;
 use rialto_config::secrets::PortSecrets;
 use rialto_control_plane::ControlPlane;
+use rialto_control_plane::lags::Lags;
 use rialto_event_store::Stall;
 use rialto_market_data::views::ViewError;
 use rialto_runtime::sync::lock;
@@ -34,6 +35,7 @@ pub(crate) struct Options {
     /// The exchange's OUCH address.
     pub(crate) exchange: SocketAddr,
     pub(crate) plane: ControlPlane,
+    pub(crate) lags: Lags,
     pub(crate) state: PathBuf,
     /// The sessions file; in a venue, the node's configuration.
     pub(crate) sessions: PathBuf,
@@ -239,11 +241,10 @@ impl Gateway {
             Some(host) => host.prepare(&mut tail, cursor, &sessions, &self.stop)?,
             None => recovery::check(&mut tail, cursor, &sessions, |_| true, &self.stop)?,
         }
-        let candles = stored.map(|_| state.join("candles"));
         let cursor_file = Arc::clone(&self.cursor_file);
         let log_follower = Arc::new(LogFollower::open(
             tail,
-            (state.clone(), candles),
+            (&self.options, stored.is_some()),
             cursor_file,
             sessions.clone(),
         )?);

@@ -10,7 +10,6 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use rialto_event_store::TailState;
 use rialto_runtime::sync::lock;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -189,8 +188,7 @@ impl Listener {
         let identity = Identity { version, milliseconds, exchange, broker };
         identity.check_logon(logon, moment()).map_err(|why| rejected(&session, &why))?;
         // The secret may have been replaced since the last poll.
-        session.log_follower().follow();
-        let is_live = session.log_follower().tail_state() == TailState::Live;
+        let is_live = session.log_follower().catch_up().await;
         // FIX 4.2 has no tag for it, so most engines use `RawData`.
         let password = [554, 96].into_iter().find_map(|tag| text(&logon.message, tag));
         let password = password.unwrap_or_default();

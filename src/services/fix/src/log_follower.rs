@@ -1,32 +1,33 @@
-//! Follows the event log: keeps the market view current and generates the brokers' reports.
+//! Follows the event log for the sessions' orders, and generates the brokers' reports.
 //!
 //! A task that gets a message from the exchange polls the log itself, so that a report waits for
-//! no other thread. A timer is the fallback.
+//! no other thread. It applies one batch at most, and leaves a backlog to the follower's own task.
+//! The lock is fair, so a cancel or a heartbeat waits for one batch, however long the backlog is.
 
 use std::io;
-use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::{Mutex, MutexGuard};
+use rialto_broker::trail::BATCH_BYTES;
+use rialto_event_store::freshness::{Freshness, Stale};
 use rialto_event_store::{Cursor, LogTail, Reader, StoreError, TailState};
-use rialto_market_data::views::{Follower, MarketView, TradeSettings, ViewError};
-use rialto_protocol::types::{Nanos, Symbol};
-use rialto_runtime::sync::lock;
+use rialto_market_data::views::{Follower, MarketView, ViewError};
+use rialto_protocol::types::Nanos;
+use tokio::sync::Notify;
 use tokio::task::yield_now;
-use tokio::time::sleep;
+use tokio::time::timeout;
 
 use crate::execution_reports::ReportBuilder;
-use crate::market_data::Prints;
+use crate::gateway::Options;
+use crate::market_data::BookFollower;
 use crate::recovery::{CursorFile, RETIRED};
 use crate::session::Session;
-use crate::takeover::Rows;
 use crate::{Failure, checkpoint};
 
 /// The released name, which `RUST_LOG` filters match.
 const LOG_TARGET: &str = "rialto_fix::floor";
 
-/// Log frames applied per acquisition of the state lock, which blocks request handlers.
-const FRAMES_MAX: usize = 64;
 /// Polling interval while no request is pending.
 const POLL_IDLE: Duration = Duration::from_millis(10);
 /// Polling interval while all sessions stand by.
@@ -35,12 +36,12 @@ const POLL_STANDBY: Duration = Duration::from_millis(50);
 const POLL_PENDING: Duration = Duration::from_millis(1);
 /// Brokers are logged out when the log has been stalled for this long.
 const STALL_MAX: Duration = Duration::from_secs(10);
-/// Recent trades kept per instrument.
-const TAPE_MAX: usize = 100;
 
 /// Why a request is rejected while the log does not show the present.
-pub(crate) const STALLED: &str =
+const STALLED: &str =
     "the gateway is not receiving the exchange's events; until it does, it takes only cancels";
+pub(crate) const BEHIND: &str =
+    "the gateway is behind the exchange's events; until it has caught up, it takes only cancels";
 
 /// Why the gateway does not follow the log, or no longer.
 #[derive(Debug)]
@@ -69,19 +70,16 @@ pub(crate) struct LogFollower {
     stalled_since: Mutex<Option<Instant>>,
     cursor_file: Arc<CursorFile>,
     sessions: Vec<Arc<Session>>,
-    failure: Mutex<Option<ViewError>>,
+    pub(crate) freshness: Arc<Freshness>,
+    pub(crate) books: Arc<BookFollower>,
+    has_backlog: Notify,
 }
 
 #[derive(Debug)]
 pub(crate) struct State {
     follower: Follower,
-    rows: Rows,
     pub(crate) reports: ReportBuilder,
-    pub(crate) prints: Prints,
-    /// Whether the log showed the present when it was last examined.
-    log: TailState,
-    /// Set when events were retired before they were read.
-    has_skipped: bool,
+    freshness: Arc<Freshness>,
 }
 
 impl State {
@@ -89,8 +87,8 @@ impl State {
         self.follower.view()
     }
 
-    pub(crate) const fn follower(&self) -> &Follower {
-        &self.follower
+    pub(crate) const fn events(&self) -> &Reader {
+        self.follower.events()
     }
 
     /// The first event of the trading day; 0 before the first day.
@@ -103,9 +101,13 @@ impl State {
         self.view().day().is_none_or(|day| day.is_over)
     }
 
-    /// Whether the view may be behind the market, so that new reports would not reach the broker.
-    pub(crate) fn is_stalled(&self) -> bool {
-        self.log != TailState::Live
+    /// Why the view may not show the present, in words for a broker.
+    pub(crate) fn stale(&self) -> Option<&'static str> {
+        self.freshness.stale().map(|why| if why == Stale::Reader { BEHIND } else { STALLED })
+    }
+
+    pub(crate) fn is_behind(&self) -> bool {
+        self.freshness.is_behind()
     }
 
     /// A reader after the last event applied, and the log time of that event.
@@ -113,23 +115,18 @@ impl State {
         (self.follower.events().clone(), self.reports.time)
     }
 
-    fn follow(&mut self) -> Result<usize, ViewError> {
-        let Self { follower, rows, reports, prints, has_skipped, .. } = self;
-        let count = follower.follow_records(FRAMES_MAX, |event, header, record, time| {
-            let sequence = record.sequence;
-            // Events can repeat: see `ReportBuilder::apply`.
-            if sequence > reports.sequence {
-                prints.apply(event, header, sequence, time);
-                reports.learn(rows, record.lines);
-            }
-            *has_skipped |= (1..sequence - 1).contains(&reports.sequence);
-            reports.apply(event, header, sequence, time);
-        })?;
-        if count > 0 {
+    /// Applies a batch. Returns whether more was committed before it began.
+    fn follow(&mut self, books: &BookFollower) -> Result<bool, ViewError> {
+        let Self { follower, reports, freshness } = self;
+        let (start, end) = (follower.events().position(), follower.events().committed());
+        if start < end {
+            let has_applied = follower.follow_orders(start.plus(BATCH_BYTES), reports)?;
+            books.trail.lead(follower.events().position(), has_applied);
             reports.end_batch();
-            checkpoint::write(follower, reports, prints)?;
+            checkpoint::write(follower, reports)?;
         }
-        Ok(count)
+        freshness.note(follower.events().position(), follower.events().committed());
+        Ok(follower.events().position() < end)
     }
 }
 
@@ -146,19 +143,19 @@ pub(crate) fn time_of_event(mut log: Reader, event: u64) -> Result<Nanos, ViewEr
     }
 }
 
-/// A follower of events alone, from the start of the last day that began at `since` or earlier.
-pub(crate) fn follower_since(log: Reader, since: Nanos) -> Result<Follower, ViewError> {
-    // The blank symbol makes it keep no trades.
-    let settings = TradeSettings { since, symbol: Some(Symbol::BLANK), ..TradeSettings::default() };
-    Follower::of_trades(log, settings)
+/// A reader at the start of the last day that began at `since` or earlier, or else of the log.
+pub(crate) fn day_since(mut log: Reader, since: Nanos) -> Result<Reader, ViewError> {
+    log.despite_retention(|log| log.seek(log.last_day(since)?.unwrap_or(log.beginning().end)))?;
+    Ok(log)
 }
 
 /// Generates the reports of earlier days that brokers missed while the gateway was down. `next` is
 /// the follower that takes over at the start of the log's last day.
 fn catch_up(
-    (reports, rows): (&mut ReportBuilder, &mut Rows),
+    reports: &mut ReportBuilder,
     log: Reader,
     next: &Follower,
+    freshness: &Freshness,
 ) -> Result<(), ViewError> {
     // A bust can name an order of any session of the date.
     let before_date = log.last_date().map(|frame| frame.first_sequence - 1);
@@ -175,41 +172,37 @@ fn catch_up(
              longer has the events that follow it"
         );
     }
-    let mut earlier = follower_since(log.clone(), time_of_event(log, last_reported + 1)?)?;
-    let mut apply_frame = |reports: &mut ReportBuilder, earlier: &mut Follower| {
-        earlier.follow_records(1, |event, header, record, time| {
-            reports.learn(rows, record.lines);
-            reports.apply(event, header, record.sequence, time);
-        })
-    };
-    while first.is_some_and(|first| reports.sequence + 1 < first)
-        && apply_frame(reports, &mut earlier)? > 0
-    {
+    let since = time_of_event(log.clone(), last_reported + 1)?;
+    let (mut earlier, end) =
+        (Follower::of_orders(day_since(log, since)?), next.events().position());
+    while earlier.events().position() < end {
+        earlier.follow_orders(end.min(earlier.events().position().plus(BATCH_BYTES)), reports)?;
         reports.end_batch();
+        freshness.note(earlier.events().position(), earlier.events().committed());
     }
     Ok(())
 }
 
 impl LogFollower {
-    /// Reads the log to its end. Only the follower of the start has `candles`, and checkpoints.
+    /// Reads the log to its end. Only the first follower, that of the start, has checkpoints.
     pub(crate) fn open(
         mut tail: LogTail,
-        (directory, candles): (PathBuf, Option<PathBuf>),
+        (Options { state: directory, lags, .. }, is_first): (&Options, bool),
         cursor_file: Arc<CursorFile>,
         sessions: Vec<Arc<Session>>,
     ) -> Result<Self, Failure> {
-        let is_first = candles.is_some();
-        let settings =
-            TradeSettings { directory: candles, tape_max: TAPE_MAX, ..TradeSettings::default() };
+        let freshness = lags.reader("fix");
+        let candles = is_first.then(|| directory.join("candles"));
+        let books = Arc::new(BookFollower::new(tail.events(), candles, lags.reader("fix_books")));
         let served = || sessions.iter().filter(|session| !session.stands_by());
         let new: Vec<_> = served().filter(|session| session.last_reported().is_none()).collect();
         let (follower, saved) = if is_first {
-            checkpoint::resume(&tail, (&directory, settings), &sessions)?
+            checkpoint::resume(&tail, directory, &sessions)?
         } else {
-            (Follower::with_trades(tail.events(), settings)?, None)
+            (Follower::of_orders(day_since(tail.events(), Nanos::MAX)?), None)
         };
-        let (mut reports, prints) = saved.unwrap_or_else(|| {
-            (ReportBuilder::new(sessions.clone(), tail.commands(), directory), Prints::default())
+        let mut reports = saved.unwrap_or_else(|| {
+            ReportBuilder::new(sessions.clone(), tail.commands(), directory.clone())
         });
         if is_first {
             reports.ledger.remove_leftovers();
@@ -217,15 +210,15 @@ impl LogFollower {
         for session in &sessions {
             session.session_state().outbox.remove_unused_file();
         }
-        let mut rows = Rows::default();
         if reports.sequence == 0 {
-            catch_up((&mut reports, &mut rows), tail.events(), &follower)?;
+            catch_up(&mut reports, tail.events(), &follower, &freshness)?;
         }
-        let mut state =
-            State { follower, rows, reports, prints, log: tail.state(), has_skipped: false };
-        while state.follow()? > 0 {}
+        let mut state = State { follower, reports, freshness: Arc::clone(&freshness) };
+        books.trail.lead(state.events().position(), true);
+        while state.follow(&books)? {}
+        freshness.note_log(tail.state());
         // What was retired before the start is for `recovery` to tell.
-        state.has_skipped = false;
+        state.reports.has_gap = false;
         cursor_file.cover(state.reports.sequence, || cursor_of(state.place()))?;
         let day = state.day_start();
         for session in new {
@@ -237,24 +230,29 @@ impl LogFollower {
             )?;
         }
         served().try_for_each(|session| session.recall_answers())?;
-        let (state, failure) = (Mutex::new(state), Mutex::new(None));
+        let (state, has_backlog) = (Mutex::new(state), Notify::new());
         let (tail, stalled_since) = (Mutex::new(tail), Mutex::new(None));
-        Ok(Self { state, tail, stalled_since, cursor_file, sessions, failure })
+        Ok(Self {
+            state,
+            tail,
+            stalled_since,
+            cursor_file,
+            sessions,
+            freshness,
+            books,
+            has_backlog,
+        })
     }
 
     /// Locks the current market state. No events are applied while the caller holds the guard.
     pub(crate) fn read(&self) -> MutexGuard<'_, State> {
-        lock(&self.state)
+        self.state.lock()
     }
 
-    /// Whether the log showed the present when it was last examined.
-    pub(crate) fn tail_state(&self) -> TailState {
-        self.read().log
-    }
-
-    /// Whether the log has been stalled for so long that brokers should look elsewhere.
+    /// Whether the log has been stalled for so long that brokers should look elsewhere. The
+    /// gateway's own lag does not count: they need it for their cancels.
     pub(crate) fn is_stalled_long(&self) -> bool {
-        lock(&self.stalled_since).is_some_and(|since| since.elapsed() >= STALL_MAX)
+        self.stalled_since.lock().is_some_and(|since| since.elapsed() >= STALL_MAX)
     }
 
     /// Makes sure that the cursor file covers an event that has been applied.
@@ -265,22 +263,32 @@ impl LogFollower {
         })
     }
 
-    /// Applies the events that are committed by now. Later ones are left to the next call, so that
-    /// a busy market keeps no task from its own work.
+    /// Applies a batch. Returns whether a backlog is left.
+    fn step(&self) -> bool {
+        let mut state = self.read();
+        let has_backlog = state.follow(&self.books).map_err(|error| self.books.trail.fail(error));
+        MutexGuard::unlock_fair(state);
+        has_backlog == Ok(true)
+    }
+
+    /// Polls the log, for a task that has other work.
     pub(crate) fn follow(&self) {
-        let mut end = None;
-        loop {
-            // The lock is released between batches, for the request handlers.
-            let mut state = self.read();
-            let log = state.follower.events();
-            if log.position() >= *end.get_or_insert_with(|| log.committed()) {
-                return;
-            }
-            if let Err(error) = state.follow() {
-                lock(&self.failure).get_or_insert(error);
-                return;
-            }
+        if self.freshness.is_behind() || self.step() {
+            self.has_backlog.notify_one();
         }
+    }
+
+    /// Applies the events that are committed by now, unless the view is stale. Returns whether it
+    /// has.
+    pub(crate) async fn catch_up(&self) -> bool {
+        let end = self.read().events().committed();
+        while self.freshness.stale().is_none() {
+            if !self.step() || self.read().events().position() >= end {
+                return true;
+            }
+            yield_now().await;
+        }
+        false
     }
 
     /// Busy-polls the log. The runtime polls the sockets whenever this yields.
@@ -293,24 +301,25 @@ impl LogFollower {
 
     /// Polls the log on a timer. Returns only if the log cannot be read, or is replaced.
     pub(crate) async fn run(&self) -> Stop {
+        let mut logged = None;
         loop {
-            self.follow();
-            let read = lock(&self.failure).take().map_or(Ok(()), Err);
-            let tail_state = lock(&self.tail).state_after(&read);
-            self.set_tail_state(tail_state);
+            let has_backlog = self.step();
+            let read = self.books.trail.check();
+            let tail_state = self.tail.lock().state_after(&read);
             if tail_state == TailState::Replaced {
+                self.freshness.note_log(tail_state);
                 return Stop::REPLACED;
             } else if let Err(failure) = read {
                 return failure.into();
             }
-            let (day, has_skipped) = {
+            self.note_log(tail_state, &mut logged);
+            let (day, has_gap) = {
                 let state = &mut *self.read();
-                state.reports.backfill(state.follower.events());
-                (state.day_start(), std::mem::take(&mut state.has_skipped))
+                (state.day_start(), std::mem::take(&mut state.reports.has_gap))
             };
             // A gateway without reports must keep its cursor within the log too.
             let _logged_with_the_next_report = self.cover(day);
-            if has_skipped {
+            if has_gap {
                 self.tell_of_skipped_events();
             }
             let mut is_pending = false;
@@ -320,7 +329,12 @@ impl LogFollower {
             }
             let stands_by = self.sessions.iter().all(|session| session.stands_by());
             let idle = if stands_by { POLL_STANDBY } else { POLL_IDLE };
-            sleep(if is_pending { POLL_PENDING } else { idle }).await;
+            if has_backlog {
+                yield_now().await;
+            } else {
+                let pause = if is_pending { POLL_PENDING } else { idle };
+                let _polled = timeout(pause, self.has_backlog.notified()).await;
+            }
         }
     }
 
@@ -339,19 +353,18 @@ impl LogFollower {
         }
     }
 
-    fn set_tail_state(&self, now: TailState) {
-        let mut since = lock(&self.stalled_since);
-        *since = (now != TailState::Live).then(|| since.unwrap_or_else(Instant::now));
+    fn note_log(&self, log: TailState, logged: &mut Option<Stale>) {
+        let mut since = self.stalled_since.lock();
+        *since = (log != TailState::Live).then(|| since.unwrap_or_else(Instant::now));
         drop(since);
-        let before = std::mem::replace(&mut self.read().log, now);
-        match now {
-            _ if now == before => {}
-            TailState::Live => tracing::info!(target: LOG_TARGET, "the event log is current again"),
-            TailState::Stalled(why) => tracing::warn!(
+        self.freshness.note_log(log);
+        match self.freshness.stale() {
+            now if std::mem::replace(logged, now) == now => {}
+            None => tracing::info!(target: LOG_TARGET, "the event log is current again"),
+            Some(why) => tracing::warn!(
                 target: LOG_TARGET,
                 "{why}; orders and replaces are rejected, cancels are forwarded"
             ),
-            TailState::Replaced => {}
         }
     }
 }

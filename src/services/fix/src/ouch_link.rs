@@ -7,16 +7,17 @@ use std::time::Duration;
 use rialto_broker::ledger::Answer;
 use rialto_broker::session::SessionHandler;
 use rialto_client::{ClientError, SessionClient};
+use rialto_event_store::freshness::LAG_MAX;
 use rialto_protocol::types::{Nanos, Quantity, SessionId, UserRefNum};
 use rialto_protocol::wire::ouch::{Cancel, Enter, MassCancel, Options, REQUEST_BYTES_MAX, Replace};
 use rialto_runtime::sync::lock;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::counters::COUNTS;
-use crate::log_follower::{STALLED, State};
+use crate::log_follower::State;
 use crate::orders::{Rejection, reject};
 use crate::report::Report;
-use crate::requests::{PendingRequest, Request, RequestKey, Target};
+use crate::requests::{PendingRequest, Request, RequestKey, Requests, Target};
 use crate::session::{Session, now};
 use crate::session_state::Entry;
 
@@ -28,6 +29,10 @@ const OUCH_WAIT_MAX: Duration = Duration::from_secs(10);
 /// How long the log may still count as stalled after it has begun to move again.
 const STALL_ECHO: Duration = Duration::from_secs(2);
 const UNREACHABLE: &str = "the exchange is unreachable; the request was not forwarded";
+const LATE: Rejection = Rejection::new(
+    reject::EXCHANGE,
+    "the request has waited in the gateway for more than 1 s, and was not forwarded",
+);
 
 /// What a session keeps for its requests.
 #[derive(Debug)]
@@ -98,8 +103,8 @@ impl Session {
             return;
         }
         let state = &mut *self.log_follower().read();
-        if state.is_stalled() {
-            state.reports.refuse_queries(self, Duration::ZERO, STALLED);
+        if let Some(why) = state.stale() {
+            state.reports.refuse_queries(self, Duration::ZERO, why);
         }
         if !is_up {
             let waited = self.session_state().requests.close_stale(OUCH_WAIT_MAX);
@@ -125,7 +130,9 @@ impl OuchLink {
         let mut state = self.0.session_state();
         let Some(key) = state.requests.next_unsent() else { return Ok(()) };
         let needs_view = state.requests.get(key).is_some_and(|pending| {
-            pending.is_in_doubt || matches!(pending.request, Request::Cancel | Request::Replace(..))
+            pending.is_in_doubt
+                || self.is_late(&state.requests, pending)
+                || matches!(pending.request, Request::Cancel | Request::Replace(..))
         });
         let pending = if needs_view {
             // The market state is locked before a session's.
@@ -137,6 +144,15 @@ impl OuchLink {
             pending
         };
         pending.map_or(Ok(()), |pending| transmit(client, &pending))
+    }
+
+    /// Whether a request adds risk, and has waited too long. The wait for an OUCH session has its
+    /// own limit, unless the gateway's lag has caused it.
+    fn is_late(&self, requests: &Requests, pending: &PendingRequest) -> bool {
+        matches!(pending.request, Request::Enter(..) | Request::Replace(..))
+            && pending.received.elapsed() > LAG_MAX
+            && (requests.synced.is_some_and(|at| at.elapsed() > LAG_MAX)
+                || self.0.log_follower().freshness.is_behind())
     }
 
     /// Marks a request as sent, for the order that it means by now; or answers it if the view has
@@ -161,6 +177,8 @@ impl OuchLink {
             && let Err(rejection) = requests.refusals.check_resend(pending.id, pending.is_doubted)
         {
             Some(rejection)
+        } else if self.is_late(requests, pending) {
+            Some(LATE)
         } else {
             match reports.target(session, requests, key) {
                 Ok(target) => return requests.mark_sent(key, next, target).cloned(),
@@ -240,8 +258,7 @@ impl SessionHandler for OuchLink {
     fn is_stalled_in(&self, session: SessionId) -> bool {
         let state = self.0.log_follower().read();
         // In a venue the next leader has a gateway of its own.
-        self.0.seat.is_none()
-            && state.is_stalled()
+        (state.is_behind() || self.0.seat.is_none() && state.stale().is_some())
             && state.view().day().is_some_and(|day| day.session == session)
     }
 

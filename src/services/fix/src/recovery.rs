@@ -21,7 +21,7 @@ use rialto_text::hex;
 
 use crate::Failure;
 use crate::journal::{Journal, OWNER_ONLY};
-use crate::log_follower::{Stop, follower_since, time_of_event};
+use crate::log_follower::{Stop, day_since, time_of_event};
 use crate::session::Session;
 
 /// A log that is too short must be live for this long before it counts as diverged: a node that is
@@ -197,7 +197,7 @@ fn set_aside(
 pub(crate) fn before_day(log: Reader, event: u64, time: Option<Nanos>) -> Result<u64, ViewError> {
     let reported = (event > 0).then(|| time_of_event(log.clone(), event)).transpose()?;
     let since = reported.into_iter().chain(time).min().unwrap_or(Nanos::MAX);
-    let mut day = follower_since(log, since)?.events().clone();
+    let mut day = day_since(log, since)?;
     let first = day.next_frame()?.map(|frame| frame.header.first_sequence);
     // No day begins with a report, and 0 would stand for a new session.
     Ok(first.map_or(0, |first| (first - 1).max(1)))

@@ -13,6 +13,7 @@ use ironfix_core::types::CompId;
 use rialto_broker::tls::Certificate;
 use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Program, Venue};
+use rialto_control_plane::lags::Lags;
 use rialto_control_plane::registry::GRANT_VARIABLE;
 use rialto_control_plane::{ControlPlane, signals};
 use rialto_runtime::sys::listener::{check_free, listen};
@@ -235,6 +236,7 @@ impl Args {
             comp_id,
             exchange,
             plane: plane.clone(),
+            lags: Lags::publish(venue, Program::Fix)?,
             state: self.state.clone().unwrap_or_else(|| default_state(config, venue)),
             sessions: self.sessions.as_ref().unwrap_or(&self.config).clone(),
             host: host.map(Arc::new),

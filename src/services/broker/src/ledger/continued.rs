@@ -38,6 +38,15 @@ pub(super) struct Traded {
     chain: OrderRef,
 }
 
+impl Carried {
+    pub(super) fn adopt(&mut self, other: Self) {
+        self.predecessors.extend(other.predecessors);
+        self.former.extend(other.former);
+        self.heirs.extend(other.heirs);
+        self.heirs_by_id.extend(other.heirs_by_id);
+    }
+}
+
 impl Ledger {
     /// The carried orders whose predecessors are unknown, because the ledger began after them.
     #[doc(hidden)]

@@ -267,9 +267,12 @@ impl Ledger {
         self.end_event(header);
     }
 
-    fn end_event(&mut self, header: &EventHeader) {
+    /// Ends an event, or passes one that is not applied: it may be the last of its command.
+    #[doc(hidden)]
+    #[inline]
+    pub fn end_event(&mut self, header: &EventHeader) {
         self.is_within_command = header.flags & EventHeader::LAST == 0;
-        if !self.is_within_command {
+        if !self.is_within_command && !self.held_back.is_empty() {
             self.answers.append(&mut self.held_back);
         }
     }
@@ -491,10 +494,6 @@ impl Ledger {
         self.changes.push(Change::Fill(event.account, index));
         self.changes.push(Change::Balances(event.account));
         self.note_traded(event.order);
-        self.fill_order(event);
-    }
-
-    fn fill_order(&mut self, event: &Executed) {
         self.reduce(event.order, event.leaves, Status::Filled, |entry| {
             entry.order.executed += event.quantity.0;
             entry.order.value += value(event.price, event.quantity);

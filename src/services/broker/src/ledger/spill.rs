@@ -5,7 +5,6 @@ use std::error::Error;
 use std::ops::Range;
 use std::path::PathBuf;
 
-use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{
     AccountId, ClientOrderId, InstrumentId, MatchNumber, Nanos, OrderRef, PortId, Side,
 };
@@ -195,25 +194,6 @@ impl Ledger {
         Ok(())
     }
 
-    /// As [`Ledger::apply_logged`] for a port that is not wanted: its fills are not kept, and its
-    /// closed orders are dropped at once, while they are in the CPU's cache.
-    pub fn skim(&mut self, event: &LogEvent<'_>, header: &EventHeader, sequence: u64, time: Nanos) {
-        let (closed, changes) = (self.spill.closed.len(), self.changes.len());
-        if let LogEvent::Executed(fill) = event {
-            self.fill_order(fill);
-            self.end_event(header);
-        } else {
-            self.apply_logged(event, header, sequence, time);
-        }
-        self.changes.truncate(changes);
-        for at in (closed..self.spill.closed.len()).rev() {
-            if self.orders.get(&self.spill.closed[at]).is_none_or(|it| !is_link(&it.order)) {
-                let order = self.spill.closed.swap_remove(at);
-                self.forget(order);
-            }
-        }
-    }
-
     /// Removes a closed order from memory.
     fn forget(&mut self, reference: OrderRef) {
         let Some(entry) = self.orders.remove(&reference) else { return };
@@ -229,8 +209,15 @@ impl Ledger {
         }
     }
 
-    /// Also finds what another ledger of the same day has spilled.
+    /// Takes the orders of another ledger with [`Scope::Port`] that has reached the same event, and
+    /// has just spilled.
     pub fn adopt(&mut self, mut other: Self) {
+        self.orders.extend(other.orders);
+        self.by_client_id.extend(other.by_client_id);
+        self.chains.extend(other.chains);
+        self.continued.extend(other.continued);
+        self.amended.extend(other.amended);
+        self.carried.adopt(other.carried);
         self.spill.stores.append(&mut other.spill.stores);
     }
 

@@ -1,156 +1,202 @@
-//! Stores no closed orders for a port whose session has never logged on. At the first logon, a
-//! thread reads them from the log.
+//! Skips the orders that no session has logged on for, and reads them at a first logon.
+//!
+//! That logon waits for the backfill, so a session that is served never lacks an order. A gateway
+//! that stands by learns of it from the session's first mark, and starts again.
 
 use std::error::Error;
-use std::path::PathBuf;
-use std::thread::{self, JoinHandle};
+use std::sync::Arc;
 
-use foldhash::HashSet;
+use foldhash::{HashMap, HashSet};
 use rialto_broker::ledger::{Ledger, Scope};
-use rialto_event_store::Reader;
+use rialto_broker::trail::BATCH_BYTES;
+use rialto_event_store::{LogRecord, Reader};
+use rialto_market_data::views::{Follower, OrderSide, ViewError};
 use rialto_protocol::types::event::{EventHeader, LogEvent};
-use rialto_protocol::types::{PortId, PortKind};
+use rialto_protocol::types::{PortId, PortKind, Position};
 use serde::{Deserialize, Serialize};
 
-use super::{LOG_TARGET, ReportBuilder};
+use super::{LOG_TARGET, Port, ReportBuilder};
+use crate::log_follower::LogFollower;
 use crate::session::Session;
 
-pub(crate) const NOT_READ: &str =
-    "the orders from before this session's first logon are not read yet; ask again later";
-
-type Reading = JoinHandle<Result<Ledger, String>>;
-
+/// Whose orders are kept. Sessions are named by their indexes.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Backfill {
-    /// The ports of which the ledger has dropped orders today.
-    missing: HashSet<PortId>,
-    /// The ports whose orders cannot be read.
+pub(super) struct Attendance {
+    /// The sessions that lack orders or reports of this date.
+    lacking: HashSet<usize>,
+    /// The sessions that have begun a first logon on this date.
+    arrived: HashSet<usize>,
+    /// A cache of [`ReportBuilder::is_skipped`].
     #[serde(skip)]
-    failed: HashSet<PortId>,
-    #[serde(skip)]
-    running: Option<(HashSet<PortId>, Reading)>,
-    /// Whether an order that is being read was amended since the reading began.
-    #[serde(skip)]
-    is_outdated: bool,
-}
-
-impl Backfill {
-    /// A trade of this port is busted or corrected.
-    pub(super) fn note_amendment(&mut self, port: PortId) {
-        self.is_outdated |= self.running.as_ref().is_some_and(|(ports, _)| ports.contains(&port));
-    }
+    skipped: HashMap<PortId, bool>,
 }
 
 impl ReportBuilder {
-    /// Whether a session may ask for the closed orders of a port.
-    fn is_attended(&self, port: PortId) -> bool {
-        self.order_entry_session(port).is_some_and(|session| !session.is_unmarked())
-            || self.firms.get(&port).is_some_and(|firm| self.drop_copies_of(*firm).next().is_some())
+    fn attends(&self, session: &Session) -> bool {
+        !session.is_unmarked() || self.attendance.arrived.contains(&session.index)
     }
 
-    /// The fast path for the order flow of a port that a backfill would read anyway: it keeps only
-    /// the open orders current. Returns whether it has taken the event.
-    pub(super) fn skim(&mut self, event: &LogEvent<'_>, header: &EventHeader) -> bool {
-        use LogEvent::{Accepted, Canceled, Executed, OrderIdentified, Replaced};
-        let is_reported = matches!(event, Accepted(_) | Replaced(_) | Executed(_) | Canceled(_));
-        let is_taken = (is_reported || matches!(event, OrderIdentified(_)))
-            && self.mass_cancel.is_none()
-            && self.backfill.missing.contains(&header.port)
-            && !self.is_attended(header.port);
-        if is_taken {
-            self.ledger.skim(event, header, self.sequence, self.time);
-            if let Some(session) = self.order_entry_session(header.port).filter(|_| is_reported) {
-                session.session_state().leave_out(self.sequence);
-            }
-        }
-        is_taken
+    /// Whether the session with the port `own` is told of the orders of `port`.
+    fn sees(&self, own: &Port, port: PortId) -> bool {
+        own.id == port
+            || own.kind == Some(PortKind::DropCopy) && self.firms.get(&port) == Some(&own.firm)
+    }
+
+    /// Whether the events of a port's orders are skipped.
+    #[inline]
+    pub(super) fn is_skipped(&mut self, port: PortId) -> bool {
+        let known = self.attendance.skipped.get(&port).copied();
+        known.unwrap_or_else(|| self.decide(port))
+    }
+
+    #[cold]
+    fn decide(&mut self, port: PortId) -> bool {
+        // A session without a port may yet become a drop copy of any firm.
+        let sessions = self.sessions.iter();
+        let (present, absent): (Vec<_>, Vec<_>) = sessions
+            .filter(|session| self.port(session).is_none_or(|own| self.sees(own, port)))
+            .partition(|session| self.attends(session));
+        self.attendance.lacking.extend(absent.iter().map(|session| session.index));
+        self.attendance.skipped.insert(port, present.is_empty());
+        present.is_empty()
+    }
+
+    /// A port, a mark or the day has changed.
+    pub(super) fn review_attendance(&mut self) {
+        self.attendance.skipped.clear();
+        let present = self.sessions.iter().filter(|session| self.attends(session));
+        let ports = present.filter_map(|session| Some((self.port(session)?, session.index)));
+        let copies = ports.filter(|(port, _)| port.kind == Some(PortKind::DropCopy));
+        self.drop_copies = copies.map(|(port, index)| (port.firm, index)).collect();
+        let marked = self.sessions.iter().filter(|it| self.lacks_orders(it) && !it.is_unmarked());
+        marked.flat_map(|session| &session.seat).for_each(crate::takeover::Seat::read_again);
     }
 
     /// Frees the memory of the events that were applied.
     pub(crate) fn end_batch(&mut self) {
-        let mut ledger = std::mem::take(&mut self.ledger);
-        let mut missing = std::mem::take(&mut self.backfill.missing);
+        let Self { ledger, order_entry, firms, drop_copies, .. } = self;
         // Reports are built from the events, so the ledger's own notifications are not needed.
         drop((ledger.take_answers(), ledger.take_changes()));
         ledger.spill(|port| {
-            let is_attended = self.is_attended(port);
-            missing.extend((!is_attended).then_some(port));
-            is_attended
+            order_entry.contains_key(&port)
+                || drop_copies.iter().any(|(firm, _)| firms.get(&port) == Some(firm))
         });
-        (self.ledger, self.backfill.missing) = (ledger, missing);
     }
 
-    /// Whether some closed orders of a session are not known yet.
+    /// Whether events were skipped that this session needs.
     pub(crate) fn lacks_orders(&self, session: &Session) -> bool {
-        let missing = &self.backfill.missing;
-        self.port(session).is_some_and(|own| match own.kind {
-            Some(PortKind::DropCopy) => {
-                missing.iter().any(|it| self.firms.get(it) == Some(&own.firm))
-            }
-            _ => missing.contains(&own.id),
-        })
+        self.attendance.lacking.contains(&session.index)
     }
 
-    /// Ends a backfill that is done, or begins one that is due. `log` has the applied events.
-    pub(crate) fn backfill(&mut self, log: &Reader) {
-        let Backfill { missing, failed, running, is_outdated } = &mut self.backfill;
-        if let Some((ports, thread)) = running.take_if(|(_, thread)| thread.is_finished()) {
-            match thread.join().unwrap_or_else(|_| Err("a thread has panicked".to_owned())) {
-                _ if std::mem::take(is_outdated) => {}
-                Ok(ledger) => {
-                    self.ledger.adopt(ledger);
-                    missing.retain(|port| !ports.contains(port));
-                }
-                Err(error) => {
-                    tracing::error!(
-                        target: LOG_TARGET,
-                        "{error}; a new session gets no status of orders from before its logon"
-                    );
-                    failed.extend(ports);
-                }
-            }
+    /// Keeps a session's orders and reports from now on.
+    pub(crate) fn attend(&mut self, session: &Session) {
+        self.attendance.lacking.remove(&session.index);
+        self.attendance.arrived.insert(session.index);
+        self.review_attendance();
+    }
+}
+
+/// The orders of one session, and for a drop copy their reports.
+struct Backfill {
+    session: Arc<Session>,
+    own: Port,
+    reports: ReportBuilder,
+}
+
+impl Backfill {
+    fn queue_reports(&mut self) {
+        self.reports.drafts.drain(..).for_each(|(_, entry)| self.session.enqueue(entry));
+    }
+
+    fn end_event(&mut self, header: &EventHeader) {
+        if header.flags & EventHeader::LAST != 0 {
+            self.queue_reports();
         }
-        let Backfill { missing, failed, running: None, .. } = &self.backfill else { return };
-        let due = missing.difference(failed).copied().filter(|port| self.is_attended(*port));
-        let ports: HashSet<_> = due.collect();
-        if !ports.is_empty() && !self.is_within_command {
-            let (log, wanted, directory) = (log.clone(), ports.clone(), self.directory.clone());
-            let events = (self.ledger.day().0, self.sequence);
-            let read = move || read(log, events, &wanted, directory).map_err(|why| why.to_string());
-            let thread = thread::Builder::new().name("backfill".to_owned()).spawn(read);
-            self.backfill.running = thread.ok().map(|thread| (ports, thread));
+    }
+
+    fn read(&mut self, follower: &mut Follower, end: Position) -> Result<(), ViewError> {
+        while follower.events().position() < end {
+            follower
+                .follow_orders(end.min(follower.events().position().plus(BATCH_BYTES)), self)?;
+            let ledger = &mut self.reports.ledger;
+            drop((ledger.take_answers(), ledger.take_changes()));
+            ledger.spill(|_| true);
+        }
+        Ok(())
+    }
+
+    /// Only the last batch is read under the lock, for which other sessions wait.
+    fn run(mut self, mut log: Reader, main: &LogFollower) -> Result<(), Box<dyn Error>> {
+        // A bust can name an order of any session of the date.
+        log.seek(log.last_date().ok_or("the event log lacks the day's beginning")?.start)?;
+        let mut follower = Follower::of_orders(log);
+        loop {
+            let mut state = main.read();
+            let (at, end) = (follower.events().position(), state.events().position());
+            if !(at..=at.plus(BATCH_BYTES)).contains(&end) || state.reports.is_within_command {
+                drop(state);
+                self.read(&mut follower, end)?;
+                main.follow();
+                continue;
+            }
+            self.read(&mut follower, end)?;
+            self.reports.ledger.spill_now(|_| true)?;
+            state.reports.ledger.adopt(self.reports.ledger);
+            state.reports.late_busts.extend(self.reports.late_busts);
+            state.reports.corrections.extend(self.reports.corrections);
+            state.reports.attend(&self.session);
+            return Ok(());
         }
     }
 }
 
-/// Spills the closed orders of these ports.
-fn read(
-    mut log: Reader,
-    (first, last): (u64, u64),
-    ports: &HashSet<PortId>,
-    directory: PathBuf,
-) -> Result<Ledger, Box<dyn Error>> {
-    let mut ledger = Ledger::new(None, true).spilling(directory, Scope::Port);
-    log.seek_to_sequence(first)?;
-    while let Some(frame) = log.next_frame()?.filter(|frame| frame.header.first_sequence <= last) {
-        let mut has_ended = false;
-        for record in frame.records() {
-            let record = record?;
-            let Some(&header) = EventHeader::view(record.lines) else { continue };
-            has_ended = header.flags & EventHeader::LAST != 0;
-            if (header.port.is_none() || ports.contains(&header.port))
-                && let Ok(event) = LogEvent::parse(record.lines)
-            {
-                // The command's real last event may be another port's.
-                let header = EventHeader { flags: EventHeader::LAST, ..header };
-                ledger.apply_logged(&event, &header, record.sequence, frame.header.time);
-            }
+impl OrderSide for Backfill {
+    fn skips(&mut self, header: &EventHeader, _: &LogRecord<'_>) -> bool {
+        let is_foreign = !self.reports.sees(&self.own, header.port);
+        if is_foreign {
+            self.reports.ledger.end_event(header);
+            self.end_event(header);
         }
-        if has_ended {
-            drop((ledger.take_answers(), ledger.take_changes()));
-            ledger.spill(|_| true);
-        }
+        is_foreign
     }
-    ledger.spill_now(|_| true)?;
-    Ok(ledger)
+
+    fn apply(&mut self, event: &LogEvent<'_>, header: &EventHeader, record: &LogRecord<'_>) {
+        if matches!(event, LogEvent::DayEnded(_)) {
+            self.queue_reports();
+        }
+        let Self { reports, own, session } = self;
+        if own.kind == Some(PortKind::DropCopy) && reports.drop_copies.is_empty() {
+            reports.drop_copies.push((own.firm, session.index));
+        }
+        (reports.sequence, reports.time) = (record.sequence, record.header.time);
+        reports.report(event, header);
+        self.end_event(header);
+    }
+}
+
+/// Reads what the session with this index lacks, in a time that grows with the day's log.
+pub(crate) fn backfill(main: &LogFollower, index: usize) {
+    let mut state = main.read();
+    let session = Arc::clone(&state.reports.sessions[index]);
+    let Some(&own) = state.reports.port(&session) else { return state.reports.attend(&session) };
+    let ReportBuilder { directory, generation, ended_generations, .. } = &state.reports;
+    let reports = ReportBuilder {
+        ledger: Ledger::new(None, true).spilling(directory.clone(), Scope::Port),
+        generation: *generation,
+        ended_generations: ended_generations.clone(),
+        ..ReportBuilder::default()
+    };
+    // A checkpoint may have the reports of a backfill that did not end.
+    session.session_state().stand_by(state.reports.sequence);
+    session.session_state().stand_by(state.day_start());
+    let (log, comp_id) = (state.events().clone(), &session.settings.comp_id);
+    drop(state);
+    tracing::info!(target: LOG_TARGET, "{comp_id}: the first logon waits for the day's orders");
+    if let Err(error) = (Backfill { session: Arc::clone(&session), own, reports }).run(log, main) {
+        tracing::error!(
+            target: LOG_TARGET,
+            "{comp_id}: {error}; the session gets no reports of orders from before its logon"
+        );
+        main.read().reports.attend(&session);
+    }
 }

@@ -4,6 +4,7 @@
 //! mass cancel is followed by its cancels. So reports stay drafts until the command's last event.
 
 mod backfill;
+mod following;
 mod orders;
 mod queries;
 mod rejects;
@@ -24,13 +25,13 @@ use rialto_protocol::types::event::{
     PortDefined, Replaced,
 };
 use rialto_protocol::types::{
-    CancelReason, ClientOrderId, FirmCode, FirmId, InstrumentId, Lei, Line, Nanos, OrderRef,
-    PortId, PortKind, PortName, Symbol,
+    CancelReason, ClientOrderId, FirmCode, FirmId, InstrumentId, Lei, Nanos, OrderRef, PortId,
+    PortKind, PortName, Symbol,
 };
 use serde::{Deserialize, Serialize};
 
-use self::backfill::Backfill;
-pub(crate) use self::backfill::NOT_READ;
+use self::backfill::Attendance;
+pub(crate) use self::backfill::backfill;
 pub(crate) use self::queries::stamp;
 pub(crate) use self::rejects::{DAY_OVER, DUPLICATE, Named, UNKNOWN};
 use crate::command_ids::CommandIds;
@@ -67,7 +68,12 @@ pub(crate) struct ReportBuilder {
     pub(crate) ledger: Ledger,
     /// Where ledgers spill.
     directory: PathBuf,
-    backfill: Backfill,
+    attendance: Attendance,
+    #[serde(skip)]
+    rows: Rows,
+    /// Set when events were retired before they were read.
+    #[serde(skip)]
+    pub(crate) has_gap: bool,
     #[serde(skip)]
     command_ids: Option<CommandIds>,
     /// By session index.
@@ -78,7 +84,7 @@ pub(crate) struct ReportBuilder {
     firms: HashMap<PortId, FirmId>,
     /// The index of the order entry session of each port.
     order_entry: HashMap<PortId, usize>,
-    /// The index of each drop copy session, with its firm.
+    /// The index of each drop copy session that has logged on, with its firm.
     drop_copies: Vec<(FirmId, usize)>,
     scales: HashMap<InstrumentId, Scale>,
     scales_by_symbol: HashMap<Symbol, Scale>,
@@ -127,7 +133,9 @@ impl ReportBuilder {
         for (index, Raw(port)) in &self.definitions {
             sessions[*index].access.on_port_defined(port);
         }
-        Self { sessions, command_ids: Some(CommandIds::new(commands)), ..self }
+        let mut restored = Self { sessions, command_ids: Some(CommandIds::new(commands)), ..self };
+        restored.review_attendance();
+        restored
     }
 
     /// The lowest last reported event among the sessions that had a journal at startup.
@@ -153,38 +161,6 @@ impl ReportBuilder {
 
     fn scale(&self, instrument: InstrumentId) -> Scale {
         self.scales.get(&instrument).copied().unwrap_or(Scale { decimals: 0, shown: 0 })
-    }
-
-    /// Takes the record of the next event, before [`ReportBuilder::apply`].
-    pub(crate) fn learn(&mut self, rows: &mut Rows, record: &[Line]) {
-        if let Some(new) = rows.learn(record, &self.sessions).filter(|it| *it != self.generation) {
-            self.ended_generations.push((self.sequence + 1, self.generation));
-            self.generation = new;
-        }
-    }
-
-    /// Applies the next event of the log.
-    pub(crate) fn apply(
-        &mut self,
-        event: &LogEvent<'_>,
-        header: &EventHeader,
-        sequence: u64,
-        time: Nanos,
-    ) {
-        // Events can repeat: the follower restarts at the last day if its next segment was retired.
-        if sequence <= self.sequence {
-            return;
-        }
-        (self.sequence, self.time) = (sequence, time);
-        if !self.skim(event, header) {
-            self.report(event, header);
-        }
-        self.is_within_command = header.flags & EventHeader::LAST == 0;
-        if !self.is_within_command {
-            self.flush_drafts();
-            self.mass_cancel = None;
-            self.answer_queries();
-        }
     }
 
     /// Drafts the reports of the current event.
@@ -298,13 +274,11 @@ impl ReportBuilder {
         // A broker that was away for days may still resend requests of its last one.
         let traded = self.last_ids.drain().map(|(port, ids)| (port, ids.into_iter().collect()));
         self.previous_day_ids.extend(traded);
-        self.backfill = Backfill::default();
         self.ports.clear();
         self.order_entry.clear();
-        self.drop_copies.clear();
-
         self.cancel_pending.clear();
         if std::mem::replace(&mut self.date, date) != date {
+            self.attendance = Attendance::default();
             self.late_busts.clear();
             self.corrections.clear();
         }
@@ -351,12 +325,11 @@ impl ReportBuilder {
         let index = session.index;
         self.ports.insert(index, port);
         self.definitions.insert(index, Raw(*event));
-        self.drop_copies.retain(|(_, other)| *other != index);
         match port.kind {
             Some(PortKind::OrderEntry) => {
                 self.order_entry.insert(port.id, index);
             }
-            Some(PortKind::DropCopy) => self.drop_copies.push((port.firm, index)),
+            Some(PortKind::DropCopy) => {}
             _ => {
                 tracing::error!(
                     target: LOG_TARGET,

@@ -137,7 +137,6 @@ impl ReportBuilder {
 
     /// A bust names the fill that it undoes.
     pub(super) fn bust(&mut self, event: &FillBusted, header: &EventHeader, at: (u64, Nanos)) {
-        self.backfill.note_amendment(header.port);
         let traded =
             self.ledger.order_of_fill(event.account, event.match_number, (event.order, event.side));
         let last = self.ledger.find_last(traded);
@@ -162,7 +161,6 @@ impl ReportBuilder {
         header: &EventHeader,
         at: (u64, Nanos),
     ) {
-        self.backfill.note_amendment(header.port);
         let traded =
             self.ledger.order_of_fill(event.account, event.match_number, (event.order, event.side));
         let Some(Order { reference: order, .. }) = self.ledger.find_last(traded) else {

@@ -86,9 +86,6 @@ impl ReportBuilder {
                     self.status_with_ids(session, order, echo, (ClientOrderId::NONE, pending.id))
                 }
                 Some(order) => self.status(session, order, echo),
-                None if self.lacks_orders(session) => {
-                    return self.refuse_query(session, &(key, pending.clone()), super::NOT_READ);
-                }
                 None => no_order(session, pending.id, echo, "no order of today has this ClOrdID"),
             },
             QueryKind::MassStatus { .. } if session.session_state().backlog().1 > BACKLOG_MAX => {

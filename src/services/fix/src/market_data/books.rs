@@ -1,10 +1,11 @@
 //! Snapshots and updates of books and trades.
 //!
-//! The market state is locked only to copy one book, and each message is sent before the next is
+//! The books are locked only to copy one book, and each message is sent before the next is
 //! built. So neither memory nor the wait of other sessions grows with the size of a request.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+use std::time::Duration;
 
 use ironfix_core::message::{MsgType, RawMessage};
 use rialto_broker::levels::{Levels, differences, levels};
@@ -12,13 +13,15 @@ use rialto_broker::number::Scale;
 use rialto_engine::matching::BookSide;
 use rialto_protocol::types::{InstrumentId, Nanos, Symbol};
 use tokio::task::yield_now;
+use tokio::time::timeout;
 
 use super::prints::{CHANGE, DELETE, NEW, Print};
 use super::statistics::{self, Statistics};
-use super::{INSUFFICIENT_BANDWIDTH, UNKNOWN_SYMBOL, renamed, ticks};
+use super::{
+    BookFollower, FELL_BEHIND, INSUFFICIENT_BANDWIDTH, UNKNOWN_SYMBOL, await_reader, renamed, ticks,
+};
 use crate::connection::Connection;
 use crate::fields::{self, text};
-use crate::log_follower::LogFollower;
 use crate::session::Session;
 use crate::settings::Version;
 use crate::wire::OutboundMessage;
@@ -31,6 +34,8 @@ const SNAPSHOT_TRADES: usize = 10;
 const ENTRIES_MAX: usize = 500;
 /// Prints copied per acquisition of the lock.
 const PRINTS_PER_ROUND: usize = 4_096;
+/// How long a request, and the messages behind it, wait for the books.
+const READY_WAIT: Duration = Duration::from_millis(50);
 
 /// A `MarketDataRequest`, with the state last published for it.
 struct Subscription {
@@ -49,7 +54,7 @@ struct Subscription {
     places: HashMap<Symbol, usize>,
     /// The index of the first print that has not been read.
     next_print: u64,
-    log_follower: Arc<LogFollower>,
+    follower: Arc<BookFollower>,
     connection: Connection,
 }
 
@@ -84,21 +89,40 @@ pub(super) async fn respond(session: &Session, connection: &Connection, message:
     if request_type == "2" {
         return session.subscriptions.end(id);
     }
-    let parsed = Subscription::new(session, connection, message).and_then(|subscription| {
-        let obstacle = session.subscriptions.obstacle(id, subscription.books.len());
-        obstacle.filter(|_| request_type == "1").map_or(Ok(subscription), Err)
-    });
-    match parsed {
-        Ok(mut subscription) => {
-            if subscription.send_snapshots().await.is_some() && request_type == "1" {
-                let books = subscription.books.len();
-                session.subscriptions.add(id.to_owned(), books, subscription.follow());
-            }
-        }
-        Err((reason, why)) => {
-            let _closed = connection.send(reject(id, reason, why)).await;
-        }
+    if let Err((reason, why)) = begin(session, connection, message, request_type == "1").await {
+        let _closed = connection.send(reject(id, reason, why)).await;
     }
+}
+
+/// Answers in the order of the requests if the books are ready. Otherwise a task answers later,
+/// because the broker's next message may be a cancel.
+async fn begin(
+    session: &Session,
+    connection: &Connection,
+    message: &RawMessage<'_>,
+    subscribes: bool,
+) -> Result<(), (char, &'static str)> {
+    let mut subscription = Subscription::new(session, connection, message)?;
+    let (all, books) = (&session.subscriptions, subscription.books.len());
+    // A snapshot may repeat an id. No id has the field separator.
+    let number = text(message, 34).unwrap_or_default();
+    let id = if subscribes { subscription.id.clone() } else { format!("\x01{number}") };
+    let is_ready = Arc::strong_count(&all.waiting) == 1
+        && timeout(READY_WAIT, subscription.follower.ready()).await.is_ok();
+    all.obstacle(&id, books).filter(|_| subscribes || !is_ready).map_or(Ok(()), Err)?;
+    if !is_ready {
+        let waiting = Arc::clone(&all.waiting);
+        all.add(id, books, async move {
+            subscription.follower.ready().await;
+            drop(waiting);
+            if subscription.send_snapshots().await.is_some() && subscribes {
+                subscription.follow().await;
+            }
+        });
+    } else if subscription.send_snapshots().await.is_some() && subscribes {
+        all.add(id, books, subscription.follow());
+    }
+    Ok(())
 }
 
 fn reject(id: &str, reason: char, why: &str) -> OutboundMessage {
@@ -135,7 +159,6 @@ impl Subscription {
         for book in &mut books {
             book.instrument = state.view().find(book.symbol).ok_or(UNKNOWN)?.id();
         }
-        let next_print = state.prints.end();
         drop(state);
         let depth = text(message, 264).and_then(|depth| depth.parse().ok()).unwrap_or(0);
         let has = |kind: &[u8]| values(269).any(|field| field.as_bytes() == kind);
@@ -150,8 +173,8 @@ impl Subscription {
             is_incremental: text(message, 265) != Some("0"),
             books,
             places,
-            next_print,
-            log_follower: Arc::clone(session.log_follower()),
+            next_print: 0,
+            follower: Arc::clone(&session.log_follower().books),
             connection: connection.clone(),
         })
     }
@@ -164,13 +187,13 @@ impl Subscription {
     }
 
     fn snapshot(&self, &Book { instrument, symbol, .. }: &Book) -> Option<Snapshot> {
-        let state = self.log_follower.read();
+        let state = self.follower.read()?;
         let (view, instrument) = (state.view(), state.view().instrument(instrument)?);
-        let day = state.follower().trades().and_then(|trades| trades.day(instrument.id()));
+        let day = state.follower.trades().and_then(|trades| trades.day(instrument.id()));
         let side = |is_wanted: bool, side| {
             if is_wanted { levels(view, instrument.id(), side, self.depth) } else { Vec::new() }
         };
-        let tapes = state.follower().trades().filter(|_| self.has_trades).into_iter();
+        let tapes = state.follower.trades().filter(|_| self.has_trades).into_iter();
         let tape = tapes.flat_map(|trades| trades.tape(instrument.id()));
         let trades = tape.filter(|trade| trade.stands()).take(SNAPSHOT_TRADES).map(|trade| Print {
             action: NEW,
@@ -195,6 +218,7 @@ impl Subscription {
 
     /// Sends the first full refresh of each book. `None` if the connection has closed.
     async fn send_snapshots(&mut self) -> Option<()> {
+        self.next_print = self.follower.read()?.prints.end();
         for place in 0..self.books.len() {
             let Book { instrument, symbol, .. } = self.books[place];
             let Some(now) = self.snapshot(&self.books[place]) else { continue };
@@ -220,8 +244,13 @@ impl Subscription {
 
     /// Sends what has changed. Returns whether more prints wait; `None` ends the subscription.
     async fn send_updates(&mut self) -> Option<bool> {
+        self.follower.want();
+        if !await_reader(&self.follower.trail.freshness).await {
+            self.send(reject(&self.id, INSUFFICIENT_BANDWIDTH, FELL_BEHIND)).await;
+            return None;
+        }
         let (prints, mut changed, end) = {
-            let state = self.log_follower.read();
+            let state = self.follower.read()?;
             if !self.has_trades {
                 self.next_print = state.prints.end();
             }

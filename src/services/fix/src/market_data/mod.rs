@@ -1,23 +1,25 @@
 //! Market data, security lists and trading status over FIX, for brokers without ITCH.
 
 mod books;
+mod follower;
 mod prints;
 mod reference;
 mod statistics;
 mod status;
 
 use std::collections::HashMap;
-use std::sync::Mutex;
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
 use ironfix_core::message::{MsgType, RawMessage};
+use rialto_event_store::freshness::Freshness;
 use rialto_market_data::views::MarketView;
 use rialto_protocol::types::{InstrumentId, Symbol};
 use rialto_runtime::sync::lock;
 use tokio::task::AbortHandle;
-use tokio::time::{Interval, MissedTickBehavior, interval};
+use tokio::time::{Interval, MissedTickBehavior, interval, sleep};
 
-pub(crate) use self::prints::Prints;
+pub(crate) use self::follower::BookFollower;
 use crate::connection::Connection;
 use crate::session::Session;
 
@@ -27,6 +29,11 @@ const CONFLATION: Duration = Duration::from_millis(100);
 const SUBSCRIPTIONS_MAX: usize = 100;
 /// Limit on the books of all subscriptions of a session. Each keeps the levels last published.
 const BOOKS_MAX: usize = 20_000;
+/// A subscription ends when its reader has been behind for this long: silence would pass for a
+/// market that does not move.
+const PAUSE_MAX: Duration = Duration::from_secs(2);
+const FELL_BEHIND: &str = "the gateway is behind the exchange's events, and the subscription has \
+    ended; subscribe again";
 
 /// Values of `MDReqRejReason`.
 const UNKNOWN_SYMBOL: char = '0';
@@ -35,26 +42,30 @@ const INSUFFICIENT_BANDWIDTH: char = '2';
 
 /// A connection's subscriptions by request id, each with its number of books.
 #[derive(Debug, Default)]
-pub(crate) struct Subscriptions(Mutex<HashMap<String, (AbortHandle, usize)>>);
+pub(crate) struct Subscriptions {
+    by_id: Mutex<HashMap<String, (AbortHandle, usize)>>,
+    /// Held by each request that waits for the books.
+    waiting: Arc<()>,
+}
 
 impl Subscriptions {
     fn add(&self, id: String, books: usize, task: impl Future<Output = ()> + Send + 'static) {
-        lock(&self.0).insert(id, (tokio::spawn(task).abort_handle(), books));
+        lock(&self.by_id).insert(id, (tokio::spawn(task).abort_handle(), books));
     }
 
     fn end(&self, id: &str) {
-        if let Some((subscription, _)) = lock(&self.0).remove(id) {
+        if let Some((subscription, _)) = lock(&self.by_id).remove(id) {
             subscription.abort();
         }
     }
 
     pub(crate) fn end_all(&self) {
-        lock(&self.0).drain().for_each(|(_, (subscription, _))| subscription.abort());
+        lock(&self.by_id).drain().for_each(|(_, (subscription, _))| subscription.abort());
     }
 
     /// Why a subscription to so many books cannot be added, with the `MDReqRejReason`.
     fn obstacle(&self, id: &str, books: usize) -> Option<(char, &'static str)> {
-        let mut known = lock(&self.0);
+        let mut known = lock(&self.by_id);
         known.retain(|_, (subscription, _)| !subscription.is_finished());
         let books = books + known.values().map(|(_, books)| books).sum::<usize>();
         if known.contains_key(id) {
@@ -88,6 +99,18 @@ fn renamed(view: &MarketView, instrument: InstrumentId, symbol: Symbol) -> Optio
     let now = view.instrument(instrument)?.symbol();
     (now != symbol)
         .then(|| format!("{symbol} is now {now}, and the subscription has ended; subscribe again"))
+}
+
+/// Waits while a reader is behind. Returns false if that takes too long.
+async fn await_reader(freshness: &Freshness) -> bool {
+    let since = Instant::now();
+    while freshness.is_behind() {
+        if since.elapsed() > PAUSE_MAX {
+            return false;
+        }
+        sleep(CONFLATION).await;
+    }
+    true
 }
 
 fn ticks() -> Interval {

@@ -6,7 +6,6 @@ use std::collections::{HashMap, VecDeque};
 use rialto_protocol::events;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, Price, Quantity, Symbol};
-use serde::{Deserialize, Serialize};
 
 /// Prints that are kept, in 10 MiB. One order makes at most 10,000 trades.
 const PRINTS_MAX: usize = 1 << 18;
@@ -28,9 +27,8 @@ pub(super) const NEW: char = '0';
 pub(super) const CHANGE: char = '1';
 pub(super) const DELETE: char = '2';
 
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Prints {
-    #[serde(skip)]
+#[derive(Debug, Default)]
+pub(super) struct Prints {
     latest: VecDeque<Print>,
     /// The number of prints before `latest`.
     dropped: u64,
@@ -39,7 +37,7 @@ pub(crate) struct Prints {
 
 impl Prints {
     /// Applies the next event of the log.
-    pub(crate) fn apply(
+    pub(super) fn apply(
         &mut self,
         event: &LogEvent<'_>,
         header: &EventHeader,

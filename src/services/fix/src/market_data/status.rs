@@ -9,7 +9,7 @@ use rialto_broker::number::Scale;
 use rialto_market_data::views::{Instrument, MarketView};
 use rialto_protocol::types::{InstrumentId, Nanos, Phase, Symbol};
 
-use super::{renamed, ticks};
+use super::{FELL_BEHIND, await_reader, renamed, ticks};
 use crate::connection::Connection;
 use crate::fields::{self, text};
 use crate::report::{BusinessReject, Echo};
@@ -66,6 +66,11 @@ pub(super) async fn respond(session: &Session, connection: &Connection, message:
         let mut ticks = ticks();
         while published.is_ok() {
             ticks.tick().await;
+            if !await_reader(&log_follower.freshness).await {
+                let end = request.reject(BusinessReject::NOT_AVAILABLE, FELL_BEHIND);
+                let _closed = connection.send(end).await;
+                return;
+            }
             let now = request.status(log_follower.read().view());
             if now != published {
                 connection.let_reports_pass().await;

@@ -13,6 +13,7 @@ use ironfix_core::message::MsgType;
 use rialto_runtime::sync::lock;
 use rialto_runtime::sys::file::boot_id;
 use rialto_text::hex;
+use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 use super::keeper::Host;
@@ -20,6 +21,7 @@ use super::mark::{Mark, Notice, Point, Token};
 use super::tenure::{Claim, Opening, Tenure};
 use crate::Failure;
 use crate::counters::COUNTS;
+use crate::execution_reports::backfill;
 use crate::log_follower::{State as Market, Stop};
 use crate::protocol::{Numbered, is_resent};
 use crate::session::{Session, now};
@@ -164,6 +166,13 @@ impl Seat {
         }
     }
 
+    /// The session's mark needs events that this gateway has passed.
+    pub(crate) fn read_again(&self) {
+        if !self.is_deposed.swap(true, Ordering::AcqRel) {
+            self.host.stop(Stop::Again("a session needs reports of earlier events"));
+        }
+    }
+
     fn depose(&self) {
         self.is_deposed.store(true, Ordering::Release);
         self.host.stop(Stop::Again("another host leads"));
@@ -204,8 +213,7 @@ impl Session {
             if mark.generation != state.generation.0 {
                 // The reports since `start` stay.
             } else if session_state.has_dropped_after(told) {
-                seat.is_deposed.store(true, Ordering::Release);
-                seat.host.stop(Stop::Again("a session needs reports of earlier events"));
+                seat.read_again();
             } else {
                 session_state.drop_through(told);
             }
@@ -233,10 +241,17 @@ impl Session {
 
     /// Makes the session this gateway's, before a Logon is answered.
     pub(crate) async fn claim(&self, seat: &Seat) -> Result<(), String> {
-        let started = Instant::now();
+        let mut started = Instant::now();
         while !seat.is_open() {
             self.log_follower().follow();
-            let opened = self.advance_claim(seat, &self.log_follower().read());
+            if self.log_follower().read().reports.lacks_orders(self) {
+                let (main, index) = (Arc::clone(self.log_follower()), self.index);
+                spawn_blocking(move || backfill(&main, index))
+                    .await
+                    .map_err(|it| it.to_string())?;
+                started = Instant::now();
+            }
+            let opened = self.advance_claim(seat, &mut self.log_follower().read());
             opened.inspect_err(|error| seat.fail(error)).map_err(|error| error.to_string())?;
             if seat.is_open() {
                 break;
@@ -251,14 +266,15 @@ impl Session {
         Ok(())
     }
 
-    fn advance_claim(&self, seat: &Seat, market: &Market) -> io::Result<()> {
+    fn advance_claim(&self, seat: &Seat, market: &mut Market) -> io::Result<()> {
         let mut state = lock(&seat.state);
         let State { row, tenure, journal, generation: (generation, _), start, .. } = &mut *state;
         let is_leader = market.reports.leader.is_none_or(|leader| leader == seat.host.id);
         match tenure {
             _ if !seat.leads() || !is_leader => {}
-            None if market.is_stalled() => {}
+            None if market.stale().is_some() || market.reports.lacks_orders(self) => {}
             None => {
+                market.reports.attend(self);
                 let start = match row {
                     Some(_) => *start,
                     None if self.access.is_order_entry() => market.reports.sequence,

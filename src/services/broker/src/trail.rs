@@ -1,0 +1,101 @@
+//! Ties a gateway's two readers of the event log together: the books trail the orders on a thread
+//! of their own, so that no answer to an order waits for them.
+//!
+//! The books never pass the orders, and a request for market data waits until they have all that
+//! the order side has shown. So a client finds its own order in the book.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
+use std::thread::{self, Thread};
+use std::time::Duration;
+
+use rialto_event_store::Reader;
+use rialto_event_store::freshness::Freshness;
+use rialto_market_data::views::ViewError;
+use rialto_protocol::types::Position;
+use rialto_runtime::sync::lock;
+use tokio::sync::Notify;
+use tokio::time::timeout;
+
+/// Bytes of log that a reader applies per acquisition of its lock: some thousand events.
+pub const BATCH_BYTES: u64 = 128 << 10;
+/// Polling interval of the books while nobody waits for them.
+const POLL: Duration = Duration::from_millis(10);
+
+/// The places of both readers.
+#[derive(Debug)]
+pub struct Trail {
+    /// The freshness of the books.
+    pub freshness: Arc<Freshness>,
+    orders: AtomicU64,
+    /// The order side has applied no event after this position, only skipped some.
+    shown: AtomicU64,
+    books: AtomicU64,
+    has_advanced: Notify,
+    thread: OnceLock<Thread>,
+    failure: Mutex<Option<ViewError>>,
+}
+
+impl Trail {
+    /// For books with this freshness.
+    #[must_use]
+    pub fn new(freshness: Arc<Freshness>) -> Self {
+        let (orders, shown, books, has_advanced, thread, failure) = Default::default();
+        Self { freshness, orders, shown, books, has_advanced, thread, failure }
+    }
+
+    /// The order side has read up to here. Call it before any client can see the events.
+    pub fn lead(&self, Position(position): Position, has_applied: bool) {
+        self.orders.store(position, Ordering::Release);
+        if has_applied {
+            self.shown.store(position, Ordering::Release);
+        }
+    }
+
+    /// The end of the next batch of the books, which `log` reads.
+    #[must_use]
+    pub fn batch_end(&self, log: &Reader) -> Position {
+        log.position().plus(BATCH_BYTES).min(Position(self.orders.load(Ordering::Acquire)))
+    }
+
+    /// The books have applied a batch.
+    pub fn advance(&self, log: &Reader) {
+        self.freshness.note(log.position(), log.committed());
+        self.books.store(log.position().0, Ordering::Release);
+        self.has_advanced.notify_waiters();
+    }
+
+    /// Sleeps briefly if the books have reached the orders. Call it on their thread.
+    pub fn idle(&self) {
+        self.thread.get_or_init(thread::current);
+        if self.books.load(Ordering::Relaxed) >= self.orders.load(Ordering::Acquire) {
+            thread::park_timeout(POLL);
+        }
+    }
+
+    /// Waits until the books have what the order side has shown. Returns false as soon as they are
+    /// behind.
+    pub async fn catch_up(&self) -> bool {
+        let shown = self.shown.load(Ordering::Acquire);
+        while !self.freshness.is_behind() {
+            let has_advanced = self.has_advanced.notified();
+            if self.books.load(Ordering::Acquire) >= shown {
+                return true;
+            }
+            self.thread.get().inspect(|thread| thread.unpark());
+            let _polled = timeout(POLL, has_advanced).await;
+        }
+        false
+    }
+
+    /// A reader cannot go on.
+    pub fn fail(&self, error: ViewError) {
+        lock(&self.failure).get_or_insert(error);
+    }
+
+    /// # Errors
+    /// That of [`Trail::fail`]. The order side decides, because a replaced log can look damaged.
+    pub fn check(&self) -> Result<(), ViewError> {
+        lock(&self.failure).take().map_or(Ok(()), Err)
+    }
+}
