@@ -71,11 +71,12 @@ impl App {
 
     /// Whether this server can send orders to the exchange now.
     pub(crate) fn accepts_orders(&self) -> bool {
+        let state = self.market.read();
         self.order_entry.as_ref().is_some_and(OrderEntry::is_up)
             && self.market.is_live()
-// At night a session is up only to cancel parked orders.
-&& !{ self.market.read().is_day_over() }
-            && self.market.read().term().horizon <= millis(real_time())
+            // At night a session is up only to cancel parked orders.
+            && !state.is_day_over()
+            && state.term().horizon <= millis(real_time())
     }
 
     /// Counts an order or a replace against its account's shares.

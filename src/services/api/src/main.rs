@@ -11,6 +11,7 @@
 mod admission;
 mod app;
 mod bench;
+mod books;
 mod connections;
 mod error;
 mod history;

@@ -10,7 +10,8 @@ use rialto_broker::failure::Failure;
 use rialto_broker::session::ANSWER_MAX;
 use rialto_broker::tls::Certificate;
 use rialto_config::Config;
-use rialto_config::venue::Endpoint;
+use rialto_config::venue::{Endpoint, Program};
+use rialto_control_plane::lags::Lags;
 use rialto_control_plane::{ControlPlane, signals};
 use rialto_market_data::views::ViewError;
 use rialto_protocol::types::Nanos;
@@ -70,6 +71,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let has_keys = args.keys.is_some() || plane.venue().is_some();
     let source = Source {
         plane: plane.clone(),
+        lags: Lags::publish(plane.venue(), Program::Api)?,
         candles: state.join("candles"),
         port: args.user,
         tracks_accounts: has_keys || args.sign_in.is_some(),
@@ -88,12 +90,12 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let listeners = listeners(&args, certificate.as_ref(), private)?;
     reload::start(Arc::clone(&keys), keys_file, certificate)?;
     let Some(market) = Market::open(&source, &stop)? else { return Ok(()) };
-    let hub = Arc::new(Hub::new(Counters::new(logs, args.notice.clone()), &market.read()));
+    let hub = Arc::new(Hub::new(Counters::new(logs, args.notice.clone()), &market.books.read()));
     let queue = order_entry.as_ref().map(|_| OrderEntry::new(Arc::clone(&market)));
     let (queue, port) = queue.unzip();
     // An earlier server accepted timestamps up to `SKEW_MAX` ahead of its end, and its record of
     // used signatures is gone. With a shared port the term has that horizon.
-    let may_have_predecessor = !is_first_run || market.read().ledger.totals().orders > 0;
+    let may_have_predecessor = !is_first_run || market.books.read().ledger.totals().orders > 0;
     let has_horizon = has_keys && may_have_predecessor && !shares_port;
     let horizon = if has_horizon { millis(real_time()) + SKEW_MAX + 1 } else { 0 };
     let link = as_one.map(|venue| venue.leader(Endpoint::ApiPrivate).into());
@@ -175,9 +177,11 @@ fn listeners(
     Ok(listeners)
 }
 
-/// Starts the thread that follows the event log.
+/// Starts the threads that follow the event log.
 fn follow(app: &App, stop: &Arc<AtomicBool>) -> io::Result<JoinHandle<Result<(), ViewError>>> {
     let (market, hub, stop) = (Arc::clone(&app.market), Arc::clone(&app.hub), Arc::clone(stop));
+    let books = Arc::clone(&market);
+    thread::Builder::new().name("books".to_owned()).spawn(move || books.follow_books())?;
     thread::Builder::new().name("follower".to_owned()).spawn(move || {
         let followed = market.follow(|changes, state| hub.publish_accounts(changes, state));
         // Without the market there is nothing to serve.
@@ -240,8 +244,11 @@ async fn serve_until(
         let late = ticks.tick().await.elapsed();
         count = (count + 1) % TICKS_PER_SECOND;
         let due = real_time().0.saturating_sub(u64::try_from(late.as_nanos()).unwrap_or(0));
-        app.hub.tick(&app.market.read(), Nanos(due), count == 0);
+        app.hub.tick(&app.market.books.read(), Nanos(due), count == 0);
         check_lead(app, &leadership);
+        if !app.market.are_books_live() {
+            app.hub.end_public(Ending::STALLED);
+        }
         if !app.market.is_live() {
             app.streams.end_all(Ending::STALLED);
         } else if count.is_multiple_of(TICKS_PER_CHECK) {

@@ -6,7 +6,7 @@ use rialto_market_data::views::Instrument;
 use rialto_protocol::types::{Nanos, Price, Symbol};
 use serde_json::{Value, json};
 
-use crate::market::State;
+use crate::books::Books;
 use crate::number::{Scale, millis};
 
 /// The levels as last published.
@@ -22,7 +22,7 @@ pub(super) struct Levels {
 }
 
 impl Levels {
-    pub(super) fn new(state: &State, symbol: Symbol, depth: u16) -> Self {
+    pub(super) fn new(state: &Books, symbol: Symbol, depth: u16) -> Self {
         let scale = Scale { decimals: 0, shown: 0 };
         let (bids, asks) = (Vec::new(), Vec::new());
         let mut levels = Self { symbol, depth, scale, sequence: 0, bids, asks };
@@ -35,7 +35,7 @@ impl Levels {
         levels
     }
 
-    fn side(&self, state: &State, instrument: &Instrument, side: BookSide) -> Side {
+    fn side(&self, state: &Books, instrument: &Instrument, side: BookSide) -> Side {
         levels(state.view(), instrument.id(), side, self.depth.into())
     }
 
@@ -50,7 +50,7 @@ impl Levels {
 
     /// The levels that changed since the last call. Quantity 0 marks a level that left the
     /// subscribed depth.
-    pub(super) fn update(&mut self, state: &State, due: Nanos) -> Option<Value> {
+    pub(super) fn update(&mut self, state: &Books, due: Nanos) -> Option<Value> {
         let instrument = state.view().find(self.symbol)?;
         let (before, now) = (self.sequence, instrument.feed_sequence);
         if now == before {

@@ -6,7 +6,7 @@ use rialto_market_data::views::{Candle, Instrument, Resolution};
 use rialto_protocol::types::{Nanos, Price, Symbol, TickStep};
 use serde_json::{Map, Value, json};
 
-use crate::market::State;
+use crate::books::Books;
 use crate::number::{Scale, decimal, json_number, millis};
 use crate::views::{Indicative, indicative, name, phase, phase_name, previous};
 
@@ -27,7 +27,7 @@ pub(super) struct Rows {
 }
 
 impl Rows {
-    pub(super) fn new(state: &State) -> Self {
+    pub(super) fn new(state: &Books) -> Self {
         let mut instruments: Vec<_> = state.view().instruments().iter().collect();
         instruments.retain(|instrument| !instrument.defined.event.is_retired());
         let value = |instrument: &&Instrument| {
@@ -39,7 +39,7 @@ impl Rows {
     }
 
     pub(super) fn of<'a>(
-        state: &State,
+        state: &Books,
         instruments: impl IntoIterator<Item = &'a Instrument>,
     ) -> Self {
         let row = |instrument: &Instrument| {
@@ -55,7 +55,7 @@ impl Rows {
     }
 
     /// The fields that changed, by row.
-    pub(super) fn update(&mut self, state: &State) -> Option<Value> {
+    pub(super) fn update(&mut self, state: &Books) -> Option<Value> {
         let mut changed = Vec::new();
         let has_new_point = std::mem::replace(&mut self.point, point(state)) != self.point;
         for (symbol, before) in &mut self.rows {
@@ -77,7 +77,7 @@ impl Rows {
 }
 
 /// A row without its sparkline.
-fn row(state: &State, instrument: &Instrument) -> Map<String, Value> {
+fn row(state: &Books, instrument: &Instrument) -> Map<String, Value> {
     let defined = &instrument.defined.event;
     let scale = Scale::of(instrument);
     let price = |price: Price| json_number(&scale.price(price));
@@ -130,7 +130,7 @@ fn auction(Indicative { price, paired, imbalance }: Indicative) -> Value {
 }
 
 /// The time between two points of a sparkline, and the number of the newest point.
-fn point(state: &State) -> (Nanos, u64) {
+fn point(state: &Books) -> (Nanos, u64) {
     let now = state.view().time();
     let age = state.view().day().map_or(0, |day| now.since(day.started.time).second());
     let step = STEPS.into_iter().find(|step| age / step < CLOSES_MAX as u64);
@@ -139,7 +139,7 @@ fn point(state: &State) -> (Nanos, u64) {
 }
 
 /// An instrument's sparkline: today's last price of each step that had a trade.
-fn closes(state: &State, instrument: &Instrument) -> Value {
+fn closes(state: &Books, instrument: &Instrument) -> Value {
     let Some(day) = state.view().day() else { return json!([]) };
     let (step, _) = point(state);
     let fits = |resolution: &Resolution| {

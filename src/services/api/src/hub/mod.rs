@@ -16,6 +16,7 @@ mod tickers;
 mod topic;
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::{Arc, Mutex};
 
 use axum::extract::ws::Utf8Bytes;
@@ -26,7 +27,7 @@ use instruments::Rows;
 pub(crate) use outbox::{Next, Outbox};
 use rialto_broker::ledger::Change;
 use rialto_market_data::views::Instrument;
-use rialto_protocol::types::{AccountId, InstrumentId, Nanos, SessionId, Symbol};
+use rialto_protocol::types::{InstrumentId, Nanos, SessionId, Symbol};
 use rialto_runtime::sync::lock;
 use serde_json::{Value, json};
 pub(crate) use stats::Counters;
@@ -34,6 +35,7 @@ use tape::{Candles, Tape};
 use tickers::Tickers;
 pub(crate) use topic::{Channel, Topic};
 
+use crate::books::Books;
 use crate::market::State;
 use crate::views::ticker_of;
 
@@ -61,7 +63,7 @@ enum Content {
     Stats,
     /// The results of the host checks.
     Host(Value),
-    /// Published by [`Hub::publish_accounts`], not by [`Hub::tick`].
+    /// A private topic has no content here.
     Account,
 }
 
@@ -72,9 +74,11 @@ struct Subscription {
     instrument: Option<InstrumentId>,
     /// The encoded snapshot of `content`, if that needs nothing else, until its next update.
     snapshot: Option<Utf8Bytes>,
-    /// By [`Outbox::id`].
-    subscribers: BTreeMap<usize, Subscriber>,
+    subscribers: Subscribers,
 }
+
+/// By [`Outbox::id`].
+type Subscribers = BTreeMap<usize, Subscriber>;
 
 #[derive(Debug)]
 struct Subscriber {
@@ -87,6 +91,8 @@ struct Subscriber {
 #[derive(Debug)]
 pub(crate) struct Hub {
     subscriptions: Mutex<Subscriptions>,
+    /// The topics of accounts. Their lock is apart, so that they never wait for market data.
+    private: Mutex<BTreeMap<Topic, Subscribers>>,
     counters: Counters,
     pub(crate) checks: Checks,
 }
@@ -101,23 +107,23 @@ struct Subscriptions {
 }
 
 impl Hub {
-    pub(crate) fn new(counters: Counters, state: &State) -> Self {
+    pub(crate) fn new(counters: Counters, state: &Books) -> Self {
         let subscriptions = Mutex::new(Subscriptions {
             by_topic: BTreeMap::new(),
             session: state.view().day().map(|day| day.session),
             trades: state.ledger.totals().trades,
         });
-        Self { subscriptions, counters, checks: Checks::default() }
+        Self { subscriptions, private: Mutex::default(), counters, checks: Checks::default() }
     }
 
-    /// Subscribes the outbox to the updates of a topic. Returns the snapshot, which must be sent
-    /// before them. `is_lost` says that updates before it were dropped.
+    /// Subscribes the outbox to the updates of a public topic. Returns the snapshot, which must be
+    /// sent before them. `is_lost` says that updates before it were dropped.
     pub(crate) fn subscribe(
         &self,
         topic: Topic,
         is_lost: bool,
         outbox: &Arc<Outbox>,
-        state: &State,
+        state: &Books,
     ) -> Utf8Bytes {
         let mut subscriptions = lock(&self.subscriptions);
         if subscriptions.by_topic.get(&topic).is_some_and(|old| old.end_if_renamed(topic, state)) {
@@ -134,7 +140,7 @@ impl Hub {
         subscription.subscribers.insert(outbox.id(), subscriber);
         outbox.resume(topic);
         let Subscription { content, snapshot, .. } = subscription;
-        let body = || content.snapshot(topic, state, &self.counters);
+        let body = || content.snapshot(state, &self.counters);
         match content {
             Content::Instruments(_) | Content::Book(_) | Content::Tickers(_) => {
                 snapshot.get_or_insert_with(|| encode(topic, Update::Snapshot(body()))).clone()
@@ -142,6 +148,28 @@ impl Hub {
             _ if is_lost => encode(topic, Update::Lost(body())),
             _ => encode(topic, Update::Snapshot(body())),
         }
+    }
+
+    /// As [`Hub::subscribe`], for a topic of an account.
+    pub(crate) fn subscribe_private(
+        &self,
+        topic: Topic,
+        is_lost: bool,
+        outbox: &Arc<Outbox>,
+        state: &State,
+    ) -> Utf8Bytes {
+        let subscriber = Subscriber { outbox: Arc::clone(outbox), since: state.view().sequence() };
+        lock(&self.private).entry(topic).or_default().insert(outbox.id(), subscriber);
+        outbox.resume(topic);
+        let kind = if is_lost { Update::Lost } else { Update::Snapshot };
+        encode(topic, kind(accounts::snapshot(topic, state)))
+    }
+
+    /// Ends the streams that have a public topic.
+    pub(crate) fn end_public(&self, ending: Ending) {
+        let subscriptions = lock(&self.subscriptions);
+        let subscribers = subscriptions.by_topic.values().flat_map(|it| it.subscribers.values());
+        subscribers.for_each(|subscriber| subscriber.outbox.end(ending));
     }
 
     /// Ends the outbox's subscription to a topic, and drops its queued messages.
@@ -156,12 +184,18 @@ impl Hub {
             }
         }
         drop(subscriptions);
+        if let Entry::Occupied(mut subscribers) = lock(&self.private).entry(topic) {
+            subscribers.get_mut().remove(&outbox.id());
+            if subscribers.get().is_empty() {
+                subscribers.remove();
+            }
+        }
         outbox.forget(topic);
     }
 
     /// Publishes what changed since the last call. `due` is the tick's scheduled time; `is_second`
     /// is true once per second, for the slower topics.
-    pub(crate) fn tick(&self, state: &State, due: Nanos, is_second: bool) {
+    pub(crate) fn tick(&self, state: &Books, due: Nanos, is_second: bool) {
         if is_second {
             self.counters.sample(state);
         }
@@ -174,31 +208,33 @@ impl Hub {
             subscriptions.by_topic.retain(|_, subscription| !subscription.subscribers.is_empty());
         }
         subscriptions.by_topic.retain(|topic, of| !of.end_if_renamed(*topic, state));
-        for (&topic, subscription) in subscriptions.by_topic.range_mut(..FIRST_PRIVATE) {
+        for (&topic, subscription) in &mut subscriptions.by_topic {
             let updates = if is_new_day {
                 subscription.content = match topic {
                     Topic::Trades(symbol) => Content::Trades(Tape::at_start_of_day(symbol)),
                     _ => Content::new(topic, state, &self.checks),
                 };
-                vec![first_of_day(subscription.content.snapshot(topic, state, &self.counters))]
+                vec![first_of_day(subscription.content.snapshot(state, &self.counters))]
             } else {
                 subscription.content.update(state, self, due, is_second)
             };
-            subscription.publish(topic, u64::MAX, updates);
+            subscription.snapshot.take_if(|_| !updates.is_empty());
+            publish(&subscription.subscribers, topic, u64::MAX, updates);
         }
     }
 
     /// Publishes account changes to their subscribers.
     pub(crate) fn publish_accounts(&self, all: &[Change], state: &State) {
-        let mut subscriptions = lock(&self.subscriptions);
-        let first_of_day = subscriptions.first_of_day(state);
-        let by_topic = &mut subscriptions.by_topic;
+        let by_topic = lock(&self.private);
         let amendments: Vec<_>;
         let mut changes = all;
         if changes.contains(&Change::Day) {
-            for (&topic, subscription) in by_topic.range_mut(FIRST_PRIVATE..) {
+            // A snapshot has only the last fills.
+            let has_traded = changes.iter().any(|change| matches!(change, Change::Fill(..)));
+            let first_of_day = if has_traded { Update::Lost } else { Update::Snapshot };
+            for (&topic, subscribers) in &*by_topic {
                 let snapshot = first_of_day(accounts::snapshot(topic, state));
-                subscription.publish(topic, u64::MAX, vec![snapshot]);
+                publish(subscribers, topic, u64::MAX, vec![snapshot]);
             }
             // The snapshots lack the trades of earlier sessions, and the orders that have ended.
             let is_lacking = |change: &&Change| match change {
@@ -214,22 +250,19 @@ impl Hub {
         let is_wanted = |number| topics(number).iter().any(|topic| by_topic.contains_key(topic));
         for (number, news) in accounts::news(changes, is_wanted) {
             for topic in topics(number) {
-                if let Some(subscription) = by_topic.get_mut(&topic) {
+                if let Some(subscribers) = by_topic.get(&topic) {
                     let updates = accounts::updates(topic, &news, state);
-                    subscription.publish(topic, state.view().sequence(), updates);
+                    publish(subscribers, topic, state.view().sequence(), updates);
                 }
             }
         }
     }
 }
 
-/// The private topics sort after all public ones.
-const FIRST_PRIVATE: Topic = Topic::Account(AccountId(0));
-
 impl Subscriptions {
     /// The kind of a new day's first snapshot. A new day clears the state, so trades since the last
     /// tick may be gone unpublished.
-    fn first_of_day(&self, state: &State) -> fn(Value) -> Update {
+    fn first_of_day(&self, state: &Books) -> fn(Value) -> Update {
         if state.ledger.totals().trades == self.trades { Update::Snapshot } else { Update::Lost }
     }
 }
@@ -237,7 +270,7 @@ impl Subscriptions {
 impl Subscription {
     /// Tells the subscribers if the topic's symbol no longer names their instrument. Returns
     /// whether that is so; the caller must then remove the subscription.
-    fn end_if_renamed(&self, topic: Topic, state: &State) -> bool {
+    fn end_if_renamed(&self, topic: Topic, state: &Books) -> bool {
         let Some((symbol, id)) = topic.symbol().zip(self.instrument) else { return false };
         // While a day begins, the view lacks instruments for a moment.
         let new = state.view().instrument(id).map(Instrument::symbol).filter(|new| *new != symbol);
@@ -258,24 +291,21 @@ impl Subscription {
         }
         true
     }
+}
 
-    /// Queues messages for the subscribers whose snapshot is older than `sequence`.
-    fn publish(&mut self, topic: Topic, sequence: u64, updates: Vec<Update>) {
-        for update in updates {
-            self.snapshot = None;
-            let message = encode(topic, update);
-            for Subscriber { outbox, since } in self.subscribers.values() {
-                if *since < sequence {
-                    outbox.push_update(topic, message.clone());
-                }
-            }
+/// Queues messages for the subscribers whose snapshot is older than `sequence`.
+fn publish(subscribers: &Subscribers, topic: Topic, sequence: u64, updates: Vec<Update>) {
+    for update in updates {
+        let message = encode(topic, update);
+        for Subscriber { outbox, .. } in subscribers.values().filter(|it| it.since < sequence) {
+            outbox.push_update(topic, message.clone());
         }
     }
 }
 
 impl Content {
     /// The state of a topic when it gets its first subscriber.
-    fn new(topic: Topic, state: &State, checks: &Checks) -> Self {
+    fn new(topic: Topic, state: &Books, checks: &Checks) -> Self {
         match topic {
             Topic::Instruments => Self::Instruments(Rows::new(state)),
             Topic::Instrument(symbol) => {
@@ -294,7 +324,7 @@ impl Content {
         }
     }
 
-    fn snapshot(&self, topic: Topic, state: &State, counters: &Counters) -> Value {
+    fn snapshot(&self, state: &Books, counters: &Counters) -> Value {
         match self {
             Self::Instruments(rows) => rows.snapshot(),
             Self::Book(levels) => levels.snapshot(),
@@ -304,12 +334,12 @@ impl Content {
             Self::Tickers(tickers) => tickers.snapshot(),
             Self::Stats => counters.snapshot(),
             Self::Host(checks) => json!({ "checks": checks }),
-            Self::Account => accounts::snapshot(topic, state),
+            Self::Account => json!({}),
         }
     }
 
     /// The messages that report what changed.
-    fn update(&mut self, state: &State, hub: &Hub, due: Nanos, is_second: bool) -> Vec<Update> {
+    fn update(&mut self, state: &Books, hub: &Hub, due: Nanos, is_second: bool) -> Vec<Update> {
         let change = match self {
             Self::Trades(tape) => return tape.update(state),
             Self::Candles(candles) => return candles.update(state).into_iter().collect(),
@@ -333,7 +363,7 @@ impl Content {
 }
 
 /// An instrument's ticker, as in REST.
-fn ticker(state: &State, symbol: Symbol) -> Value {
+fn ticker(state: &Books, symbol: Symbol) -> Value {
     let ticker = state.view().find(symbol).map(|instrument| ticker_of(state, instrument));
     ticker.map_or_else(|| json!({}), |ticker| json!(ticker))
 }
@@ -357,6 +387,8 @@ fn encode(topic: Topic, update: Update) -> Utf8Bytes {
 
 #[cfg(test)]
 mod tests {
+    use rialto_protocol::types::AccountId;
+
     use super::*;
 
     #[test]
@@ -375,7 +407,6 @@ mod tests {
             let lost = message["lost"].as_str();
             assert_eq!(lost.zip(request).map(|(a, b)| a.contains(b)), request.map(|_| true));
             assert_eq!(lost.is_some(), request.is_some());
-            assert_eq!(topic >= FIRST_PRIVATE, topic.account().is_some());
         }
     }
 }

@@ -13,7 +13,7 @@ use rialto_runtime::counters::{CounterReader, sums};
 use rialto_runtime::sync::lock;
 use serde_json::{Value, json};
 
-use crate::market::State;
+use crate::books::Books;
 use crate::number::millis;
 
 /// Seconds of history of the network port's rates.
@@ -65,7 +65,7 @@ impl Counters {
     }
 
     /// Samples the counters. If the counters file is missing, the previous sample stays.
-    pub(super) fn sample(&self, state: &State) {
+    pub(super) fn sample(&self, state: &Books) {
         // Reopened each time, because a restarted node creates a new file.
         let Ok(reader) = CounterReader::open(&self.directory) else { return };
         let mut counters: Vec<_> = reader.counters().collect();

@@ -5,7 +5,7 @@ use rialto_protocol::types::{MatchNumber, Nanos, Symbol};
 use serde_json::{Value, json};
 
 use super::{EVENTS_PER_MESSAGE, Update};
-use crate::market::State;
+use crate::books::Books;
 use crate::number::{Scale, millis};
 use crate::views::side_name;
 
@@ -27,7 +27,7 @@ pub(super) struct Tape {
 }
 
 impl Tape {
-    pub(super) fn new(state: &State, symbol: Symbol) -> Self {
+    pub(super) fn new(state: &Books, symbol: Symbol) -> Self {
         let id = state.view().find(symbol).map(Instrument::id);
         let last = id.and_then(|id| {
             state.tape.after(id, MatchNumber::NONE).next_back().or(state.tape.dropped(id))
@@ -42,7 +42,7 @@ impl Tape {
     }
 
     /// The last published trades.
-    pub(super) fn snapshot(&self, state: &State) -> Value {
+    pub(super) fn snapshot(&self, state: &Books) -> Value {
         let Some(instrument) = state.view().find(self.symbol) else {
             return self.message(&[]);
         };
@@ -55,7 +55,7 @@ impl Tape {
     }
 
     /// The trades since the last call, and then a snapshot if a trade was busted or corrected.
-    pub(super) fn update(&mut self, state: &State) -> Vec<Update> {
+    pub(super) fn update(&mut self, state: &Books) -> Vec<Update> {
         let Some(instrument) = state.view().find(self.symbol) else { return Vec::new() };
         let id = instrument.id();
         if state.tape.dropped(id).is_some_and(|dropped| dropped.match_number > self.published) {
@@ -99,7 +99,7 @@ fn rows<'a>(instrument: &Instrument, trades: impl Iterator<Item = &'a Trade>) ->
 }
 
 /// The number of the day's busts and corrections.
-fn amended(state: &State, symbol: Symbol) -> usize {
+fn amended(state: &Books, symbol: Symbol) -> usize {
     state.view().find(symbol).map_or(0, |instrument| state.tape.amendments(instrument.id()).len())
 }
 
@@ -115,18 +115,18 @@ pub(super) struct Candles {
 }
 
 impl Candles {
-    pub(super) fn new(state: &State, symbol: Symbol, resolution: Resolution) -> Self {
+    pub(super) fn new(state: &Books, symbol: Symbol, resolution: Resolution) -> Self {
         let last = candles_since(state, symbol, resolution, None).last().copied();
         Self { symbol, resolution, last, amended: amended(state, symbol) }
     }
 
-    pub(super) fn snapshot(&self, state: &State) -> Value {
+    pub(super) fn snapshot(&self, state: &Books) -> Value {
         self.encode(state, &candles_since(state, self.symbol, self.resolution, None))
     }
 
     /// The candles that are new or changed since the last call, or a snapshot if a trade was busted
     /// or corrected.
-    pub(super) fn update(&mut self, state: &State) -> Option<Update> {
+    pub(super) fn update(&mut self, state: &Books) -> Option<Update> {
         let before = std::mem::replace(&mut self.amended, amended(state, self.symbol));
         if self.amended > before {
             *self = Self::new(state, self.symbol, self.resolution);
@@ -141,7 +141,7 @@ impl Candles {
         Some(Update::Change(self.encode(state, &candles)))
     }
 
-    fn encode(&self, state: &State, candles: &[Candle]) -> Value {
+    fn encode(&self, state: &Books, candles: &[Candle]) -> Value {
         let scale = state.view().find(self.symbol).map(Scale::of);
         let candles = candles.iter().filter_map(|candle| {
             let [open, high, low, close] = [candle.open, candle.high, candle.low, candle.close]
@@ -165,7 +165,7 @@ impl Candles {
 
 /// The candles from `since` on, or the last ones.
 fn candles_since(
-    state: &State,
+    state: &Books,
     symbol: Symbol,
     resolution: Resolution,
     since: Option<Nanos>,

@@ -6,7 +6,7 @@ use rialto_market_data::views::Instrument;
 use rialto_protocol::types::Symbol;
 use serde_json::{Value, json};
 
-use crate::market::State;
+use crate::books::Books;
 use crate::views::ticker_of;
 
 /// The tickers as last published.
@@ -18,7 +18,7 @@ pub(super) struct Tickers(BTreeMap<Symbol, (Version, Value)>);
 type Version = (u64, u64);
 
 impl Tickers {
-    pub(super) fn new(state: &State) -> Self {
+    pub(super) fn new(state: &Books) -> Self {
         let mut tickers = Self::default();
         tickers.update(state);
         tickers
@@ -29,7 +29,7 @@ impl Tickers {
     }
 
     /// The tickers that changed since the last call.
-    pub(super) fn update(&mut self, state: &State) -> Option<Value> {
+    pub(super) fn update(&mut self, state: &Books) -> Option<Value> {
         let is_listed = |instrument: &&Instrument| !instrument.defined.event.is_retired();
         let mut changed = Vec::new();
         for instrument in state.view().instruments().iter().filter(is_listed) {

@@ -64,7 +64,7 @@ pub(crate) async fn candles(
     let resolution = resolution(&query.resolution)?;
     let end = query.end_time.map_or(Nanos::MAX, nanos);
     let start = query.start_time.map(nanos);
-    let state = app.market.live()?;
+    let state = app.market.live_books().await?;
     let instrument = state.find(&query.symbol)?;
     let times = start.unwrap_or(Nanos::ZERO)..end;
     let found = state.candles(instrument.id(), resolution, times, (limit, start.is_none()));

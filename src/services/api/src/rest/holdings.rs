@@ -52,16 +52,17 @@ pub(crate) async fn show(
         Some(history) => history.query(move |reports| reports.cost_basis(number.0)).await.ok(),
         None => None,
     };
-    let state = app.market.live()?;
+    app.market.await_books().await?;
+    let (state, books) = (app.market.read(), app.market.books.read());
     let shares = &state.ledger.account(number).ok_or_else(unknown_account)?.shares;
     let holdings =
         shares.iter().filter(|(_, shares)| **shares != 0).filter_map(|(&id, &shares)| {
             let instrument = state.view().instrument(id)?;
             let currency = state.ledger.currency(instrument.defined.event.currency_id)?;
-            let price = state
+            let price = books
                 .trades()
                 .day(id)
-                .map_or_else(|| previous(&state, instrument), |day| day.close);
+                .map_or_else(|| previous(&books, instrument), |day| day.close);
             let scale =
                 10_i128.pow(currency.decimals.saturating_sub(instrument.price_decimals()).into());
             let worth = |shares: i64| i128::from(shares) * i128::from(price.0) * scale;
@@ -70,7 +71,7 @@ pub(crate) async fn show(
             let lots = lots.filter(|&[all, priced, _]| all == shares && priced != 0);
             Some(Holding {
                 symbol: instrument.symbol().text(),
-                name: name(&state, instrument),
+                name: name(&books, instrument),
                 currency: currency.code.text(),
                 quantity: shares.to_string(),
                 price: Scale::of(instrument).price(price),

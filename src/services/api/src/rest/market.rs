@@ -14,8 +14,9 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::app::App;
+use crate::books::Books;
 use crate::error::{ApiError, Problem};
-use crate::market::State as MarketState;
+use crate::market::not_live;
 use crate::number::{Scale, decimal, millis};
 use crate::params::{Params, limit};
 use crate::relay::Forwarded;
@@ -49,7 +50,8 @@ pub(crate) async fn time() -> Json<Time> {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Status {
     /// Whether this server's view of the exchange is current. If not, the other fields show its
-    /// last state, and requests for market data, orders and accounts get 503.
+    /// last state, and requests for market data get 503; without `trading` also those for orders
+    /// and accounts.
     live: bool,
     /// The trading day, as YYYY-MM-DD, if one has begun.
     date: Option<String>,
@@ -70,10 +72,11 @@ pub(crate) async fn status(State(app): State<Arc<App>>, request: Extensions) -> 
         Some(relay) => request.get::<Forwarded>().is_none() && relay.is_trading().await,
         None => app.accepts_orders(),
     };
-    let state = app.market.read();
+    let live = app.market.await_books().await.is_ok();
+    let state = app.market.books.read();
     let day = state.view().day();
     Json(Status {
-        live: app.market.is_live(),
+        live,
         date: day.map(|day| {
             let (year, month, of_month) = (day.date / 10_000, day.date / 100 % 100, day.date % 100);
             format!("{year:04}-{month:02}-{of_month:02}")
@@ -95,7 +98,8 @@ pub(crate) async fn leader(State(app): State<Arc<App>>) -> Result<StatusCode, Ap
         let message = "the node on this host does not lead";
         return Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "NOT_LEADER", message));
     }
-    app.market.check_live().map(|()| StatusCode::OK)
+    // A server that is behind still takes cancels, which must reach it.
+    app.market.is_log_live().then_some(StatusCode::OK).ok_or_else(not_live)
 }
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -203,7 +207,7 @@ pub(crate) async fn products(
     let limit = limit(query.limit, DEFAULT_LIMIT)?;
     let needle = query.query.unwrap_or_default().to_uppercase();
     let after = query.after.unwrap_or_default();
-    let state = app.market.live()?;
+    let state = app.market.live_books().await?;
     let matches = |instrument: &&Instrument| {
         let symbol = instrument.symbol().text();
         !instrument.defined.event.is_retired()
@@ -219,7 +223,7 @@ pub(crate) async fn products(
     Ok(Json(Products { products, next }))
 }
 
-fn product(state: &MarketState, instrument: &Instrument) -> Product {
+fn product(state: &Books, instrument: &Instrument) -> Product {
     let defined = &instrument.defined.event;
     let (day, scale) = (defined.day_prices(), Scale::of(instrument));
     let short = |units: u64| decimal(units.into(), instrument.price_decimals(), 0);
@@ -307,7 +311,7 @@ pub(crate) async fn book(
     if !(1..=DEPTH_MAX).contains(&depth) {
         return Err(ApiError::invalid("INVALID_DEPTH", "depth must be from 1 to 500"));
     }
-    let state = app.market.live()?;
+    let state = app.market.live_books().await?;
     let instrument = state.find(&query.symbol)?;
     let scale = Scale::of(instrument);
     let side = |side: BookSide| -> Vec<_> {
@@ -340,7 +344,7 @@ pub(crate) async fn ticker(
     State(app): State<Arc<App>>,
     Params(query): Params<TickerQuery>,
 ) -> Result<Json<Ticker>, ApiError> {
-    let state = app.market.live()?;
+    let state = app.market.live_books().await?;
     let instrument = state.find(&query.symbol)?;
     Ok(Json(ticker_of(&state, instrument)))
 }
@@ -357,7 +361,7 @@ pub(crate) struct Tickers {
 ))]
 pub(crate) async fn tickers(State(app): State<Arc<App>>) -> Result<Json<Tickers>, ApiError> {
     let mut tickers: Vec<_> = {
-        let state = app.market.live()?;
+        let state = app.market.live_books().await?;
         let instruments = state.view().instruments().iter();
         let traded = instruments.filter(|instrument| !instrument.defined.event.is_retired());
         traded.map(|instrument| (instrument.symbol(), ticker_of(&state, instrument))).collect()

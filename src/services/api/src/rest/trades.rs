@@ -57,7 +57,7 @@ pub(crate) async fn trades(
     let start = query.start_time.map_or(Nanos::ZERO, nanos);
     let end = query.end_time.map_or(Nanos::MAX, nanos);
     let (id, after, horizon, kept) = {
-        let state = app.market.live()?;
+        let state = app.market.live_books().await?;
         let instrument = state.find(&query.symbol)?;
         let (id, scale) = (instrument.id(), Scale::of(instrument));
         let after = match (query.after, query.start_time, query.end_time) {

@@ -43,7 +43,8 @@ pub(crate) async fn open(
     upgrade: WebSocketUpgrade,
     Parts { headers, extensions, .. }: Parts,
 ) -> Result<Response, ApiError> {
-    app.market.check_live()?;
+    // Without the books the topics of an account still work.
+    app.market.await_books().await.or_else(|_| app.market.check_live())?;
     let address = peer.ip().to_canonical();
     let caller = admission::caller(&extensions);
     let session = sessions::cookie(&headers).filter(|_| !headers.contains_key("x-api-key"));
@@ -152,8 +153,11 @@ impl Client {
         let App { hub, market, keys, sessions, .. } = &*self.app;
         let (topic, message) = match next {
             Next::Send(topic, message) => (topic, message),
+            Next::Snapshot { topic, is_lost } if topic.account().is_some() => {
+                (topic, hub.subscribe_private(topic, is_lost, &self.outbox, &market.read()))
+            }
             Next::Snapshot { topic, is_lost } => {
-                (topic, hub.subscribe(topic, is_lost, &self.outbox, &market.read()))
+                (topic, hub.subscribe(topic, is_lost, &self.outbox, &market.books.read()))
             }
             Next::Unsubscribe(topic, message) => {
                 self.topics.retain(|other| *other != topic);
@@ -165,7 +169,9 @@ impl Client {
         if let (Some(_), Some(credential)) = (topic.account(), &self.credential) {
             credential.check(keys, sessions)?;
         }
-        Ok(message)
+        let is_live =
+            if topic.account().is_some() { market.is_live() } else { market.are_books_live() };
+        is_live.then_some(message).ok_or(Ending::STALLED)
     }
 
     /// Handles a client's message. Returns how many messages it counts as, which is one for each
@@ -187,7 +193,7 @@ impl Client {
         let request: Request = serde_json::from_str(text)
             .map_err(|error| ApiError::invalid("INVALID_BODY", error.to_string()))?;
         let Effect { ended, started } =
-            request.effect(&self.topics, &self.account, &self.app.market.read())?;
+            request.effect(&self.topics, &self.account, &self.app.market.books.read())?;
         self.topics.retain(|topic| !ended.contains(topic));
         self.topics.extend(&started);
         for topic in ended {

@@ -3,9 +3,9 @@
 use rialto_protocol::types::{AccountId, Symbol};
 use serde::Deserialize;
 
+use crate::books::Books;
 use crate::error::ApiError;
 use crate::hub::{Channel, Topic};
-use crate::market::State;
 use crate::params;
 
 /// Maximum subscriptions of one connection.
@@ -51,7 +51,7 @@ impl Request {
         self,
         topics: &[Topic],
         account: &Result<AccountId, ApiError>,
-        state: &State,
+        state: &Books,
     ) -> Result<Effect, ApiError> {
         let select = |is_ended: &dyn Fn(Topic) -> bool| -> Vec<_> {
             topics.iter().copied().filter(|topic| is_ended(*topic)).collect()
@@ -90,7 +90,7 @@ impl Selection {
     fn topics(
         &self,
         account: &Result<AccountId, ApiError>,
-        state: &State,
+        state: &Books,
     ) -> Result<Vec<Topic>, ApiError> {
         let topic = match parse_channel(&self.channel)? {
             Channel::Book => {
@@ -123,7 +123,7 @@ impl Selection {
     /// One topic for each symbol, in the order of the request.
     fn each(
         &self,
-        state: &State,
+        state: &Books,
         topic: impl Fn(Symbol) -> Result<Topic, ApiError>,
     ) -> Result<Vec<Topic>, ApiError> {
         let mut topics = Vec::new();

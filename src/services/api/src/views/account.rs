@@ -65,8 +65,9 @@ pub(crate) fn positions(state: &State, number: AccountId) -> Vec<Position> {
 /// one twice the day's first price; at most the upper daily limit.
 fn cap(state: &State, id: InstrumentId) -> Price {
     let Some(instrument) = state.view().instrument(id) else { return Price(0) };
-    let price = match previous(state, instrument) {
-        Price(0) => state.trades().day(id).map_or(0, |day| day.open.0),
+    let books = state.books.read();
+    let price = match previous(&books, instrument) {
+        Price(0) => books.trades().day(id).map_or(0, |day| day.open.0),
         Price(previous) => previous,
     };
     let cap = state.view().ticks(instrument).floor(Price(price.saturating_mul(2)).min(Price::MAX));

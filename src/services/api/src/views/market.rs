@@ -6,7 +6,7 @@ use rialto_protocol::types::{Phase, Price};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::market::State;
+use crate::books::Books;
 use crate::number::{Scale, decimal, millis};
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -49,7 +49,7 @@ pub(crate) struct Indicative {
     pub(crate) imbalance: String,
 }
 
-pub(crate) fn indicative(state: &State, instrument: &Instrument) -> Option<Indicative> {
+pub(crate) fn indicative(state: &Books, instrument: &Instrument) -> Option<Indicative> {
     let auction = instrument.indication.as_ref()?.event;
     let imbalance = i128::from(auction.imbalance);
     (auction.near.0 > 0 && !state.is_day_over()).then(|| Indicative {
@@ -59,7 +59,7 @@ pub(crate) fn indicative(state: &State, instrument: &Instrument) -> Option<Indic
     })
 }
 
-pub(crate) fn ticker_of(state: &State, instrument: &Instrument) -> Ticker {
+pub(crate) fn ticker_of(state: &Books, instrument: &Instrument) -> Ticker {
     let scale = Scale::of(instrument);
     let day = state.trades().day(instrument.id());
     let best = |side| {
@@ -89,7 +89,7 @@ pub(crate) fn ticker_of(state: &State, instrument: &Instrument) -> Ticker {
 }
 
 /// The price from which the day's changes are measured.
-pub(crate) fn previous(state: &State, instrument: &Instrument) -> Price {
+pub(crate) fn previous(state: &Books, instrument: &Instrument) -> Price {
     let defined = &instrument.defined.event;
     // After the day, a changed definition has the prices of the next one.
     if defined.rules().has_day_prices() && !state.is_day_over() {
@@ -99,13 +99,13 @@ pub(crate) fn previous(state: &State, instrument: &Instrument) -> Price {
 }
 
 /// An instrument's display name.
-pub(crate) fn name(state: &State, instrument: &Instrument) -> String {
+pub(crate) fn name(state: &Books, instrument: &Instrument) -> String {
     let name = state.view().name(instrument);
     if name.is_empty() { instrument.symbol().text() } else { name.into_owned() }
 }
 
 /// The end of the day closes all instruments, without an action for each.
-pub(crate) fn phase(state: &State, instrument: &Instrument) -> Option<Phase> {
+pub(crate) fn phase(state: &Books, instrument: &Instrument) -> Option<Phase> {
     if state.is_day_over() { Some(Phase::Closed) } else { announced_phase(instrument) }
 }
 
@@ -127,7 +127,7 @@ pub(crate) const fn phase_name(phase: Phase) -> &'static str {
 }
 
 /// Start of the instrument's trading phase, in Unix milliseconds.
-pub(crate) fn phase_since(state: &State, instrument: &Instrument) -> Option<u64> {
+pub(crate) fn phase_since(state: &Books, instrument: &Instrument) -> Option<u64> {
     let is_announced = phase(state, instrument) == announced_phase(instrument);
     instrument.action.as_ref().filter(|_| is_announced).map(|action| millis(action.time))
 }

@@ -6,6 +6,7 @@
 
 mod account;
 mod continued;
+mod foreign;
 mod holds;
 mod order;
 mod spill;
@@ -42,6 +43,8 @@ pub struct Ledger {
     tracks_accounts: bool,
     /// The firms whose accounts are tracked; empty means all.
     firms: Vec<FirmId>,
+    /// The firm of each other port.
+    port_firms: HashMap<PortId, FirmId>,
     currencies: HashMap<CurrencyId, Currency>,
     accounts: HashMap<AccountId, Account>,
     tariff: Tariff,
@@ -201,6 +204,7 @@ impl Ledger {
                 self.port_id = e.port;
                 self.keep_firms(vec![e.firm_id]);
             }
+            LogEvent::PortDefined(e) => drop(self.port_firms.insert(e.port, e.firm_id)),
             LogEvent::AccountDefined(e) if self.tracks_accounts_of(e.firm_id) => {
                 let account = self.accounts.entry(e.account).or_default();
                 account.firm = e.firm_id;
@@ -257,7 +261,7 @@ impl Ledger {
             }
             events! {
                 TermStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
-                FirmDefined PortDefined AccountDefined InstrumentDefined TradingAction FeeSet
+                FirmDefined AccountDefined InstrumentDefined TradingAction FeeSet
                 RiskLimitSet CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved
                 ShortSalesSet PortWentUp PortWentDown EntrySwitched Rested Reduced Restated
                 MassCanceled CrossTraded Indication TradeBusted TradeCorrected Reprinted RowPut
@@ -265,16 +269,6 @@ impl Ledger {
             } => {}
         }
         self.end_event(header);
-    }
-
-    /// Ends an event, or passes one that is not applied: it may be the last of its command.
-    #[doc(hidden)]
-    #[inline]
-    pub fn end_event(&mut self, header: &EventHeader) {
-        self.is_within_command = header.flags & EventHeader::LAST == 0;
-        if !self.is_within_command && !self.held_back.is_empty() {
-            self.answers.append(&mut self.held_back);
-        }
     }
 
     /// Tracks only the accounts of these firms, until the next day begins.
@@ -392,6 +386,7 @@ impl Ledger {
         };
     }
 
+    #[inline]
     fn tracks_accounts_of(&self, firm: FirmId) -> bool {
         self.tracks_accounts && (self.firms.is_empty() || self.firms.contains(&firm))
     }
