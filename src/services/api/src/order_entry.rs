@@ -13,14 +13,15 @@ use axum::http::StatusCode;
 use rialto_broker::ledger::Answer;
 use rialto_broker::session::{ANSWER_MAX, ReconnectingSession, SessionHandler};
 use rialto_client::{ClientError, Credentials, SessionClient};
-use rialto_protocol::types::{Conditions, OrderRef, Quantity, SessionId, UserRefNum};
+use rialto_event_store::freshness::LAG_MAX;
+use rialto_protocol::types::{AccountId, Conditions, OrderRef, Quantity, SessionId, UserRefNum};
 use rialto_protocol::wire::ouch::{Cancel, Enter, Options, Replace};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
 use crate::error::ApiError;
 use crate::market::Market;
-use crate::pending::{Outcome, Request};
+use crate::pending::{Meant, Outcome, Request, Unread};
 use crate::term::Term;
 
 /// Capacity of the request queue. When it is full, requests fail with 503 (backpressure).
@@ -50,8 +51,17 @@ pub(crate) struct Port {
 #[derive(Clone, Debug)]
 pub(crate) enum OrderRequest {
     Enter(Enter, Options, Conditions),
-    Replace { order: OrderRef, message: Replace, options: Options, conditions: Conditions },
-    Cancel { order: OrderRef },
+    Replace {
+        order: OrderRef,
+        message: Replace,
+        options: Options,
+        conditions: Conditions,
+    },
+    Cancel {
+        order: OrderRef,
+    },
+    /// Answered as a read is, after which the ledger has the orders.
+    CancelUnread(AccountId, Meant),
     Read,
 }
 
@@ -59,6 +69,7 @@ pub(crate) enum OrderRequest {
 struct Job {
     order_request: OrderRequest,
     term: u64,
+    queued: Instant,
     sent: oneshot::Sender<Sent>,
 }
 
@@ -108,7 +119,8 @@ impl OrderEntry {
 
     /// Sends a request.
     pub(crate) async fn send(&self, order_request: OrderRequest) -> Result<Sent, ApiError> {
-        let is_cancel = matches!(order_request, OrderRequest::Cancel { .. });
+        let is_cancel =
+            matches!(order_request, OrderRequest::Cancel { .. } | OrderRequest::CancelUnread(..));
         // Beside a stalled log no session gets ready, but it carries cancels.
         let may_be_sent = self.is_up() || (is_cancel && !self.market.is_live());
         let is_day_over = self.market.read().is_day_over();
@@ -124,11 +136,24 @@ impl OrderEntry {
         }
         let (sent, was_sent) = oneshot::channel();
         self.requests
-            .try_send(Job { order_request, term: self.term, sent })
+            .try_send(Job { order_request, term: self.term, queued: Instant::now(), sent })
             .map_err(|_| unavailable())?;
         // If this wait times out, the dispatcher finds `was_sent` dropped and sends nothing.
         let sent = timeout(ANSWER_MAX, was_sent).await;
         sent.ok().and_then(Result::ok).ok_or_else(unavailable)
+    }
+
+    /// Cancels orders that the ledger lacks yet. Look for them there afterwards, because they may
+    /// just have arrived. Returns whether there were any.
+    pub(crate) async fn cancel_unread(
+        &self,
+        account: AccountId,
+        meant: Meant,
+    ) -> Result<bool, ApiError> {
+        if self.market.pending().unread(account, meant).is_empty() {
+            return Ok(false);
+        }
+        self.send(OrderRequest::CancelUnread(account, meant)).await.map(|_| true)
     }
 
     /// Sends a request, and waits for its answer.
@@ -225,33 +250,53 @@ impl SessionHandler for Dispatcher {
     fn send_if_cancel(&self, session: &mut SessionClient, job: Job) -> Result<(), ClientError> {
         match job.order_request {
             OrderRequest::Cancel { .. } => self.send(session, &mut 0, job),
-            OrderRequest::Enter(..) | OrderRequest::Replace { .. } | OrderRequest::Read => Ok(()),
+            _ => Ok(()),
         }
     }
 
-    /// Assigns a request its `UserRefNum` and queues it, unless its caller has stopped waiting.
+    /// Assigns a request its `UserRefNum` and queues it, unless its caller has stopped waiting, or
+    /// it adds risk and has waited too long.
     fn send(
         &self,
         session: &mut SessionClient,
         next: &mut u32,
-        Job { order_request, term, sent }: Job,
+        Job { order_request, term, queued, sent }: Job,
     ) -> Result<(), ClientError> {
         let number = *next;
         // A request may have waited here for the next day, on which its order has another number.
         let original = match order_request {
             OrderRequest::Replace { order, .. } | OrderRequest::Cancel { order } => {
                 let Some((order, _)) = self.market.read().ledger.find(order) else { return Ok(()) };
-                order.number
+                Some(order)
             }
-            _ => UserRefNum::NONE,
+            _ => None,
         };
+        let unread = match (&order_request, &original) {
+            (OrderRequest::Enter(order, options, _), _) => Some(Unread {
+                account: options.account,
+                symbol: order.symbol,
+                id: options.client_order_id,
+                replaces: None,
+            }),
+            (OrderRequest::Replace { options, .. }, Some(original)) => Some(Unread {
+                account: original.account,
+                symbol: original.symbol,
+                id: options.client_order_id,
+                replaces: Some(original.reference),
+            }),
+            _ => None,
+        };
+        if unread.is_some() && queued.elapsed() > LAG_MAX {
+            return Ok(());
+        }
+        let original = original.map_or(UserRefNum::NONE, |order| order.number);
         let request = match order_request {
             OrderRequest::Enter(_, Options { account, .. }, _) => {
                 Request::Enter { number, account }
             }
             OrderRequest::Replace { order, .. } => Request::Replace { number, order },
             OrderRequest::Cancel { order } => Request::Cancel { number: original.0, order },
-            OrderRequest::Read => Request::Read,
+            OrderRequest::CancelUnread(..) | OrderRequest::Read => Request::Read,
         };
         let (sender, answer) = oneshot::channel();
         if sent.send(Sent { at: Instant::now(), answer }).is_err() {
@@ -264,6 +309,9 @@ impl SessionHandler for Dispatcher {
                 return Ok(());
             }
             pending.register(request, sender);
+            if let Some(order) = unread {
+                pending.note_unread(number, order);
+            }
         }
         match order_request {
             OrderRequest::Enter(order, options, conditions) => {
@@ -283,10 +331,16 @@ impl SessionHandler for Dispatcher {
                 };
                 session.replace_with(&replace, &options, conditions)
             }
-            OrderRequest::Cancel { .. } => {
-                session.cancel(&Cancel::new(original, Quantity::ZERO), &Options::default())
+            OrderRequest::Cancel { .. } => cancel(session, original),
+            OrderRequest::CancelUnread(account, meant) => {
+                let numbers = self.market.pending().unread(account, meant);
+                numbers.into_iter().try_for_each(|number| cancel(session, UserRefNum(number)))
             }
             OrderRequest::Read => Ok(()),
         }
     }
+}
+
+fn cancel(session: &mut SessionClient, order: UserRefNum) -> Result<(), ClientError> {
+    session.cancel(&Cancel::new(order, Quantity::ZERO), &Options::default())
 }

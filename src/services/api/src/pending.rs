@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 use rialto_broker::ledger::Answer;
-use rialto_protocol::types::{AccountId, OrderRef};
+use rialto_protocol::types::{AccountId, ClientOrderId, OrderRef, Symbol};
 use tokio::sync::oneshot;
 
 /// Beyond this many requests, the oldest are forgotten once their callers have given up.
@@ -23,6 +23,23 @@ pub(crate) enum Request {
     Cancel { number: u32, order: OrderRef },
     /// A read barrier: no message, and the next barrier answers it.
     Read,
+}
+
+/// An order or a replacement that was sent, and is not read back from the log yet.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Unread {
+    pub(crate) account: AccountId,
+    pub(crate) symbol: Symbol,
+    pub(crate) id: ClientOrderId,
+    pub(crate) replaces: Option<OrderRef>,
+}
+
+/// The unread orders of an account that a cancel means.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Meant {
+    All(Option<Symbol>),
+    WithId(ClientOrderId),
+    Replacing(OrderRef),
 }
 
 /// What became of a request.
@@ -48,6 +65,8 @@ pub(crate) struct Pending {
     by_number: HashMap<u32, u64>,
     /// The tickets of cancels and replaces, by their order.
     by_order: BTreeSet<(OrderRef, u64)>,
+    /// By `UserRefNum`, in the current session: the next one may give a number to another order.
+    unread: BTreeMap<u32, Unread>,
     next_ticket: u64,
     /// The first ticket of the current session.
     session_start: u64,
@@ -93,9 +112,26 @@ impl Pending {
         self.waiting.insert(ticket, (request, sender));
     }
 
+    /// Notes the terms of the request that was registered with this `UserRefNum`.
+    pub(crate) fn note_unread(&mut self, number: u32, order: Unread) {
+        self.unread.insert(number, order);
+    }
+
+    /// The `UserRefNum`s of the orders that are meant.
+    pub(crate) fn unread(&self, account: AccountId, meant: Meant) -> Vec<u32> {
+        let is_meant = |order: &Unread| match meant {
+            Meant::All(symbol) => symbol.is_none_or(|symbol| symbol == order.symbol),
+            Meant::WithId(id) => id == order.id && !id.is_none(),
+            Meant::Replacing(original) => Some(original) == order.replaces,
+        };
+        let orders = self.unread.iter().filter(|(_, it)| it.account == account && is_meant(it));
+        orders.map(|(number, _)| *number).collect()
+    }
+
     /// Registers for the answer to a new session's first query.
     pub(crate) fn begin_session(&mut self) -> oneshot::Receiver<Answer> {
         let (sender, receiver) = oneshot::channel();
+        self.unread.clear();
         (self.ready, self.session_start) = (Some(sender), self.next_ticket);
         receiver
     }
@@ -191,6 +227,7 @@ impl Pending {
         let (request, sender) = self.waiting.remove(&ticket)?;
         if let Some(number) = request.new_number() {
             self.by_number.remove(&number);
+            self.unread.remove(&number);
         }
         if let Some(order) = request.order() {
             self.by_order.remove(&(order, ticket));
@@ -235,6 +272,26 @@ mod tests {
         assert_eq!(pending.in_doubt(), [ENTER]);
         pending.deliver(Answer::Accepted { number: 5, order: ORDER });
         assert_eq!(pending.in_doubt(), []);
+    }
+
+    #[test]
+    fn only_its_owner_can_cancel_an_unread_order_and_only_in_its_session() {
+        let (account, id) = (AccountId(1), ClientOrderId::new("mine").unwrap());
+        let ends: [fn(&mut Pending); 3] = [
+            |pending| pending.deliver(Answer::Accepted { number: 5, order: ORDER }),
+            |pending| drop(pending.begin_session()),
+            |pending| pending.begin_term(1),
+        ];
+        for end in ends {
+            let mut pending = Pending::default();
+            drop(send(&mut pending, ENTER));
+            pending.note_unread(5, Unread { account, symbol: Symbol::BLANK, id, replaces: None });
+            assert_eq!(pending.unread(account, Meant::WithId(id)), [5]);
+            assert!(pending.unread(AccountId(2), Meant::WithId(id)).is_empty());
+            assert!(pending.unread(account, Meant::All(Symbol::new("ACME"))).is_empty());
+            end(&mut pending);
+            assert!(pending.unread(account, Meant::All(None)).is_empty());
+        }
     }
 
     #[test]

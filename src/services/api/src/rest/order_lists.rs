@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use futures_util::future::join_all;
 use rialto_broker::ledger::Status;
 use rialto_market_data::views::Instrument;
-use rialto_protocol::types::{InstrumentId, OrderRef};
+use rialto_protocol::types::{InstrumentId, OrderRef, Symbol};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -20,6 +20,7 @@ use crate::history::{PageQuery, RowKind};
 use crate::market::State as MarketState;
 use crate::order_entry::{OrderEntry, OrderRequest};
 use crate::params::{Params, int63, limit};
+use crate::pending::Meant;
 use crate::views::{self, Order};
 
 /// Default page size.
@@ -149,6 +150,12 @@ pub(crate) async fn cancel_all(
         let open = open.filter(|order| instrument.is_none_or(|wanted| order.instrument == wanted));
         open.map(|order| order.reference).collect()
     };
+    let unread = Meant::All(query.symbol.as_deref().and_then(Symbol::new));
+    // Without a session that is up, only the orders of the ledger can be canceled.
+    let cancel_unread = async || drop(order_entry.cancel_unread(account, unread).await);
+    if !is_live {
+        cancel_unread().await;
+    }
     let mut orders = open_orders();
     // OUCH's Mass Cancel cannot select an account, so each order gets a cancel of its own.
     if !is_live {
@@ -167,6 +174,7 @@ pub(crate) async fn cancel_all(
             if let Some(error) = replies.into_iter().find_map(Result::err) {
                 if has_sent {
                     // The log may have stalled meanwhile.
+                    cancel_unread().await;
                     cancel_unconfirmed(&app, order_entry, &orders).await;
                 }
                 return Err(if has_sent { incomplete() } else { error });

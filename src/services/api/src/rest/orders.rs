@@ -21,7 +21,7 @@ use crate::market::State as MarketState;
 use crate::number::parse;
 use crate::order_entry::{OrderRequest, Reply, unavailable};
 use crate::params::{Body, PathParams};
-use crate::pending::{Outcome, Request};
+use crate::pending::{Meant, Outcome, Request};
 use crate::rejects::rejected;
 use crate::shares::Claim;
 use crate::views::{self, Execution, Order};
@@ -251,6 +251,14 @@ pub(crate) async fn cancel(
     PathParams(OrderPath { id }): PathParams<OrderPath>,
 ) -> Result<Json<Order>, ApiError> {
     let order_entry = app.order_entry(term)?;
+    let is_absent = || find(&app.market.read(), account, &id).is_err();
+    if let Some(named) = id.strip_prefix("client:").and_then(ClientOrderId::new)
+        && is_absent()
+        && order_entry.cancel_unread(account, Meant::WithId(named)).await?
+        && is_absent()
+    {
+        order_entry.submit(OrderRequest::Read).await?;
+    }
     confirm_absence(&app, account, &id).await?;
     let order = {
         // A cancel lowers risk, so it is sent even if the view is out of date. Such a view is still
@@ -266,6 +274,10 @@ pub(crate) async fn cancel(
         check_port(&state, &order)?;
         order.reference
     };
+    // Its owner cannot learn the id of a replacement in time.
+    if !app.market.is_live() {
+        order_entry.cancel_unread(account, Meant::Replacing(order)).await?;
+    }
     order_entry.submit(OrderRequest::Cancel { order }).await?;
     let state = app.market.read();
     canceled(&state, &known(&state, order)?.0)
@@ -321,6 +333,7 @@ pub(crate) async fn replace(
     Body(terms): Body<Terms>,
 ) -> Result<Json<Placed>, ApiError> {
     let order_entry = app.order_entry(term)?;
+    app.market.check_live()?;
     confirm_absence(&app, account, &id).await?;
     let (order, amendment) = {
         let state = app.market.live()?;
