@@ -1,6 +1,6 @@
 //! The lags of a companion's readers, in a file of its directory.
 //!
-//! The file has the steady time of its writing, so the lag of a companion that is paused or dead
+//! The file has the uptime at its writing, so the lag of a companion that is paused or dead
 //! rises too.
 
 use std::collections::BTreeMap;
@@ -15,8 +15,8 @@ use std::time::Duration;
 use rialto_config::venue::{Program, Venue};
 use rialto_event_store::freshness::{Freshness, LAG_MAX, Lag};
 use rialto_protocol::types::Nanos;
-use rialto_runtime::agent::steady_time;
 use rialto_runtime::sync::lock;
+use rialto_runtime::sys::clock::since_boot;
 
 /// The readers of the event log, by their names in counters, each with its companion.
 pub const READERS: [(&str, Program); 5] = [
@@ -32,7 +32,7 @@ const FILE: &str = "lags";
 const FILE_BYTES: usize = 256;
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// The steady time of the writing, and for each reader the fields of [`Lag`], in milliseconds.
+/// The uptime at the writing, and for each reader the fields of [`Lag`], in milliseconds.
 type Contents = (Nanos, BTreeMap<String, (u64, u64, bool)>);
 type Named = (&'static str, Arc<Freshness>);
 
@@ -75,7 +75,7 @@ impl Lags {
     }
 
     fn write(&self, directory: &Path) -> io::Result<()> {
-        let mut contents: Contents = (steady_time(), BTreeMap::new());
+        let mut contents: Contents = (since_boot(), BTreeMap::new());
         lock(&self.0).retain(|(_, freshness)| Arc::strong_count(freshness) > 1);
         for (name, freshness) in &*lock(&self.0) {
             let Lag { lag, still, is_stalled } = freshness.lag();
@@ -89,7 +89,7 @@ impl Lags {
     }
 }
 
-/// A reader's state at the steady time `now`, from the file in its companion's `directory`.
+/// A reader's state at the uptime `now`, from the file in its companion's `directory`.
 #[must_use]
 pub fn read(directory: &Path, reader: &str, now: Nanos) -> Option<Lag> {
     let path = directory.join(FILE);

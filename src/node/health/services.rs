@@ -13,9 +13,9 @@ use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_control_plane::lags::{self, READERS, millis};
 use rialto_event_store::freshness::{LAG_MAX, Lag};
 use rialto_protocol::types::Nanos;
-use rialto_runtime::agent::steady_time;
 use rialto_runtime::counters::{CounterBlock, CounterFile};
 use rialto_runtime::log::warn;
+use rialto_runtime::sys::clock::since_boot;
 
 use crate::NodeError;
 use crate::ticker::Ticker;
@@ -54,7 +54,7 @@ struct Watched {
 impl Watched {
     fn look(&mut self) {
         let Lag { lag, still, is_stalled } =
-            lags::read(&self.directory, self.name, steady_time()).unwrap_or_default();
+            lags::read(&self.directory, self.name, since_boot()).unwrap_or_default();
         self.catches_up.fetch_or(lag > LAG_MAX && still < ADVANCED_WITHIN, Ordering::Relaxed);
         let [lag, still] = [lag, still].map(|time| time.min(self.since.elapsed()));
         self.published.is_due(Nanos::MAX);

@@ -10,6 +10,7 @@ use rialto_reporter::{
 };
 
 use super::output::{Format, Output, write_value};
+use super::status::is_behind;
 use super::{ARCHIVE, DATABASE, say};
 
 /// Arguments of a query.
@@ -154,7 +155,7 @@ pub(crate) fn run(question: Question, args: &Args) -> Result<(), ReportError> {
         before: *before,
         ..days.filter()
     };
-    let (mut reports, mut out) = from.open()?;
+    let (mut reports, mut out) = from.open(&filter)?;
     let columns = reports.ask(question, &filter, &mut |row| out.row(row))?;
     out.finish(&columns)
 }
@@ -163,7 +164,7 @@ pub(crate) fn run(question: Question, args: &Args) -> Result<(), ReportError> {
 pub(crate) fn tax(args: &TaxArgs) -> Result<(), ReportError> {
     let TaxArgs { from, account, symbol, days } = args;
     let filter = Filter { account: *account, symbol: symbol.clone(), ..days.filter() };
-    let (mut reports, mut out) = from.open()?;
+    let (mut reports, mut out) = from.open(&filter)?;
     let columns = reports.gains(&filter, &mut |row| out.row(row))?;
     out.finish(&columns)
 }
@@ -175,7 +176,7 @@ pub(crate) fn supervise(
 ) -> Result<ExitCode, ReportError> {
     let TaxArgs { from, account, symbol, days } = &args.of;
     let filter = Filter { account: *account, symbol: symbol.clone(), ..days.filter() };
-    let ((mut reports, mut out), mut alerts) = (from.open()?, 0);
+    let ((mut reports, mut out), mut alerts) = (from.open(&filter)?, 0);
     let columns = reports.supervise(report, &filter, args.threshold, &mut |row| {
         alerts += row.integer("alert");
         if args.alerts && row.integer("alert") == 0 { Ok(()) } else { out.row(row) }
@@ -186,14 +187,14 @@ pub(crate) fn supervise(
 
 /// An account's statement.
 pub(crate) fn statement(args: &StatementArgs) -> Result<(), ReportError> {
-    let (mut reports, mut out) = args.from.open()?;
+    let (mut reports, mut out) = args.from.open(&args.days.filter())?;
     let columns = reports.statement(args.account, &args.days.filter(), &mut |row| out.row(row))?;
     out.finish(&columns)
 }
 
 /// The life of an order.
 pub(crate) fn order(args: &OrderArgs) -> Result<(), ReportError> {
-    let (mut reports, mut out) = args.from.open()?;
+    let (mut reports, mut out) = args.from.open(&Filter::default())?;
     let columns = reports.order(args.number, &mut |row| out.row(row))?;
     out.finish(&columns)
 }
@@ -234,10 +235,12 @@ pub(crate) fn regulators(args: &RegulatorsArgs) -> Result<ExitCode, ReportError>
 }
 
 impl Source {
-    fn open(&self) -> Result<(Reports, Output), ReportError> {
+    fn open(&self, filter: &Filter) -> Result<(Reports, Output), ReportError> {
         let mut reports = Reports::open(&self.database)?;
         if reports.cursor()?.is_none() {
             say(&format!("{}: has no events yet; its reporter's log says why", self.database));
+        } else if let Some(why) = reports.shortfall(filter, is_behind(&self.database))? {
+            say(&format!("{}: {why}", self.database));
         }
         Ok((reports, Output::new(self.format)))
     }

@@ -5,20 +5,26 @@ use std::process::ExitCode;
 use std::thread;
 use std::time::Duration;
 
-use rialto_control_plane::ControlPlane;
+use rialto_config::Config;
+use rialto_config::venue::Program;
+use rialto_control_plane::{ControlPlane, lags};
 use rialto_event_store::{Cursor, LogTail, Place, Stall, TailState};
 use rialto_reporter::{Location, ReportError, Reports};
+use rialto_runtime::sys::clock::since_boot;
 use serde_json::json;
 
 use super::DATABASE;
 use super::output::write_value;
 
+/// A database may lag by this much: the reporter commits up to a second of events at once.
+const LAG_MAX: Duration = Duration::from_secs(5);
+
 /// Arguments of `rialto report status`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  \
     rialto report status --logs /var/lib/rialto --database /srv/report.db\n\n\
-    Prints a JSON object. Exit status 2 means that the logs are not live, or that the database has \
-    events that they lack.")]
+    Prints a JSON object. Exit status 2 means that the logs are not live, that the database has \
+    events that they lack, or that a venue's reporter is more than 5 s behind them.")]
 pub(crate) struct Args {
     /// The node's logs: the directory with commands/ and events/.
     #[arg(long, value_name = "DIR")]
@@ -49,6 +55,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ReportError> {
              fill a new one"
                 .to_owned(),
         ),
+        TailState::Live if behind > Some(0) && is_behind(&args.database) => {
+            Some("the reporter is more than 5 s behind the logs".to_owned())
+        }
         TailState::Live => behind.is_none().then(|| "the logs end before the database".to_owned()),
         TailState::Stalled(stall) => Some(stall.to_string()),
         TailState::Replaced => Some("the node has just replaced its logs".to_owned()),
@@ -57,6 +66,22 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ReportError> {
     let status = json!({ "live": live, "reason": reason, "stored": stored, "behind": behind });
     write_value(&status, false)?;
     Ok(if live { ExitCode::SUCCESS } else { ExitCode::from(2) })
+}
+
+/// Whether the reporter of a venue on this host fills this database, and does not show the present.
+pub(super) fn is_behind(database: &Location) -> bool {
+    let of_venue = || {
+        let config = Config::load(&rialto_config::locate(None).ok()?).ok()?;
+        let venue = config.venue()?;
+        let own: Location = venue.reporter.database.parse().ok()?;
+        (own.to_string() == database.to_string()).then(|| venue.state(Program::Reporter))
+    };
+    let beside = match database {
+        Location::File(file) => Some(file.with_file_name("")),
+        Location::Server(_) => None,
+    };
+    let lag = of_venue().or(beside).and_then(|it| lags::read(&it, "reporter", since_boot()));
+    lag.is_some_and(|it| it.lag > LAG_MAX || it.is_stalled)
 }
 
 /// The state after the node's next commit. Without one the logs are stalled within seconds.

@@ -37,6 +37,31 @@ impl Reports {
         Ok(Self { database: store })
     }
 
+    /// Says how far the database has got, unless it has all of the filter's dates. `is_behind` says
+    /// that it lacks events of the log, which matters also to a filter without dates.
+    ///
+    /// # Errors
+    /// Errors of the database.
+    #[doc(hidden)]
+    pub fn shortfall(
+        &mut self,
+        filter: &Filter,
+        is_behind: bool,
+    ) -> Result<Option<String>, ReportError> {
+        let last = Days::read(&mut self.database)?.last();
+        let lacks = match (filter.from.max(filter.to), filter.to) {
+            (Some(wanted), _) if wanted.number() > last.date => format!("has not reached {wanted}"),
+            (_, Some(to)) if to.number() < last.date => return Ok(None),
+            _ if is_behind => "is behind the exchange".to_owned(),
+            (Some(wanted), _) if wanted.number() == last.date && !last.has_ended() => {
+                format!("has not reached the end of {wanted}")
+            }
+            _ => return Ok(None),
+        };
+        let time = crate::answer::moment(self.reached()?.1);
+        Ok(Some(format!("{lacks}; this answer has the events up to {time}")))
+    }
+
     /// Answers a query: passes each row to `see`, and keeps at most the filter's limit in memory.
     ///
     /// # Errors
