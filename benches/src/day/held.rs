@@ -10,8 +10,10 @@ use rialto_site::{Venue, process};
 use serde_json::{Value, json};
 
 use super::schedule::{Brokers, Schedule};
+use super::site::port;
 use super::{Args, Failure, LOOK};
 use crate::commit::cost::cpu_ns;
+use crate::fix::client::Client;
 use crate::harness::distribution::Distributions;
 use crate::harness::figures::{Better, Figure, Figures, float, hundredths};
 use crate::harness::host::Host;
@@ -31,16 +33,20 @@ pub(super) fn run(args: &Args, venue: &Venue, host: &Host) -> Result<Outcome, Fa
     let (mut figures, mut all) = (Figures::new(), Distributions::new());
     for &rate in &args.hold {
         let (schedule, node) = (Schedule::new(rate, length), venue.id(1));
-        let (held, node) = brokers.hold(schedule, || {
+        let (held, (before, node)) = brokers.hold(schedule, || {
             thread::sleep(schedule.counts_from.saturating_duration_since(Instant::now()));
-            account(node, schedule.end)
+            Ok((gateways_cpu_ns(node), account(node, schedule.end)?))
         })?;
+        // Both have answered a last order by now, so the time includes their backlog.
+        let after = gateways_cpu_ns(venue.id(1));
+        let [fix, api] =
+            [0, 1].map(|at| after[at].saturating_sub(before[at]) / held.requests.max(1));
         let achieved = held.requests / args.seconds;
         writeln!(text, "\n{rate} requests a second were due, and {achieved} sent.")?;
         text += &row("us", PERCENTILES.map(|(name, _)| name.to_owned()));
         let mut entry = json!({
             "achieved_per_s": achieved, "node": node, "feed_missing": held.feed_missing,
-            "real_time": held.is_real_time,
+            "real_time": held.is_real_time, "fix_cpu_ns": fix, "api_cpu_ns": api,
         });
         for (door, times) in held.times {
             entry[&door] = times.json();
@@ -61,6 +67,7 @@ pub(super) fn run(args: &Args, venue: &Venue, host: &Host) -> Result<Outcome, Fa
              {waiting} %,\nloses {stolen} % to the hypervisor, and has {} page faults a second.",
             node["faults_per_s"]
         )?;
+        writeln!(text, "For each request FIX takes {fix} ns of CPU time, and the API {api} ns.")?;
         if held.feed_missing > 0 {
             writeln!(text, "The subscriber missed {} messages.", held.feed_missing)?;
         }
@@ -69,12 +76,26 @@ pub(super) fn run(args: &Args, venue: &Venue, host: &Host) -> Result<Outcome, Fa
         }
         json[rate.to_string()] = entry;
     }
+    if args.first_logon {
+        drop(brokers);
+        let start = Instant::now();
+        Client::log_on(venue, &port(0))?;
+        let took = nanos_since(start) / 1_000_000;
+        json["first_logon_ms"] = json!(took);
+        writeln!(text, "\nThe first FIX logon of a port with an eighth of them takes {took} ms.")?;
+    }
     if let Some(path) = &args.plot {
         let is_shown = |name: &str| matches!(name.rsplit('.').next(), Some("ouch" | "echo"));
         let shown = all.iter().filter(|(name, _)| is_shown(name)).cloned().collect();
         fs::write(path, plot::percentiles(&shown, "Latency at fixed rates", &host.line()))?;
     }
     Ok(Outcome::new(host, json, text, &figures).with(all))
+}
+
+/// The CPU time of a node's FIX gateway, and of its API server.
+fn gateways_cpu_ns(node: u32) -> [u64; 2] {
+    let companions = process::companions(node);
+    ["fix", "api"].map(|name| companions.get(name).map_or(0, |id| process::cpu_ns(*id)))
 }
 
 fn row(name: &str, cells: [String; 5]) -> String {

@@ -78,6 +78,13 @@ pub(crate) struct Args {
     #[arg(long, value_name = "N", default_value_t = 60, requires = "hold")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
+    /// So many of the eight OUCH sessions at those rates belong to the firm of the API.
+    #[arg(long, value_name = "N", default_value_t = 0, requires = "hold")]
+    #[arg(value_parser = clap::value_parser!(u32).range(0..=8))]
+    api_sessions: u32,
+    /// After those rates, time the first FIX logon of a port that has traded over OUCH.
+    #[arg(long, requires = "hold")]
+    first_logon: bool,
     /// The network stack of OUCH and the feed at those rates.
     #[arg(long, value_enum, default_value = "kernel", requires = "hold")]
     backend: Backend,

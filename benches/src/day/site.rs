@@ -48,7 +48,7 @@ pub(super) fn code(firm: u32) -> String {
     format!("FRM{}", char::from(b'A' + firm.to_le_bytes()[0]))
 }
 
-fn market(open_orders_max: u32) -> Result<String, Failure> {
+fn market(args: &Args) -> Result<String, Failure> {
     let mut text = "[[currency]]\ncode = 'USD'\ncash_decimals = 4\n\
         [[port]]\nname = 'OPER01'\nfirm = 'FRMA'\nkind = 'admin'\n\
         [[fee]]\naccount = 1000\nmaker_bp = '-0.20'\ntaker_bp = '0.30'\n\
@@ -65,11 +65,14 @@ fn market(open_orders_max: u32) -> Result<String, Failure> {
         )?;
     }
     for firm in 0..=REST_FIRM {
-        let (code, port, first) = (code(firm), port(firm), account(firm, 0));
+        let sessions = if firm == REST_FIRM { 1 + args.api_sessions } else { 1 };
+        let open_orders_max = args.open_orders * sessions;
+        writeln!(text, "[[firm]]\ncode = '{}'\nopen_orders_max = {open_orders_max}", code(firm))?;
+        let owner = if firm < args.api_sessions { REST_FIRM } else { firm };
+        let (code, port, first) = (code(owner), port(firm), account(firm, 0));
         writeln!(
             text,
-            "[[firm]]\ncode = '{code}'\nopen_orders_max = {open_orders_max}\n\
-             [[port]]\nname = '{port}'\nfirm = '{code}'\nkind = 'order_entry'\n\
+            "[[port]]\nname = '{port}'\nfirm = '{code}'\nkind = 'order_entry'\n\
              disconnect = 'keep'\ndefault_account = {first}"
         )?;
         for number in first..first + ACCOUNTS {
@@ -109,7 +112,7 @@ fn plan(args: &Args, folder: &Path) -> Result<VenuePlan, Failure> {
         None => exe().map_err(|error| error.to_string())?.with_file_name("rialto"),
     };
     let mut plan = VenuePlan::of_bench(program, std::path::absolute(folder)?)
-        .market(market(args.open_orders)?)
+        .market(market(args)?)
         .init_arguments(&["--api-firm", &code(REST_FIRM)])
         .settings("order_entry.messages_per_second_max = 1000000\napi.rate = 0");
     if args.drop_segments {

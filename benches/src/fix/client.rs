@@ -1,13 +1,16 @@
 //! Bids of one share over FIX 4.4. Reports are not parsed, because that would count as latency.
 
 use std::io;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use rialto::config::venue::Endpoint;
 use rialto_site::fix::{Message, Session, buy, cancel};
 use rialto_site::{Venue, connect, poll};
 
 use crate::harness::nanos_since;
+
+/// The pause after a refusal, and how long an order is tried.
+const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_mins(2));
 
 pub(crate) struct Client(Session);
 
@@ -31,11 +34,21 @@ impl Client {
         self.0.try_together(&orders.collect::<Vec<_>>())
     }
 
-    /// Enters an order, and cancels it. Returns the nanoseconds until its acceptance.
+    /// Enters an order, and cancels it. Returns the nanoseconds until its acceptance. An order that
+    /// a lagging gateway refuses counts as unanswered, and is sent again.
     pub(crate) fn bid(&mut self) -> io::Result<u64> {
-        let (order, start) = (self.id(0), Instant::now());
-        self.enter(1, "0")?;
-        self.await_reports(1)?;
+        let start = Instant::now();
+        let is_lag = |text: String| text.contains("only cancels") || text.contains("has waited");
+        let order = loop {
+            let order = self.id(0);
+            self.enter(1, "0")?;
+            match self.await_reports(1) {
+                Err(error) if is_lag(error.to_string()) && start.elapsed() < RETRY.1 => {
+                    std::thread::sleep(RETRY.0);
+                }
+                accepted => break accepted.map(|()| order)?,
+            }
+        };
         let took = nanos_since(start);
         self.0.try_together(&[cancel(&self.id(0), &order)])?;
         self.await_reports(1).map(|()| took)
