@@ -55,6 +55,17 @@ class TrueView(unittest.TestCase):
         next(it for it in self.venue if isinstance(it, rialto.Timer))
         self.assertEqual(self.venue.books["GLAS"].bids[800000], 100)
 
+    def test_an_unread_feed_is_a_warning_until_the_books_are_current(self) -> None:
+        clock = time.monotonic
+        timers = (it for it in self.venue if isinstance(it, rialto.Timer))
+        with mock.patch("time.monotonic", lambda: clock() + 3), self.assertLogs("rialto") as logs:
+            self.assertGreater(self.venue.age, 3)
+            while not any("current again" in it for it in logs.output):
+                self.assertLess(self.venue.age, 60)
+                self.venue.after(0.1)
+                next(timers)
+        self.assertIn("s old", logs.output[0])
+
     def test_ctrl_c_within_an_update_loses_no_event(self) -> None:
         decode = rialto.ouch.decode
 

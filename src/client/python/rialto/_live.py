@@ -3,13 +3,12 @@
 import logging
 import select
 import time
-import warnings
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 
+from ._backlog import BACKLOG_MAX, Backlog
 from ._credentials import Credentials, Source
 from ._errors import RialtoError
-from ._events import Guard
+from ._events import Guard, T
 from ._lockstep import END, FEED, IDLE, OUCH, TIMER, Item, Timers
 from ._session import Session
 from .feed import Feed
@@ -21,6 +20,10 @@ CLOSE_SECONDS = 1
 MISSED_NANOS = 50_000_000
 # How long timers wait for the books. A strategy that is slower than the feed never catches up.
 BACKLOG_NANOS = 5_000_000_000
+# How long the strategy works on the backlog before the sockets are read again.
+TURN_NANOS = 1_000_000
+# Datagrams that are read in one turn.
+READS_MAX = 1024
 
 
 class Live:
@@ -45,19 +48,37 @@ class Live:
         self.start = int.from_bytes(self.history[-1][1:9], "big")
         self._offset = self.start - time.monotonic_ns()
         self.feed = Feed(source, patience=patience)
+        self._backlog = Backlog(self.feed._checkpoint)
 
     def _now(self) -> int:
         return self._offset + time.monotonic_ns()
 
-    def _awaits_feed(self) -> bool:
-        if not self.feed._is_behind():
+    def age(self) -> float:
+        return self._backlog.age(time.monotonic())
+
+    def watched(self, steps: Iterator[T]) -> Iterator[T]:
+        """Checks the age before each event and each wait."""
+        for step in steps:
+            self._backlog.watch(time.monotonic())
+            yield step
+
+    def _read_feed(self) -> None:
+        """Reads ahead of the strategy, because only an empty socket dates the next datagram."""
+        feed, backlog = self.feed, self._backlog
+        for _ in range(READS_MAX):
+            if len(backlog.messages) >= BACKLOG_MAX:
+                return
+            backlog.add(feed.poll(), feed._checkpoint)
+            backlog.is_complete = feed.has_ended
+            if feed._is_drained or feed.has_ended:
+                return
+
+    def _holds_timers(self) -> bool:
+        if not (self._backlog.messages or self.feed._has_gap()):
             self._held_since = None
             return False
         self._held_since = self._held_since or self._now()
-        if self._now() - self._held_since < BACKLOG_NANOS:
-            return True
-        warnings.warn("timers fire on old books: the strategy lags behind the feed", stacklevel=1)
-        return False
+        return self._now() - self._held_since < BACKLOG_NANOS
 
     def items(self, timers: Timers) -> Iterator[Item]:
         session = self.session
@@ -66,17 +87,21 @@ class Live:
             session.poll()
             while session.inbox:
                 yield OUCH, self._now(), session.inbox.popleft()
-            if session.deadline is None:
+            if session.deadline is None and not session.has_ended:
+                self._read_feed()
                 late = self._now() - timers[0][0] if timers else -1
-                if late >= 0 and not session.marks and not self._awaits_feed():
+                if late >= 0 and not session.marks and not self._holds_timers():
                     # A timer waits for the answers to all that was sent before it. If it was
                     # missed, fills of resting orders may be on their way too.
                     if was_marked or (late < MISSED_NANOS and not session.unanswered()):
                         yield TIMER, self._now(), b""
                     else:
                         session.mark()
-                for message in [] if session.has_ended else self.feed.poll():
-                    yield FEED, self._now(), message
+                now = self._now()
+                end = now + TURN_NANOS
+                while self._backlog.messages and now < end:
+                    yield FEED, now, self._backlog.pop()
+                    now = self._now()
             yield IDLE, 0, b""
         yield from self._last_items()
 
@@ -85,6 +110,8 @@ class Live:
         session, seconds = self.session, POLL_SECONDS
         sockets = [session.soup.socket] if session.retry is None else []
         if session.deadline is None:
+            if self._backlog.messages:
+                return
             sockets += self.feed.sockets
             if timers and not session.marks:
                 seconds = min(seconds, max(timers[0][0] - self._now(), 0) / 1e9)
@@ -93,13 +120,18 @@ class Live:
 
     def _last_items(self) -> Iterator[Item]:
         """The feed may lag behind OUCH, and its end has the closing auction."""
-        heard = time.monotonic()
-        with suppress(RialtoError):
-            while not self.feed.has_ended and time.monotonic() < heard + CLOSE_SECONDS:
-                select.select(self.feed.sockets, [], [], POLL_SECONDS)
-                for message in self.feed.poll():
-                    yield FEED, self._now(), message
-                    heard = time.monotonic()
+        heard, has_failed = time.monotonic(), False
+        while True:
+            while self._backlog.messages:
+                yield FEED, self._now(), self._backlog.pop()
+                heard = time.monotonic()
+            if has_failed or self.feed.has_ended or time.monotonic() > heard + CLOSE_SECONDS:
+                break
+            select.select(self.feed.sockets, [], [], POLL_SECONDS)
+            try:
+                self._read_feed()
+            except RialtoError:
+                has_failed = True
         yield END, self._now(), b""
 
     def send(self, _time: int, message: bytes) -> None:

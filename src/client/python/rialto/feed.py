@@ -33,6 +33,8 @@ class Feed:
         self.books, self.has_ended = Books(), False
         self._server, self._patience = given.address("feed", "requests"), patience
         group, snapshots = given.address("feed", "group"), given.address("feed", "snapshots")
+        # When the group's socket was last empty, and whether the last `poll` found it so.
+        self._drained_at, self._is_drained = time.monotonic(), True
         with ExitStack() as opened:
             self.sockets = [
                 opened.enter_context(socket.socket(type=socket.SOCK_DGRAM)) for _ in range(2)
@@ -57,6 +59,7 @@ class Feed:
         self._session = soup.session.encode()
         # The numbers of the next message, and of the first that is not known to exist.
         self._next = self._known = int(packet[2:])
+        self._checkpoint = self._next, self._drained_at
         self._messages: Iterator[itch.Message] | None = None
         self._ahead: dict[int, bytes] = {}
         self._is_complete, self._asked, self._moved = False, (0, 0.0), time.monotonic()
@@ -76,9 +79,16 @@ class Feed:
     def poll(self) -> list[bytes]:
         """The raw messages that are in order by now. It neither waits nor updates `books`."""
         now, messages = time.monotonic(), []
+        self._is_drained = False
         for each in self.sockets:
-            with suppress(BlockingIOError, struct.error):
-                self._take(each.recv(1 << 16), now)
+            is_group = each is self.sockets[0]
+            try:
+                self._take(each.recv(1 << 16), now, is_group)
+            except BlockingIOError:
+                if is_group:
+                    self._drained_at, self._is_drained = now, True
+            except struct.error:
+                pass
         while self._next in self._ahead:
             messages.append(self._ahead.pop(self._next))
             self._next, self._moved = self._next + 1, now
@@ -99,10 +109,10 @@ class Feed:
             raise RialtoError(f"the feed stands still for {self._patience} s: {cause}")
         return messages
 
-    def _is_behind(self) -> bool:
-        return self._next < self._known or any(select.select(self.sockets, [], [], 0))
+    def _has_gap(self) -> bool:
+        return self._next < self._known
 
-    def _take(self, datagram: bytes, now: float) -> None:
+    def _take(self, datagram: bytes, now: float, is_group: bool) -> None:
         session, first, count = _HEADER.unpack_from(datagram)
         if session != self._session:
             if session > self._session and session.isdigit():
@@ -110,6 +120,9 @@ class Feed:
             return
         if count == _END_OF_SESSION:
             count, self._is_complete = 0, True
+        # A retransmission or a duplicate says nothing about the present.
+        if is_group and first >= self._known:
+            self._checkpoint = first, self._drained_at
         if self._known == self._next:
             self._moved = now
         self._known, at = max(self._known, first + count), _HEADER.size

@@ -139,10 +139,20 @@ class Venue:
             opening += self._link.feed.snapshot
             for message in self._link.history:
                 self._learn_unseen(message)
-            self._events = Events(self._run(opening), lambda: live.wait(self._timers), self._guard)
+            steps = live.watched(self._run(opening))
+            self._events = Events(steps, lambda: live.wait(self._timers), self._guard)
             self._guard.install()
         # The venue's time of the current event's arrival, in nanoseconds since midnight.
         self.now = self._link.start
+
+    @property
+    def age(self) -> float:
+        """Seconds since `books` were last known to be current; 0 in lockstep.
+
+        It grows while the feed is silent or the strategy lags, and up to a second between the
+        heartbeats of a quiet market. Above 3 seconds, the logger `rialto` warns.
+        """
+        return self._link.age() if isinstance(self._link, Live) else 0.0
 
     def enter(
         self,
