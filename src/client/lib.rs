@@ -7,6 +7,7 @@
 
 #[cfg(feature = "aeron")]
 mod aeron;
+mod backlog;
 mod book_builder;
 mod error;
 mod feed;

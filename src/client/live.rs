@@ -1,18 +1,20 @@
 //! The sockets of a live venue, turned into the items that a lockstep replay sends.
 
+use std::fs;
+use std::io::{self, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::AsFd as _;
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
 use std::str::FromStr;
 use std::time::{Duration, Instant};
-use std::{fs, io};
 
 use rialto_protocol::types::{Nanos, SessionId};
 use rialto_protocol::wire::ouch::{AccountQuery, Outbound};
 use rialto_runtime::sys::wait::any_readable;
 use serde_json::Value;
 
+use super::backlog::Backlog;
 use super::lockstep::{END, FEED, Item, OUCH, TIME};
 use super::unanswered::{MARK, Unanswered};
 use super::{
@@ -29,6 +31,10 @@ const CLOSE: Duration = Duration::from_secs(1);
 const MISSED_NANOS: u64 = 50_000_000;
 /// How long timers wait for the feed. A strategy that is slower than the feed never catches up.
 const BACKLOG_NANOS: u64 = 5_000_000_000;
+/// How long the strategy works on the backlog before the sockets are read again.
+const TURN_NANOS: u64 = 1_000_000;
+/// Datagrams that are read in one turn.
+const READS_MAX: usize = 1_024;
 
 #[derive(Debug)]
 pub(super) struct Live {
@@ -37,6 +43,9 @@ pub(super) struct Live {
     sockets: [UdpSocket; 2],
     requests: SocketAddr,
     recovery: FeedRecovery,
+    backlog: Backlog,
+    /// When the group's socket was last empty.
+    drained_at: Instant,
     /// A time of the venue, and when it was heard.
     clock: (u64, Instant),
     unanswered: Unanswered,
@@ -49,7 +58,6 @@ pub(super) struct Live {
     failure: AssertUnwindSafe<Option<ClientError>>,
     has_sent: bool,
     has_ended: bool,
-    has_feed_ended: bool,
 }
 
 fn unreadable(why: &dyn ToString) -> ClientError {
@@ -120,6 +128,8 @@ impl Live {
                 sockets,
                 requests: setting(all, "feed", "requests")?,
                 recovery,
+                backlog: Backlog::new(end.next, clock.1),
+                drained_at: clock.1,
                 clock,
                 unanswered: Unanswered::default(),
                 read: (time, false),
@@ -127,7 +137,6 @@ impl Live {
                 failure: AssertUnwindSafe(None),
                 has_sent: false,
                 has_ended: false,
-                has_feed_ended: false,
             },
             number,
         ))
@@ -185,6 +194,17 @@ impl Live {
         self.clock.0 + u64::try_from(self.clock.1.elapsed().as_nanos()).unwrap_or(0)
     }
 
+    pub(super) fn age(&self) -> Duration {
+        self.backlog.age(Instant::now())
+    }
+
+    /// Warns if the strategy has fallen behind.
+    pub(super) fn watch(&mut self) {
+        if let Some(line) = self.backlog.watch(Instant::now()) {
+            let _no_reader = writeln!(io::stderr(), "rialto: {line}");
+        }
+    }
+
     /// Waits a moment, at most until `timer`, and appends what has arrived. An item of the kind
     /// [`TIME`] lets that timer fire.
     pub(super) fn poll(
@@ -194,8 +214,16 @@ impl Live {
     ) -> Result<(), ClientError> {
         self.failure.take().map_or(Ok(()), Err)?;
         let now = self.now();
+        if !self.backlog.is_empty() && (self.has_ended || now - self.read.0 < TURN_NANOS) {
+            self.deliver(now, items);
+            return Ok(());
+        }
+        if self.has_ended {
+            Item { kind: END, time: now, message: &[] }.append_to(items);
+            return Ok(());
+        }
         if let Some(due) = timer.filter(|due| *due <= self.read.0 && !self.unanswered.has_mark())
-            && !self.awaits_feed(now)
+            && !self.holds_timers(now)?
         {
             // A timer waits for the answers to all that was sent before it. If it was missed, fills
             // of resting orders may be on their way too.
@@ -210,21 +238,31 @@ impl Live {
         Ok(())
     }
 
-    fn awaits_feed(&mut self, now: u64) -> bool {
-        let is_behind =
-            self.recovery.is_missing() || self.sockets.iter().any(|it| it.peek(&mut [0]).is_ok());
-        self.held_since = is_behind.then_some(self.held_since.unwrap_or(now));
-        self.held_since.is_some_and(|since| now - since < BACKLOG_NANOS)
+    fn holds_timers(&mut self, now: u64) -> Result<bool, ClientError> {
+        self.read_feed()?;
+        let has_more = !self.backlog.is_empty() || self.recovery.is_missing();
+        self.held_since = has_more.then_some(self.held_since.unwrap_or(now));
+        Ok(self.held_since.is_some_and(|since| now - since < BACKLOG_NANOS))
+    }
+
+    /// Appends one message at most, because a message counts as seen once it leaves the backlog.
+    fn deliver(&mut self, time: u64, items: &mut Vec<u8>) {
+        if let Some(message) = &self.backlog.pop() {
+            Item { kind: FEED, time, message }.append_to(items);
+        }
     }
 
     fn listen(&mut self, timer: Option<u64>, items: &mut Vec<u8>) -> Result<(), ClientError> {
         let left = timer.map_or(POLL, |due| Duration::from_nanos(due.saturating_sub(self.now())));
-        let [group, requests] = &self.sockets;
-        any_readable([self.session.as_fd(), group.as_fd(), requests.as_fd()], left.min(POLL))
-            .map_err(feed_failed)?;
-        self.read_feed(items)?;
+        if self.backlog.is_empty() {
+            let [group, requests] = &self.sockets;
+            any_readable([self.session.as_fd(), group.as_fd(), requests.as_fd()], left.min(POLL))
+                .map_err(feed_failed)?;
+        }
+        self.read_feed()?;
+        self.deliver(self.now(), items);
         self.read_session(Duration::ZERO, items)?;
-        if self.has_ended { self.finish(items) } else { Ok(()) }
+        if self.has_ended { self.finish() } else { Ok(()) }
     }
 
     /// Waits so long for a first message, and appends all that have arrived.
@@ -245,31 +283,47 @@ impl Live {
     }
 
     /// The feed may lag behind OUCH, and its end has the closing auction.
-    fn finish(&mut self, items: &mut Vec<u8>) -> Result<(), ClientError> {
+    fn finish(&mut self) -> Result<(), ClientError> {
         let start = Instant::now();
-        while !self.has_feed_ended && start.elapsed() < CLOSE {
+        while !self.backlog.is_complete && start.elapsed() < CLOSE {
             any_readable(self.sockets.each_ref().map(UdpSocket::as_fd), POLL)
                 .map_err(feed_failed)?;
-            self.read_feed(items)?;
+            self.read_datagrams()?;
         }
-        Item { kind: END, time: self.now(), message: &[] }.append_to(items);
         Ok(())
     }
 
-    fn read_feed(&mut self, items: &mut Vec<u8>) -> Result<(), ClientError> {
-        let (time, mut is_lost, mut datagram) = (self.now(), false, [0; 2_048]);
-        let each = &mut |item: FeedItem<'_>| match item {
-            FeedItem::Message { message, .. } => {
-                Item { kind: FEED, time, message }.append_to(items);
+    /// Reads ahead of the strategy, because only an empty socket dates the next datagram.
+    fn read_feed(&mut self) -> Result<(), ClientError> {
+        for _ in 0..READS_MAX {
+            if self.backlog.is_full() || !self.read_datagrams()? || self.backlog.is_complete {
+                break;
             }
+        }
+        Ok(())
+    }
+
+    /// Reads at most one datagram from each socket. Returns whether the group had one.
+    fn read_datagrams(&mut self) -> Result<bool, ClientError> {
+        let (time, mut is_lost, mut datagram) = (self.now(), false, [0; 2_048]);
+        let before = Instant::now();
+        let size = self.sockets[0].recv(&mut datagram).ok();
+        match size.map(|size| self.recovery.sequence_if_new(&datagram[..size])) {
+            Some(Some(sequence)) => self.backlog.checkpoint(sequence, self.drained_at),
+            Some(None) => {}
+            None => self.drained_at = before,
+        }
+        let each = &mut |item: FeedItem<'_>| match item {
+            FeedItem::Message { sequence, message } => self.backlog.push(sequence, message),
             FeedItem::Gap { .. } => is_lost = true,
-            FeedItem::EndOfSession => self.has_feed_ended = true,
+            FeedItem::EndOfSession => self.backlog.is_complete = true,
             FeedItem::SessionBegan(_) => {}
         };
-        for socket in &self.sockets {
-            if let Ok(size) = socket.recv(&mut datagram) {
-                self.recovery.take(&datagram[..size], each);
-            }
+        if let Some(size) = size {
+            self.recovery.take(&datagram[..size], each);
+        }
+        if let Ok(size) = self.sockets[1].recv(&mut datagram) {
+            self.recovery.take(&datagram[..size], each);
         }
         if let Some(request) = self.recovery.request(Nanos(time)) {
             self.sockets[1].send_to(&request, self.requests).map_err(feed_failed)?;
@@ -280,6 +334,6 @@ impl Live {
                 "messages are lost, and feed.requests does not answer",
             )));
         }
-        Ok(())
+        Ok(size.is_some())
     }
 }

@@ -186,6 +186,12 @@ impl FeedRecovery {
         !self.awaits_snapshot && self.order.is_complete()
     }
 
+    /// The datagram's sequence number, unless it is a duplicate or of another session.
+    pub(super) fn sequence_if_new(&self, datagram: &[u8]) -> Option<u64> {
+        let Packet { session, sequence, .. } = Packet::parse(datagram).ok()?;
+        (Some(session) == self.session && sequence >= self.known).then_some(sequence)
+    }
+
     fn keep(&mut self, sequence: u64, datagram: &[u8]) {
         let kept = self.waiting.entry(sequence).or_default();
         if kept.len() < datagram.len() {

@@ -83,6 +83,18 @@ impl Venue {
         Nanos(self.now)
     }
 
+    /// The time since the received feed was last known to be current; zero in lockstep.
+    ///
+    /// It grows while the feed is silent or the strategy lags, and up to a second between the
+    /// heartbeats of a quiet market. Above 3 seconds, [`Venue::receive`] warns on standard error.
+    #[must_use]
+    pub fn age(&self) -> Duration {
+        match &self.link {
+            Link::Live(live) => live.age(),
+            Link::Lockstep(..) => Duration::ZERO,
+        }
+    }
+
     /// Asks for an [`Update::Timer`] after so much of the venue's time. Live, it fires only
     /// after the answers to all earlier requests, and the next counts from then.
     pub fn wake_after(&mut self, time: Duration) {
@@ -157,6 +169,9 @@ impl Venue {
     /// venue closes the connection when a second program logs in to the port.
     pub fn receive(&mut self) -> Result<Option<Update<'_>>, ClientError> {
         loop {
+            if let Link::Live(live) = &mut self.link {
+                live.watch();
+            }
             let timer = self.timers.peek().map(|timer| timer.0);
             let Some(item) = Item::first_of(&self.items.0[self.items.1..]) else {
                 self.fetch(timer)?;

@@ -60,6 +60,25 @@ fn a_python_strategy_has_a_true_view_or_an_error() {
 }
 
 #[test]
+fn a_python_strategy_is_warned_only_of_stale_books() {
+    succeeds(&mut python(&Place::new(), "age.py"));
+}
+
+#[test]
+fn the_age_of_a_rust_strategy_grows_in_a_pause_and_falls_with_a_heartbeat() {
+    let (place, pause) = (Place::new(), Duration::from_millis(500));
+    let _venue = sandbox(&place, "--no-page --rate 0");
+    let mut venue = Venue::open(&place.directory.join("venue.json")).unwrap();
+    thread::sleep(pause);
+    assert!(venue.age() >= pause);
+    while venue.age() >= pause {
+        assert!(venue.age() < Duration::from_mins(1), "no heartbeat renews the age");
+        venue.wake_after(Duration::from_millis(20));
+        while venue.receive().unwrap().unwrap() != Update::Timer {}
+    }
+}
+
+#[test]
 fn a_seeded_python_strategy_agrees_with_the_reporter_after_faults_and_signals() {
     must_agree_with_the_reporter(&[]);
 }
