@@ -5,7 +5,7 @@ use rialto_protocol::types::Nanos;
 /// The time since the machine's boot. It never steps when the system's clock is set, and includes
 /// the time in which the machine was suspended, so that such a gap can be detected.
 #[must_use]
-pub(crate) fn since_boot() -> Nanos {
+pub fn since_boot() -> Nanos {
     let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: `time` is valid for writing through the call, and the clock is one that every Linux
     // has.

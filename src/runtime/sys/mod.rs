@@ -6,7 +6,8 @@
 
 pub mod alloc_count;
 mod cache_mark;
-pub(crate) mod clock;
+#[doc(hidden)]
+pub mod clock;
 pub mod cpu_time;
 #[doc(hidden)]
 pub mod datagrams;
