@@ -84,6 +84,15 @@ impl Freshness {
         *lock(&self.0) = State { phase: Phase::Resting, ..State::new(Instant::now()) };
     }
 
+    /// The reader begins to serve. If its program's start has left it waiting, it is current
+    /// without a hold-down once it has caught up.
+    pub fn begin(&self) {
+        let mut state = lock(&self.0);
+        if state.is_behind(Instant::now()) {
+            state.phase = Phase::Replaying;
+        }
+    }
+
     /// Whether the reader is behind its log, stalled or not.
     #[must_use]
     pub fn is_behind(&self) -> bool {
@@ -113,8 +122,6 @@ enum Phase {
     Resting,
     /// It reads what was committed before its start.
     Replaying,
-    /// Its program is starting, and may leave it waiting. There is no hold-down yet.
-    Starting,
     Current,
     Behind,
 }
@@ -149,19 +156,19 @@ impl State {
         if read != self.advanced.1 || read >= committed {
             self.advanced = (now, read);
         }
-        if lag > LAG_LOW || self.phase == Phase::Replaying {
+        if lag > LAG_LOW {
             self.was_high = now;
         }
         self.phase = match self.phase {
-            Phase::Replaying if reached.is_some() => Phase::Starting,
+            Phase::Replaying if reached.is_some_and(|at| now - at <= LAG_LOW) => Phase::Current,
             Phase::Current if lag > LAG_MAX => Phase::Behind,
-            Phase::Starting | Phase::Behind if now - self.was_high >= HOLD_DOWN => Phase::Current,
+            Phase::Behind if now - self.was_high >= HOLD_DOWN => Phase::Current,
             phase => phase,
         };
     }
 
     fn is_behind(&self, now: Instant) -> bool {
-        !matches!(self.phase, Phase::Starting | Phase::Current) || now - self.as_of > LAG_MAX
+        self.phase != Phase::Current || now - self.as_of > LAG_MAX
     }
 }
 

@@ -156,6 +156,7 @@ impl BookFollower {
 
     /// Follows the orders until `stop` is set, or the log cannot be read.
     pub(crate) fn follow(&self, stop: &AtomicBool) {
+        self.trail.freshness.begin();
         let mut was_behind = false;
         while !stop.load(Ordering::Relaxed) {
             let mut books = self.books.write();

@@ -341,6 +341,7 @@ impl Market {
     pub(crate) fn follow(&self, publish: impl Fn(&[Change], &State)) -> Result<(), ViewError> {
         let _set_once = self.follower.set(thread::current());
         let mut tail = lock(&self.tail);
+        self.freshness.begin();
         let mut logged = (false, None);
         while !self.stop.load(Ordering::Relaxed) {
             let stepped = self.books.trail.check().and_then(|()| self.step(&publish));

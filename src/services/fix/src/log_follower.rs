@@ -301,6 +301,7 @@ impl LogFollower {
 
     /// Polls the log on a timer. Returns only if the log cannot be read, or is replaced.
     pub(crate) async fn run(&self) -> Stop {
+        self.freshness.begin();
         let mut logged = None;
         loop {
             let has_backlog = self.step();

@@ -13,7 +13,7 @@ pub(crate) struct Ending {
 impl Ending {
     pub(crate) const SHUTDOWN: Self = Self::new(AWAY, "SHUTDOWN: the server stops; reconnect");
     pub(crate) const STALLED: Self =
-        Self::new(AGAIN, "STALLED: the exchange's log does not advance; reconnect later");
+        Self::new(AGAIN, "STALLED: this server's view is not current; reconnect later");
     pub(crate) const KEY_ENDED: Self =
         Self::new(POLICY, "KEY_ENDED: the API key was revoked, suspended or replaced");
     pub(crate) const SESSION_ENDED: Self =
