@@ -496,4 +496,17 @@ impl Venue {
         signal(killed, "KILL");
         eventually("the companion runs again", || self.companion(host, program) != killed);
     }
+
+    /// Pauses a companion of host 1 during `meanwhile`, and until its node has seen its lag.
+    pub fn hold_back<T>(&self, program: Program, meanwhile: impl FnOnce() -> T) -> T {
+        let (id, name) = (self.companion(1, program), program.name());
+        let lag = || self.counter(1, &format!("reader.{name}.lag_ms"));
+        let file = self.directory(1).join(name).join("lags");
+        eventually("it keeps up", || file.exists() && lag() < Some(1_000));
+        crate::process::suspend(id);
+        let result = meanwhile();
+        eventually("the node sees its lag", || lag() > Some(2_000));
+        signal(id, "CONT");
+        result
+    }
 }

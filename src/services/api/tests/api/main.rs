@@ -5,6 +5,7 @@ mod bad_input;
 mod contract;
 mod documents;
 mod history;
+mod lag;
 mod limits;
 mod listing_rules;
 mod lived_in;

@@ -37,7 +37,7 @@ impl ReportBuilder {
     }
 
     /// Whether the session with the port `own` is told of the orders of `port`.
-    fn sees(&self, own: &Port, port: PortId) -> bool {
+    fn sees(&self, own: Port, port: PortId) -> bool {
         own.id == port
             || own.kind == Some(PortKind::DropCopy) && self.firms.get(&port) == Some(&own.firm)
     }
@@ -54,7 +54,7 @@ impl ReportBuilder {
         // A session without a port may yet become a drop copy of any firm.
         let sessions = self.sessions.iter();
         let (present, absent): (Vec<_>, Vec<_>) = sessions
-            .filter(|session| self.port(session).is_none_or(|own| self.sees(own, port)))
+            .filter(|session| self.port(session).is_none_or(|own| self.sees(*own, port)))
             .partition(|session| self.attends(session));
         self.attendance.lacking.extend(absent.iter().map(|session| session.index));
         self.attendance.skipped.insert(port, present.is_empty());
@@ -152,7 +152,7 @@ impl Backfill {
 
 impl OrderSide for Backfill {
     fn skips(&mut self, header: &EventHeader, _: &LogRecord<'_>) -> bool {
-        let is_foreign = !self.reports.sees(&self.own, header.port);
+        let is_foreign = !self.reports.sees(self.own, header.port);
         if is_foreign {
             self.reports.ledger.end_event(header);
             self.end_event(header);

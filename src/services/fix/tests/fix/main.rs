@@ -11,6 +11,7 @@ mod documents;
 mod ends;
 mod failover;
 mod fix42;
+mod lag;
 mod listing_rules;
 mod log;
 mod long_day;

@@ -269,12 +269,9 @@ struct Watch {
 impl Watch {
     /// Waits until a node has opened the logs.
     fn open(logs: &Path, venue: Option<&Venue>) -> Result<Self, ReportError> {
-        let lags = Lags::publish(venue, Program::Reporter).map_err(|source| ReportError::Io {
-            action: "follow",
-            path: logs.into(),
-            source,
-        })?;
-        let freshness = lags.reader("reporter");
+        let readers = Lags::publish(venue, Program::Reporter)
+            .map_err(|source| ReportError::Io { action: "follow", path: logs.into(), source })?;
+        let freshness = readers.reader("reporter");
         let plane = ControlPlane::of_logs(logs);
         if plane.logs()?.is_none() {
             let logs = logs.display();

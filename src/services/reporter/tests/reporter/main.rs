@@ -24,6 +24,7 @@ mod regulators;
 mod released;
 mod schema;
 mod server;
+mod shortfall;
 mod supervision;
 mod year;
 

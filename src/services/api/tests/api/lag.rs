@@ -1,0 +1,86 @@
+//! A server that is behind its log.
+
+use std::io::Write as _;
+use std::net::TcpStream;
+
+use rialto_config::venue::Program;
+use rialto_site::http::{Answer, Caller, now};
+use rialto_site::websocket::{ending, subscribed};
+use rialto_site::{Venue, connect, eventually};
+use serde_json::json;
+
+use crate::trading::order;
+use crate::venue::start;
+
+const BOOK: &str = "/v1/marketdata/orderBook/L2?symbol=ACME";
+
+fn customer(venue: &Venue) -> Caller {
+    let caller = venue.caller(&["--scope=trade", "--account=1001"]).unwrap();
+    eventually("the key is known", || caller.get("/v1/account").status == 200);
+    caller
+}
+
+fn bid(id: &str) -> String {
+    let mut bid = order("BUY", "1", "24.00");
+    bid["clientOrderId"] = id.into();
+    bid.to_string()
+}
+
+/// Sends a request that stays valid for a minute, and does not wait for its answer.
+fn begin(caller: &Caller, method: &str, path: &str, body: &str) -> TcpStream {
+    let request = String::from_utf8(caller.prepare(now(), method, path, body)).unwrap();
+    let request = request.replacen("\r\n", "\r\nx-recv-window: 60000\r\n", 1);
+    let mut stream = connect(caller.address).unwrap();
+    stream.write_all(request.as_bytes()).unwrap();
+    stream
+}
+
+#[test]
+fn a_server_that_is_behind_takes_a_cancel_and_shows_nothing() {
+    let venue = start(1, "");
+    let caller = customer(&venue);
+    assert_eq!(caller.send("POST", "/v1/order", &bid("bid")).status, 201);
+    let mut stream = subscribed(&caller, "book");
+    let requests = [
+        ("DELETE", "/v1/order/client:bid", ""),
+        ("POST", "/v1/order", &bid("late")),
+        ("GET", "/v1/order/client:bid", ""),
+        ("GET", "/v1/account", ""),
+        ("GET", BOOK, ""),
+    ];
+    let sent = venue.hold_back(Program::Api, || {
+        requests.map(|(method, path, body)| begin(&caller, method, path, body))
+    });
+    let [canceled, refused @ ..] = sent.map(|stream| Answer::read(&stream).unwrap());
+    assert_eq!(canceled.status, 200);
+    assert_eq!(refused.each_ref().map(Answer::problem), [(503, "NOT_LIVE"); 4]);
+    assert_eq!(ending(&mut stream), "1013 STALLED");
+    caller.await_trading().unwrap();
+    assert_eq!(caller.get("/v1/order/client:late").status, 404);
+}
+
+#[test]
+fn an_order_is_canceled_before_the_server_has_read_it_back() {
+    let venue = start(1, "");
+    let caller = customer(&venue);
+    rialto_site::process::suspend(venue.id(1));
+    let _entered = ["one", "other"].map(|id| begin(&caller, "POST", "/v1/order", &bid(id)));
+    eventually("the log is stalled", || caller.get("/v1/account").status == 503);
+    assert_eq!(caller.send("DELETE", "/v1/order/client:one", "").status, 504);
+    venue.signal(1, "CONT");
+    for (id, status) in [("one", "CANCELED"), ("other", "NEW")] {
+        eventually(status, || {
+            caller.get(&format!("/v1/order/client:{id}")).json["status"] == status
+        });
+    }
+}
+
+#[test]
+fn the_book_has_each_order_as_soon_as_it_is_acknowledged() {
+    let venue = start(1, "");
+    let caller = customer(&venue);
+    for count in (1..=50).map(|count: u32| count.to_string()) {
+        assert_eq!(caller.send("POST", "/v1/order", &bid(&count)).status, 201);
+        assert_eq!(caller.get(BOOK).json["bids"][0][1], json!(count));
+    }
+}

@@ -1,0 +1,84 @@
+//! A gateway that is behind its log, and the work that it leaves out so as not to be.
+
+use rialto_config::venue::{Endpoint, Program};
+use rialto_protocol::types::{ClientOrderId, Side};
+use rialto_protocol::wire::ouch::{Enter, Options};
+use rialto_site::fix::{buy, cancel, status};
+use rialto_site::{SMALL_MARKET, Venue, order, process};
+
+use crate::Broker;
+use crate::venue::{Dealer, plan};
+
+#[test]
+fn a_gateway_that_is_behind_forwards_a_cancel_and_refuses_the_rest() {
+    let venue = Venue::start(&plan(1));
+    let mut dealer = Dealer::new(&venue);
+    dealer.enter(&buy("bid", 100, "24.00"));
+    venue.hold_back(Program::Fix, || {
+        for request in [buy("late", 1, "24.00"), status("bid"), cancel("c", "bid")] {
+            dealer.send(&request);
+        }
+    });
+    let [late, asked, canceled] = [(); 3].map(|()| dealer.receive());
+    assert_eq!(late.all([11, 150]), ["late", "8"]);
+    assert!(late.get(58).contains("takes only cancels"), "{late:?}");
+    assert_eq!(asked.all([35, 380]), ["j", "4"]);
+    assert_eq!(canceled.all([41, 150]), ["bid", "4"]);
+    dealer.enter(&buy("next", 1, "24.00"));
+    assert_eq!(venue.counter(1, "companion.fix.restarts"), Some(0));
+}
+
+#[test]
+fn books_are_built_at_the_first_request_for_them() {
+    let venue = Venue::start(&plan(1));
+    let (mut dealer, mut other) = (Dealer::new(&venue), venue.broker("BETA01"));
+    other.bids(30, "ACME", "24.00");
+    dealer.enter(&buy("bid", 100, "24.00"));
+    let gateway = venue.companion(1, Program::Fix);
+    let has_books = || process::of_threads(gateway, "comm").contains("books");
+    assert!(!has_books());
+    dealer.send("V 262=once 263=0 264=1 267=1 269=0 146=1 55=ACME");
+    assert_eq!(dealer.receive().all([35, 270, 271]), ["W", "24.00", "130"]);
+    assert!(has_books());
+}
+
+#[test]
+fn an_order_from_before_the_first_logon_is_reported_whole_also_by_the_next_leader() {
+    let market = SMALL_MARKET.replace("disconnect = \"cancel\"", "disconnect = \"keep\"");
+    let mut venue = Venue::start(&plan(3).market(market));
+    let mut morning = venue.broker("ALFA01");
+    let client_order_id = ClientOrderId::new("early").unwrap();
+    let bid = Enter { user_ref_num: 1.into(), ..order(Side::Buy, 100, "ACME", "24.00") };
+    morning.client.enter(&bid, &Options { client_order_id, ..Options::default() }).unwrap();
+    morning.client.flush().unwrap();
+    while morning.hears_bytes()[0] != b'A' {}
+    let mut other = venue.broker("BETA01");
+    other.sells(10, "ACME", "24.00");
+    while morning.hears_bytes()[0] != b'E' {}
+    drop(morning);
+
+    let mut dealer = Dealer::new(&venue);
+    dealer.enter(&buy("first", 1, "23.00"));
+    other.sells(20, "ACME", "24.00");
+    assert_eq!(dealer.receive().all([150, 11, 14, 151]), ["F", "early", "30", "70"]);
+    venue.kill(venue.leader());
+    dealer.disconnect();
+    dealer.enter(&buy("second", 1, "23.00"));
+    dealer.send(&cancel("c", "early"));
+    assert_eq!(dealer.receive().all([150, 41, 14]), ["4", "early", "30"]);
+}
+
+#[test]
+fn a_drop_copy_gets_the_whole_day_at_its_first_logon() {
+    let venue = Venue::start(&plan(1));
+    let (mut own, mut other) = (venue.broker("ALFA01"), venue.broker("BETA01"));
+    own.bids(100, "ACME", "24.00");
+    other.sells(10, "ACME", "24.00");
+    while own.hears_bytes()[0] != b'E' {}
+    let (address, secret) = (venue.public(Endpoint::Fix), venue.secret("ALFACC"));
+    let mut copies = Broker::log_on_soon(address, "FIX.4.4", "ALFACC", &secret);
+    other.sells(20, "ACME", "24.00");
+    for expected in [["0", "0", "100"], ["F", "10", "90"], ["F", "30", "70"]] {
+        assert_eq!(copies.receive().all([150, 14, 151]), expected);
+    }
+}
