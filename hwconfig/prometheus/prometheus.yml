@@ -2,6 +2,7 @@
 # this host with --allow.
 global:
   scrape_interval: 15s
+  evaluation_interval: 15s
 
 rule_files:
   - alerts.yml
