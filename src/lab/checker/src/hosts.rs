@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use rialto_runtime::counters::CounterReader;
 
 use crate::disks::FileSystem;
+use crate::faults::Fault;
 use crate::records::now;
 use crate::{Arguments, Durability, Failure, market};
 
@@ -31,11 +32,16 @@ const OWN_ETC: &str = "mkdir /run/etc && mount --rbind /etc /run/etc && mount -t
 const OWN_BOOT_ID: &str = "cat /proc/sys/kernel/random/boot_id > /run/boot_id \
     && mount --bind /run/boot_id /proc/sys/kernel/random/boot_id";
 /// Runs a command with the directories of the host in `$0`, in the mount namespace that
-/// `ip netns exec` makes. A fault may have given the host's node a clock of its own.
-const ON_HOST: &str = r#"[ ! -e "$0/clock.so" ] || export LD_PRELOAD="$0/clock.so"
+/// `ip netns exec` makes. The host may have a clock of its own, whose files confined companions
+/// can read because they are on the library path.
+const ON_HOST: &str = r#"clocks="${0%/*}/clocks"
+    [ ! -e "$clocks" ] || export LD_PRELOAD="$clocks/clock.so" CLOCK_OFFSET="$clocks/${0##*/}" \
+        LD_LIBRARY_PATH="$clocks${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}"
     [ ! -e "$0/off" ] || { echo "the host has no power"; exit 1; }
     if [ -e "$0/boot_id" ]; then
         mount --bind "$0/boot_id" /proc/sys/kernel/random/boot_id || exit
+    fi
+    if [ -e "$0/boot_id" ] || [ -e "$0/../prometheus" ]; then
         # With two cores, every node would reserve the second and leave all upkeep to the first.
         core=/sys/devices/system/cpu/cpu1; [ ! -e $core ] || { exec 9<$core; flock -n -s 9; }
     fi
@@ -87,7 +93,7 @@ pub(crate) fn output(command: &mut Command) -> Result<String, Failure> {
 }
 
 /// Runs a tool; no word of `line` has a space.
-fn tool(line: &str, paths: &[&Path]) -> Result<(), Failure> {
+pub(crate) fn tool(line: &str, paths: &[&Path]) -> Result<(), Failure> {
     let mut words = line.split(' ');
     let mut command = Command::new(words.next().unwrap_or_default());
     output(command.args(words).args(paths)).map(drop).map_err(|e| format!("{line}: {e}").into())
@@ -146,6 +152,23 @@ impl Site {
         Ok(command.stdin(Stdio::null()).stdout(journal.try_clone()?).stderr(journal).spawn()?)
     }
 
+    /// Gives each host a clock that can be set.
+    fn add_clocks(&self) -> Result<(), Failure> {
+        let clocks = self.directory.join("clocks");
+        let [source, library] = ["clock.c", "clock.so"].map(|name| clocks.join(name));
+        fs::create_dir(&clocks)?;
+        fs::write(&source, include_str!("clock.c"))?;
+        tool("cc -shared -fPIC -o", &[&library, &source])?;
+        HOSTS.into_iter().chain(SPARES).try_for_each(|host| self.set_clock(host, 0))
+    }
+
+    /// Sets a host's clock so many seconds ahead of the checker's, also for running programs.
+    pub(crate) fn set_clock(&self, host: u32, seconds: i64) -> Result<(), Failure> {
+        let path = self.directory.join(format!("clocks/host{host}"));
+        let file = File::options().create(true).write(true).truncate(false).open(path)?;
+        Ok(file.write_all_at(&seconds.to_ne_bytes(), 0)?)
+    }
+
     /// A counter of the host's node; 0 if it has none.
     pub(crate) fn counter(&self, host: u32, name: &str) -> u64 {
         let Ok(reader) = CounterReader::open(&self.logs(host)) else { return 0 };
@@ -178,6 +201,9 @@ impl Hosts {
     /// Makes the empty hosts.
     pub(crate) fn new(site: Site, arguments: &Arguments) -> Result<Self, Failure> {
         output(Command::new("sh").args(["-c", OWN_ETC]))?;
+        if arguments.may_cause(&[Fault::WrongClock, Fault::ClockForward, Fault::ClockBack]) {
+            site.add_clocks()?;
+        }
         let &Arguments { file_system, durability, .. } = arguments;
         let (nodes, disk_mib) = (BTreeMap::new(), market::disk_mib(arguments));
         let hosts = Self { site, nodes, disk_mib, file_system, durability, hung: None };
@@ -213,15 +239,15 @@ impl Hosts {
         self.give_disk(host)
     }
 
-    /// Fills the disk of the logs to 96 %, or makes room again.
-    pub(crate) fn fill_disk(&self, host: u32, is_full: bool) -> Result<(), Failure> {
+    /// Fills the disk of the logs to a percentage, or with 0 makes room again.
+    pub(crate) fn fill_disk(&self, host: u32, percent: u64) -> Result<(), Failure> {
         let logs = self.site.logs(host);
-        if !is_full {
+        if percent == 0 {
             return Ok(fs::remove_file(logs.join("ballast"))?);
         }
         let used = output(Command::new("df").args(["-k", "--output=used"]).arg(&logs))?;
         let used: u64 = used.split_whitespace().last().unwrap_or_default().parse()?;
-        let more = (self.disk_mib * 1_024 * 96 / 100).saturating_sub(used);
+        let more = (self.disk_mib * 1_024 * percent / 100).saturating_sub(used);
         tool(&format!("fallocate -l {more}KiB"), &[&logs.join("ballast")])
     }
 

@@ -42,6 +42,15 @@ pub(crate) struct Log {
     chains: BTreeMap<u64, Vec<u64>>,
     /// The numbers of the ports, by name.
     pub(crate) ports: BTreeMap<String, u32>,
+    /// By the time at which the checker read it. Log time does not tell when an event committed.
+    progress: BTreeMap<Time, Progress>,
+}
+
+/// The sequence of the last event, and the log time of the feed's last message.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Progress {
+    pub(crate) end: u64,
+    pub(crate) feed_time: Time,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -149,6 +158,18 @@ impl Log {
         if header.feed_sequence != 0 {
             day.feed.insert(header.feed_sequence, (time, as_itch(&event, self.end)));
         }
+    }
+
+    /// Notes that all events so far were committed by this time.
+    pub(crate) fn mark_committed(&mut self, by: Time) {
+        let last = self.days.iter().rev().find_map(|day| day.feed.values().next_back());
+        let feed_time = last.map_or(0, |(time, _)| *time);
+        self.progress.insert(by, Progress { end: self.end, feed_time });
+    }
+
+    /// The part of the log that is known to have been committed by this time.
+    pub(crate) fn committed(&self, by: Time) -> Progress {
+        self.progress.range(..=by).next_back().map(|(_, progress)| *progress).unwrap_or_default()
     }
 
     /// The latest order of this order's chain.

@@ -5,6 +5,7 @@
 //! first process of a PID namespace there, so that everything ends with it.
 #![expect(clippy::print_stdout, reason = "the report is this program's output")]
 
+mod alerts;
 mod clients;
 mod disks;
 mod faults;
@@ -77,6 +78,10 @@ struct Arguments {
     /// Also judges limits in seconds, for which the machine must have time to spare.
     #[arg(long)]
     timed: bool,
+    /// Checks these alerting rules instead of the clients' records: in the program `prometheus`
+    /// each lasting fault must fire a fitting alert, and a calm venue none.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["released", "timed"])]
+    alerts: Option<PathBuf>,
     /// A Python that has the package quickfix: adds a broker that trades with it.
     #[arg(long, value_name = "PROGRAM")]
     python: Option<PathBuf>,
@@ -125,6 +130,14 @@ struct Arguments {
     /// Set for the process that starts the next date on a host.
     #[arg(long, hide = true)]
     roll_date: bool,
+}
+
+impl Arguments {
+    /// Whether the run may cause one of these faults, of which `rialto cluster soak` has none.
+    fn may_cause(&self, faults: &[Fault]) -> bool {
+        (self.faults.is_empty() && self.soak.is_none())
+            || faults.iter().any(|fault| self.faults.contains(fault))
+    }
 }
 
 fn main() -> ExitCode {
@@ -187,6 +200,9 @@ fn check(arguments: &mut Arguments) -> Result<(), Failure> {
     } else {
         (Run::begin(arguments, &site, seed)?, Ok(()))
     };
+    if let Some(rules) = &arguments.alerts {
+        return run.check_alerts(arguments, rules);
+    }
     let ended =
         upgraded.and_then(|()| disturb(arguments, &mut run)).and_then(|()| run.stop_trading());
     let ended = ended.and_then(|()| run.end());

@@ -69,6 +69,10 @@ pub(crate) const SPARE: Party =
 pub(crate) const PARKER: Party =
     Party { name: "parker", port: "BETA02", firm: "BETA", account: 2002 };
 
+/// It sends bursts. Its firm is that of the API and the drop copy, which cannot skip its orders.
+pub(crate) const BURSTER: Party =
+    Party { name: "burster", port: "ALFA05", firm: "ALFA", account: 1005 };
+
 /// The ports of the brokers that enter orders at a steady rate.
 const LOAD: [&str; 16] = [
     "LOAD01", "LOAD02", "LOAD03", "LOAD04", "LOAD05", "LOAD06", "LOAD07", "LOAD08", "LOAD09",
@@ -81,10 +85,13 @@ pub(crate) fn load(arguments: &Arguments) -> impl Iterator<Item = Party> {
     (3_001..).zip(LOAD).map(party).take(arguments.brokers.into())
 }
 
-/// Size of the file system of a host's logs, with a KiB for each order of those brokers.
+/// Size of the file system of a host's logs, with a KiB for each order of those brokers, and
+/// room for bursts.
 pub(crate) fn disk_mib(arguments: &Arguments) -> u64 {
     let seconds = arguments.soak.unwrap_or(arguments.minutes * 60);
-    384 + u64::from(arguments.brokers) * arguments.rate * seconds / 1_024
+    let has_bursts = arguments.may_cause(&[Fault::SlowFix, Fault::SlowApi, Fault::SlowReporter]);
+    384 + u64::from(has_bursts) * 4 * arguments.minutes
+        + u64::from(arguments.brokers) * arguments.rate * seconds / 1_024
 }
 
 /// The market's administrative port.
@@ -132,7 +139,8 @@ pub(crate) fn market(arguments: &Arguments) -> String {
          [[firm]]\ncode = 'LOAD'\nopen_orders_max = 10000\n\
          [[port]]\nname = '{OPERATOR}'\nfirm = 'BETA'\nkind = 'admin'\n"
     );
-    let parties = [FIX, OUCH, REST, QUICKFIX, SPARE, PARKER].into_iter().chain(load(arguments));
+    let parties =
+        [FIX, OUCH, REST, QUICKFIX, SPARE, PARKER, BURSTER].into_iter().chain(load(arguments));
     for party @ Party { port, firm, account, .. } in parties {
         let _infallible = writeln!(
             text,

@@ -1,6 +1,7 @@
 //! Everything that clients and operators have sent and heard, as plain data for the rules.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::SystemTime;
 
 use serde_json::Value;
@@ -9,7 +10,7 @@ use crate::log::units_of;
 use crate::market::Party;
 use crate::script::Step;
 
-/// Milliseconds since 1970. All hosts have this machine's clock.
+/// Milliseconds since 1970. By this machine's clock, which no fault changes.
 pub(crate) type Time = u64;
 
 pub(crate) fn now() -> Time {
@@ -37,6 +38,12 @@ pub(crate) struct Records {
     pub(crate) doctor: Vec<(u32, Time, bool)>,
     /// Host, when its node was paused, and the last time that its API server claimed to be live.
     pub(crate) stalls: Vec<(u32, Time, Time)>,
+    pub(crate) shown: Vec<Shown>,
+    pub(crate) starved: Vec<Starved>,
+    /// The times during which a companion was paused.
+    pub(crate) pauses: Vec<Range<Time>>,
+    /// A host, and a time some seconds after a step of its clock.
+    pub(crate) clock_steps: Vec<(u32, Range<Time>)>,
     pub(crate) losses: Vec<Loss>,
     /// Programs that ended or panicked by themselves.
     pub(crate) crashes: Vec<String>,
@@ -263,6 +270,36 @@ pub(crate) struct Hold {
     pub(crate) account: u32,
     /// The ends of the log before it was asked for, and before its lifting was asked for.
     pub(crate) between: (u64, u64),
+}
+
+/// Market data that an API server has shown as current.
+#[derive(Clone, Debug)]
+pub(crate) struct Shown {
+    /// The earliest time at which the server can have sent it.
+    pub(crate) at: Time,
+    /// `None` is the service address.
+    pub(crate) host: Option<u32>,
+    pub(crate) position: Position,
+}
+
+/// The place in the log that market data reflects.
+#[derive(Clone, Debug)]
+pub(crate) enum Position {
+    /// Session and feed sequence of a status that says `live`.
+    Status(String, u64),
+    /// Log time of an order book.
+    Book(Time),
+    /// Match number of a new trade on the WebSocket.
+    Trade(u64),
+}
+
+/// A companion of the leader that had a hundredth of a core.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Starved {
+    pub(crate) name: &'static str,
+    pub(crate) during: Range<Time>,
+    pub(crate) was_restarted: bool,
+    pub(crate) has_lost_lead: bool,
 }
 
 /// The loss of a leader.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
+use crate::alerts::{self, Watch};
 use crate::clients::rest::Key;
 use crate::clients::{self, Shared};
 use crate::faults::Revoked;
@@ -153,6 +154,8 @@ pub(crate) struct Run {
     pub(crate) random: Random,
     /// Keys and secrets that must stay refused, with the index of their record.
     pub(crate) revoked: Vec<(usize, Revoked)>,
+    /// Set by `--alerts`.
+    pub(crate) watch: Option<Watch>,
 }
 
 impl Run {
@@ -165,6 +168,10 @@ impl Run {
             settings += &market::disk_settings(arguments, &file(upkeep::COPIES));
         } else {
             market += &market::calendar(arguments.day_seconds);
+        }
+        if arguments.alerts.is_some() {
+            fs::create_dir(file("prometheus"))?;
+            settings += alerts::SETTINGS;
         }
         fs::write(file("market.toml"), market)?;
         fs::write(file("settings.toml"), settings)?;
@@ -211,7 +218,13 @@ impl Run {
         let is_on = |fix: &Fix| fix.heard.iter().any(|message| message.get(35) == "A");
         venue.wait("all sessions of FIX are on", |_| shared.records().fix.values().all(is_on))?;
         shared.let_send(true);
-        Ok(Self { venue, shared, random: Random::new(seed, "faults"), revoked: Vec::new() })
+        Ok(Self {
+            venue,
+            shared,
+            random: Random::new(seed, "faults"),
+            revoked: Vec::new(),
+            watch: None,
+        })
     }
 
     /// Waits until every client has an answer to an order that it sends from now on.

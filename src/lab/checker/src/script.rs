@@ -45,6 +45,9 @@ pub(crate) enum Action {
     Status { of: u32 },
 }
 
+/// As a bid, an order that no trade reaches.
+pub(crate) const RESTING: Action = Action::Enter { shares: 10, cents: 2_400, is_immediate: false };
+
 impl Step {
     /// Whether it makes an order if it is accepted.
     pub(crate) const fn makes_order(&self) -> bool {

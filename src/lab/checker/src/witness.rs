@@ -43,7 +43,9 @@ impl Witness {
         // A node may be replacing or retiring its files. The next call reads on, and a host whose
         // log stays unreadable never counts as having caught up.
         let _read_again = read_after(logs, self.end_of(host), &mut new);
-        new.into_iter().try_for_each(|(sequence, event)| self.take(host, sequence, event))
+        new.into_iter().try_for_each(|(sequence, event)| self.take(host, sequence, event))?;
+        self.logs.last_mut().expect("never empty").mark_committed(now());
+        Ok(())
     }
 
     /// The last event that was read on a host.

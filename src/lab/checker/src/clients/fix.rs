@@ -207,7 +207,11 @@ impl Session<'_> {
     }
 
     fn send_due(&mut self, connection: &mut Connection) -> io::Result<()> {
-        let steps = if self.party.account == 0 { Vec::new() } else { self.pace.due(self.shared) };
+        let mut steps = Vec::new();
+        if self.party.account != 0 {
+            steps.append(&mut self.shared.fix_queue());
+            steps.extend(self.pace.due(self.shared));
+        }
         for step in steps {
             let (kind, fields) = request(&step);
             let mut records = self.shared.records();

@@ -19,7 +19,7 @@ use std::thread;
 use std::time::Duration;
 
 use self::rest::Key;
-use crate::hosts::Site;
+use crate::hosts::{HOSTS, Site};
 use crate::market::{self, COPY, FIX, OUCH, Party};
 use crate::records::{Records, Time, now};
 use crate::script::{Script, Step};
@@ -44,6 +44,7 @@ pub(crate) struct Shared {
     /// The key of the REST client.
     pub(crate) key: Key,
     records: Mutex<Records>,
+    fix_queue: Mutex<Vec<Step>>,
     sends: AtomicBool,
     /// After this time the clients slow down, so that a long day does not overload the archivers.
     pub(crate) full_load_until: AtomicU64,
@@ -63,6 +64,7 @@ impl Shared {
             secrets: Mutex::default(),
             key,
             records,
+            fix_queue: Mutex::default(),
             sends,
             full_load_until: Time::MAX.into(),
             fills_log: true.into(),
@@ -72,6 +74,11 @@ impl Shared {
 
     pub(crate) fn records(&self) -> MutexGuard<'_, Records> {
         self.records.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Requests of a fault, which the FIX broker sends besides its own.
+    pub(crate) fn fix_queue(&self) -> MutexGuard<'_, Vec<Step>> {
+        self.fix_queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The present secret of a port.
@@ -128,6 +135,11 @@ pub(crate) fn start(shared: &Arc<Shared>, arguments: &Arguments) {
         Box::new(|shared| desk::run(shared)),
         Box::new(desk::ask_doctors),
     ];
+    if arguments.timed {
+        for host in HOSTS {
+            clients.push(Box::new(move |shared| rest::poll_market(shared, host)));
+        }
+    }
     let rate = arguments.rate;
     for party in market::load(arguments) {
         clients.push(Box::new(move |shared| ouch::run(shared, party, Some(rate))));

@@ -1,6 +1,7 @@
 //! A broker that trades over OUCH.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::thread;
 use std::time::Duration;
 
@@ -16,9 +17,9 @@ use rialto_protocol::wire::soup::{LoginReject, LoginRequest, Packet};
 use super::{CONNECT, PAUSE, Pace, SILENCE_MS, Shared, field};
 use crate::Failure;
 use crate::hosts::trading;
-use crate::market::{OUCH_PORT, Party, SERVICE, SPARE};
+use crate::market::{BURSTER, OUCH_PORT, Party, SERVICE, SPARE};
 use crate::records::{Numbered, Time, Wire, now};
-use crate::script::{Action, Step, id};
+use crate::script::{Action, RESTING, Step, id};
 
 /// Logs in at the leader. Returns the connection and its session.
 pub(crate) fn log_in(
@@ -41,6 +42,20 @@ pub(crate) fn fill_log(shared: &Shared, count: usize) -> Result<(), Failure> {
     let cancel = message(&cancel).ok_or("no cancel")?;
     let (mut session, _) = log_in(SPARE.port, &shared.secret(SPARE.port), SessionId::BLANK, 0)?;
     (0..count).try_for_each(|_| session.queue(&cancel))?;
+    Ok(session.logout()?)
+}
+
+/// Enters orders with these numbers, cancels each at once, and waits for the answers.
+pub(crate) fn burst(shared: &Shared, numbers: Range<u32>) -> Result<(), Failure> {
+    let (mut session, _) = log_in(BURSTER.port, &shared.secret(BURSTER.port), SessionId::BLANK, 0)?;
+    for number in numbers.clone() {
+        for action in [RESTING, Action::Cancel { of: number }] {
+            session.queue(&message(&Step { number, is_buy: true, action }).ok_or("no message")?)?;
+        }
+    }
+    for _ in 0..2 * numbers.len() {
+        session.receive(Duration::from_millis(SILENCE_MS))?.ok_or("no answer")?;
+    }
     Ok(session.logout()?)
 }
 

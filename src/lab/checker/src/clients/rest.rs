@@ -15,7 +15,7 @@ use tungstenite::http::Request;
 use super::{CONNECT, PAUSE, Pace, Shared};
 use crate::Failure;
 use crate::market::{API_PORT, REST, address};
-use crate::records::{Answer, Call, OrderRow, now};
+use crate::records::{Answer, Call, OrderRow, Position, Shown, now, number};
 use crate::script::{Action, Random, Step, id, price};
 
 /// Attempts of a request whose outcome is unknown.
@@ -86,6 +86,28 @@ impl Key {
     }
 }
 
+/// Records the status and the book of a host, whenever it shows them as current.
+pub(super) fn poll_market(shared: &Shared, host: u32) -> ! {
+    let host = Some(host);
+    let poll = |path, position: fn(Value) -> Option<Position>| {
+        thread::sleep(20 * PAUSE);
+        let at = now();
+        if let (200, answer) = shared.key.call(host, ("GET", path, ""), 10) {
+            let shown = position(answer).map(|position| Shown { at, host, position });
+            shared.records().shown.extend(shown);
+        }
+    };
+    loop {
+        poll("/v1/status", |status| {
+            let session = status["session"].as_str().filter(|_| status["live"] == true)?;
+            Some(Position::Status(session.to_owned(), number(&status["feedSequence"])?))
+        });
+        poll("/v1/marketdata/orderBook/L2?symbol=ACME", |book| {
+            number(&book["time"]).map(Position::Book)
+        });
+    }
+}
+
 /// The order that a step has made, once the step has its answer.
 type Made = Arc<OnceLock<Option<u64>>>;
 
@@ -117,7 +139,12 @@ pub(super) fn run(shared: &Shared) -> ! {
 }
 
 /// Sends a step until its outcome is known, and returns the order of the answer.
-fn send(shared: &Shared, step: Step, order: Option<u64>, mut host: Option<u32>) -> Option<u64> {
+pub(crate) fn send(
+    shared: &Shared,
+    step: Step,
+    order: Option<u64>,
+    mut host: Option<u32>,
+) -> Option<u64> {
     let terms = |shares: u32, cents| {
         let (quantity, id) = (shares.to_string(), id(step.number));
         json!({ "quantity": quantity, "price": price(cents), "clientOrderId": id })

@@ -11,7 +11,7 @@ use tungstenite::client::IntoClientRequest as _;
 use super::{CONNECT, PAUSE, SILENCE_MS, Shared};
 use crate::Failure;
 use crate::market::{API_PORT, address};
-use crate::records::{FillRow, OrderRow, Span, now, number};
+use crate::records::{FillRow, OrderRow, Position, Shown, Span, now, number};
 use crate::script::Random;
 
 pub(super) fn run(shared: &Shared) -> ! {
@@ -70,8 +70,12 @@ fn listen(shared: &Shared, host: Option<u32>) -> Result<(), Failure> {
         let is_change = message["type"] == "change";
         let rows = |name| message[name].as_array().into_iter().flatten();
         let mut records = shared.records();
-        let span = records.stream.last_mut().ok_or("no span")?;
         let trades = rows("trades").filter_map(|trade| number(&trade[0]));
+        let newest = trades.clone().max().filter(|_| is_change).map(Position::Trade);
+        // A pause of the server or the network may have delayed the message.
+        let at = now() - SILENCE_MS;
+        records.shown.extend(newest.map(|position| Shown { at, host, position }));
+        let span = records.stream.last_mut().ok_or("no span")?;
         span.trades.extend(trades.map(|trade| (is_change, trade)));
         span.orders.extend(rows("orders").filter_map(OrderRow::new).map(|row| (is_change, row)));
         let fills = rows("fills").chain(rows("amended"));

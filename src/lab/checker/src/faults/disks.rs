@@ -26,7 +26,7 @@ impl Run {
     }
 
     /// Mostly the leader.
-    fn victim(&mut self) -> Result<u32, Failure> {
+    pub(super) fn victim(&mut self) -> Result<u32, Failure> {
         let (leader, [follower, _]) = self.roles()?;
         let host = self.random.pick(&[leader, leader, follower]);
         eprintln!("    host {host}, while {leader} leads");
@@ -84,9 +84,9 @@ impl Run {
         let traded = if is_leader {
             // At the end of a segment even a leader that notices nothing would fall silent.
             self.shared.fills_log.store(false, Ordering::Relaxed);
-            self.await_hand_over(leader)
+            self.await_hand_over(leader).and_then(|()| self.await_alert(host))
         } else {
-            self.venue.pass(STALL_MS).and_then(|()| self.await_trading())
+            self.hold(host, STALL_MS).and_then(|()| self.await_trading())
         };
         self.venue.hosts.hung = None;
         self.shared.fills_log.store(true, Ordering::Relaxed);
@@ -107,7 +107,7 @@ impl Run {
     pub(super) fn slow_one_disk(&mut self) -> Result<(), Failure> {
         let host = self.victim()?;
         let _stall = self.stall(&[host], Some(SLOW_WRITE_S))?;
-        self.venue.pass(STALL_MS)?;
+        self.hold(host, STALL_MS)?;
         self.await_trading()
     }
 
@@ -116,7 +116,7 @@ impl Run {
         let mut leaders = vec![self.venue.leader()?];
         let _stalls = self.stall(&HOSTS, Some(SLOW_WRITE_S))?;
         let end = now() + 3 * STALL_MS;
-        while now() < end {
+        while self.lasts(leaders[0], end)? {
             self.venue.pass(100)?;
             leaders.extend(self.venue.hosts.leader());
             leaders.dedup();

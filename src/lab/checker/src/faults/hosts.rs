@@ -27,6 +27,7 @@ impl Run {
     /// Records the loss of the leader, and waits until clients trade on another host.
     fn lost(&mut self, at: Time, leader: u32, how: &'static str) -> Result<(), Failure> {
         self.shared.records().losses.push(Loss { how, at, is_bounded: how == DESTROYED });
+        self.await_alert(leader)?;
         self.await_successor(leader)
     }
 
@@ -61,6 +62,7 @@ impl Run {
         if is_leader {
             self.lost(at, leader, DESTROYED)?;
         }
+        self.await_alert(host)?;
         self.replace(host)?;
         self.venue.insist(survivor, &format!("cluster token {host} --token token"))?;
         self.venue.join(host, survivor)
@@ -104,7 +106,7 @@ impl Run {
         let nodes = followers.map(|host| self.venue.hosts.node(host)).concat();
         Hosts::signal(&nodes, "STOP");
         self.await_stall(leader)?;
-        self.venue.pass(10_000)?;
+        self.hold(leader, 10_000)?;
         Hosts::signal(&nodes, "CONT");
         Ok(())
     }
@@ -114,6 +116,7 @@ impl Run {
         let node = self.venue.hosts.node(follower);
         Hosts::signal(&node, "STOP");
         self.await_stall(follower)?;
+        self.await_alert(follower)?;
         Hosts::signal(&node, "CONT");
         Ok(())
     }
@@ -136,12 +139,19 @@ impl Run {
     fn companion(&mut self) -> Result<(u32, &'static str, u32), Failure> {
         let (leader, [follower, _]) = self.roles()?;
         let host = self.random.pick(&[leader, leader, leader, follower]);
-        let name = self.random.pick(&COMPANIONS);
+        // Only the gateways have an alert that fires before the node restarts them.
+        let name =
+            self.random.pick(if self.watch.is_some() { &["fix", "api"] } else { &COMPANIONS[..] });
         eprintln!("    {name} on host {host}, while {leader} leads");
         Ok((host, name, self.await_companion(host, name, None)?))
     }
 
-    fn await_companion(&mut self, host: u32, name: &str, old: Option<u32>) -> Result<u32, Failure> {
+    pub(super) fn await_companion(
+        &mut self,
+        host: u32,
+        name: &str,
+        old: Option<u32>,
+    ) -> Result<u32, Failure> {
         self.venue.until("the companion runs", |venue| {
             let new = venue.hosts.companion(host, name).filter(|process| Some(*process) != old);
             new.ok_or_else(|| format!("host {host} has no {name}").into())
@@ -155,9 +165,11 @@ impl Run {
     }
 
     pub(super) fn pause_companion(&mut self) -> Result<(), Failure> {
-        let (_, _, process) = self.companion()?;
+        let (host, _, process) = self.companion()?;
+        let (began, ms) = (now(), self.random.pick(&[1_000, 4_000, 12_000]));
         Hosts::signal(&[process], "STOP");
-        self.venue.pass(self.random.pick(&[1_000, 4_000, 12_000]))?;
+        self.hold(host, ms)?;
+        self.shared.records().pauses.push(began..now());
         Hosts::signal(&[process], "CONT");
         Ok(())
     }
@@ -172,9 +184,15 @@ impl Run {
 
     pub(super) fn fill_disk(&mut self) -> Result<(), Failure> {
         let leader = self.venue.leader()?;
-        self.venue.hosts.fill_disk(leader, true)?;
+        if self.watch.is_some() {
+            // The alert must come before orders are refused.
+            self.venue.hosts.fill_disk(leader, 85)?;
+            self.await_alert(leader)?;
+            self.venue.hosts.fill_disk(leader, 0)?;
+        }
+        self.venue.hosts.fill_disk(leader, 96)?;
         self.await_successor(leader)?;
-        self.venue.hosts.fill_disk(leader, false)
+        self.venue.hosts.fill_disk(leader, 0)
     }
 
     pub(super) fn damage_journal(&mut self) -> Result<(), Failure> {
@@ -193,6 +211,7 @@ impl Run {
     pub(super) fn force_image(&mut self) -> Result<(), Failure> {
         let (leader, [follower, other]) = self.roles()?;
         self.venue.hosts.stop(follower, "TERM")?;
+        self.await_alert(follower)?;
         let site = self.shared.site.clone();
         let commands = |host| -> Result<_, Failure> {
             Ok(LogTail::open(&site.logs(host))?.ok_or("a host has no logs")?.commands())
@@ -235,6 +254,7 @@ impl Run {
         self.venue.witness.begin_generation(kept);
         self.shared.site.rialto(1, &format!("restore {backup} --hosts {MEMBERS}"))?;
         self.venue.form()?;
+        self.await_alert(host)?;
         self.venue.insist(host, "restore --release all --auction-ms 1000").map(drop)
     }
 }

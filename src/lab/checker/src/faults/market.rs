@@ -10,7 +10,7 @@ use crate::run::Run;
 
 impl Run {
     /// Repeats a command until the log shows its effect. Its answer is lost if a day starts.
-    pub(super) fn command(
+    pub(crate) fn command(
         &mut self,
         line: &str,
         has_effect: impl Fn(&Log) -> bool,
@@ -41,6 +41,7 @@ impl Run {
     pub(super) fn outage(&mut self) -> Result<(), Failure> {
         self.kill_all()?;
         self.venue.pass(OUTAGE_S * 1_000 + 1_000)?;
+        self.await_alert(HOSTS[0])?;
         let log = self.venue.witness.log();
         let (before, has_orders) = (log.reopenings, log.orders.values().any(|it| it.leaves > 0));
         let is_due = has_orders && log.phase == Some(Phase::Continuous);

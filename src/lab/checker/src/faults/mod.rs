@@ -6,6 +6,7 @@ mod hosts;
 mod market;
 mod night;
 mod rights;
+mod slow;
 mod venue;
 
 use clap::ValueEnum;
@@ -80,6 +81,18 @@ pub(crate) enum Fault {
     CorporateActions,
     /// Stop orders and orders that are good till canceled lose their leader in the night.
     Night,
+    /// The leader's FIX gateway gets a hundredth of a core, behind a burst of orders.
+    SlowFix,
+    /// The leader's API server gets a hundredth of a core, behind a burst of orders.
+    SlowApi,
+    /// The leader's reporter gets a hundredth of a core, behind a burst of orders.
+    SlowReporter,
+    /// The clock of a running host steps a minute forward, and is corrected. Needs a C compiler.
+    ClockForward,
+    /// The clock of a running host steps a minute back, and is corrected. Needs a C compiler.
+    ClockBack,
+    /// A follower receives only 64 kbit/s from the other hosts.
+    SlowLine,
     /// A host loses its power, and all that was not synced. From here on: only with --file-system.
     BlackoutOne,
     /// All hosts lose their power, and all that was not synced.
@@ -122,6 +135,7 @@ impl Run {
         ) {
             self.await_copies()?;
         }
+        self.expect_alert(fault)?;
         match fault {
             Fault::DestroyLeader => self.destroy(true),
             Fault::DestroyFollower => self.destroy(false),
@@ -154,6 +168,12 @@ impl Run {
             Fault::Outage => self.outage(),
             Fault::CorporateActions => self.take_actions(),
             Fault::Night => self.park(),
+            Fault::SlowFix => self.starve("fix"),
+            Fault::SlowApi => self.starve("api"),
+            Fault::SlowReporter => self.starve("reporter"),
+            Fault::ClockForward => self.step_clock(60),
+            Fault::ClockBack => self.step_clock(-60),
+            Fault::SlowLine => self.slow_line(),
             Fault::BlackoutOne => self.black_out_one(),
             Fault::BlackoutAll => self.black_out_all(),
             Fault::HangLeaderDisk => self.hang_disk(true),

@@ -11,16 +11,15 @@ use crate::run::Run;
 impl Run {
     pub(super) fn restart_with_wrong_clock(&mut self) -> Result<(), Failure> {
         let (wrong, site) = (self.venue.leader()?, self.shared.site.clone());
-        let [source, library] = ["clock.c", "clock.so"].map(|name| site.root(wrong).join(name));
         self.kill_all()?;
-        fs::write(&source, include_str!("clock_ahead.c"))?;
-        output(Command::new("cc").args(["-shared", "-fPIC", "-o"]).args([&library, &source]))?;
+        site.set_clock(wrong, 400 * 86_400)?;
         HOSTS.into_iter().try_for_each(|host| self.venue.hosts.start(host))?;
         self.venue
             .wait("it knows of its clock", |_| site.counter(wrong, "replica.wrong_clock") == 1)?;
         self.await_successor(wrong)?;
+        self.await_alert(wrong)?;
         self.venue.hosts.stop(wrong, "TERM")?;
-        fs::remove_file(library)?;
+        site.set_clock(wrong, 0)?;
         self.venue.hosts.start(wrong)
     }
 
@@ -51,7 +50,7 @@ impl Run {
         let knows = |host| site.counter(host, "replica.quorum_lost") == 1;
         // Without a look at the logs: after a boot, a reader would keep the node from opening them.
         let began = Instant::now();
-        while !HOSTS.into_iter().all(knows) {
+        while !HOSTS.into_iter().all(knows) || self.lasts(HOSTS[0], 0)? {
             if began.elapsed() > self.venue.patience {
                 return Err("a host does not know that the quorum is lost".into());
             }
@@ -101,7 +100,7 @@ impl Run {
     }
 
     /// A host that has just joined refuses until it has fetched the archive.
-    pub(super) fn back_up(&mut self, host: u32, name: &str) -> Result<(), Failure> {
+    pub(crate) fn back_up(&mut self, host: u32, name: &str) -> Result<(), Failure> {
         self.venue.until("the backup is complete", |venue| {
             let _none_yet = fs::remove_dir_all(venue.hosts.site.directory.join(name));
             venue.hosts.site.rialto(host, &format!("backup {name}")).map(drop)

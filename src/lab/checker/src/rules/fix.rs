@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Evidence, Finding, SLACK_MS, demand};
 use crate::log::{Change, Kind, Log, is_average, units_of};
-use crate::market::{COPY, FIX, Party, QUICKFIX, REST, SPARE};
+use crate::market::{BURSTER, COPY, FIX, Party, QUICKFIX, REST, SPARE};
 use crate::records::{Fix, Message};
 use crate::script::{Action, Step, step_of};
 
@@ -60,7 +60,7 @@ fn is_true(report: &Message, change: &Change) -> bool {
         && ["0", "1"].contains(&report.get(39)) == (change.leaves > 0)
 }
 
-fn has_state(report: &Message, change: &Change) -> bool {
+pub(super) fn has_state(report: &Message, change: &Change) -> bool {
     [151, 14].map(|tag| report.number(tag))
         == [change.leaves, change.executed.0].map(|shares| Some(shares.into()))
 }
@@ -76,7 +76,7 @@ fn reports(
     let (name, log) = (party.name, evidence.log_at(heard[0].at));
     let is_owed = |change: &Change| match log.account(change.order) {
         account if party == COPY => {
-            [FIX, REST, QUICKFIX, SPARE].iter().any(|own| own.account == account)
+            [FIX, REST, QUICKFIX, SPARE, BURSTER].iter().any(|own| own.account == account)
         }
         account => account == party.account,
     };

@@ -5,6 +5,7 @@ mod operations;
 pub(crate) mod planted;
 mod rest;
 mod sequenced;
+mod slow;
 mod views;
 
 use std::fmt;
@@ -41,6 +42,14 @@ pub(crate) enum Rule {
     Doctor,
     /// A program whose log has stalled says so.
     Stall,
+    /// No old state is shown as current.
+    Freshness,
+    /// An order enters soon or never.
+    Entry,
+    /// A gateway that is behind holds no cancel back.
+    Cancel,
+    /// A slow companion causes no restart and no failover, and a clock step closes no API server.
+    Tolerance,
     /// Only a new generation loses events, and then every client is told.
     History,
     /// Clients trade again soon after the loss of the leader.
@@ -107,5 +116,8 @@ pub(crate) fn check(evidence: &Evidence, is_timed: bool) -> Vec<Finding> {
     rest::check(evidence, &mut findings);
     operations::check(evidence, is_timed, &mut findings);
     views::check(evidence, &mut findings);
+    if is_timed {
+        slow::check(evidence, &mut findings);
+    }
     findings
 }

@@ -3,12 +3,17 @@
 
 use serde_json::json;
 
-use super::{Evidence, Rule, check};
-use crate::log::Log;
+use super::{Evidence, Finding, Rule, check, slow};
+use crate::log::{Change, Log};
 use crate::market::{COPY, FIX, OUCH, Party, REST};
 use crate::records::{
-    Answer, Call, DeskAction, Hold, Loss, Message, Numbered, Payment, Revocation, Span, Views,
+    Answer, Call, DeskAction, Hold, Loss, Message, Numbered, OrderRow, Payment, Position,
+    Revocation, Shown, Span, Starved, Time, Views,
 };
+use crate::script::{Action, RESTING, Step};
+
+/// A time after all records.
+const LATER: Time = Time::MAX / 2;
 
 /// Returns `None` if the evidence has no place for the fault.
 type Plant = fn(&mut Evidence) -> Option<()>;
@@ -100,6 +105,31 @@ pub(crate) const PLANTED: &[(Rule, &str, Plant)] = &[
         e.records.stalls.push((1, 0, 5_001));
         Some(())
     }),
+    (Rule::Freshness, "an old status is live", |e| {
+        show(e, Position::Status(e.logs[0].days.first()?.session.clone(), 1))
+    }),
+    (Rule::Freshness, "REST shows an old book", |e| show(e, Position::Book(0))),
+    (Rule::Freshness, "the WebSocket is late", |e| {
+        show(e, Position::Trade(e.last_log().fills.keys().next()?.0))
+    }),
+    (Rule::Freshness, "REST shows an ended order as new", |e| ask(e, REST, status, 17_000)),
+    (Rule::Freshness, "FIX shows an ended order as new", |e| ask(e, FIX, status, 17_000)),
+    (Rule::Entry, "REST enters an old order", |e| ask(e, REST, |_| RESTING, -7_000)),
+    (Rule::Entry, "FIX enters an old order", |e| ask(e, FIX, |_| RESTING, -7_000)),
+    (Rule::Cancel, "REST holds a cancel", |e| ask(e, REST, |of| Action::Cancel { of }, 3_000)),
+    (Rule::Cancel, "FIX holds a cancel", |e| ask(e, FIX, |of| Action::Cancel { of }, 3_000)),
+    (Rule::Tolerance, "a slow companion is restarted", |e| {
+        e.records.starved.push(Starved { was_restarted: true, ..Starved::default() });
+        Some(())
+    }),
+    (Rule::Tolerance, "a slow companion causes a failover", |e| {
+        e.records.starved.push(Starved { has_lost_lead: true, ..Starved::default() });
+        Some(())
+    }),
+    (Rule::Tolerance, "a clock step closes the API", |e| {
+        e.records.clock_steps.push((1, 0..5_000));
+        Some(())
+    }),
     (Rule::History, "a host has another event", |e| {
         e.logs.last_mut().map(|l| l.forks.push((2, 1)))
     }),
@@ -130,11 +160,21 @@ pub(crate) fn unnoticed(evidence: &Evidence) -> Vec<&'static str> {
     let is_found = |rule: Rule, plant: Plant| {
         let mut broken = evidence.clone();
         plant(&mut broken).is_some()
-            && check(&broken, true).iter().filter(|finding| finding.rule == rule).count()
+            && findings_of(rule, &broken).iter().filter(|finding| finding.rule == rule).count()
                 > before.iter().filter(|finding| finding.rule == rule).count()
     };
     let missed = PLANTED.iter().filter(|(rule, _, plant)| !is_found(*rule, *plant));
     missed.map(|(_, name, _)| *name).collect()
+}
+
+/// Saves the time of the other rules where one module has the whole rule.
+fn findings_of(rule: Rule, evidence: &Evidence) -> Vec<Finding> {
+    if !matches!(rule, Rule::Freshness | Rule::Entry | Rule::Cancel | Rule::Tolerance) {
+        return check(evidence, true);
+    }
+    let mut findings = Vec::new();
+    slow::check(evidence, &mut findings);
+    findings
 }
 
 fn is_fill(heard: &Numbered) -> bool {
@@ -207,11 +247,53 @@ fn revoke(evidence: &mut Evidence, attempts: &[(u64, bool)]) -> Option<()> {
 /// Adds a generation that begins after all records.
 fn restore(evidence: &mut Evidence) -> Option<&mut Log> {
     let mut log = evidence.logs.last()?.clone();
-    log.began = u64::MAX / 2;
+    log.began = LATER;
     evidence.logs.push(log);
     evidence.logs.last_mut()
 }
 
 fn views(evidence: &mut Evidence) -> Option<&mut Views> {
     evidence.records.views.get_mut(&2)
+}
+
+fn show(evidence: &mut Evidence, position: Position) -> Option<()> {
+    evidence.records.shown.push(Shown { at: LATER, host: None, position });
+    evidence.records.shown.last().map(drop)
+}
+
+const fn status(of: u32) -> Action {
+    Action::Status { of }
+}
+
+/// Moves an order to [`LATER`], and lets it end 10 s afterwards. Adds a request about it, `ms`
+/// after its entry, which a starved gateway answers with the order's first state.
+fn ask(evidence: &mut Evidence, party: Party, action: fn(u32) -> Action, ms: i64) -> Option<()> {
+    let (log, records) = (evidence.logs.last_mut()?, &mut evidence.records);
+    let mut own = log.entered.range((party.account, 0)..(party.account + 1, 0));
+    let (of, id, end) =
+        own.find_map(|((_, step), made)| match log.history(made[0]).collect::<Vec<_>>()[..] {
+            [(id, _), (end, Change { leaves: 0, .. })] if made[..] == [id] => {
+                Some((*step, id, end))
+            }
+            _ => None,
+        })?;
+    log.changes.get_mut(&id)?.time = LATER;
+    log.changes.get_mut(&end)?.time = LATER + 10_000;
+    log.days[log.orders[&id].day].ended = None;
+    let at = LATER.checked_add_signed(ms)?;
+    let step = Step { number: of, is_buy: true, action: action(of) };
+    records.starved.push(Starved { during: at..at + 1, ..Starved::default() });
+    if party == REST {
+        let row = OrderRow { id, status: "NEW".into(), executed: 0, average: 0, replaced_by: None };
+        let answers = vec![Answer { at, status: 200, code: String::new(), order: Some(row) }];
+        let call = records.rest.iter_mut().find(|call| call.step.number == of)?;
+        *call = Call { step, order: Some(id), sent: at, answers };
+    } else {
+        let fix = records.fix.get_mut(party.port)?;
+        fix.sent.insert(of, (at, step));
+        fix.resent.remove(&of);
+        let text = format!("|790=s{of}|151={}|14=0|", log.changes[&id].leaves);
+        fix.heard.push(Message { at, text });
+    }
+    Some(())
 }

@@ -63,6 +63,10 @@ fn is_open(row: &OrderRow) -> bool {
     row.status == "NEW" || row.status == "PARTIALLY_FILLED"
 }
 
+pub(super) fn has_state(row: &OrderRow, state: &Change) -> bool {
+    (state.leaves > 0) == is_open(row) && has_executed(row, state.executed)
+}
+
 /// Whether the order was as this row says, at some event.
 fn was_true(row: &OrderRow, log: &Log) -> bool {
     let Some(order) = log.orders.get(&row.id).filter(|order| order.account == REST.account) else {
@@ -72,9 +76,7 @@ fn was_true(row: &OrderRow, log: &Log) -> bool {
         // Its state no longer follows that of its chain.
         "REPLACED" => order.successor.is_some(),
         "CANCELED" | "EXPIRED" if !order.is_canceled => false,
-        _ => log.history(row.id).any(|(_, state)| {
-            (state.leaves > 0) == is_open(row) && has_executed(row, state.executed)
-        }),
+        _ => log.history(row.id).any(|(_, state)| has_state(row, state)),
     }
 }
 
