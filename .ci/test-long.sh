@@ -4,7 +4,7 @@
 # shellcheck source=.ci/steps.sh
 source "$(dirname "$0")/steps.sh"
 
-PARTS=(features rustdoc tests drawing disks seeds fuzz released install package guests)
+PARTS=(features rustdoc tests drawing disks alerts seeds fuzz released install package guests)
 PARTS+=(dependencies advisories)
 
 export RIALTO_SEED=${RIALTO_SEED:-$((RANDOM << 15 | RANDOM))}
@@ -36,6 +36,14 @@ check_disks() {
     rm -r target/disks
 }
 
+# check_alerts OPTION...: the shipped alerts in Prometheus. A failed run stays in target/alerts.
+check_alerts() {
+    rm -rf target/alerts
+    target/debug/rialto-checker target/alerts --alerts hwconfig/prometheus/alerts.yml \
+        --seed "$RIALTO_SEED" --day-seconds 600 --election-ms 2000 "$@"
+    rm -r target/alerts
+}
+
 part() {
     case $1 in
         features) cargo clippy --workspace --no-default-features --locked --all-targets -- -D warnings ;;
@@ -60,6 +68,15 @@ part() {
             check_disks xfs 1 disk 11 slow-one-disk
             check_disks ext4 4 memory 3 hang-leader-disk
             check_disks xfs 1 memory 3 hang-follower-disk
+            ;;
+        alerts)
+            cargo build "${ALL[@]}" --bins
+            # The bursts come last, because a restarted or restored host would read them again.
+            check_alerts --faults destroy-leader,outage,power-cut,restore,pause-leader,lose-quorum \
+                --faults cut-hosts,cut-brokers,fill-disk,wrong-clock,clock-forward,clock-back \
+                --faults pause-companion,slow-line,slow-fix,slow-api,slow-reporter
+            check_alerts --file-system xfs --durability disk \
+                --faults hang-leader-disk,hang-follower-disk,slow-one-disk,slow-all-disks
             ;;
         seeds)
             PROPTEST_CASES=${PROPTEST_CASES:-1000} cargo nextest run "${ALL[@]}" --profile long \
