@@ -215,7 +215,8 @@ impl Session<'_> {
         for step in steps {
             let (kind, fields) = request(&step);
             let mut records = self.shared.records();
-            records.fix.entry(self.party.port).or_default().sent.insert(step.number, (now(), step));
+            let sent = &mut records.fix.entry(self.party.port).or_default().sent;
+            sent.entry(step.number).or_insert((now(), step));
             drop(records);
             self.sent.insert(self.next_out, (step.number, kind, fields.clone(), timestamp()));
             self.send(connection, kind, &fields)?;

@@ -76,8 +76,14 @@ impl Shared {
         self.records.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Requests of a fault, which the FIX broker sends besides its own.
-    pub(crate) fn fix_queue(&self) -> MutexGuard<'_, Vec<Step>> {
+    /// Has the FIX broker send a request besides its own. It counts as sent at once, because a
+    /// gateway that keeps the broker logged out delays it too.
+    pub(crate) fn send_fix(&self, step: Step) {
+        self.records().fix.entry(FIX.port).or_default().sent.insert(step.number, (now(), step));
+        self.fix_queue().push(step);
+    }
+
+    fn fix_queue(&self) -> MutexGuard<'_, Vec<Step>> {
         self.fix_queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -107,7 +107,7 @@ impl Run {
         let first = FIRST_STEP + 3 * CANCELS * faults;
         let enter = |number| {
             let step = Step { number, is_buy: true, action: RESTING };
-            self.shared.fix_queue().push(step);
+            self.shared.send_fix(step);
             (number, rest::send(&self.shared, step, None, None))
         };
         let orders = (first..first + CANCELS).map(enter).collect();
@@ -117,7 +117,7 @@ impl Run {
     /// Sends a request about a resting order over FIX and REST, without waiting for the answers.
     fn request(&self, number: u32, action: Action, order: Option<u64>) {
         let (shared, step) = (Arc::clone(&self.shared), Step { number, is_buy: true, action });
-        shared.fix_queue().push(step);
+        shared.send_fix(step);
         if order.is_some() {
             thread::spawn(move || rest::send(&shared, step, order, None));
         }
