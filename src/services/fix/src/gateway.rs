@@ -1,9 +1,11 @@
 //! The gateway's sessions: opens those that are configured, and applies later changes.
 
 use std::net::{IpAddr, SocketAddr};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
+use std::{io, thread};
 
 use rialto_config::Config;
 use rialto_config::secrets::PortSecrets;
@@ -196,7 +198,7 @@ impl Gateway {
         }
         *lock(&self.sessions) = sessions.into();
         if let Some(opened) = opened {
-            self.spawn(opened, stored.is_some());
+            self.spawn(opened, stored.is_some())?;
         }
         Ok(())
     }
@@ -288,7 +290,7 @@ impl Gateway {
         Ok((Arc::new(session), queue))
     }
 
-    fn spawn(&self, Opened { sessions, log_follower }: Opened, is_first: bool) {
+    fn spawn(&self, Opened { sessions, log_follower }: Opened, is_first: bool) -> io::Result<()> {
         for (session, queue) in sessions {
             tokio::spawn(keep_logged_in(session, queue, self.options.exchange));
         }
@@ -296,12 +298,13 @@ impl Gateway {
             let log_follower = Arc::clone(&log_follower);
             tokio::spawn(async move { log_follower.spin().await });
         }
-        let following = tokio::spawn(async move { log_follower.run().await });
         let stops = self.stops.clone();
-        tokio::spawn(async move {
-            let panicked = |error: tokio::task::JoinError| Failure::Io(error.into()).into();
-            stops.send(following.await.unwrap_or_else(panicked))
-        });
+        let follow = move || {
+            let stop = catch_unwind(AssertUnwindSafe(|| log_follower.run()));
+            let panicked = |_| Failure::Other("the log follower has panicked".to_owned()).into();
+            let _has_stopped = stops.send(stop.unwrap_or_else(panicked));
+        };
+        thread::Builder::new().name("follower".to_owned()).spawn(follow).map(drop)
     }
 
     /// Logs all brokers out, and waits until their connections have ended.

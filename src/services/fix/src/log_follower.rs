@@ -1,11 +1,12 @@
 //! Follows the event log for the sessions' orders, and generates the brokers' reports.
 //!
 //! A task that gets a message from the exchange polls the log itself, so that a report waits for
-//! no other thread. It applies one batch at most, and leaves a backlog to the follower's own task.
+//! no other thread. It applies one batch at most, and leaves a backlog to the follower's thread.
 //! The lock is fair, so a cancel or a heartbeat waits for one batch, however long the backlog is.
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
@@ -14,9 +15,7 @@ use rialto_event_store::freshness::{Freshness, Stale};
 use rialto_event_store::{Cursor, LogTail, Reader, StoreError, TailState};
 use rialto_market_data::views::{Follower, MarketView, ViewError};
 use rialto_protocol::types::Nanos;
-use tokio::sync::Notify;
 use tokio::task::yield_now;
-use tokio::time::timeout;
 
 use crate::execution_reports::ReportBuilder;
 use crate::gateway::Options;
@@ -72,7 +71,7 @@ pub(crate) struct LogFollower {
     sessions: Vec<Arc<Session>>,
     pub(crate) freshness: Arc<Freshness>,
     pub(crate) books: Arc<BookFollower>,
-    has_backlog: Notify,
+    thread: OnceLock<Thread>,
 }
 
 #[derive(Debug)]
@@ -230,7 +229,7 @@ impl LogFollower {
             )?;
         }
         served().try_for_each(|session| session.recall_answers())?;
-        let (state, has_backlog) = (Mutex::new(state), Notify::new());
+        let (state, thread) = (Mutex::new(state), OnceLock::new());
         let (tail, stalled_since) = (Mutex::new(tail), Mutex::new(None));
         Ok(Self {
             state,
@@ -274,7 +273,7 @@ impl LogFollower {
     /// Polls the log, for a task that has other work.
     pub(crate) fn follow(&self) {
         if self.freshness.is_behind() || self.step() {
-            self.has_backlog.notify_one();
+            self.thread.get().inspect(|thread| thread.unpark());
         }
     }
 
@@ -300,7 +299,10 @@ impl LogFollower {
     }
 
     /// Polls the log on a timer. Returns only if the log cannot be read, or is replaced.
-    pub(crate) async fn run(&self) -> Stop {
+    ///
+    /// It needs a thread of its own: one task that blocks can hold up the runtime's timers.
+    pub(crate) fn run(&self) -> Stop {
+        let _set_once = self.thread.set(thread::current());
         self.freshness.begin();
         let mut logged = None;
         loop {
@@ -330,11 +332,8 @@ impl LogFollower {
             }
             let stands_by = self.sessions.iter().all(|session| session.stands_by());
             let idle = if stands_by { POLL_STANDBY } else { POLL_IDLE };
-            if has_backlog {
-                yield_now().await;
-            } else {
-                let pause = if is_pending { POLL_PENDING } else { idle };
-                let _polled = timeout(pause, self.has_backlog.notified()).await;
+            if !has_backlog {
+                thread::park_timeout(if is_pending { POLL_PENDING } else { idle });
             }
         }
     }
