@@ -1,5 +1,5 @@
 //! The public market: books, trades and candles. A thread of its own applies the event log to them,
-//! behind the thread of the [orders](crate::market).
+//! behind the thread of the orders.
 
 use std::ops::Range;
 use std::path::Path;

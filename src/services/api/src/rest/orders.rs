@@ -253,6 +253,7 @@ pub(crate) async fn cancel(
     let order_entry = app.order_entry(term)?;
     let is_absent = || find(&app.market.read(), account, &id).is_err();
     if let Some(named) = id.strip_prefix("client:").and_then(ClientOrderId::new)
+        && !app.market.is_live()
         && is_absent()
         && order_entry.cancel_unread(account, Meant::WithId(named)).await?
         && is_absent()
