@@ -66,7 +66,7 @@ groups:
           summary: "new orders are refused because the leader's disk is nearly full"
       - alert: RialtoNodeLags
         expr: rialto_health_lags == 1
-        for: 5m
+        for: 30s
         annotations:
           summary: "the node does not catch up with the log, or a thread hangs"
       - alert: RialtoCompanionFails
@@ -158,8 +158,9 @@ groups:
         expr: increase(rialto_gateway_sequence_alarms_total[10m]) > 0
         annotations:
           summary: "a broker asked for messages that were never sent"
+      # At night logins with the right secret are rejected too.
       - alert: RialtoWrongSecrets
-        expr: increase(rialto_gateway_logins_rejected_total[10m]) > 10
+        expr: increase(rialto_gateway_logins_backed_off_total[10m]) > 10 or increase(rialto_gateway_logins_rejected_total[10m]) > 10 and on (instance) min_over_time(rialto_health_day_open[11m]) == 1
         annotations:
           summary: "somebody uses wrong secrets"
       - alert: RialtoAccessFileInvalid
@@ -177,10 +178,10 @@ groups:
         annotations:
           summary: "this host's clock and another's differ by {{ $value }} ms: see rialto cluster status"
       - alert: RialtoClockOff
-        expr: abs(rialto_health_checked_s - (rialto_sequencer_log_time_ns > 0) / 1e9) > 5 and rialto_health_commit_age_ms < 2000
+        expr: rialto_replica_wrong_clock == 1 or abs(rialto_health_checked_s - (rialto_sequencer_log_time_ns > 0) / 1e9) > 5 and rialto_health_commit_age_ms < 2000
         for: 15s
         annotations:
-          summary: "this host's clock and log time differ by {{ $value }} s"
+          summary: "this host's clock is far from the other hosts', or from log time"
       - alert: RialtoPathMtu
         expr: rialto_replica_small_packets_for > 0
         annotations:
