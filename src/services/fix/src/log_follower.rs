@@ -231,16 +231,7 @@ impl LogFollower {
         served().try_for_each(|session| session.recall_answers())?;
         let (state, thread) = (Mutex::new(state), OnceLock::new());
         let (tail, stalled_since) = (Mutex::new(tail), Mutex::new(None));
-        Ok(Self {
-            state,
-            tail,
-            stalled_since,
-            cursor_file,
-            sessions,
-            freshness,
-            books,
-            has_backlog,
-        })
+        Ok(Self { state, tail, stalled_since, cursor_file, sessions, freshness, books, thread })
     }
 
     /// Locks the current market state. No events are applied while the caller holds the guard.
