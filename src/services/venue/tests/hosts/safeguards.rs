@@ -11,8 +11,8 @@ use rialto_site::{
     Outcome as _, Running, Venue, VenuePlan, eventually, fails, must_say, signal, succeeds,
 };
 
-/// A library that sets the system's clock 400 days ahead.
-const AHEAD: &str = include_str!("../../../../lab/checker/src/faults/clock_ahead.c");
+/// A library that sets the system's clock ahead by the seconds in a file.
+const AHEAD: &str = include_str!("../../../../lab/checker/src/clock.c");
 
 #[test]
 fn a_start_long_after_the_log_waits_until_an_operator_confirms_the_date() {
@@ -23,9 +23,11 @@ fn a_start_long_after_the_log_waits_until_an_operator_confirms_the_date() {
     let (source, library) = (venue.folder.file("ahead.c"), venue.folder.file("ahead.so"));
     fs::write(&source, AHEAD).unwrap();
     succeeds(Command::new("cc").args(["-shared", "-fPIC", "-o", &library, &source]));
+    let offset = venue.folder.file("offset");
+    fs::write(&offset, (400 * 86_400_i64).to_ne_bytes()).unwrap();
     let ahead = |arguments: &[&str]| {
         let mut command = venue.command(1, arguments);
-        command.env("LD_PRELOAD", &library);
+        command.env("LD_PRELOAD", &library).env("CLOCK_OFFSET", &offset);
         command
     };
     let [today, later] = [0, 400]
