@@ -43,6 +43,7 @@ impl Change {
 }
 
 /// The change to visible orders that an event causes, if any. `sequence` is the event's sequence.
+#[inline]
 pub(super) fn change(event: &LogEvent<'_>, sequence: u64) -> Option<Change> {
     let own = OrderRef(sequence);
     let firm = event.attribution();

@@ -4,6 +4,7 @@
 use rialto_event_store::{Frame, LogRecord, Reader, StoreError};
 use rialto_protocol::types::event::{Event, EventHeader, LogEvent};
 use rialto_protocol::types::{Nanos, Position, RecordError};
+use rialto_runtime::sys::memory::prefetch_in;
 
 use super::books::Books;
 use super::change::{Change, change};
@@ -224,6 +225,7 @@ fn take(
         {
             let sequence = frame.header.first_sequence;
             let record = record.map_err(|why| ViewError::Record { sequence, why })?;
+            read_ahead(&record);
             batch[count] = read(record)?;
             count += usize::from(batch[count].is_some());
         }
@@ -246,6 +248,7 @@ fn take(
 
 /// Reads a record. `None` if this program does not know its kind and the feed has no message for
 /// it: such an event changes no view.
+#[inline]
 pub(super) fn read(record: LogRecord<'_>) -> Result<Option<Taken<'_>>, ViewError> {
     let sequence = record.sequence;
     let wrong = |why| ViewError::Record { sequence, why };
@@ -255,6 +258,15 @@ pub(super) fn read(record: LogRecord<'_>) -> Result<Option<Taken<'_>>, ViewError
         Err(RecordError::Kind(_)) if header.feed_sequence == 0 => Ok(None),
         Err(why) => Err(wrong(why)),
     }
+}
+
+/// Prefetches the log some records later. A record's place depends on the length of the one before,
+/// so otherwise each waits for memory.
+#[inline]
+pub(super) fn read_ahead(record: &LogRecord<'_>) {
+    const LINES_AHEAD: usize = 32;
+    prefetch_in(record.lines, LINES_AHEAD);
+    prefetch_in(record.lines, LINES_AHEAD + 1);
 }
 
 fn prefetch(books: &Books, batch: &[Option<Taken<'_>>]) {

@@ -209,6 +209,7 @@ impl MarketView {
     }
 
     /// Applies an event whose [`change`] to the visible orders is known.
+    #[inline]
     pub(super) fn change(
         &mut self,
         event: &LogEvent<'_>,

@@ -7,7 +7,7 @@ use rialto_protocol::types::event::{
 };
 use rialto_protocol::types::{Position, Record as _};
 
-use super::follower::{Taken, read};
+use super::follower::{Taken, read, read_ahead};
 use super::{Follower, MarketView, ViewError};
 
 /// What keeps the orders of some ports.
@@ -79,6 +79,7 @@ impl Follower {
             let (sequence, time) = (frame.header.first_sequence, frame.header.time);
             for record in frame.records() {
                 let record = record.map_err(|why| ViewError::Record { sequence, why })?;
+                read_ahead(&record);
                 let header = EventHeader::view(record.lines).filter(|it| is_of_one_order(it));
                 if header.is_some_and(|header| side.skips(header, &record)) {
                     self.view.pass(record.sequence, time);
