@@ -59,7 +59,7 @@ impl Follower {
     }
 
     /// Passes `side` the committed frames up to `end`. It stops early after a day's end, because
-    /// the next day's start forgets the expired orders. Returns whether it has applied an event.
+    /// the next day's start forgets the expired orders.
     ///
     /// # Errors
     /// As [`Follower::follow`].
@@ -67,13 +67,13 @@ impl Follower {
         &mut self,
         end: Position,
         side: &mut impl OrderSide,
-    ) -> Result<bool, ViewError> {
-        let (mut has_applied, mut has_day_ended) = (false, false);
+    ) -> Result<(), ViewError> {
+        let mut has_day_ended = false;
         while self.events.position() < end && !has_day_ended {
             let frame = match self.events.next_frame() {
                 Ok(Some(frame)) => frame,
                 Ok(None) => break,
-                Err(StoreError::Retired { .. }) => return self.begin_again().map(|()| true),
+                Err(StoreError::Retired { .. }) => return self.begin_again(),
                 Err(error) => return Err(error.into()),
             };
             let (sequence, time) = (frame.header.first_sequence, frame.header.time);
@@ -87,10 +87,9 @@ impl Follower {
                     self.view.change(&event, header, (record.sequence, time), change)?;
                     side.apply(&event, header, &record);
                     has_day_ended |= matches!(event, LogEvent::DayEnded(_));
-                    has_applied = true;
                 }
             }
         }
-        Ok(has_applied)
+        Ok(())
     }
 }

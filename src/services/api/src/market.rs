@@ -218,9 +218,9 @@ impl State {
         }
         let (start, end) = (follower.events().position(), follower.events().committed());
         let mut step = Step { ledger, limits, term, logged_term, batch: Batch::default() };
-        let has_applied = follower.follow_orders(start.plus(BATCH_BYTES), &mut step)?;
+        follower.follow_orders(start.plus(BATCH_BYTES), &mut step)?;
         let log = follower.events();
-        books.trail.lead(log.position(), has_applied);
+        books.trail.lead(log.position());
         freshness.note(log.position(), log.committed());
         Ok(Batch { has_backlog: log.position() < end, ..step.batch })
     }

@@ -244,6 +244,9 @@ async fn serve_until(
         let late = ticks.tick().await.elapsed();
         count = (count + 1) % TICKS_PER_SECOND;
         let due = real_time().0.saturating_sub(u64::try_from(late.as_nanos()).unwrap_or(0));
+        if app.hub.has_public() {
+            let _checked_below = timeout(TICK / 2, app.market.await_books()).await;
+        }
         app.hub.tick(&app.market.books.read(), Nanos(due), count == 0);
         check_lead(app, &leadership);
         if !app.market.are_books_live() {

@@ -1,8 +1,8 @@
 //! Ties a gateway's two readers of the event log together: the books trail the orders on a thread
 //! of their own, so that no answer to an order waits for them.
 //!
-//! The books never pass the orders, and a request for market data waits until they have all that
-//! the order side has shown. So a client finds its own order in the book.
+//! The books never pass the orders, and a request for market data waits until they have reached
+//! them. So a client finds its own order in the book.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
@@ -19,8 +19,9 @@ use tokio::time::timeout;
 
 /// Bytes of log that a reader applies per acquisition of its lock: some thousand events.
 pub const BATCH_BYTES: u64 = 128 << 10;
-/// Polling interval of the books while nobody waits for them.
-const POLL: Duration = Duration::from_millis(10);
+/// Polling interval of the books while nobody waits for them. Longer batches find more of the books
+/// in the CPU's caches.
+const POLL: Duration = Duration::from_millis(50);
 
 /// The places of both readers.
 #[derive(Debug)]
@@ -28,8 +29,6 @@ pub struct Trail {
     /// The freshness of the books.
     pub freshness: Arc<Freshness>,
     orders: AtomicU64,
-    /// The order side has applied no event after this position, only skipped some.
-    shown: AtomicU64,
     books: AtomicU64,
     has_advanced: Notify,
     thread: OnceLock<Thread>,
@@ -40,16 +39,13 @@ impl Trail {
     /// For books with this freshness.
     #[must_use]
     pub fn new(freshness: Arc<Freshness>) -> Self {
-        let (orders, shown, books, has_advanced, thread, failure) = Default::default();
-        Self { freshness, orders, shown, books, has_advanced, thread, failure }
+        let (orders, books, has_advanced, thread, failure) = Default::default();
+        Self { freshness, orders, books, has_advanced, thread, failure }
     }
 
     /// The order side has read up to here. Call it before any client can see the events.
-    pub fn lead(&self, Position(position): Position, has_applied: bool) {
+    pub fn lead(&self, Position(position): Position) {
         self.orders.store(position, Ordering::Release);
-        if has_applied {
-            self.shown.store(position, Ordering::Release);
-        }
     }
 
     /// The end of the next batch of the books, which `log` reads.
@@ -76,7 +72,7 @@ impl Trail {
     /// Waits until the books have what the order side has shown. Returns false as soon as they are
     /// behind.
     pub async fn catch_up(&self) -> bool {
-        let shown = self.shown.load(Ordering::Acquire);
+        let shown = self.orders.load(Ordering::Acquire);
         while !self.freshness.is_behind() {
             let has_advanced = self.has_advanced.notified();
             if self.books.load(Ordering::Acquire) >= shown {

@@ -119,8 +119,8 @@ impl State {
         let Self { follower, reports, freshness } = self;
         let (start, end) = (follower.events().position(), follower.events().committed());
         if start < end {
-            let has_applied = follower.follow_orders(start.plus(BATCH_BYTES), reports)?;
-            books.trail.lead(follower.events().position(), has_applied);
+            follower.follow_orders(start.plus(BATCH_BYTES), reports)?;
+            books.trail.lead(follower.events().position());
             reports.end_batch();
             checkpoint::write(follower, reports)?;
         }
@@ -213,7 +213,7 @@ impl LogFollower {
             catch_up(&mut reports, tail.events(), &follower, &freshness)?;
         }
         let mut state = State { follower, reports, freshness: Arc::clone(&freshness) };
-        books.trail.lead(state.events().position(), true);
+        books.trail.lead(state.events().position());
         while state.follow(&books)? {}
         freshness.note_log(tail.state());
         // What was retired before the start is for `recovery` to tell.

@@ -165,6 +165,10 @@ impl Hub {
         encode(topic, kind(accounts::snapshot(topic, state)))
     }
 
+    pub(crate) fn has_public(&self) -> bool {
+        !lock(&self.subscriptions).by_topic.is_empty()
+    }
+
     /// Ends the streams that have a public topic.
     pub(crate) fn end_public(&self, ending: Ending) {
         let subscriptions = lock(&self.subscriptions);

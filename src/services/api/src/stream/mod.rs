@@ -126,7 +126,7 @@ impl Client {
                     let Some(reply) = reply else { continue };
                     reply
                 }
-                next = outbox.next() => match self.message_of(next) {
+                next = outbox.next() => match self.message_of(next).await {
                     Ok(text) => Message::Text(text),
                     Err(ending) => return Some(ending),
                 },
@@ -149,7 +149,7 @@ impl Client {
     }
 
     /// The message for the outbox's next step. Each private one needs the rights of this moment.
-    fn message_of(&mut self, next: Next) -> Result<Utf8Bytes, Ending> {
+    async fn message_of(&mut self, next: Next) -> Result<Utf8Bytes, Ending> {
         let App { hub, market, keys, sessions, .. } = &*self.app;
         let (topic, message) = match next {
             Next::Send(topic, message) => (topic, message),
@@ -157,7 +157,8 @@ impl Client {
                 (topic, hub.subscribe_private(topic, is_lost, &self.outbox, &market.read()))
             }
             Next::Snapshot { topic, is_lost } => {
-                (topic, hub.subscribe(topic, is_lost, &self.outbox, &market.books.read()))
+                let books = market.live_books().await.map_err(|_| Ending::STALLED)?;
+                (topic, hub.subscribe(topic, is_lost, &self.outbox, &books))
             }
             Next::Unsubscribe(topic, message) => {
                 self.topics.retain(|other| *other != topic);

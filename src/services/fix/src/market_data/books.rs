@@ -249,6 +249,9 @@ impl Subscription {
             self.send(reject(&self.id, INSUFFICIENT_BANDWIDTH, FELL_BEHIND)).await;
             return None;
         }
+        if !self.follower.trail.catch_up().await {
+            return Some(false);
+        }
         let (prints, mut changed, end) = {
             let state = self.follower.read()?;
             if !self.has_trades {
