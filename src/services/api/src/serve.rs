@@ -17,6 +17,7 @@ use rialto_market_data::views::ViewError;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sys::process::{execute_again, raise_file_limit};
+use rialto_runtime::sys::scheduling::prefer_short_slices;
 use tokio::runtime::Builder;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
@@ -129,7 +130,8 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     if args.host_checks {
         check_host(&hub, &stop)?;
     }
-    let runtime = Builder::new_multi_thread().enable_all().build()?;
+    let runtime =
+        Builder::new_multi_thread().on_thread_start(prefer_short_slices).enable_all().build()?;
     if let Some((port, (address, login))) = port.zip(order_entry) {
         let app = Arc::clone(&app);
         runtime.spawn(port.hold(address, move || login.credentials(app.leads())));
@@ -183,6 +185,7 @@ fn follow(app: &App, stop: &Arc<AtomicBool>) -> io::Result<JoinHandle<Result<(),
     let books = Arc::clone(&market);
     thread::Builder::new().name("books".to_owned()).spawn(move || books.follow_books())?;
     thread::Builder::new().name("follower".to_owned()).spawn(move || {
+        prefer_short_slices();
         let followed = market.follow(|changes, state| hub.publish_accounts(changes, state));
         // Without the market there is nothing to serve.
         stop.store(true, Ordering::Relaxed);

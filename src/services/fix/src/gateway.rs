@@ -14,6 +14,7 @@ use rialto_control_plane::lags::Lags;
 use rialto_event_store::Stall;
 use rialto_market_data::views::ViewError;
 use rialto_runtime::sync::lock;
+use rialto_runtime::sys::scheduling::prefer_short_slices;
 use tokio::sync::mpsc;
 use tokio::task::{JoinSet, spawn_blocking};
 
@@ -300,6 +301,7 @@ impl Gateway {
         }
         let stops = self.stops.clone();
         let follow = move || {
+            prefer_short_slices();
             let stop = catch_unwind(AssertUnwindSafe(|| log_follower.run()));
             let panicked = |_| Failure::Other("the log follower has panicked".to_owned()).into();
             let _has_stopped = stops.send(stop.unwrap_or_else(panicked));

@@ -18,6 +18,7 @@ use rialto_control_plane::registry::GRANT_VARIABLE;
 use rialto_control_plane::{ControlPlane, signals};
 use rialto_runtime::sys::listener::{check_free, listen};
 use rialto_runtime::sys::process::{execute_again, raise_file_limit};
+use rialto_runtime::sys::scheduling::prefer_short_slices;
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 use tokio::sync::mpsc;
@@ -103,7 +104,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         // Use one worker, the polling one: other workers would sleep and have to be woken.
         runtime.worker_threads(1);
     }
-    let runtime = runtime.enable_all().build()?;
+    let runtime = runtime.on_thread_start(prefer_short_slices).enable_all().build()?;
     let Err(stop) = runtime.block_on(serve(args, &config, options, stops, stopped));
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     match stop {
