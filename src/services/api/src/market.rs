@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::thread::{self, Thread};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::http::StatusCode;
 use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -19,7 +19,7 @@ use rialto_event_store::freshness::{Freshness, Stale};
 use rialto_event_store::{LogRecord, LogTail, Reader, TailState};
 use rialto_market_data::views::{Follower, Instrument, MarketView, OrderSide, ViewError};
 use rialto_protocol::types::event::{EventHeader, LogEvent};
-use rialto_protocol::types::{Nanos, OrderRef, PortName};
+use rialto_protocol::types::{Nanos, OrderRef, PortName, Position};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sync::lock;
 use tokio::time::{sleep, timeout};
@@ -34,6 +34,9 @@ use crate::term::Term;
 const IDLE_POLL: Duration = Duration::from_millis(10);
 /// Poll interval while a request is pending.
 const PENDING_POLL: Duration = Duration::from_millis(1);
+/// Closed orders are spilled after this time, or these bytes of log: a transaction writes nearly
+/// the same pages of the indexes, however few rows it has.
+const SPILL_EVERY: (Duration, u64) = (Duration::from_millis(100), 4 * BATCH_BYTES);
 
 /// The inputs of the market.
 #[derive(Clone, Debug)]
@@ -79,6 +82,7 @@ pub(crate) struct State {
     term: Option<Term>,
     /// The cluster's number of the last term whose start is in the log.
     pub(crate) logged_term: Option<u32>,
+    spill_due: (Instant, Position),
 }
 
 /// The frames of one step.
@@ -167,8 +171,8 @@ impl Source {
         // This server's own predecessor has used the port too.
         let term =
             self.shares_port.then(|| Term::default().next(follower.view().time(), real_time()));
-        let books = Arc::new(books);
-        let mut state = State { follower, ledger, books, limits, term, logged_term };
+        let (books, spill_due) = (Arc::new(books), (Instant::now(), Position::FIRST));
+        let mut state = State { follower, ledger, books, limits, term, logged_term, spill_due };
         loop {
             let batch = state.follow(freshness)?;
             // No client is connected yet, and a whole day's answers and changes would take much
@@ -210,13 +214,16 @@ impl State {
     }
 
     fn follow(&mut self, freshness: &Freshness) -> Result<Batch, ViewError> {
-        let Self { follower, ledger, books, limits, term, logged_term } = self;
-        // The changes of the last batch are published by now.
-        ledger.spill(|_| true);
+        let Self { follower, ledger, books, limits, term, logged_term, spill_due } = self;
+        let (start, end) = (follower.events().position(), follower.events().committed());
+        if Instant::now() >= spill_due.0 || start >= spill_due.1 {
+            // The changes of the last batch are published by now.
+            ledger.spill(|_| true);
+            *spill_due = (Instant::now() + SPILL_EVERY.0, start.plus(SPILL_EVERY.1));
+        }
         if follower.is_checkpoint_due() {
             follower.checkpoint(&(&*ledger, &*limits, *logged_term))?;
         }
-        let (start, end) = (follower.events().position(), follower.events().committed());
         let mut step = Step { ledger, limits, term, logged_term, batch: Batch::default() };
         follower.follow_orders(start.plus(BATCH_BYTES), &mut step)?;
         let log = follower.events();

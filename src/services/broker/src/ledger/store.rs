@@ -106,7 +106,8 @@ impl Store {
         let database = Connection::open_with_flags(&path, flags)?;
         // The rollback journal undoes a write that a kill or a full disk has interrupted.
         database.execute_batch(
-            "PRAGMA synchronous = OFF; PRAGMA locking_mode = EXCLUSIVE; PRAGMA temp_store = MEMORY",
+            "PRAGMA synchronous = OFF; PRAGMA locking_mode = EXCLUSIVE; PRAGMA temp_store = MEMORY;
+             PRAGMA cache_size = -16384",
         )?;
         Ok(Self { database: Mutex::new(database), path, is_kept: AtomicBool::new(false) })
     }
