@@ -71,11 +71,7 @@ impl Freshness {
 
     /// Notes the state of the reader's log.
     pub fn note_log(&self, log: TailState) {
-        lock(&self.0).stall = match log {
-            TailState::Live => None,
-            TailState::Stalled(stall) => Some(stall),
-            TailState::Replaced => Some(Stall::NoWriter),
-        };
+        lock(&self.0).note_log(Instant::now(), log);
     }
 
     /// Nobody needs the reader until its next [`Freshness::note`]. It has no lag, and is not
@@ -137,12 +133,22 @@ struct State {
     /// When its lag was last above [`LAG_LOW`].
     was_high: Instant,
     stall: Option<Stall>,
+    /// When the log was first found live after a stall.
+    live_since: Option<Instant>,
 }
 
 impl State {
     fn new(now: Instant) -> Self {
         let (phase, backlog) = (Phase::Replaying, Backlog::default());
-        Self { phase, backlog, as_of: now, advanced: (now, 0), was_high: now, stall: None }
+        Self {
+            phase,
+            backlog,
+            as_of: now,
+            advanced: (now, 0),
+            was_high: now,
+            stall: None,
+            live_since: None,
+        }
     }
 
     fn note(&mut self, now: Instant, read: u64, committed: u64) {
@@ -164,6 +170,17 @@ impl State {
             Phase::Current if lag > LAG_MAX => Phase::Behind,
             Phase::Behind if now - self.was_high >= HOLD_DOWN => Phase::Current,
             phase => phase,
+        };
+    }
+
+    /// What a stalled log commits is old already, so the stall lasts until that is read.
+    fn note_log(&mut self, now: Instant, log: TailState) {
+        self.live_since = (log == TailState::Live).then(|| self.live_since.unwrap_or(now));
+        self.stall = match log {
+            TailState::Live if Some(self.as_of) >= self.live_since || self.is_behind(now) => None,
+            TailState::Live => self.stall,
+            TailState::Stalled(stall) => Some(stall),
+            TailState::Replaced => Some(Stall::NoWriter),
         };
     }
 
@@ -246,6 +263,20 @@ mod tests {
     #[test]
     fn a_reader_is_current_as_soon_as_it_has_replayed_the_log() {
         assert_eq!(changes(9_000, |ms| Some((ms.min(5_000), 5_000))), [0, 5_000]);
+    }
+
+    #[test]
+    fn a_stall_lasts_until_the_late_events_are_read() {
+        let (start, stalled) = (Instant::now(), TailState::Stalled(Stall::NodeLags));
+        let (mut state, live) = (State::new(start), TailState::Live);
+        let polls = [(0, 0, stalled), (1, 3, live), (2, 3, live), (3, 3, live)];
+        let stalls = polls.map(|(read, committed, log)| {
+            let now = start + Duration::from_millis(10 * read);
+            state.note(now, read, committed);
+            state.note_log(now, log);
+            state.stall.is_some()
+        });
+        assert_eq!(stalls, [true, true, true, false]);
     }
 
     #[test]

@@ -10,6 +10,8 @@ use super::{NodeCounters, Stall};
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 /// Log time may lose this share of steady time. It loses a tenth while it is slewed.
 const SLACK: u32 = 8;
+/// When late commands have arrived, the engine needs this long to show whether it lags.
+const SETTLING: Duration = Duration::from_millis(350);
 /// A node that lacks more frames at the first look has been behind before.
 const BEHIND_FRAMES_MAX: u64 = 1_024;
 
@@ -46,6 +48,8 @@ pub(super) struct Pace {
     /// The node's backlog of its leader's commits, and whether it has ever reached one in time.
     backlog: Backlog,
     has_caught_up: bool,
+    /// When commands were last seen to be late, and how.
+    was_late: Option<(Instant, Stall)>,
     /// When the engine was last seen to lag.
     engine_lagged: Option<Instant>,
     /// [`Node::applied`], and since when commands have arrived without changing it.
@@ -76,15 +80,16 @@ impl Pace {
         }
         let reached = self.backlog.note(now, node.committed, node.committed + node.behind);
         self.has_caught_up |= reached.is_some();
-        let Some((newest, ..)) = self.newest.filter(|(_, seen, _)| now - *seen <= SILENCE_MAX)
-        else {
-            self.unapplied = None;
-            return Some(Stall::Silent);
-        };
-        if self.age(newest, now).max(self.backlog.age(now)) > SILENCE_MAX
+        let Some((newest, seen, _)) = self.newest else { return Some(Stall::Silent) };
+        if now - seen > SILENCE_MAX {
+            (self.was_late, self.unapplied) = (Some((now, Stall::Silent)), None);
+        } else if self.age(newest, now).max(self.backlog.age(now)) > SILENCE_MAX
             || (!self.has_caught_up && node.behind > BEHIND_FRAMES_MAX)
         {
-            return Some(Stall::NodeLags);
+            self.was_late = Some((now, Stall::NodeLags));
+        }
+        if let Some((_, stall)) = self.was_late.filter(|(at, _)| now - *at < SETTLING) {
+            return Some(stall);
         }
         let is_slow = self.engine_lagged.is_some_and(|at| now - at < LAG_MAX);
         let hangs = self.unapplied.is_some_and(|(_, since)| now - since > SILENCE_MAX);
