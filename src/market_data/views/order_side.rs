@@ -10,6 +10,9 @@ use rialto_protocol::types::{Position, Record as _};
 use super::follower::{Taken, read, read_ahead};
 use super::{Follower, MarketView, ViewError};
 
+/// Applying an event can cost a hundred times as much as skipping it, so it has a limit of its own.
+const APPLIED_MAX: usize = 128;
+
 /// What keeps the orders of some ports.
 pub trait OrderSide {
     /// Asked for each event about a single order, before it is parsed. Returns whether the order is
@@ -58,8 +61,8 @@ impl Follower {
         Ok(self.events.despite_retention(|log| log.seek(frame.max(log.beginning().end)))?)
     }
 
-    /// Passes `side` the committed frames up to `end`. It stops early after a day's end, because
-    /// the next day's start forgets the expired orders.
+    /// Passes `side` the committed frames up to `end`. It stops early after many commands that
+    /// were not skipped; and after a day's end, because the next start forgets the expired orders.
     ///
     /// # Errors
     /// As [`Follower::follow`].
@@ -68,8 +71,8 @@ impl Follower {
         end: Position,
         side: &mut impl OrderSide,
     ) -> Result<(), ViewError> {
-        let mut has_day_ended = false;
-        while self.events.position() < end && !has_day_ended {
+        let (mut applied, mut is_enough, mut has_day_ended) = (0, false, false);
+        while self.events.position() < end && !is_enough && !has_day_ended {
             let frame = match self.events.next_frame() {
                 Ok(Some(frame)) => frame,
                 Ok(None) => break,
@@ -86,6 +89,8 @@ impl Follower {
                 } else if let Some(Taken { event, header, change, .. }) = read(record)? {
                     self.view.change(&event, header, (record.sequence, time), change)?;
                     side.apply(&event, header, &record);
+                    applied += 1;
+                    is_enough = applied >= APPLIED_MAX && header.flags & EventHeader::LAST != 0;
                     has_day_ended |= matches!(event, LogEvent::DayEnded(_));
                 }
             }

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use axum::http::StatusCode;
 use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use rialto_broker::ledger::{Answer, Change, Ledger, Scope};
+use rialto_broker::priority::Priority;
 use rialto_broker::session::{ANSWER_MAX, is_barrier};
 use rialto_broker::trail::BATCH_BYTES;
 use rialto_control_plane::ControlPlane;
@@ -57,6 +58,7 @@ pub(crate) struct Source {
 #[derive(Debug)]
 pub(crate) struct Market {
     state: RwLock<State>,
+    priority: Priority,
     pending: Mutex<Pending>,
     /// Only the follower thread uses it.
     tail: Mutex<LogTail>,
@@ -243,6 +245,7 @@ impl Market {
         let mut pending = Pending::default();
         pending.begin_term(state.term().count);
         Ok(Some(Arc::new(Self {
+            priority: Priority::default(),
             pending: Mutex::new(pending),
             books: Arc::clone(&state.books),
             freshness,
@@ -259,6 +262,7 @@ impl Market {
 
     /// Takes the read lock. The follower is blocked while the caller holds it.
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, State> {
+        self.priority.claim();
         self.state.read()
     }
 
@@ -366,6 +370,8 @@ impl Market {
             if !stepped? {
                 let is_awaited = self.pending().is_awaited();
                 thread::park_timeout(if is_awaited { PENDING_POLL } else { IDLE_POLL });
+            } else if self.freshness.is_behind() {
+                self.priority.give_way();
             }
         }
         Ok(())
@@ -398,7 +404,6 @@ impl Market {
         let Batch { has_backlog, barriers, of_last_term } = state.follow(&self.freshness)?;
         let (answers, changes) = (state.ledger.take_answers(), state.ledger.take_changes());
         self.lacks_day.store(state.lacks_day(), Ordering::Relaxed);
-        // So a cancel waits for one batch, however long the backlog is.
         RwLockWriteGuard::unlock_fair(state);
         if let Some(earlier) = of_last_term {
             let term = self.read().term();
@@ -418,7 +423,7 @@ impl Market {
             }
         }
         if !changes.is_empty() {
-            publish(&changes, &self.read());
+            publish(&changes, &self.state.read());
         }
         Ok(has_backlog)
     }

@@ -10,6 +10,8 @@ pub mod ledger;
 pub mod levels;
 pub mod network;
 pub mod number;
+#[doc(hidden)]
+pub mod priority;
 pub mod refusal;
 pub mod session;
 #[doc(hidden)]

@@ -294,6 +294,10 @@ impl<'a> Driver<'a> {
                 self.connection.0.has_output.notified().await;
             } else {
                 timeout(WRITE_TIMEOUT, writer.flush()).await??;
+                if bytes.len() >= BATCH_BYTES {
+                    // A backlog of reports must not keep the worker from cancels.
+                    yield_now().await;
+                }
                 bytes.clear();
             }
         }

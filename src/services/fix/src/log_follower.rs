@@ -2,7 +2,7 @@
 //!
 //! A task that gets a message from the exchange polls the log itself, so that a report waits for
 //! no other thread. It applies one batch at most, and leaves a backlog to the follower's thread.
-//! The lock is fair, so a cancel or a heartbeat waits for one batch, however long the backlog is.
+//! So a cancel or a heartbeat waits for a few batches, however long the backlog is.
 
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -10,6 +10,7 @@ use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
+use rialto_broker::priority::Priority;
 use rialto_broker::trail::BATCH_BYTES;
 use rialto_event_store::freshness::{Freshness, Stale};
 use rialto_event_store::{Cursor, LogTail, Reader, StoreError, TailState};
@@ -65,6 +66,7 @@ impl<T: Into<Failure>> From<T> for Stop {
 #[derive(Debug)]
 pub(crate) struct LogFollower {
     state: Mutex<State>,
+    priority: Priority,
     tail: Mutex<LogTail>,
     stalled_since: Mutex<Option<Instant>>,
     cursor_file: Arc<CursorFile>,
@@ -231,11 +233,22 @@ impl LogFollower {
         served().try_for_each(|session| session.recall_answers())?;
         let (state, thread) = (Mutex::new(state), OnceLock::new());
         let (tail, stalled_since) = (Mutex::new(tail), Mutex::new(None));
-        Ok(Self { state, tail, stalled_since, cursor_file, sessions, freshness, books, thread })
+        Ok(Self {
+            priority: Priority::default(),
+            state,
+            tail,
+            stalled_since,
+            cursor_file,
+            sessions,
+            freshness,
+            books,
+            thread,
+        })
     }
 
     /// Locks the current market state. No events are applied while the caller holds the guard.
     pub(crate) fn read(&self) -> MutexGuard<'_, State> {
+        self.priority.claim();
         self.state.lock()
     }
 
@@ -248,14 +261,14 @@ impl LogFollower {
     /// Makes sure that the cursor file covers an event that has been applied.
     pub(crate) fn cover(&self, event: u64) -> io::Result<()> {
         self.cursor_file.cover(event, || {
-            let place = self.read().place();
+            let place = self.state.lock().place();
             cursor_of(place)
         })
     }
 
     /// Applies a batch. Returns whether a backlog is left.
     fn step(&self) -> bool {
-        let mut state = self.read();
+        let mut state = self.state.lock();
         let has_backlog = state.follow(&self.books).map_err(|error| self.books.trail.fail(error));
         MutexGuard::unlock_fair(state);
         has_backlog == Ok(true)
@@ -308,7 +321,7 @@ impl LogFollower {
             }
             self.note_log(tail_state, &mut logged);
             let (day, has_gap) = {
-                let state = &mut *self.read();
+                let state = &mut *self.state.lock();
                 (state.day_start(), std::mem::take(&mut state.reports.has_gap))
             };
             // A gateway without reports must keep its cursor within the log too.
@@ -325,6 +338,8 @@ impl LogFollower {
             let idle = if stands_by { POLL_STANDBY } else { POLL_IDLE };
             if !has_backlog {
                 thread::park_timeout(if is_pending { POLL_PENDING } else { idle });
+            } else if self.freshness.is_behind() {
+                self.priority.give_way();
             }
         }
     }

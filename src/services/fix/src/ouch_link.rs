@@ -99,7 +99,8 @@ impl Session {
     /// view cannot answer in time.
     pub(crate) fn reject_stale(&self) {
         let is_up = self.is_up.load(Ordering::Relaxed);
-        if is_up && !self.session_state().requests.has_queries() {
+        let may_be_stale = |all: &Requests| all.has_queries() || !is_up && all.awaits_exchange();
+        if !may_be_stale(&self.session_state().requests) {
             return;
         }
         let state = &mut *self.log_follower().read();
