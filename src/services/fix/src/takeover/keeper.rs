@@ -138,7 +138,7 @@ impl Host {
                     && let Some((version, mark)) = session.due_mark(seat, is_hurried)
                 {
                     marks.push(Write::store(Table::FIX_MARKS, key, version.into(), &mark));
-                    owners.push(session);
+                    owners.push((session, mark));
                 }
             }
             if marks.is_empty() {
@@ -146,13 +146,19 @@ impl Host {
                 continue;
             }
             // The role may be out of date, but the log is not.
-            let is_deposed = owners.iter().flat_map(|owner| &owner.seat).any(Seat::is_deposed);
+            let is_deposed = owners.iter().flat_map(|(owner, _)| &owner.seat).any(Seat::is_deposed);
             let writer = &mut writers[usize::from(!is_alone && (!leads || is_deposed))];
             let mut has_failed = false;
-            for (session, result) in owners.into_iter().zip(writer.write_all(&marks)) {
+            for ((session, mark), result) in owners.into_iter().zip(writer.write_all(&marks)) {
                 session.log_follower().follow();
                 match result {
                     Ok(version) => {
+                        // The write has compared the version, so no other owner came between. A
+                        // reconnect must not wait until a reader that is behind gets there.
+                        let is_served = |seat: &&Seat| seat.is_open() && seat.leads();
+                        if let Some(seat) = session.seat.as_ref().filter(is_served) {
+                            session.on_mark(seat, version, mark);
+                        }
                         COUNTS.marks.add(1);
                         written.insert(
                             session.settings.comp_id.as_str().to_owned(),
