@@ -18,7 +18,8 @@ use tokio::time::timeout;
 use super::prints::{CHANGE, DELETE, NEW, Print};
 use super::statistics::{self, Statistics};
 use super::{
-    BookFollower, FELL_BEHIND, INSUFFICIENT_BANDWIDTH, UNKNOWN_SYMBOL, await_reader, renamed, ticks,
+    BOOKS_MAX, BookFollower, FELL_BEHIND, INSUFFICIENT_BANDWIDTH, UNKNOWN_SYMBOL, await_reader,
+    renamed, ticks,
 };
 use crate::connection::Connection;
 use crate::fields::{self, text};
@@ -104,23 +105,30 @@ async fn begin(
 ) -> Result<(), (char, &'static str)> {
     let mut subscription = Subscription::new(session, connection, message)?;
     let (all, books) = (&session.subscriptions, subscription.books.len());
-    // A snapshot may repeat an id. No id has the field separator.
-    let number = text(message, 34).unwrap_or_default();
-    let id = if subscribes { subscription.id.clone() } else { format!("\x01{number}") };
-    let is_ready = Arc::strong_count(&all.waiting) == 1
-        && timeout(READY_WAIT, subscription.follower.ready()).await.is_ok();
-    all.obstacle(&id, books).filter(|_| subscribes || !is_ready).map_or(Ok(()), Err)?;
-    if !is_ready {
-        let waiting = Arc::clone(&all.waiting);
-        all.add(id, books, async move {
-            subscription.follower.ready().await;
-            drop(waiting);
-            if subscription.send_snapshots().await.is_some() && subscribes {
-                subscription.follow().await;
-            }
-        });
-    } else if subscription.send_snapshots().await.is_some() && subscribes {
-        all.add(id, books, subscription.follow());
+    let (id, waiting) = (subscription.id.clone(), Arc::strong_count(&all.waiting) - 1);
+    all.obstacle(&id, books).filter(|_| subscribes).map_or(Ok(()), Err)?;
+    if waiting == 0 && timeout(READY_WAIT, subscription.follower.ready()).await.is_ok() {
+        if subscription.send_snapshots().await.is_some() && subscribes {
+            all.add(id, books, subscription.follow());
+        }
+        return Ok(());
+    }
+    if waiting * books.max(1) > BOOKS_MAX {
+        return Err((INSUFFICIENT_BANDWIDTH, "too many requests wait for the books; ask later"));
+    }
+    let queue = Arc::clone(&all.waiting);
+    let later = async move {
+        let turn = queue.lock_owned().await;
+        subscription.follower.ready().await;
+        if subscription.send_snapshots().await.is_some() && subscribes {
+            drop(turn);
+            subscription.follow().await;
+        }
+    };
+    if subscribes {
+        all.add(id, books, later);
+    } else {
+        tokio::spawn(later);
     }
     Ok(())
 }

@@ -44,8 +44,8 @@ const INSUFFICIENT_BANDWIDTH: char = '2';
 #[derive(Debug, Default)]
 pub(crate) struct Subscriptions {
     by_id: Mutex<HashMap<String, (AbortHandle, usize)>>,
-    /// Held by each request that waits for the books.
-    waiting: Arc<()>,
+    /// The queue of the requests that wait for the books. Each holds a reference.
+    waiting: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Subscriptions {
