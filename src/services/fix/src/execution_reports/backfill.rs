@@ -4,7 +4,7 @@
 //! that stands by learns of it from the session's first mark, and starts again.
 
 use std::error::Error;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use foldhash::{HashMap, HashSet};
 use rialto_broker::ledger::{Ledger, Scope};
@@ -12,12 +12,25 @@ use rialto_broker::trail::BATCH_BYTES;
 use rialto_event_store::{LogRecord, Reader};
 use rialto_market_data::views::{Follower, OrderSide, ViewError};
 use rialto_protocol::types::event::{EventHeader, LogEvent};
-use rialto_protocol::types::{PortId, PortKind, Position};
+use rialto_protocol::types::{ClientOrderId, FirmId, PortId, PortKind, Position};
+use rialto_runtime::sync::lock;
 use serde::{Deserialize, Serialize};
 
 use super::{LOG_TARGET, Port, ReportBuilder};
 use crate::log_follower::LogFollower;
+use crate::report::Report;
 use crate::session::Session;
+
+/// Limit on a date's [`Detail`]s.
+const DETAILS_MAX: usize = 65_536;
+
+/// What the log lacks of the answer to a request of this gateway.
+#[derive(Clone, Debug)]
+pub(super) enum Detail {
+    Reject(Report),
+    /// The cancel's `ClOrdID`.
+    Cancel(ClientOrderId),
+}
 
 /// Whose orders are kept. Sessions are named by their indexes.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -29,6 +42,9 @@ pub(super) struct Attendance {
     /// A cache of [`ReportBuilder::is_skipped`].
     #[serde(skip)]
     skipped: HashMap<PortId, bool>,
+    /// For drop copies that have yet to log on, by event.
+    #[serde(skip)]
+    details: Arc<Mutex<HashMap<u64, Detail>>>,
 }
 
 impl ReportBuilder {
@@ -72,6 +88,17 @@ impl ReportBuilder {
         marked.flat_map(|session| &session.seat).for_each(crate::takeover::Seat::read_again);
     }
 
+    /// Keeps a detail of the current event, if a drop copy of this firm may ask for it later.
+    pub(super) fn keep_detail(&self, firm: FirmId, detail: impl FnOnce() -> Detail) {
+        let mut absent = self.attendance.lacking.iter().filter_map(|index| self.ports.get(index));
+        let mut details = lock(&self.attendance.details);
+        if details.len() < DETAILS_MAX
+            && absent.any(|port| port.firm == firm && port.kind == Some(PortKind::DropCopy))
+        {
+            details.insert(self.sequence, detail());
+        }
+    }
+
     /// Frees the memory of the events that were applied.
     pub(crate) fn end_batch(&mut self) {
         let Self { ledger, order_entry, firms, drop_copies, .. } = self;
@@ -101,11 +128,22 @@ struct Backfill {
     session: Arc<Session>,
     own: Port,
     reports: ReportBuilder,
+    details: Arc<Mutex<HashMap<u64, Detail>>>,
 }
 
 impl Backfill {
     fn queue_reports(&mut self) {
-        self.reports.drafts.drain(..).for_each(|(_, entry)| self.session.enqueue(entry));
+        for (_, mut entry) in self.reports.drafts.drain(..) {
+            let detail = entry.report.event().and_then(|at| lock(&self.details).get(&at).cloned());
+            match (detail, &mut entry.report) {
+                (Some(Detail::Reject(whole)), report) => *report = whole,
+                (Some(Detail::Cancel(id)), Report::Execution(report)) => {
+                    (report.request, report.original) = (id, report.order.client_id);
+                }
+                _ => {}
+            }
+            self.session.enqueue(entry);
+        }
     }
 
     fn end_event(&mut self, header: &EventHeader) {
@@ -164,7 +202,7 @@ impl OrderSide for Backfill {
         if matches!(event, LogEvent::DayEnded(_)) {
             self.queue_reports();
         }
-        let Self { reports, own, session } = self;
+        let Self { reports, own, session, .. } = self;
         if own.kind == Some(PortKind::DropCopy) && reports.drop_copies.is_empty() {
             reports.drop_copies.push((own.firm, session.index));
         }
@@ -190,9 +228,11 @@ pub(crate) fn backfill(main: &LogFollower, index: usize) {
     session.session_state().stand_by(state.reports.sequence);
     session.session_state().stand_by(state.day_start());
     let (log, comp_id) = (state.events().clone(), &session.settings.comp_id);
+    let details = Arc::clone(&state.reports.attendance.details);
+    let backfill = Backfill { session: Arc::clone(&session), own, reports, details };
     drop(state);
     tracing::info!(target: LOG_TARGET, "{comp_id}: the first logon waits for the day's orders");
-    if let Err(error) = (Backfill { session: Arc::clone(&session), own, reports }).run(log, main) {
+    if let Err(error) = backfill.run(log, main) {
         tracing::error!(
             target: LOG_TARGET,
             "{comp_id}: {error}; the session gets no reports of orders from before its logon"

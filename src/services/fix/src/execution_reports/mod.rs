@@ -30,8 +30,8 @@ use rialto_protocol::types::{
 };
 use serde::{Deserialize, Serialize};
 
-use self::backfill::Attendance;
 pub(crate) use self::backfill::backfill;
+use self::backfill::{Attendance, Detail};
 pub(crate) use self::queries::stamp;
 pub(crate) use self::rejects::{DAY_OVER, DUPLICATE, Named, UNKNOWN};
 use crate::command_ids::CommandIds;
@@ -460,6 +460,7 @@ impl ReportBuilder {
         if let Some(session) = self.order_entry_session(header.port) {
             session.session_state().requests.refusals.note_cancel(pending.id, pending.original);
         }
+        self.keep_detail(header.firm, || Detail::Cancel(pending.id));
         let first = self.drafts.len();
         self.draft(order, header, at, exec_type, text, Some(*key));
         for execution in self.drafts_from(first) {

@@ -8,7 +8,7 @@ use rialto_broker::refusal;
 use rialto_protocol::types::event::{Canceled, EventHeader, Rejected};
 use rialto_protocol::types::{CancelReason, ClientOrderId, Lapse, Nanos, OrderRef, RejectReason};
 
-use super::{LOG_TARGET, ReportBuilder};
+use super::{Detail, LOG_TARGET, ReportBuilder};
 use crate::encode::{NO_SYMBOL, UNDISCLOSED_SIDE, order_reject_reason, parties};
 use crate::orders::{Rejection, echo, reject};
 use crate::refusals::REJECTED_BEFORE;
@@ -164,6 +164,10 @@ impl ReportBuilder {
         let event_id = self.event_id(sequence);
         let id = ExecId::Event(event_id);
         let pending = answered.as_ref().map(|(_, pending)| pending);
+        if pending.is_some() {
+            let copy = || self.copy_of_reject(header, pending, (id, time), &rejection);
+            self.keep_detail(header.firm, || Detail::Reject(copy()));
+        }
         for index in self.drop_copies_of(header.firm).collect::<Vec<_>>() {
             let report = self.copy_of_reject(header, pending, (id, time), &rejection);
             self.drafts.push((index, Entry { report, answers: None }));

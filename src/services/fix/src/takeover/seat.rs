@@ -169,7 +169,7 @@ impl Seat {
     /// The session's mark needs events that this gateway has passed.
     pub(crate) fn read_again(&self) {
         if !self.is_deposed.swap(true, Ordering::AcqRel) {
-            self.host.stop(Stop::Again("a session needs reports of earlier events"));
+            self.host.stop(Stop::Again("a session needs earlier events, as after its first logon"));
         }
     }
 

@@ -82,3 +82,19 @@ fn a_drop_copy_gets_the_whole_day_at_its_first_logon() {
         assert_eq!(copies.receive().all([150, 14, 151]), expected);
     }
 }
+
+#[test]
+fn a_late_drop_copy_names_the_requests_that_the_log_does_not() {
+    let venue = Venue::start(&plan(1));
+    let mut dealer = Dealer::new(&venue);
+    dealer.enter(&buy("bid", 1, "24.00"));
+    for (request, answer) in [(cancel("c", "bid"), "4"), (buy("poor", 900_000, "24.00"), "8")] {
+        dealer.send(&request);
+        assert_eq!(dealer.receive().get(150), answer);
+    }
+    let (address, secret) = (venue.public(Endpoint::Fix), venue.secret("ALFACC"));
+    let mut copies = Broker::log_on_soon(address, "FIX.4.4", "ALFACC", &secret);
+    for expected in [["bid", "", "1"], ["c", "bid", "1"], ["poor", "", "900000"]] {
+        assert_eq!(copies.receive().all([11, 41, 38]), expected);
+    }
+}
