@@ -276,10 +276,14 @@ pub(crate) async fn cancel(
         order.reference
     };
     // Its owner cannot learn the id of a replacement in time.
-    if !app.market.is_live() {
-        order_entry.cancel_unread(account, Meant::Replacing(order)).await?;
-    }
+    let has_replacement = !app.market.is_live()
+        && order_entry.cancel_unread(account, Meant::Replacing(order)).await?;
     order_entry.submit(OrderRequest::Cancel { order }).await?;
+    if has_replacement {
+        order_entry.submit(OrderRequest::Read).await?;
+        let state = app.market.read();
+        return canceled(&state, &state.ledger.find_last(order).ok_or_else(status_unknown)?);
+    }
     let state = app.market.read();
     canceled(&state, &known(&state, order)?.0)
 }
