@@ -240,7 +240,7 @@ impl Source {
         if reports.cursor()?.is_none() {
             say(&format!("{}: has no events yet; its reporter's log says why", self.database));
         } else if let Some(why) = reports.shortfall(filter, is_behind(&self.database))? {
-            say(&format!("{}: {why}", self.database));
+            say(&format!("{} {why}", self.database));
         }
         Ok((reports, Output::new(self.format)))
     }
