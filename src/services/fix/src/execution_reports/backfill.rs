@@ -21,6 +21,8 @@ use crate::log_follower::LogFollower;
 use crate::report::Report;
 use crate::session::Session;
 
+/// Bytes of log whose closed orders a backfill spills at once.
+const TRANSACTION_BYTES: u64 = 16 << 20;
 /// Limit on a date's [`Detail`]s.
 const DETAILS_MAX: usize = 65_536;
 
@@ -154,8 +156,10 @@ impl Backfill {
 
     fn read(&mut self, follower: &mut Follower, end: Position) -> Result<(), ViewError> {
         while follower.events().position() < end {
-            follower
-                .follow_orders(end.min(follower.events().position().plus(BATCH_BYTES)), self)?;
+            let part_end = end.min(follower.events().position().plus(TRANSACTION_BYTES));
+            while follower.events().position() < part_end {
+                follower.follow_orders(part_end, self)?;
+            }
             let ledger = &mut self.reports.ledger;
             drop((ledger.take_answers(), ledger.take_changes()));
             ledger.spill(|_| true);
