@@ -101,9 +101,11 @@ impl Meanings {
     /// The word in capitals of `pattern`, and what `name` has in its place; `None` if the pattern
     /// does not stand for the name.
     fn word_in(&self, pattern: &str, name: &str) -> Option<(&'static str, &'static str)> {
+        let (before, rest) =
+            pattern.split_at(pattern.bytes().position(|it| it.is_ascii_uppercase())?);
+        let name = name.strip_prefix(before)?;
         self.words.iter().find_map(|(word, names)| {
-            let (before, after) = pattern.split_once(word)?;
-            let middle = name.strip_prefix(before)?.strip_suffix(after)?;
+            let middle = name.strip_suffix(rest.strip_prefix(word)?)?;
             Some((*word, *names.iter().find(|known| **known == middle)?))
         })
     }
