@@ -161,6 +161,7 @@ groups:
       # At night logins with the right secret are rejected too.
       - alert: RialtoWrongSecrets
         expr: increase(rialto_gateway_logins_backed_off_total[10m]) > 10 or increase(rialto_gateway_logins_rejected_total[10m]) > 10 and on (instance) min_over_time(rialto_health_day_open[11m]) == 1
+        for: 1m
         annotations:
           summary: "somebody uses wrong secrets"
       - alert: RialtoAccessFileInvalid
