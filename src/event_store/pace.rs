@@ -31,13 +31,24 @@ pub(super) struct Node {
     behind: u64,
     /// The commands that its engine has applied.
     applied: Option<u64>,
+    is_follower: bool,
 }
 
 impl Node {
     pub(super) fn of(counters: &NodeCounters) -> Self {
-        let names = ["replica.committed_index", "replica.behind_frames", "engine.commands"];
-        let [committed, behind, applied] = counters.read(names).unwrap_or_default();
-        Self { committed: committed.unwrap_or(0), behind: behind.unwrap_or(0), applied }
+        let names = [
+            "replica.committed_index",
+            "replica.behind_frames",
+            "engine.commands",
+            "replica.leads",
+        ];
+        let [committed, behind, applied, leads] = counters.read(names).unwrap_or_default();
+        Self {
+            committed: committed.unwrap_or(0),
+            behind: behind.unwrap_or(0),
+            applied,
+            is_follower: leads == Some(0),
+        }
     }
 }
 
@@ -45,6 +56,8 @@ impl Node {
 pub(super) struct Pace {
     /// The newest command, when it was first seen, and how old it was then at least.
     newest: Option<(Commit, Instant, Duration)>,
+    /// Whether a command was seen to arrive. The one of the first look can have any age.
+    has_moved: bool,
     /// The node's backlog of its leader's commits, and whether it has ever reached one in time.
     backlog: Backlog,
     has_caught_up: bool,
@@ -75,12 +88,15 @@ impl Pace {
         }
         self.unapplied.take_if(|(applied, _)| Some(*applied) != node.applied);
         if let Some(command) = command {
+            self.has_moved = self.newest.is_some();
             self.newest = Some((command, now, self.age(command, now)));
             self.unapplied = self.unapplied.or(node.applied.map(|applied| (applied, now)));
         }
         let reached = self.backlog.note(now, node.committed, node.committed + node.behind);
         self.has_caught_up |= reached.is_some();
-        let Some((newest, seen, _)) = self.newest else { return Some(Stall::Silent) };
+        // A follower that waits for an image does not know that it is behind.
+        let newest = self.newest.filter(|_| self.has_moved || !node.is_follower);
+        let Some((newest, seen, _)) = newest else { return Some(Stall::Silent) };
         if now - seen > SILENCE_MAX {
             (self.was_late, self.unapplied) = (Some((now, Stall::Silent)), None);
         } else if self.age(newest, now).max(self.backlog.age(now)) > SILENCE_MAX
@@ -139,6 +155,14 @@ mod tests {
         assert_eq!(verdicts(&ticks), [None; 3]);
         let paused = [(100, Some(100), None), (104, None, None), (105, Some(105), None)];
         assert_eq!(verdicts(&paused), [None, Some(Stall::Silent), None]);
+    }
+
+    #[test]
+    fn a_follower_is_live_only_once_a_commit_has_arrived() {
+        let looks = [(0, Some(20), None), (1, None, None), (2, Some(102), None)];
+        let follower = |_| Node { is_follower: true, ..Node::default() };
+        let silent = Some(Stall::Silent);
+        assert_eq!(verdicts_with(&looks, follower), [silent, silent, None]);
     }
 
     #[test]

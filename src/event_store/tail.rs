@@ -17,6 +17,8 @@ use super::{Identity, NodeCounters, Reader, StoreError, WriterState};
 
 /// The logs are examined at most this often; that takes some system calls.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// A tick, with a margin.
+const TICK_WAIT: Duration = Duration::from_millis(1_500);
 
 /// The two logs of a node, watched by a program beside it.
 #[derive(Debug)]
@@ -117,6 +119,16 @@ impl LogTail {
     #[must_use]
     pub fn log_time(&self) -> Option<Nanos> {
         self.pace.log_time()?.as_nanos().try_into().ok().map(Nanos)
+    }
+
+    /// The first state. A follower's logs are stalled until a commit arrives, so it waits a tick.
+    #[doc(hidden)]
+    pub fn first_state(&mut self) -> TailState {
+        let end = Instant::now() + TICK_WAIT;
+        while self.state_now() == TailState::Stalled(Stall::Silent) && Instant::now() < end {
+            std::thread::sleep(CHECK_INTERVAL / 10);
+        }
+        self.state()
     }
 
     /// The state of the logs at this moment.

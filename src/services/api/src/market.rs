@@ -239,6 +239,7 @@ impl Market {
     /// Waits for the log and replays it to its end. `None` if `stop` is set first.
     pub(crate) fn open(source: &Source, stop: &AtomicBool) -> Result<Option<Arc<Self>>, ViewError> {
         let Some(mut tail) = source.plane.await_logs(stop)? else { return Ok(None) };
+        tail.first_state();
         let freshness = source.lags.reader("api");
         let state = source.replay(tail.events(), &freshness)?;
         freshness.note_log(tail.state_now());

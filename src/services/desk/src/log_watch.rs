@@ -52,7 +52,7 @@ impl LogWatch {
             }
         }
         let Some(tail) = &mut self.tail else { return Some(Stall::NoWriter.to_string()) };
-        match tail.state_now() {
+        match if tail.log_time().is_none() { tail.first_state() } else { tail.state_now() } {
             TailState::Live if self.is_compared => None,
             TailState::Live => match compare(&tail.commands()) {
                 Ok(true) => {

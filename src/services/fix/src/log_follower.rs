@@ -192,6 +192,7 @@ impl LogFollower {
         cursor_file: Arc<CursorFile>,
         sessions: Vec<Arc<Session>>,
     ) -> Result<Self, Failure> {
+        tail.first_state();
         let freshness = lags.reader("fix");
         let candles = is_first.then(|| directory.join("candles"));
         let books = Arc::new(BookFollower::new(tail.events(), candles, lags.reader("fix_books")));

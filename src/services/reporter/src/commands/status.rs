@@ -88,6 +88,7 @@ pub(super) fn is_behind(database: &Location) -> bool {
 fn await_commit(tail: &mut LogTail) -> TailState {
     let commands = tail.commands();
     let before = commands.committed();
+    tail.first_state();
     loop {
         let state = tail.state_now();
         if state != TailState::Live || commands.committed() != before {
