@@ -97,15 +97,22 @@ pub(super) fn poll_market(shared: &Shared, host: u32) -> ! {
             shared.records().shown.extend(shown);
         }
     };
-    loop {
-        poll("/v1/status", |status| {
-            let session = status["session"].as_str().filter(|_| status["live"] == true)?;
-            Some(Position::Status(session.to_owned(), number(&status["feedSequence"])?))
+    // Apart, because a follower's status waits for the leader's server.
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            loop {
+                poll("/v1/status", |status| {
+                    let session = status["session"].as_str().filter(|_| status["live"] == true)?;
+                    Some(Position::Status(session.to_owned(), number(&status["feedSequence"])?))
+                });
+            }
         });
-        poll("/v1/marketdata/orderBook/L2?symbol=ACME", |book| {
-            number(&book["time"]).map(Position::Book)
-        });
-    }
+        loop {
+            poll("/v1/marketdata/orderBook/L2?symbol=ACME", |book| {
+                number(&book["time"]).map(Position::Book)
+            });
+        }
+    })
 }
 
 /// The order that a step has made, once the step has its answer.

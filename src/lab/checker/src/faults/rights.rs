@@ -8,7 +8,7 @@ use crate::Failure;
 use crate::clients::rest::Key;
 use crate::clients::{Shared, fix, ouch};
 use crate::hosts::HOSTS;
-use crate::market::{COPY, FIX, OPERATOR, OUCH, PARKER, QUICKFIX, SPARE};
+use crate::market::{BURSTER, COPY, FIX, OPERATOR, OUCH, PARKER, QUICKFIX, SPARE};
 use crate::records::{Hold, Payment, Revocation, Transfer, now};
 use crate::run::Run;
 
@@ -167,9 +167,16 @@ impl Run {
         self.venue.insist(host, "key add")?;
         self.venue.insist(self.random.pick(&HOSTS), "key use")?;
         self.await_trading()?;
-        for port in
-            [OUCH.port, FIX.port, QUICKFIX.port, COPY.port, SPARE.port, PARKER.port, OPERATOR]
-        {
+        for port in [
+            OUCH.port,
+            FIX.port,
+            QUICKFIX.port,
+            COPY.port,
+            SPARE.port,
+            PARKER.port,
+            BURSTER.port,
+            OPERATOR,
+        ] {
             self.replace_secret(host, port)?;
         }
         self.venue.insist(self.random.pick(&HOSTS), &format!("key retire {old}")).map(drop)
