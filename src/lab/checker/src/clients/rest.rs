@@ -74,7 +74,10 @@ impl Key {
             let request = Request::builder().header("content-type", "application/json");
             let request = request.uri(format!("http://{}{path}", address(host, API_PORT)));
             let mut request = request.method(method).body(body)?;
-            self.sign(&mut request, body)?;
+            // A host whose clock has stepped refuses signatures, and these paths need none.
+            if path != "/v1/status" && !path.starts_with("/v1/marketdata/") {
+                self.sign(&mut request, body)?;
+            }
             let agent = ureq::Agent::config_builder().http_status_as_error(false).proxy(None);
             let agent = agent.timeout_global(Some(Duration::from_secs(seconds)));
             let agent = agent.timeout_connect(Some(CONNECT)).build().new_agent();
@@ -97,22 +100,15 @@ pub(super) fn poll_market(shared: &Shared, host: u32) -> ! {
             shared.records().shown.extend(shown);
         }
     };
-    // Apart, because a follower's status waits for the leader's server.
-    thread::scope(|scope| {
-        scope.spawn(|| {
-            loop {
-                poll("/v1/status", |status| {
-                    let session = status["session"].as_str().filter(|_| status["live"] == true)?;
-                    Some(Position::Status(session.to_owned(), number(&status["feedSequence"])?))
-                });
-            }
+    loop {
+        poll("/v1/status", |status| {
+            let session = status["session"].as_str().filter(|_| status["live"] == true)?;
+            Some(Position::Status(session.to_owned(), number(&status["feedSequence"])?))
         });
-        loop {
-            poll("/v1/marketdata/orderBook/L2?symbol=ACME", |book| {
-                number(&book["time"]).map(Position::Book)
-            });
-        }
-    })
+        poll("/v1/marketdata/orderBook/L2?symbol=ACME", |book| {
+            number(&book["time"]).map(Position::Book)
+        });
+    }
 }
 
 /// The order that a step has made, once the step has its answer.
