@@ -14,6 +14,9 @@ fn a_gateway_that_is_behind_forwards_a_cancel_and_refuses_the_rest() {
     let venue = Venue::start(&plan(1));
     let mut dealer = Dealer::new(&venue);
     dealer.enter(&buy("bid", 100, "24.00"));
+    // The first such request waits until the dictionaries are loaded.
+    dealer.send(&status("bid"));
+    assert_eq!(dealer.receive().get(150), "I");
     venue.hold_back(Program::Fix, || {
         for request in [buy("late", 1, "24.00"), status("bid"), cancel("c", "bid")] {
             dealer.send(&request);
