@@ -132,7 +132,7 @@ impl OuchLink {
         let Some(key) = state.requests.next_unsent() else { return Ok(()) };
         let needs_view = state.requests.get(key).is_some_and(|pending| {
             pending.is_in_doubt
-                || self.is_late(&state.requests, pending)
+                || self.is_late(pending)
                 || matches!(pending.request, Request::Cancel | Request::Replace(..))
         });
         let pending = if needs_view {
@@ -147,13 +147,12 @@ impl OuchLink {
         pending.map_or(Ok(()), |pending| transmit(client, &pending))
     }
 
-    /// Whether a request adds risk, and has waited too long. The wait for an OUCH session has its
-    /// own limit, unless the gateway's lag has caused it.
-    fn is_late(&self, requests: &Requests, pending: &PendingRequest) -> bool {
+    /// Whether a request adds risk, and has waited too long in a gateway that is behind. A basket
+    /// may wait for its own earlier orders, and the wait for an OUCH session has its own limit.
+    fn is_late(&self, pending: &PendingRequest) -> bool {
         matches!(pending.request, Request::Enter(..) | Request::Replace(..))
             && pending.received.elapsed() > LAG_MAX
-            && (requests.synced.is_some_and(|at| at.elapsed() > LAG_MAX)
-                || self.0.log_follower().freshness.is_behind())
+            && self.0.log_follower().freshness.is_behind()
     }
 
     /// Marks a request as sent, for the order that it means by now; or answers it if the view has
@@ -178,7 +177,7 @@ impl OuchLink {
             && let Err(rejection) = requests.refusals.check_resend(pending.id, pending.is_doubted)
         {
             Some(rejection)
-        } else if self.is_late(requests, pending) {
+        } else if self.is_late(pending) {
             Some(LATE)
         } else {
             match reports.target(session, requests, key) {
