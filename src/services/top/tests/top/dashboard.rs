@@ -50,7 +50,8 @@ fn dashboard_and_alerts_use_names_that_are_served() {
     assert!(queries.len() > 25, "{} queries", queries.len());
     for query in &queries {
         let used = names_in(query);
-        assert!(!used.is_empty(), "{query}");
+        // Prometheus makes `up` itself.
+        assert!(!used.is_empty() || query.contains(r#"up{job="rialto"}"#), "{query}");
         let unknown: Vec<_> =
             used.iter().filter(|name| !names.iter().any(|n| n == *name)).collect();
         assert!(unknown.is_empty(), "{query}: nobody serves {unknown:?}");
