@@ -24,6 +24,8 @@ use crate::session_state::Entry;
 /// Limit on a session's pending requests. At the limit, its inbound messages are no longer
 /// processed.
 pub(crate) const PENDING_MAX: usize = 65_536;
+/// A session with fewer pending requests is never slowed down.
+const BASKET_MIN: usize = 128;
 /// How long a request may wait for an OUCH session before it is rejected.
 const OUCH_WAIT_MAX: Duration = Duration::from_secs(10);
 /// How long the log may still count as stalled after it has begun to move again.
@@ -52,9 +54,13 @@ impl LinkState {
 }
 
 impl Session {
-    /// Whether the session is below [`PENDING_MAX`]. If not, its connection is not read.
+    /// Whether the session is below [`PENDING_MAX`]. If not, its connection is not read. Nor is a
+    /// basket while the reader begins to lag, or it would put the gateway behind for everybody.
     pub(crate) fn has_capacity(&self) -> bool {
-        self.session_state().backlog().0 < PENDING_MAX
+        let (pending, _) = self.session_state().backlog();
+        let reader = &self.log_follower().freshness;
+        pending < PENDING_MAX
+            && (pending < BASKET_MIN || reader.lag().lag < LAG_MAX / 10 || reader.is_behind())
     }
 
     /// Queues the answer to a request.
