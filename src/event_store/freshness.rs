@@ -173,7 +173,7 @@ impl State {
         };
     }
 
-    /// What a stalled log commits is old already, so the stall lasts until that is read.
+    /// The commits that end a stall are old, so it lasts until the reader has applied them.
     fn note_log(&mut self, now: Instant, log: TailState) {
         self.live_since = (log == TailState::Live).then(|| self.live_since.unwrap_or(now));
         self.stall = match log {

@@ -23,7 +23,7 @@ pub(super) struct Commit {
     pub(super) time: Duration,
 }
 
-/// What the node's counters say.
+/// The node's role and progress, from its counters.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Node {
     /// The frames that it has committed, and the further ones that its leader has.

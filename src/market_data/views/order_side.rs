@@ -13,7 +13,7 @@ use super::{Follower, MarketView, ViewError};
 /// Applying an event can cost a hundred times as much as skipping it, so it has a limit of its own.
 const APPLIED_MAX: usize = 128;
 
-/// What keeps the orders of some ports.
+/// A consumer of events that tracks the orders of some ports.
 pub trait OrderSide {
     /// Asked for each event about a single order, before it is parsed. Returns whether the order is
     /// foreign; the event may still be the last of a command that has changed own ones.

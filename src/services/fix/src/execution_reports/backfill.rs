@@ -26,7 +26,7 @@ const TRANSACTION_BYTES: u64 = 16 << 20;
 /// Limit on a date's [`Detail`]s.
 const DETAILS_MAX: usize = 65_536;
 
-/// What the log lacks of the answer to a request of this gateway.
+/// A request's ids and terms, which its report needs and the event log lacks.
 #[derive(Clone, Debug)]
 pub(super) enum Detail {
     Reject(Report),
