@@ -12,8 +12,6 @@ const SILENCE_MAX: Duration = Duration::from_secs(3);
 const SLACK: u32 = 8;
 /// When late commands have arrived, the engine needs this long to show whether it lags.
 const SETTLING: Duration = Duration::from_millis(350);
-/// A node that lacks more frames at the first look has been behind before.
-const BEHIND_FRAMES_MAX: u64 = 1_024;
 
 /// A committed frame.
 #[derive(Clone, Copy, Debug)]
@@ -52,15 +50,25 @@ impl Node {
     }
 }
 
+/// A follower's state since the first look or the last silence. Until it has reached a commit of
+/// its leader, its own can have any age.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum CatchUp {
+    #[default]
+    Unknown,
+    /// It has committed nothing after this frame, so it may not know yet that it is behind.
+    StandsAt(u64),
+    Running,
+    Done,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Pace {
     /// The newest command, when it was first seen, and how old it was then at least.
     newest: Option<(Commit, Instant, Duration)>,
-    /// Whether a command was seen to arrive. The one of the first look can have any age.
-    has_moved: bool,
-    /// The node's backlog of its leader's commits, and whether it has ever reached one in time.
+    /// The node's backlog of its leader's commits.
     backlog: Backlog,
-    has_caught_up: bool,
+    catch_up: CatchUp,
     /// When commands were last seen to be late, and how.
     was_late: Option<(Instant, Stall)>,
     /// When the engine was last seen to lag.
@@ -88,20 +96,25 @@ impl Pace {
         }
         self.unapplied.take_if(|(applied, _)| Some(*applied) != node.applied);
         if let Some(command) = command {
-            self.has_moved = self.newest.is_some();
             self.newest = Some((command, now, self.age(command, now)));
             self.unapplied = self.unapplied.or(node.applied.map(|applied| (applied, now)));
         }
         let reached = self.backlog.note(now, node.committed, node.committed + node.behind);
-        self.has_caught_up |= reached.is_some();
+        self.catch_up = match self.catch_up {
+            _ if !node.is_follower && node.committed > 0 => CatchUp::Done,
+            CatchUp::Unknown => CatchUp::StandsAt(node.committed),
+            CatchUp::StandsAt(frame) if frame == node.committed => self.catch_up,
+            CatchUp::StandsAt(_) | CatchUp::Running if reached.is_none() => CatchUp::Running,
+            _ => CatchUp::Done,
+        };
         let Some((newest, seen, _)) = self.newest else { return Some(Stall::Silent) };
         if now - seen > SILENCE_MAX {
             (self.was_late, self.unapplied) = (Some((now, Stall::Silent)), None);
-        } else if !self.has_moved && node.is_follower {
-            // A follower that waits for an image does not know that it is behind.
+            self.catch_up = CatchUp::StandsAt(node.committed);
+        } else if node.is_follower && matches!(self.catch_up, CatchUp::StandsAt(_)) {
             return Some(Stall::Silent);
         } else if self.age(newest, now).max(self.backlog.age(now)) > SILENCE_MAX
-            || (!self.has_caught_up && node.behind > BEHIND_FRAMES_MAX)
+            || self.catch_up == CatchUp::Running
         {
             self.was_late = Some((now, Stall::NodeLags));
         }
@@ -145,6 +158,10 @@ mod tests {
         verdicts_with(observed, |_| Node::default())
     }
 
+    fn follower(committed: u64, behind: u64) -> Node {
+        Node { committed, behind, applied: None, is_follower: true }
+    }
+
     /// A tick each second, while log time runs at so many tenths of steady time.
     fn ticks(count: u64, tenths: u64) -> Vec<(u64, Option<u64>, Option<u64>)> {
         (0..count).map(|at| (at, Some(40 + at * tenths / 10), None)).collect()
@@ -161,7 +178,7 @@ mod tests {
     #[test]
     fn a_follower_is_live_only_once_a_commit_has_arrived() {
         let looks = [(0, Some(20), None), (1, None, None), (2, Some(102), None)];
-        let follower = |_| Node { is_follower: true, ..Node::default() };
+        let follower = |at| follower(at / 2, 0);
         let silent = Some(Stall::Silent);
         assert_eq!(verdicts_with(&looks, follower), [silent, silent, None]);
     }
@@ -170,7 +187,7 @@ mod tests {
     fn the_first_commit_after_a_start_without_a_quorum_does_not_hide_the_engines_backlog() {
         let looks = [(0, Some(20), None), (18, None, None), (18, Some(47), None)];
         let looks = [&looks[..], &[(19, None, Some(21)), (20, Some(49), Some(49))]].concat();
-        let follower = |_| Node { is_follower: true, ..Node::default() };
+        let follower = |at| follower(at / 19, 0);
         let expected = [Some(Stall::Silent), Some(Stall::EngineLags), None];
         assert_eq!(verdicts_with(&looks, follower)[2..], expected);
     }
@@ -186,9 +203,15 @@ mod tests {
     fn a_node_that_falls_behind_or_catches_up_lags() {
         let slow = [(100, Some(100), None), (105, Some(101), None), (106, Some(106), None)];
         assert_eq!(verdicts(&slow), [None, LAGS, None]);
-        let returned =
-            |at| Node { committed: 5_000 * at, behind: 5_000 * (2 - at), ..Node::default() };
-        assert_eq!(verdicts_with(&ticks(3, 400), returned), [LAGS, LAGS, None]);
+        let returned = |at| follower(5_000 * at, 5_000 * (2 - at));
+        assert_eq!(verdicts_with(&ticks(3, 400), returned), [Some(Stall::Silent), LAGS, None]);
+    }
+
+    #[test]
+    fn a_host_that_joins_is_not_live_because_it_knew_of_no_commit_at_first() {
+        let joins = |at| if at < 2 { follower(0, 0) } else { follower(100 * at, 400 - 100 * at) };
+        let silent = Some(Stall::Silent);
+        assert_eq!(verdicts_with(&ticks(5, 100), joins), [silent, silent, LAGS, LAGS, None]);
     }
 
     #[test]

@@ -125,7 +125,9 @@ impl LogTail {
     #[doc(hidden)]
     pub fn first_state(&mut self) -> TailState {
         let end = Instant::now() + TICK_WAIT;
-        while self.state_now() == TailState::Stalled(Stall::Silent) && Instant::now() < end {
+        while matches!(self.state_now(), TailState::Stalled(Stall::Silent | Stall::NodeLags))
+            && Instant::now() < end
+        {
             std::thread::sleep(CHECK_INTERVAL / 10);
         }
         self.state()
