@@ -227,7 +227,8 @@ impl State {
             follower.checkpoint(&(&*ledger, &*limits, *logged_term))?;
         }
         let mut step = Step { ledger, limits, term, logged_term, batch: Batch::default() };
-        follower.follow_orders(start.plus(BATCH_BYTES), &mut step)?;
+        // Each batch of a backlog is full, and a cancel waits for its end.
+        follower.follow_orders(start.plus(BATCH_BYTES / 4), &mut step)?;
         let log = follower.events();
         books.trail.lead(log.position());
         freshness.note(log.position(), log.committed());
@@ -356,6 +357,7 @@ impl Market {
         self.freshness.begin();
         let mut logged = (false, None);
         while !self.stop.load(Ordering::Relaxed) {
+            let began = Instant::now();
             let stepped = self.books.trail.check().and_then(|()| self.step(&publish));
             if let (Ok(false), Some(Nanos(time))) = (&stepped, tail.log_time()) {
                 self.followed.store(time, Ordering::Release);
@@ -372,7 +374,7 @@ impl Market {
                 let is_awaited = self.pending().is_awaited();
                 thread::park_timeout(if is_awaited { PENDING_POLL } else { IDLE_POLL });
             } else if self.freshness.is_behind() {
-                self.priority.give_way();
+                self.priority.give_way(began.elapsed());
             }
         }
         Ok(())

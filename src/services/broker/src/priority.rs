@@ -11,6 +11,10 @@ use std::time::Duration;
 const PAUSE: Duration = Duration::from_micros(100);
 /// The reader goes on after so many, so that a flood of requests cannot stop it.
 const PAUSES_MAX: usize = 16;
+/// A batch takes milliseconds. One that takes this long shows a process that is starved of CPU
+/// time, where a short pause would end before any request has run.
+const STARVED: Duration = Duration::from_millis(100);
+const STARVED_PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// Whether a request has asked for the lock lately.
 #[derive(Debug, Default)]
@@ -22,8 +26,11 @@ impl Priority {
         self.0.store(true, Ordering::Relaxed);
     }
 
-    /// Waits between two batches while requests keep coming.
-    pub fn give_way(&self) {
+    /// Waits between two batches while requests keep coming. The last one `took` so long.
+    pub fn give_way(&self, took: Duration) {
+        if took > STARVED && self.0.load(Ordering::Relaxed) {
+            thread::sleep(took.min(STARVED_PAUSE_MAX));
+        }
         for _ in (0..PAUSES_MAX).take_while(|_| self.0.swap(false, Ordering::Relaxed)) {
             thread::sleep(PAUSE);
         }

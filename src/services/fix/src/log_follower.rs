@@ -311,6 +311,7 @@ impl LogFollower {
         self.freshness.begin();
         let mut logged = None;
         loop {
+            let began = Instant::now();
             let has_backlog = self.step();
             let read = self.books.trail.check();
             let tail_state = self.tail.lock().state_after(&read);
@@ -340,7 +341,7 @@ impl LogFollower {
             if !has_backlog {
                 thread::park_timeout(if is_pending { POLL_PENDING } else { idle });
             } else if self.freshness.is_behind() {
-                self.priority.give_way();
+                self.priority.give_way(began.elapsed());
             }
         }
     }
