@@ -24,8 +24,9 @@ use crate::session_state::Entry;
 /// Limit on a session's pending requests. At the limit, its inbound messages are no longer
 /// processed.
 pub(crate) const PENDING_MAX: usize = 65_536;
-/// A session with fewer pending requests is never slowed down.
-const BASKET_MIN: usize = 128;
+/// Requests of a session that may be on their way through the exchange. A larger basket would come
+/// back at once, and put the gateway behind for everybody.
+const WINDOW: usize = 256;
 /// How long a request may wait for an OUCH session before it is rejected.
 const OUCH_WAIT_MAX: Duration = Duration::from_secs(10);
 /// How long the log may still count as stalled after it has begun to move again.
@@ -54,13 +55,14 @@ impl LinkState {
 }
 
 impl Session {
-    /// Whether the session is below [`PENDING_MAX`]. If not, its connection is not read. Nor is a
-    /// basket while the reader begins to lag, or it would put the gateway behind for everybody.
+    /// Whether the session's connection may be read. The window holds only while answers come in
+    /// time, so that no cancel waits for them.
     pub(crate) fn has_capacity(&self) -> bool {
-        let (pending, _) = self.session_state().backlog();
-        let reader = &self.log_follower().freshness;
+        let (pending, answered) = self.session_state().backlog();
         pending < PENDING_MAX
-            && (pending < BASKET_MIN || reader.lag().lag < LAG_MAX / 10 || reader.is_behind())
+            && (pending < answered + WINDOW
+                || !self.is_up.load(Ordering::Relaxed)
+                || self.log_follower().freshness.stale().is_some())
     }
 
     /// Queues the answer to a request.
