@@ -78,7 +78,11 @@ impl<T: Transport> Gateway<T> {
     #[doc(hidden)]
     #[must_use]
     pub fn merged(mut self, index: usize, shards: usize) -> Self {
-        self.core.merge = Merge::new(index, shards);
+        self.core.merge = Merge::new(index, shards, Arc::clone(&self.progress));
+        let beside = self.core.merge.own().filter(|_| index >= shards);
+        if let Some((marks, sockets)) = beside.zip(self.transport.sockets()) {
+            marks.sockets.get_or_init(|| sockets);
+        }
         self
     }
 
@@ -207,6 +211,7 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
         if let Some(traces) = &mut self.core.traces {
             traces.look(now);
         }
+        self.core.merge.own().inspect(|marks| marks.heartbeat.set(now.0));
         let received = self.transport.poll(now);
         if received > 0
             && let Some(traces) = &mut self.core.traces
@@ -215,8 +220,10 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
         }
         work += received;
         work += self.core.take_arrivals(&mut self.transport, now);
-        work += self.core.read_arrivals(&mut self.transport, &self.progress.gateways);
-        Ok(work)
+        let read = self.core.read_arrivals(&mut self.transport);
+        let polled = (self.core.dating, self.transport.watermark());
+        self.core.merge.publish(&self.core.arrivals, polled, received + read, now);
+        Ok(work + read)
     }
 
     fn on_close(&mut self) -> Result<(), AgentError> {

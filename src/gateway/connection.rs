@@ -49,7 +49,7 @@ pub(super) enum LoginState {
     None,
     /// The login is authorized but cannot be decided yet, because the port was taken over a moment
     /// ago or earlier messages wait. It is tried again at `not_before`.
-    Held { login: LoginRequest, not_before: Nanos },
+    Held { login: LoginRequest, not_before: Nanos, since: Nanos },
     /// The `PortUp` command is on its way through the log.
     Sequencing { port: PortId, sequence: u64 },
     /// The session is up.

@@ -231,6 +231,8 @@ impl Core {
         let mut due_at = connection.session.due_at();
         if connection.throttle.left_unread() {
             due_at = due_at.min(self.now.after(UNREAD_LOOK_INTERVAL));
+            // The timer may be late.
+            self.merge.throttled_until = due_at.after(UNREAD_LOOK_INTERVAL);
         }
         if let LoginState::Held { not_before, .. } = connection.login {
             due_at = due_at.min(not_before);

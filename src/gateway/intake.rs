@@ -13,7 +13,6 @@ use rialto_protocol::types::{
 };
 use rialto_protocol::wire::inquiry::Question;
 use rialto_protocol::wire::soup::LoginRequest;
-use rialto_runtime::agent::Watermarks;
 use rialto_runtime::log::{debug, warn};
 
 use super::arrivals::{Item, Place, length};
@@ -141,13 +140,9 @@ impl Core {
     }
 
     /// Reads the queue from its first place on, as far as the duty cycle and the window allow.
-    pub(super) fn read_arrivals<T: Transport>(
-        &mut self,
-        transport: &mut T,
-        gateways: &[Watermarks],
-    ) -> usize {
+    pub(super) fn read_arrivals<T: Transport>(&mut self, transport: &mut T) -> usize {
         let mut work = 0;
-        self.merge.release(&mut self.arrivals, gateways, self.now);
+        self.merge.release(&mut self.arrivals, self.now);
         while !self.arrivals.is_empty()
             && self.may_read(work)
             && let Some(Place { time, item }) = self.arrivals.begin()
@@ -169,14 +164,8 @@ impl Core {
             };
             self.arrivals.finish(left);
             // The session may have joined the queue again.
-            self.merge.release(&mut self.arrivals, gateways, self.now);
+            self.merge.release(&mut self.arrivals, self.now);
         }
-        self.merge.publish(
-            &self.arrivals,
-            (self.dating, transport.watermark()),
-            gateways,
-            self.now,
-        );
         self.counters.ring_full += u64::from(!self.arrivals.is_empty() && !self.commands.is_open());
         work
     }
@@ -234,7 +223,7 @@ impl Core {
         let Some(connection) = &mut self.connections[slot as usize] else { return Read::Left };
         let id = match (connection.login, connection.link) {
             (LoginState::Up { .. } | LoginState::None, Link::Tcp(id)) => id,
-            (LoginState::Held { login, not_before }, _) if now >= not_before => {
+            (LoginState::Held { login, not_before, .. }, _) if now >= not_before => {
                 return self.read_login(slot, &login, time, transport);
             }
             _ => return Read::Left,

@@ -106,17 +106,25 @@ impl Core {
         let is_unread = previous.is_some_and(ClientConnection::has_backlog);
         let Some(connection) = &mut self.connections[slot as usize] else { return };
         let mut not_before = port.up_at.after(TAKEOVER_INTERVAL);
-        if connected && is_unread && arrived < connection.session.opened.after(DRAIN_TIME_MAX) {
+        let since = match connection.login {
+            LoginState::Held { since, .. } => since,
+            _ => arrived,
+        };
+        let is_unread = is_unread || (port.is_elsewhere && !self.merge.have_others_read(since));
+        if connected && is_unread && arrived < since.after(DRAIN_TIME_MAX) {
             not_before = not_before.max(now.after(DRAIN_INTERVAL));
         }
         if !port.epoch.is_none() && now < not_before {
-            connection.login = LoginState::Held { login: *login, not_before };
+            connection.login = LoginState::Held { login: *login, not_before, since };
             if !connected {
                 // The peer repeats it.
                 self.counters.logins_dropped += 1;
                 self.take_connection(slot);
             }
             return self.arm(slot);
+        }
+        if is_unread && !port.epoch.is_none() && self.lines.sessions.has_room(now) {
+            warn!(name = %port.name, "a login ends the port's session, which may have unread messages");
         }
         let up = PortUp {
             header: CommandHeader::new::<PortUp>(port.id, Epoch::NONE, arrived),

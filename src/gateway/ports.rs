@@ -73,6 +73,8 @@ pub(super) struct Port {
     pub(super) epoch: Epoch,
     /// When this gateway learned that the session started.
     pub(super) up_at: Nanos,
+    /// Whether another gateway of this node has that session.
+    pub(super) is_elsewhere: bool,
 }
 
 /// At most three cache lines, because with many ports none of them is in the cache when an order
@@ -222,6 +224,7 @@ impl Ports {
             slot: None,
             epoch: Epoch::NONE,
             up_at: Nanos::ZERO,
+            is_elsewhere: false,
         });
     }
 

@@ -145,8 +145,9 @@ impl Core {
         let Some(port) = self.ports.get_mut(up.header.port) else { return };
         port.epoch = up.epoch;
         port.up_at = now;
-        self.ports.prepare_streams_of(up.header.port);
         let (shard, slot) = shard_and_slot(up.connection);
+        port.is_elsewhere = shard != self.config.shard && self.leadership.serves();
+        self.ports.prepare_streams_of(up.header.port);
         if shard != self.config.shard {
             return;
         }

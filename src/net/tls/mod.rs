@@ -4,7 +4,7 @@
 //!   replay work as on the trading network. A connection is reported to the user when its handshake
 //!   is finished.
 //! - TLS has its own port, thread and sessions, on kernel sockets. A handshake costs a signature,
-//!   some hundred microseconds, which must not delay orders of co-located brokers. At most
+//!   some hundred microseconds, which co-located brokers should not wait for. At most
 //!   [`HANDSHAKES_PER_CYCLE_MAX`] handshakes continue in a duty cycle, so they hardly delay
 //!   established TLS sessions either.
 //! - rustls with the `ring` provider supports only TLS 1.2 and 1.3, here without early data or
@@ -23,6 +23,7 @@ mod tests;
 use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddrV4;
+use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -494,6 +495,10 @@ impl<T: Transport> Transport for Tls<T> {
 
     fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {
         self.arrivals.as_mut()?.pop_front()
+    }
+
+    fn sockets(&self) -> Option<OwnedFd> {
+        self.transport.sockets()
     }
 
     fn watermark(&self) -> Nanos {

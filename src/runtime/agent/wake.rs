@@ -10,7 +10,7 @@
 use std::cell::{Cell, RefCell};
 use std::fs::File;
 use std::io::{Read as _, Write as _};
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, AsRawFd as _, RawFd};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering, fence};
 use std::time::Duration;
@@ -53,6 +53,12 @@ fn want(change: impl FnOnce(&mut Wanted)) {
 /// Wakes this thread when `file` can be read.
 #[inline]
 pub fn on(file: impl AsFd) {
+    on_raw(file.as_fd().as_raw_fd());
+}
+
+/// As [`on`], for a file of a C library.
+#[inline]
+pub fn on_raw(file: RawFd) {
     want(|wanted| wanted.polls |= !wanted.files.add(file));
 }
 

@@ -35,6 +35,12 @@ pub fn writable(socket: impl AsFd, timeout: Duration) -> io::Result<()> {
     ready([socket.as_fd()], libc::POLLOUT, timeout)
 }
 
+/// Whether `file` can be read now.
+pub(crate) fn is_readable(file: impl AsFd) -> bool {
+    let mut files = Files::default();
+    files.add(file.as_fd().as_raw_fd()) && files.wait(Duration::ZERO)
+}
+
 fn ready<const N: usize>(
     sockets: [BorrowedFd<'_>; N],
     events: libc::c_short,
@@ -52,8 +58,7 @@ pub(crate) struct Files {
 
 impl Files {
     /// `false` if there is no room.
-    pub(crate) fn add(&mut self, file: impl AsFd) -> bool {
-        let number = file.as_fd().as_raw_fd();
+    pub(crate) fn add(&mut self, number: RawFd) -> bool {
         if !self.numbers[..self.count].contains(&number) {
             let Some(place) = self.numbers.get_mut(self.count) else { return false };
             *place = number;
