@@ -214,6 +214,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             self.parts.role.renew(self.renew_at.after(self.parts.stall_max));
         }
         self.parts.heap.make();
+        let committed = self.parts.node.committed();
         let mut work = self.parts.link.do_work()?;
         work += self.listen(moment)?;
         // The market, and the session after a loss, are known to this process alone.
@@ -241,7 +242,8 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         if now >= self.publish_at {
             self.publish(moment);
         }
-        Ok(work)
+        // Work wakes the engine, and a commit can come without a message: by this node's own sync.
+        Ok(work + usize::from(self.parts.node.committed() > committed))
     }
 
     /// Takes a burst of messages from other nodes. The node responds in its `do_work`.
