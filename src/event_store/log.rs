@@ -72,6 +72,9 @@ impl Log {
         let begin = beginning.lock().unwrap_or_else(PoisonError::into_inner).end;
         let lock = memory.into_lock().expect("the walk unmapped its segments");
         let writer = LogWriter::start(lock, segment_bytes, begin, end)?;
+        if kind == LogKind::Events {
+            writer.allow_large_folios();
+        }
         let memory = Arc::clone(writer.log());
         Ok((writer, Self { memory, kind, frozen_end: end, index, beginning }))
     }

@@ -28,6 +28,7 @@ use std::io;
 use std::ops::Range;
 use std::panic::AssertUnwindSafe;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use memmap2::{Advice, MmapOptions, MmapRaw, UncheckedAdvice};
@@ -58,6 +59,8 @@ pub struct LogMemory {
     bound: Bound,
     /// Whether the file system is in memory, so that nothing is written back.
     is_volatile: bool,
+    /// See [`LogWriter::allow_large_folios`].
+    has_large_folios: AtomicBool,
     mapped: Mutex<Vec<Weak<Segment>>>,
 }
 
@@ -100,7 +103,8 @@ impl LogMemory {
     fn new(directory: &Path, segment_bytes: u64, bound: Bound) -> Arc<Self> {
         let is_volatile = file::is_volatile(directory).unwrap_or(false);
         let directory = directory.to_owned();
-        Arc::new(Self { directory, segment_bytes, bound, is_volatile, mapped: Mutex::default() })
+        let (has_large_folios, mapped) = Default::default();
+        Arc::new(Self { directory, segment_bytes, bound, is_volatile, has_large_folios, mapped })
     }
 
     /// Whether segments are prefaulted whole, with huge pages if possible. On a disk that would
@@ -353,6 +357,13 @@ impl LogWriter {
             _presence: presence,
             _lock: lock,
         })
+    }
+
+    /// Lets readahead make large folios for the segments mapped from now on, where the file system
+    /// has them. They cost less CPU time, but a sync writes whole ones: only for rare syncs.
+    #[doc(hidden)]
+    pub fn allow_large_folios(&self) {
+        self.log.has_large_folios.store(true, Ordering::Relaxed);
     }
 
     /// The log, for readers and for preparing segments.

@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use memmap2::{Advice, MmapOptions};
@@ -120,6 +121,8 @@ impl LogMemory {
             self.steps(number, pace).try_for_each(|Range { start, end }| {
                 map.advise_range(self.populate(), to_usize(start), to_usize(end - start))
             })
+        } else if self.has_large_folios.load(Ordering::Relaxed) {
+            Ok(())
         } else {
             // Readahead makes large folios, and a sync writes whole folios.
             map.advise(Advice::Random)
