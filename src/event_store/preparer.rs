@@ -129,7 +129,9 @@ impl Ahead {
             if ready.send(next).is_err() {
                 return;
             }
-            held.retain(|segment| Arc::strong_count(&segment.memory) > 1);
+            for unused in held.extract_if(.., |segment| Arc::strong_count(&segment.memory) == 1) {
+                unused.memory.unmap_in_steps();
+            }
             if let Err(error) = retire(&self.log, self.retirement.position(), &mut sync) {
                 warn!(%error, "cannot retire segments");
             }

@@ -127,14 +127,19 @@ impl LogMemory {
 
     /// Takes written pages out of the page tables, all at once. Writeback would protect them one by
     /// one, and interrupt the writer's core for each.
-    pub(super) fn release(&self, range: Range<u64>) {
+    #[doc(hidden)]
+    pub fn release(&self, range: Range<u64>) {
         if !self.is_volatile {
-            // SAFETY: the mapping is shared, so the pages stay in the file's cache with their
-            // bytes, dirty as before, and the next access maps them again.
-            self.advise(range, |map, at, bytes| unsafe {
-                map.unchecked_advise_range(UncheckedAdvice::DontNeed, at, bytes)
-            });
+            self.unmap_pages(range);
         }
+    }
+
+    fn unmap_pages(&self, range: Range<u64>) {
+        // SAFETY: the mapping is shared, so the pages stay in the file's cache with their bytes,
+        // dirty as before, and the next access maps them again.
+        self.advise(range, |map, at, bytes| unsafe {
+            map.unchecked_advise_range(UncheckedAdvice::DontNeed, at, bytes)
+        });
     }
 
     fn advise(&self, range: Range<u64>, advise: impl Fn(&MmapRaw, usize, usize) -> io::Result<()>) {

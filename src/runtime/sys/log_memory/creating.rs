@@ -16,7 +16,7 @@ use super::{LogMemory, SPARE_FILE, Segment, file, segment_path, to_usize};
 
 /// A step takes some 100 us.
 const STEP_BYTES: usize = 256 << 10;
-const STEP_PAUSE: Duration = Duration::from_millis(1);
+const STEP_PAUSE: Duration = Duration::from_micros(100);
 
 /// How the pages of a segment in memory are made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -134,6 +134,19 @@ impl LogMemory {
             populated => populated?,
         }
         Ok(self.register(Segment::new(self, number, file, map, true)))
+    }
+}
+
+impl Segment {
+    /// Unmaps a segment that is no longer used, with pauses: at once it takes milliseconds.
+    #[doc(hidden)]
+    pub fn unmap_in_steps(self: Arc<Self>) {
+        const BYTES: usize = 8 * STEP_BYTES;
+        let end = self.start + self.log.segment_bytes;
+        for at in (self.start..end).step_by(BYTES) {
+            self.log.unmap_pages(at..end.min(at + BYTES as u64));
+            std::thread::sleep(STEP_PAUSE);
+        }
     }
 }
 
