@@ -5,7 +5,10 @@
 //! page is being written to the disk. The caller decides when to sync, on a thread for which
 //! nothing waits.
 
+use std::sync::Arc;
+
 use rialto_protocol::types::Position;
+use rialto_runtime::sys::log_memory::LogMemory;
 use rialto_runtime::sys::log_sync::SyncMap;
 
 use super::{Reader, StoreError};
@@ -29,6 +32,8 @@ pub struct BackgroundSync {
     ahead: Option<Watermark>,
     /// The segment that was synced last, with its number.
     mapped: Option<(u64, SyncMap)>,
+    /// The writer's mappings, if it is in this process.
+    written: Option<Arc<LogMemory>>,
 }
 
 /// The unit of writes to the disk. It also works with larger pages, whose sizes are multiples of
@@ -49,7 +54,14 @@ impl BackgroundSync {
         let begins = Watermark { position: begins.end, sequence: begins.next_sequence };
         let durable = if durable.position < begins.position { begins } else { durable };
         reader.seek(durable.position)?;
-        Ok(Self { reader, durable, ahead: None, mapped: None })
+        Ok(Self { reader, durable, ahead: None, mapped: None, written: None })
+    }
+
+    /// Has each sync release its full pages from the mappings of the writer of this reader first.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn releasing(self, reader: &Reader) -> Self {
+        Self { written: Some(Arc::clone(&reader.log.memory)), ..self }
     }
 
     /// Makes all complete pages of committed frames durable. Blocks until the disk has them.
@@ -87,6 +99,9 @@ impl BackgroundSync {
 
     /// Syncs the committed bytes between `from` and `to`, with the other bytes of their pages.
     fn sync_range(&mut self, from: Position, to: Position) -> Result<(), StoreError> {
+        if let Some(written) = &self.written {
+            written.release(from.0 - from.0 % PAGE_BYTES..to.0 - to.0 % PAGE_BYTES);
+        }
         let segment_bytes = self.reader.segment_bytes();
         for number in from.0 / segment_bytes..=(to.0 - 1) / segment_bytes {
             let path = self.reader.segment_path(number);

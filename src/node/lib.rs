@@ -431,9 +431,9 @@ impl Node {
         let durable =
             Watermark { position: known.durable, sequence: known.durable_sequence.max(1) };
         // With a reader of its own, as in another process: a stage must never wait for a lock that
-        // this low-priority thread holds.
+        // this thread holds while it opens a file.
         let commands = Reader::open(&config.logs().commands())?;
-        let log = BackgroundSync::new(commands, durable)?;
+        let log = BackgroundSync::new(commands, durable)?.releasing(&self.commands);
         let background =
             Background::start(log, self.control.clone(), published).map_err(NodeError::Thread)?;
         self.background = Some(background);
