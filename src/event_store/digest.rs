@@ -3,15 +3,16 @@
 //! A full segment has a digest, a file with copies of these rare events, so that a program which
 //! starts in the afternoon need not read the morning. A digest that is missing, damaged or of
 //! another history is ignored, and the segment is read instead. A program that follows the log
-//! skips the frames since the last rare event, which the writer names in the positions file.
+//! skips the frames between the last rare events, which the writer names in the positions file.
 
 use std::fs;
 use std::ops::Range;
 use std::path::PathBuf;
 
 use rialto_protocol::types::event::{
-    Accepted, CancelRejected, Canceled, DayStarted, Executed, Indication, MassCanceled, Modified,
-    OrderIdentified, Reduced, Rejected, Replaced, Restated, Rested, SelfMatchCanceled,
+    Accepted, AccountAnswered, CancelRejected, Canceled, DayStarted, Executed, Indication,
+    MassCanceled, Modified, OrderIdentified, Reduced, Rejected, Replaced, Restated, Rested,
+    SelfMatchCanceled,
 };
 use rialto_protocol::types::{
     FrameHeader, LINE_BYTES, Line, Nanos, Position, Record as _, SEGMENT_HEADER_BYTES, split_record,
@@ -26,6 +27,7 @@ const MAGIC: u64 = u64::from_le_bytes(*b"RLDIGST1");
 /// A digest must be at least so many times smaller than its segment.
 const GAIN_MIN: u64 = 8;
 
+#[inline]
 fn is_rare(record: &LogRecord<'_>) -> bool {
     !matches!(
         record.lines[0].0[0],
@@ -43,6 +45,7 @@ fn is_rare(record: &LogRecord<'_>) -> bool {
             | SelfMatchCanceled::KIND
             | MassCanceled::KIND
             | Indication::KIND
+            | AccountAnswered::KIND
     )
 }
 
@@ -82,7 +85,7 @@ impl Reader {
         end: Position,
         see: &mut dyn FnMut(LogRecord<'_>),
     ) -> Result<Option<u64>, StoreError> {
-        let routine = self.log.memory.routine();
+        let mut routine = Range::default();
         let (end, mut last) = (end.min(self.committed()), None);
         while self.next_start() < end {
             let (start, segment_end) = (self.next_start(), self.next_segment());
@@ -100,12 +103,29 @@ impl Reader {
             {
                 frame.rare_events().for_each(&mut *see);
                 last = Some(frame.header.first_sequence + u64::from(frame.header.count) - 1);
-                if routine.end < end && routine.contains(&self.end) {
-                    self.end = routine.end;
+                if let Some(next) = self.routine_end(&mut routine).filter(|next| *next < end) {
+                    self.end = next;
                 }
             }
         }
         Ok(last)
+    }
+
+    /// Skips order flow, but not the first frame of a segment. `known` starts empty, and saves the
+    /// next calls a search.
+    pub fn skip_routine(&mut self, known: &mut Range<Position>) {
+        if let Some(next) = self.routine_end(known).filter(|next| *next < self.committed()) {
+            self.end = next.min(Position(self.end.0.next_multiple_of(self.segment_bytes())));
+        }
+    }
+
+    /// The end of the order flow that follows here, if the writer has named it.
+    fn routine_end(&self, known: &mut Range<Position>) -> Option<Position> {
+        if known.end <= self.end {
+            let none = || self.committed()..self.committed();
+            *known = self.log.memory.routine(self.end).unwrap_or_else(none);
+        }
+        known.contains(&self.end).then_some(known.end)
     }
 
     /// The frame in which the last day begins that began at `until` or earlier.
@@ -367,6 +387,20 @@ mod tests {
         let (mut other, mut seen) = (Reader::open(directory.path()).unwrap(), Vec::new());
         let last = other.read_rare(other.committed(), &mut |event| seen.push(event.sequence));
         assert_eq!((last.unwrap(), seen), (Some(50_000), vec![27_000]));
+    }
+
+    #[test]
+    fn a_follower_reads_only_rare_frames_and_the_first_of_each_segment() {
+        let directory = tempfile::tempdir().unwrap();
+        let (log, days) = write(directory.path(), 20);
+        let (mut reader, mut known, mut read) = (log.reader(), Range::default(), Vec::new());
+        while let Some(frame) = reader.next_frame().unwrap() {
+            read.push(*frame.header);
+            reader.skip_routine(&mut known);
+        }
+        let is_first = |frame: &FrameHeader| frame.start.0 % (1 << 20) == SEGMENT_HEADER_BYTES;
+        let (first, rest): (Vec<_>, Vec<_>) = read.into_iter().partition(is_first);
+        assert_eq!((first.len(), rest), (4, days));
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! The periodic work of a node's main thread, which belongs to no stage.
 
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use rialto_event_store::Control;
@@ -15,8 +16,7 @@ use super::{Node, NodeError, alone};
 
 /// Commands committed after the last record are checked or written again after a failure.
 const MARK_INTERVAL: Duration = Duration::from_secs(1);
-/// Event frames that are read in one call, so that a stop is noticed in between. At an interval of
-/// 20 ms, this allows 800,000 frames per second, more than an engine writes.
+/// Event frames that are read in one call, so that a stop is noticed in between.
 const NOTED_FRAMES_MAX: usize = 16_384;
 
 impl Node {
@@ -81,7 +81,9 @@ impl Node {
     /// log does not lose it. A new day also ends the state "commits may be lost", because it has a
     /// new session id.
     pub(super) fn note_days(&mut self) -> Result<(), NodeError> {
+        let mut routine = Range::default();
         for _ in 0..NOTED_FRAMES_MAX {
+            self.events.skip_routine(&mut routine);
             let Some(frame) = self.events.next_frame()? else { break };
             for record in self.digests.rare_events(&frame) {
                 if let Some(key_ring) = &mut self.key_ring {

@@ -38,7 +38,7 @@ use zerocopy::FromBytes;
 #[doc(hidden)]
 pub use self::creating::Pace;
 use super::file::{self, DirectoryLock, Presence};
-use super::log_positions::{APPEND_WORD, COMMIT_WORD, Positions, ROUTINE_WORDS, WriterState};
+use super::log_positions::{APPEND_WORD, COMMIT_WORD, Positions, WriterState};
 use super::log_prefault::Prefaulter;
 use super::memory::{is_sparing, prefetch_at};
 
@@ -184,14 +184,14 @@ impl LogMemory {
         }
     }
 
-    /// The newest positions at which, by the writer's word, there is nothing but order flow.
+    /// The first known positions from `at` on at which, by the writer's word, there is nothing but
+    /// order flow. A frame starts at their end.
     #[doc(hidden)]
     #[must_use]
-    pub fn routine(&self) -> Range<Position> {
-        let Bound::Live(positions) = &self.bound else { return Range::default() };
-        // Both only rise, and the writer stores the start first. So a race shortens the range.
-        let end = Position(positions.load(ROUTINE_WORDS[1]));
-        Position(positions.load(ROUTINE_WORDS[0]))..end
+    pub fn routine(&self, at: Position) -> Option<Range<Position>> {
+        let Bound::Live(positions) = &self.bound else { return None };
+        let ahead = positions.routines().filter(|range| range.end > range.start.max(at));
+        ahead.min_by_key(|range| range.start)
     }
 
     /// The state of the log's writer. A frozen log has none.
@@ -493,11 +493,7 @@ impl LogWriter {
     /// Extends [`LogMemory::routine`] up to a new frame, or begins it anew after that.
     #[doc(hidden)]
     pub fn note_frame(&mut self, frame: Range<Position>, is_routine: bool) {
-        if is_routine {
-            self.positions().store(ROUTINE_WORDS[1], frame.start.0);
-        } else {
-            self.positions().store(ROUTINE_WORDS[0], frame.end.0);
-        }
+        self.positions().note_frame(frame, is_routine);
     }
 
     /// Makes everything before `to` visible to readers.

@@ -6,6 +6,7 @@
 
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 
 use rialto_protocol::types::Position;
@@ -56,13 +57,21 @@ const BOOT_WORDS: [usize; 2] = [2, 3];
 pub(super) const APPEND_WORD: usize = 8;
 pub(super) const COMMIT_WORD: usize = 16;
 /// The start and the end of [`LogMemory::routine`](super::log_memory::LogMemory::routine).
-pub(super) const ROUTINE_WORDS: [usize; 2] = [9, 10];
+const ROUTINE_WORDS: [usize; 2] = [9, 10];
 const CLOSED_WORD: usize = 24;
 /// 1 if the file was marked: see [`cache_mark`].
 const MARKED_WORD: usize = 25;
 /// The id of the mount through which the writer opened the file; 0 if the kernel does not tell.
 const MOUNT_WORD: usize = 26;
-const WORDS: usize = 32;
+/// A copy of the first boot word: the ring is of this boot. An earlier release's writer has no ring.
+const RING_BOOT_WORD: usize = 27;
+/// A ring of earlier routine ranges, each with its start and its end.
+const RING_WORDS: Range<usize> = 32..WORDS;
+/// A shorter range is not worth a place in the ring.
+const RING_BYTES_MIN: u64 = 32 << 10;
+/// The number of ranges that were put into the ring.
+const RING_COUNT_WORD: usize = 28;
+const WORDS: usize = 512;
 
 impl Positions {
     /// Maps the file for reading. `None` if it does not exist, or if it was written before the
@@ -110,6 +119,9 @@ impl Positions {
         positions.store(APPEND_WORD, end.0);
         positions.store(ROUTINE_WORDS[1], 0);
         positions.store(ROUTINE_WORDS[0], end.0);
+        // Only the ends, so that a reader's race cannot lengthen a range.
+        RING_WORDS.skip(1).step_by(2).for_each(|end| positions.store(end, 0));
+        positions.store(RING_COUNT_WORD, 0);
         // Set after the presence: a reader that finds neither presence nor this flag has found a
         // writer that died.
         positions.store(CLOSED_WORD, 0);
@@ -118,9 +130,38 @@ impl Positions {
         positions.store(MAGIC_WORD, POSITIONS_MAGIC);
         // The boot id is stored last, so that a reader that sees it also sees the positions.
         let [first, second] = boot_words(boot);
+        positions.store(RING_BOOT_WORD, first);
         positions.store(BOOT_WORDS[1], second);
         positions.store(BOOT_WORDS[0], first);
         Ok((positions, presence))
+    }
+
+    /// The routine ranges that are known: the newest, and then earlier ones in any order.
+    pub(super) fn routines(&self) -> impl Iterator<Item = Range<Position>> {
+        let has_ring = self.load(RING_BOOT_WORD) == self.load(BOOT_WORDS[0]);
+        let ring = RING_WORDS.step_by(2).take_while(move |_| has_ring);
+        [ROUTINE_WORDS[0]].into_iter().chain(ring).map(|word| {
+            // Both only rise, and the writer stores the start first. So a race shortens the range.
+            let end = Position(self.load(word + 1));
+            Position(self.load(word))..end
+        })
+    }
+
+    #[inline]
+    pub(super) fn note_frame(&self, frame: Range<Position>, is_routine: bool) {
+        if is_routine {
+            return self.store(ROUTINE_WORDS[1], frame.start.0);
+        }
+        let start = self.load(ROUTINE_WORDS[0]);
+        if frame.start.0 >= start + RING_BYTES_MIN {
+            let count = self.load(RING_COUNT_WORD);
+            let word =
+                RING_WORDS.start + usize::try_from(2 * count).unwrap_or(0) % RING_WORDS.len();
+            self.store(word, start);
+            self.store(word + 1, frame.start.0);
+            self.store(RING_COUNT_WORD, count + 1);
+        }
+        self.store(ROUTINE_WORDS[0], frame.end.0);
     }
 
     /// Records that the writer closes the log in order.
