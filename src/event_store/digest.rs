@@ -15,7 +15,8 @@ use rialto_protocol::types::event::{
     SelfMatchCanceled,
 };
 use rialto_protocol::types::{
-    FrameHeader, LINE_BYTES, Line, Nanos, Position, Record as _, SEGMENT_HEADER_BYTES, split_record,
+    FRAME_BYTES_MAX, FrameHeader, LINE_BYTES, Line, Nanos, Position, Record as _,
+    SEGMENT_HEADER_BYTES, split_record,
 };
 use rialto_runtime::log::warn;
 use zerocopy::{FromBytes as _, IntoBytes as _, transmute};
@@ -103,8 +104,13 @@ impl Reader {
             {
                 frame.rare_events().for_each(&mut *see);
                 last = Some(frame.header.first_sequence + u64::from(frame.header.count) - 1);
-                if let Some(next) = self.routine_end(&mut routine).filter(|next| *next < end) {
-                    self.end = next;
+                match self.routine_end(&mut routine) {
+                    Some(next) if next < end => self.end = next,
+                    // The last frame has the sequence to return.
+                    Some(_) if self.end.plus(4 * FRAME_BYTES_MAX) < end => {
+                        self.seek(Position(end.0 - 2 * FRAME_BYTES_MAX))?;
+                    }
+                    _ => {}
                 }
             }
         }

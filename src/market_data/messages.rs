@@ -4,7 +4,7 @@
 use std::cell::Cell;
 use std::ops::Range;
 
-use rialto_event_store::{CHECKED_AGAIN_BYTES, Reader, StoreError};
+use rialto_event_store::{Reader, StoreError};
 use rialto_protocol::events;
 use rialto_protocol::types::event::{EventHeader, InstrumentDefined, LogEvent};
 use rialto_protocol::types::{Nanos, Position, Rules, SessionId, Standing};
@@ -70,15 +70,11 @@ impl Messages {
     /// that day begins; without a day, the end of the log.
     pub(super) fn skip_ahead(&mut self, events: &mut Reader) -> Result<Position, StoreError> {
         events.despite_retention(|events| {
-            let mut end = events.committed();
+            let end = events.committed();
             let day = events.last_day(Nanos::MAX)?.unwrap_or(end);
-            let mut found = None;
-            while end > day && found.is_none() {
-                let start = Position(end.0.saturating_sub(CHECKED_AGAIN_BYTES)).max(day);
-                (found, end) = (first_message(events, start..end)?, start);
-            }
+            let near = near_last_message(events, day..end)?;
             events.seek(day)?;
-            events.read_rare(found.map_or(day, |(_, frame)| frame), &mut |record| {
+            events.read_rare(near, &mut |record| {
                 let header = EventHeader::view(record.lines);
                 if let (Ok(event), Some(header)) = (LogEvent::parse(record.lines), header) {
                     self.learn(&event, header);
@@ -171,6 +167,22 @@ impl Messages {
         let size = itch::emit_noting_caps(event, sequence, time, listing, capped, out);
         &self.message[..size.unwrap_or(0)]
     }
+}
+
+/// A frame with one of the last messages in this range; the range's start if it has none.
+pub(super) fn near_last_message(
+    events: &mut Reader,
+    Range { start: first, mut end }: Range<Position>,
+) -> Result<Position, StoreError> {
+    let mut bytes = 32 << 10;
+    while end > first {
+        let start = Position(end.0.saturating_sub(bytes)).max(first);
+        if let Some((_, frame)) = first_message(events, start..end)? {
+            return Ok(frame);
+        }
+        (end, bytes) = (start, 2 * bytes);
+    }
+    Ok(first)
 }
 
 /// The sequence number and the frame of the first message in the frames that touch this range.

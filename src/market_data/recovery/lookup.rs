@@ -3,12 +3,12 @@
 use std::collections::VecDeque;
 use std::num::NonZeroU64;
 
-use rialto_event_store::{Reader, StoreError};
+use rialto_event_store::{LogRecord, Reader, StoreError};
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{Position, SessionId};
 use rialto_protocol::wire::mold::{PacketBuilder, Request};
 
-use crate::messages::{Messages, first_message};
+use crate::messages::{Messages, first_message, near_last_message};
 
 /// Number of messages from one entry of the index to the next.
 const INDEX_INTERVAL: u64 = 256;
@@ -59,6 +59,29 @@ impl Lookup {
         self.messages.day().map(|day| (day.session, day.next))
     }
 
+    /// Skips the new order flow, except its last messages. Those between are found by bisection.
+    pub(super) fn skip(&mut self) -> Result<(), StoreError> {
+        let Self { newest, past, messages, index, day, answered } = self;
+        let new = newest.position()..newest.committed();
+        if new.start.plus(SCANNED_BYTES) > new.end {
+            return Ok(());
+        }
+        let learn = &mut |record: LogRecord<'_>| {
+            let Some(header) = EventHeader::view(record.lines) else { return };
+            let Ok(event) = LogEvent::parse(record.lines) else { return };
+            if let LogEvent::DayStarted(_) = event {
+                index.clear();
+                (*day, *answered) = (record.header.start, None);
+            }
+            messages.learn(&event, header);
+        };
+        match near_last_message(past, new).and_then(|near| newest.read_rare(near, learn)) {
+            // `follow` begins again then.
+            Ok(_) | Err(StoreError::Retired { .. }) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
     /// Reads at most `frames_max` new frames, and returns how many it read.
     pub(super) fn follow(&mut self, frames_max: usize) -> Result<usize, StoreError> {
         let Self { newest, messages, index, day, answered, .. } = self;
@@ -97,12 +120,14 @@ impl Lookup {
 
     /// A position shortly before a message of the day.
     fn find(&mut self, wanted: u64) -> Result<Position, StoreError> {
-        let known = self.index.partition_point(|&(first, _)| first <= wanted).checked_sub(1);
+        let after = self.index.partition_point(|&(first, _)| first <= wanted);
+        let before = after.checked_sub(1).map(|at| self.index[at]);
         let is_near = |&(last, _): &(u64, _)| (last..last + INDEX_INTERVAL).contains(&wanted);
-        if let Some((_, frame)) = known.map(|at| self.index[at]).or(self.answered.filter(is_near)) {
+        if let Some((_, frame)) = self.answered.into_iter().chain(before).find(is_near) {
             return Ok(frame);
         }
-        let (mut low, mut high) = (self.day, self.newest.position());
+        let mut low = before.map_or(self.day, |(_, frame)| frame);
+        let mut high = self.index.get(after).map_or(self.newest.position(), |&(_, frame)| frame);
         while high > low.plus(SCANNED_BYTES) {
             let mut middle = Position(low.0.midpoint(high.0));
             // Any other place in a segment is found by reading the frames before it.

@@ -130,6 +130,7 @@ impl Requests {
             if let Err(error) = rialto_runtime::sys::wait::readable(&self.socket, wait) {
                 warn!(%error, "the re-request server cannot wait for requests");
             }
+            self.lookup.skip()?;
             is_behind = self.lookup.follow(FRAMES_MAX)? == FRAMES_MAX;
             for _ in 0..DATAGRAMS_MAX {
                 let Ok((size, asked)) = Asked::receive(&self.socket, &mut datagram) else { break };
