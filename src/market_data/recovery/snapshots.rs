@@ -65,6 +65,9 @@ const TURN_MAX: Duration = Duration::from_millis(100);
 const TURN_MIN: Duration = Duration::from_millis(2);
 /// Maximum number of frames read before the server checks for connections again.
 const FRAMES_MAX: usize = 256;
+/// Without a subscriber the log is read for this time at once, in parts of so many frames.
+const STEP: Duration = Duration::from_micros(300);
+const STEP_FRAMES: usize = 8;
 /// After the server has had to wait for a core, it leaves that to others for so many times as long.
 /// A low priority would not do: the thread shares the kernel's locks with the order path.
 const YIELD_FACTOR: u32 = 16;
@@ -184,7 +187,12 @@ impl Snapshots {
     /// Reads some of the log, so that a subscriber need not wait for that. Returns when to go on.
     fn follow_unasked(&mut self) -> Result<Instant, ViewError> {
         let (began, used) = (Instant::now(), thread_cpu_time());
-        let is_behind = self.follower.follow(FRAMES_MAX)? == FRAMES_MAX;
+        let mut is_behind = true;
+        while is_behind && began.elapsed() < STEP {
+            is_behind = self.follower.follow(STEP_FRAMES)? == STEP_FRAMES;
+        }
+        // A thread that waits for this core runs now, and its time counts for the pause.
+        std::thread::yield_now();
         let used = Duration::from_nanos(thread_cpu_time().since(used).0);
         let pause = YIELD_MAX.min(YIELD_FACTOR * began.elapsed().saturating_sub(used));
         if self.follower.is_checkpoint_due() {
