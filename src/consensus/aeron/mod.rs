@@ -320,7 +320,7 @@ impl AeronTransport {
     /// [`AeronError::Stopped`]: the transport cannot be used any more.
     pub fn do_work(&mut self) -> Result<usize, AeronError> {
         self.has_unsent = false;
-        let work = self.driver.step()? + self.drain()?;
+        let work = self.driver.cycle()? + self.drain()?;
         for error in self.driver.new_errors() {
             warn!(error, "Aeron's media driver reports an error");
         }

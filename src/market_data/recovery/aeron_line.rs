@@ -108,7 +108,7 @@ impl Agent for AeronLine {
         }
         work += self.offer(now);
         for _ in 0..STEPS_MAX {
-            work += self.publication.driver.step()?;
+            work += self.publication.driver.cycle()?;
             if self.publication.is_sent() {
                 break;
             }

@@ -3,10 +3,13 @@
 
 use std::ffi::CString;
 use std::fs::File;
+use std::os::fd::RawFd;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
+use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::wake;
 use rusteron_media_driver::bindings::aeron_threading_mode_enum;
 use rusteron_media_driver::{
     Aeron, AeronAsyncAddExclusivePublication, AeronCError, AeronCnc, AeronContext,
@@ -26,6 +29,8 @@ pub const WINDOW_BYTES: usize = 2 << 20;
 /// Datagrams that a step sends for each stream, and receives from each socket. With the default of
 /// 4, a frame of 64 orders takes two steps.
 const DATAGRAMS_PER_STEP: u32 = 32;
+/// The driver counts its work in bytes. A step with fewer has moved only short messages.
+const CONTROL_BYTES_MAX: usize = 1_024;
 /// Size of the driver's counters: room for 8,192 of them.
 const COUNTERS_BYTES: usize = 1 << 20;
 /// Shared memory that the driver itself needs, besides the streams.
@@ -66,6 +71,8 @@ pub struct Driver {
     /// The port that the driver uses instead of kernel sockets.
     #[cfg(feature = "dpdk")]
     port: Option<Bindings>,
+    /// The epoll files of the driver's sender and receiver, if they use kernel sockets.
+    pollers: Vec<RawFd>,
     /// Shows other processes that the directory is in use.
     _lock: File,
     directory: PathBuf,
@@ -124,7 +131,7 @@ impl Driver {
         let port = Bindings::new(Box::new(port), window);
         let install = |context: &AeronDriverContext| port.install(context);
         let driver = Self::start_with(directory, bytes, silence, (window, install))?;
-        Ok(Self { port: Some(port), ..driver })
+        Ok(Self { port: Some(port), pollers: Vec::new(), ..driver })
     }
 
     /// `adapt` changes the driver's context before the start.
@@ -169,6 +176,8 @@ impl Driver {
             context.set_client_liveness_timeout_ns(nanos(NEVER))?;
             context.set_publication_unblock_timeout_ns(2 * nanos(NEVER))?;
             context.set_driver_timeout_ms(nanos(NEVER) / 1_000_000)?;
+            // Always epoll: below this number of sockets the driver reads each in every step.
+            context.set_udp_channel_transport_poller_iteration_threshold(0)?;
             adapt(&context);
             let driver = AeronDriver::new(&context)?;
             driver.start(true)?;
@@ -183,6 +192,7 @@ impl Driver {
         let (media, client) = start().map_err(failed)?;
         Ok(Self {
             counters: client.counters_reader(),
+            pollers: vec![media.sender().poller().fd, media.receiver().poller().fd],
             client,
             media,
             #[cfg(feature = "dpdk")]
@@ -205,7 +215,7 @@ impl Driver {
     /// # Errors
     /// [`AeronError::Stopped`].
     pub fn step(&self) -> Result<usize, AeronError> {
-        rialto_runtime::agent::wake::by_polling();
+        self.pollers.iter().copied().for_each(wake::on_raw);
         let stopped = |source| AeronError::Stopped { said: said(&source) };
         #[cfg(feature = "dpdk")]
         self.port.iter().for_each(Bindings::receive);
@@ -214,6 +224,18 @@ impl Driver {
         self.port.iter().for_each(Bindings::flush);
         let more = self.client.main_do_work().map_err(stopped)?;
         Ok(usize::try_from(work).unwrap_or(0) + usize::try_from(more).unwrap_or(0))
+    }
+
+    /// A step for a duty cycle. Status messages and heartbeats never end, so they do not count as
+    /// work, which would keep an idle thread awake.
+    #[doc(hidden)]
+    pub fn cycle(&self) -> Result<usize, AeronError> {
+        let bytes = self.step()?;
+        if bytes > 0 {
+            // The next step may have to respond.
+            wake::at(Nanos::ZERO);
+        }
+        Ok(bytes / CONTROL_BYTES_MAX)
     }
 
     /// Number of NAKs sent: requests to a publisher for lost packets.
