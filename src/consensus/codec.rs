@@ -42,11 +42,13 @@ const PART: u8 = 38;
 const SAMPLE: u8 = 39;
 const SURVEY: u8 = 40;
 const STAND: u8 = 41;
+const HEARTBEAT: u8 = 3;
+const HEARTBEAT_RESPONSE: u8 = 4;
 const RAFT_KINDS: [(u8, MessageType); 10] = [
     (1, MessageType::MsgAppend),
     (2, MessageType::MsgAppendResponse),
-    (3, MessageType::MsgHeartbeat),
-    (4, MessageType::MsgHeartbeatResponse),
+    (HEARTBEAT, MessageType::MsgHeartbeat),
+    (HEARTBEAT_RESPONSE, MessageType::MsgHeartbeatResponse),
     (5, MessageType::MsgRequestVote),
     (6, MessageType::MsgRequestVoteResponse),
     (7, MessageType::MsgRequestPreVote),
@@ -440,6 +442,15 @@ pub(super) fn is_bulk(message: &[u8]) -> bool {
     Envelope::read_from_prefix(message).is_ok_and(|(Envelope { kind, reject_hint, .. }, _)| {
         let is_probe = kind == report::REPORT && reject_hint & crate::path_mtu::IS_PROBE != 0;
         matches!(kind, FRAME | PART) || is_probe
+    })
+}
+
+/// Whether an idle cluster sends this message too: a heartbeat, its response, a report or a sample.
+#[doc(hidden)]
+#[must_use]
+pub fn is_periodic(message: &[u8]) -> bool {
+    Envelope::read_from_prefix(message).is_ok_and(|(Envelope { kind, .. }, _)| {
+        matches!(kind, HEARTBEAT | HEARTBEAT_RESPONSE | report::REPORT | SAMPLE)
     })
 }
 

@@ -64,6 +64,8 @@ pub mod udp;
 pub use channel::Dropped;
 #[doc(hidden)]
 pub use clocks::JumpLimit;
+#[doc(hidden)]
+pub use codec::is_periodic;
 pub use codec::{Body, Codec, CodecError, Fetch, Packet};
 pub use command_log::{CommandLog, UNSYNCED_BYTES_MAX};
 pub use failure::NodeFailure;

@@ -19,6 +19,8 @@ use channel::Stream;
 use inlet::Inlet;
 pub use rialto_net::aeron::AeronError;
 use rialto_net::aeron::{Driver, Sending};
+use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::wake;
 use rialto_runtime::log::{info, warn};
 use rusteron_media_driver::{AeronExclusivePublication, AeronOfferError, AeronSubscription};
 
@@ -385,6 +387,7 @@ impl AeronTransport {
                 return None;
             }
         }
+        wake::at(Nanos::ZERO);
         None
     }
 

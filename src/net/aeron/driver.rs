@@ -223,6 +223,10 @@ impl Driver {
         #[cfg(feature = "dpdk")]
         self.port.iter().for_each(Bindings::flush);
         let more = self.client.main_do_work().map_err(stopped)?;
+        if work > 0 || more > 0 {
+            // A message may wait in its stream now, or the next step may have to respond.
+            wake::at(Nanos::ZERO);
+        }
         Ok(usize::try_from(work).unwrap_or(0) + usize::try_from(more).unwrap_or(0))
     }
 
@@ -230,12 +234,7 @@ impl Driver {
     /// work, which would keep an idle thread awake.
     #[doc(hidden)]
     pub fn cycle(&self) -> Result<usize, AeronError> {
-        let bytes = self.step()?;
-        if bytes > 0 {
-            // The next step may have to respond.
-            wake::at(Nanos::ZERO);
-        }
-        Ok(bytes / CONTROL_BYTES_MAX)
+        Ok(self.step()? / CONTROL_BYTES_MAX)
     }
 
     /// Number of NAKs sent: requests to a publisher for lost packets.

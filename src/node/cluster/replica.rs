@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Arc;
 
-use rialto_consensus::{CommandLog, Control, FrameLog, Moment, Node, Sample};
+use rialto_consensus::{CommandLog, Control, FrameLog, Moment, Node, Sample, is_periodic};
 use rialto_control_plane::requests::Queue;
 use rialto_engine::VERSION_MAX;
 use rialto_protocol::types::command::{CommandHeader, StateHash, TermStart};
@@ -249,11 +249,14 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     /// Takes a burst of messages from other nodes. The node responds in its `do_work`.
     fn listen(&mut self, now: Moment) -> WorkResult {
         let Self { parts: ReplicaParts { node, link, .. }, message, .. } = self;
-        for taken in 0..MESSAGES_PER_CYCLE_MAX {
+        let mut work = 0;
+        for _ in 0..MESSAGES_PER_CYCLE_MAX {
             if !link.receive(message) {
-                return Ok(taken);
+                return Ok(work);
             }
             self.counters.messages += 1;
+            // After work a thread polls quickly for a while, and an idle one would never stop.
+            work += usize::from(!is_periodic(message));
             node.take(now, message, link)?;
         }
         Ok(MESSAGES_PER_CYCLE_MAX)
