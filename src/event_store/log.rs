@@ -105,6 +105,7 @@ impl Log {
     }
 
     /// The position up to which readers may read.
+    #[inline]
     pub(super) fn committed(&self) -> Position {
         self.memory.committed().unwrap_or(self.frozen_end)
     }

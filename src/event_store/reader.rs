@@ -103,6 +103,7 @@ impl Reader {
     /// [`StoreError::Retired`] if the frame was retired before it was read, with the sequence from
     /// which the reader can continue; [`StoreError::Unreadable`] if the frame is missing or
     /// damaged; or an error of the operating system.
+    #[inline]
     pub fn next_frame(&mut self) -> Result<Option<Frame<'_>>, StoreError> {
         self.next_frame_if(|_| true)
     }

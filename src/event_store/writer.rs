@@ -434,6 +434,7 @@ impl FrameSink for Writer {
         self.put(header, payload, *chain)
     }
 
+    #[inline]
     fn room(&mut self, start: Position) -> Option<&mut [Line]> {
         if self.room != start {
             // If the segment cannot be created, `sealed` tries again and returns the error.

@@ -50,6 +50,7 @@ impl Outgoing {
     ///
     /// An event without an OUCH form becomes an empty message. Sequence numbers are implicit on the
     /// wire, so leaving a message out would shift all later numbers.
+    #[inline]
     pub(super) fn event(
         &mut self,
         form: Form<'_>,

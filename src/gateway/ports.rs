@@ -256,6 +256,7 @@ impl Ports {
     }
 
     /// Remembers the event's position in its streams, and what it says about a token.
+    #[inline]
     pub(super) fn note(&mut self, header: &EventHeader, event: &LogEvent<'_>, position: Position) {
         if header.port_sequence != 0
             && let Some(port) = self.get_mut(header.port)
@@ -274,6 +275,7 @@ impl Ports {
     }
 
     /// A firm's entry, created if needed: a firm's stream may start before the firm has a port.
+    #[inline]
     fn firm_mut(&mut self, firm: FirmId) -> &mut Firm {
         let index = usize::from(firm.0);
         if self.firms.len() <= index {
@@ -313,6 +315,7 @@ impl Ports {
     }
 
     /// The form in which the session of port `reader` gets an event of port `of`.
+    #[inline]
     pub(super) fn form_for(&self, reader: PortId, of: PortId) -> Form<'_> {
         let Some(port) = self.get(reader) else { return Form::Message };
         match (port.kind, &port.tokens) {
@@ -326,6 +329,7 @@ impl Ports {
     }
 
     /// The drop-copy ports of a firm.
+    #[inline]
     pub(super) fn copies_of(&self, firm: FirmId) -> &[PortId] {
         self.firms.get(usize::from(firm.0)).map_or(&[], |firm| &firm.copies)
     }
@@ -359,6 +363,7 @@ impl Stream {
 
     /// Remembers the position of the stream's newest message. `distance` is the distance to the
     /// previous message according to its record, 0 = too large.
+    #[inline]
     fn note(&mut self, sequence: u32, position: Position, distance: u32) {
         debug_assert_eq!(sequence, self.last_sequence + 1, "the engine numbers without gaps");
         if distance == 0 && sequence > 1 {

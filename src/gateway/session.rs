@@ -140,6 +140,7 @@ impl Session {
     ///
     /// # Errors
     /// [`Violation`], after which the connection must be closed.
+    #[inline]
     pub fn receive<'a>(&mut self, now: Nanos, bytes: &'a [u8]) -> Result<Received<'a>, Violation> {
         let (mut consumed, mut packets) = (0, 0);
         while matches!(self.state, State::AwaitingLogin | State::Established) {

@@ -30,6 +30,7 @@ impl Buffer {
     }
 
     /// Removes the `count` oldest bytes, or all if there are fewer.
+    #[inline]
     pub(crate) fn consume(&mut self, count: usize) {
         self.start = self.end.min(self.start.saturating_add(count));
         if self.start == self.end {
@@ -38,6 +39,7 @@ impl Buffer {
     }
 
     /// Appends `bytes` completely; `false` without a change if there is no room.
+    #[inline]
     pub(crate) fn push(&mut self, bytes: &[u8]) -> bool {
         if bytes.len() > self.room() {
             return false;

@@ -45,6 +45,7 @@ impl EventQueue {
     }
 
     /// Adds an event. A `Readable` or `Writable` that is already in the queue is not added again.
+    #[inline]
     pub(super) fn push(&mut self, event: NetEvent) {
         let told = match event {
             NetEvent::Readable(id) => &mut self.of_now(id).readable,

@@ -89,7 +89,6 @@ fn answers_leave_out_the_day_that_ended_in_the_same_frame() {
     world.next_day_at_once();
     world.orders(2);
     for mut lookup in [early, Lookup::new(world.events.reader(), PRICE_DECIMALS).unwrap()] {
-        lookup.skip().unwrap();
         lookup.follow(usize::MAX).unwrap();
         for (first, right) in [(1, "SRAA"), (3, "AA")] {
             let messages = answer(&mut lookup, first, 10).unwrap();

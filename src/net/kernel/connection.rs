@@ -163,14 +163,17 @@ impl KernelConnection {
         (self.unreported, self.input, self.is_broken) = (0, Input::Open, false);
     }
 
+    #[inline]
     pub(super) fn received(&self) -> &[u8] {
         self.received.content()
     }
 
+    #[inline]
     pub(super) fn consume(&mut self, count: usize) {
         self.received.consume(count);
     }
 
+    #[inline]
     pub(super) fn send(&mut self, bytes: &[u8]) -> bool {
         !self.is_broken && self.unsent.push(bytes)
     }

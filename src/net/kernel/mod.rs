@@ -227,6 +227,7 @@ impl KernelTransport {
         self.connections.len() - self.free.len()
     }
 
+    #[inline]
     fn connection(&mut self, id: ConnectionId) -> Option<&mut KernelConnection> {
         let connection = self.connections.get_mut(id.slot as usize)?;
         let valid = connection.generation == id.generation && connection.phase == Phase::Open;
@@ -398,6 +399,7 @@ impl KernelTransport {
 /// Time between two attempts to listen at an address that is in use.
 const LISTEN_INTERVAL: Nanos = Nanos::from_millis(5);
 
+#[inline]
 fn mark_busy(connection: &mut KernelConnection, slot: u32, busy: &mut VecDeque<u32>) {
     if !connection.busy {
         connection.busy = true;
@@ -500,10 +502,12 @@ impl Transport for KernelTransport {
         self.events.pop()
     }
 
+    #[inline]
     fn received(&mut self, connection: ConnectionId) -> &[u8] {
         self.connection(connection).map_or(&[], |open| open.received())
     }
 
+    #[inline]
     fn consume(&mut self, connection: ConnectionId, count: usize) {
         if let Some(open) = self.connection(connection) {
             open.consume(count);
@@ -515,6 +519,7 @@ impl Transport for KernelTransport {
         }
     }
 
+    #[inline]
     fn send(&mut self, connection: ConnectionId, bytes: &[u8]) -> bool {
         let queued = self.connection(connection).is_some_and(|open| open.send(bytes));
         if queued {

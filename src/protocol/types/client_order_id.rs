@@ -61,13 +61,9 @@ impl ClientOrderId {
 
     /// Makes an id from ASCII bytes, like [`ClientOrderId::new`].
     pub(crate) fn of(text: &[u8]) -> Option<Self> {
-        if text.is_empty() || text.len() > Self::SIZE || !text.iter().all(|&byte| is_allowed(byte))
-        {
-            return None;
-        }
         let mut padded = [b' '; Self::SIZE];
-        padded[..text.len()].copy_from_slice(text);
-        Some(Self(padded))
+        padded.get_mut(..text.len())?.copy_from_slice(text);
+        Some(Self(padded)).filter(|id| id.is_sound() && !text.ends_with(b" "))
     }
 
     /// Whether the order has no id.

@@ -135,6 +135,7 @@ pub enum SoupError {
 ///
 /// # Errors
 /// [`SoupError`]: the connection must be closed.
+#[inline]
 pub fn parse(bytes: &[u8], length_max: usize) -> Result<Option<(Packet<'_>, usize)>, SoupError> {
     let Some((&[high, low], rest)) = bytes.split_first_chunk() else { return Ok(None) };
     let length = u16::from_be_bytes([high, low]);
@@ -258,6 +259,7 @@ fn header(kind: u8, payload: usize) -> Option<[u8; HEADER_BYTES]> {
 impl LoginAccepted {
     /// The complete packet.
     #[must_use]
+    #[inline]
     pub fn emit(&self) -> [u8; LOGIN_ACCEPTED_BYTES] {
         let mut packet = [0; LOGIN_ACCEPTED_BYTES];
         packet[..3].copy_from_slice(&[0, 31, kind::LOGIN_ACCEPTED]);
@@ -270,6 +272,7 @@ impl LoginAccepted {
 impl LoginReject {
     /// The complete packet.
     #[must_use]
+    #[inline]
     pub const fn emit(self) -> [u8; 4] {
         [0, 2, kind::LOGIN_REJECTED, self as u8]
     }
@@ -281,6 +284,7 @@ const HEARTBEAT_TIMEOUT_MS_MAX: u32 = 99_999;
 impl LoginRequest {
     /// Writes the complete packet, in the 4.10 form if there is a heartbeat timeout, and returns
     /// its size. A timeout above the field's maximum is written as the maximum.
+    #[inline]
     pub fn emit(&self, packet: &mut [u8; LOGIN_REQUEST_BYTES_MAX]) -> usize {
         let payload = if self.heartbeat_timeout_ms.is_some() { LOGIN_410 } else { LOGIN_300 };
         let [.., length] = (1 + payload).to_be_bytes();
@@ -298,6 +302,7 @@ impl LoginRequest {
 
 impl Packet<'_> {
     /// Writes the packet to the front of `out` and returns its size, `None` if it does not fit.
+    #[inline]
     pub fn emit(&self, out: &mut [u8]) -> Option<usize> {
         match self {
             Self::Debug(payload) => emit_data(header(kind::DEBUG, payload.len())?, payload, out),

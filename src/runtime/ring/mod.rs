@@ -44,6 +44,7 @@ impl Producer {
     ///
     /// # Errors
     /// [`Full`] if there is no room.
+    #[inline]
     pub fn push(&mut self, record: &[Line]) -> Result<(), Full> {
         debug_assert!(record.first().is_some_and(|first| usize::from(first.0[1]) == record.len()));
         self.0.push_entire_slice(record).map_err(|ChunkError::TooFewSlots(_)| Full)
@@ -57,6 +58,7 @@ impl Producer {
 
     /// Number of lines that can be pushed now.
     #[must_use]
+    #[inline]
     pub fn room(&self) -> usize {
         self.0.slots()
     }
@@ -68,6 +70,7 @@ impl Consumer {
     /// # Panics
     /// If the record is not complete, which cannot happen because [`Producer::push`] adds whole
     /// records.
+    #[inline]
     pub fn peek(&mut self) -> Option<&[Line]> {
         if self.head_lines == 0 {
             let count = usize::from(self.ring.peek().ok()?.0[1]);

@@ -168,6 +168,7 @@ impl LogMemory {
 
     /// The commit position; `None` for a frozen log, where it is unknown.
     #[must_use]
+    #[inline]
     pub fn committed(&self) -> Option<Position> {
         match &self.bound {
             Bound::Live(positions) => Some(Position(positions.load(COMMIT_WORD))),
@@ -177,6 +178,7 @@ impl LogMemory {
 
     /// The append position; `None` for a frozen log.
     #[must_use]
+    #[inline]
     pub fn appended(&self) -> Option<Position> {
         match &self.bound {
             Bound::Live(positions) => Some(Position(positions.load(APPEND_WORD))),
@@ -273,6 +275,7 @@ impl Segment {
     /// # Panics
     /// If `at` is not a multiple of the line size.
     #[must_use]
+    #[inline]
     pub fn lines(&self, at: Position, count: usize) -> Option<&[Line]> {
         let bytes = count.checked_mul(LINE_BYTES)?;
         let end = at.0.checked_add(bytes as u64)?;
@@ -317,6 +320,7 @@ impl Segment {
     }
 
     /// The offset of position `at` in the mapping, if `bytes` bytes from there are in it.
+    #[inline]
     fn offset(&self, at: Position, bytes: usize) -> Option<usize> {
         let offset = usize::try_from(at.0.checked_sub(self.start)?).ok()?;
         assert!(offset.is_multiple_of(LINE_BYTES), "position {at} is not on a line's boundary");
@@ -416,6 +420,7 @@ impl LogWriter {
     /// # Panics
     /// As [`LogWriter::write`].
     #[doc(hidden)]
+    #[inline]
     pub fn room<'a>(
         &'a mut self,
         segment: &'a Segment,
@@ -435,6 +440,7 @@ impl LogWriter {
     }
 
     /// The address of position `at`, from which `bytes` bytes may be written.
+    #[inline]
     fn place(&self, segment: &Segment, at: Position, bytes: usize) -> *mut u8 {
         assert!(Arc::ptr_eq(&segment.log, &self.log), "a segment of another log");
         assert!(segment.writable, "segment {} is mapped for reading", segment.number);
@@ -486,12 +492,14 @@ impl LogWriter {
 
     /// Publishes the append position. It may be lowered again to remove frames that are not
     /// committed.
+    #[inline]
     pub fn append(&mut self, to: Position) {
         self.positions().store(APPEND_WORD, to.0);
     }
 
     /// Extends [`LogMemory::routine`] up to a new frame, or begins it anew after that.
     #[doc(hidden)]
+    #[inline]
     pub fn note_frame(&mut self, frame: Range<Position>, is_routine: bool) {
         self.positions().note_frame(frame, is_routine);
     }
@@ -501,6 +509,7 @@ impl LogWriter {
     /// # Panics
     /// If this would lower the commit position or pass the append position, which is a defect of
     /// the caller.
+    #[inline]
     pub fn commit(&mut self, to: Position) {
         let (committed, appended) = (self.committed(), self.appended());
         assert!(
@@ -512,16 +521,19 @@ impl LogWriter {
 
     /// The commit position.
     #[must_use]
+    #[inline]
     pub fn committed(&self) -> Position {
         Position(self.positions().load(COMMIT_WORD))
     }
 
     /// The append position.
     #[must_use]
+    #[inline]
     pub fn appended(&self) -> Position {
         Position(self.positions().load(APPEND_WORD))
     }
 
+    #[inline]
     fn positions(&self) -> &Positions {
         match &self.log.bound {
             Bound::Live(positions) => positions,
@@ -539,6 +551,7 @@ impl Drop for LogWriter {
     }
 }
 
+#[inline]
 fn to_usize(bytes: u64) -> usize {
     usize::try_from(bytes).expect("a 64-bit machine")
 }

@@ -195,10 +195,12 @@ impl Positions {
             || cache_mark::mount_id(&self.file).is_some_and(|id| id == self.load(MOUNT_WORD))
     }
 
+    #[inline]
     pub(super) fn load(&self, word: usize) -> u64 {
         self.words.load(word)
     }
 
+    #[inline]
     pub(super) fn store(&self, word: usize, value: u64) {
         self.words.store(word, value);
     }

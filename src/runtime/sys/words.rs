@@ -57,6 +57,7 @@ impl SharedWords {
     /// # Panics
     /// If there is no such word.
     #[must_use]
+    #[inline]
     pub fn load(&self, word: usize) -> u64 {
         let value = self.word(word).load(Ordering::Relaxed);
         fence(Ordering::Acquire);
@@ -67,6 +68,7 @@ impl SharedWords {
     ///
     /// # Panics
     /// If there is no such word, or the file is mapped for reading.
+    #[inline]
     pub fn store(&self, word: usize, value: u64) {
         assert!(self.writable, "words are mapped for reading");
         self.word(word).store(value, Ordering::Release);

@@ -51,6 +51,7 @@ impl Enter {
     }
 
     /// Converts the order, with these options, to a command.
+    #[inline(always)]
     pub(in crate::wire) fn with_options(
         &self,
         parsed: Result<Options, MalformedAppendage>,
@@ -137,6 +138,7 @@ impl Replace {
     }
 
     /// Converts the replace, with these options, to a command.
+    #[inline(always)]
     pub(in crate::wire) fn with_options(
         &self,
         parsed: Result<Options, MalformedAppendage>,

@@ -122,6 +122,7 @@ impl<'a> Inbound<'a> {
     /// # Errors
     /// [`OuchError`]. An appendage that has the right length but is malformed after its channel
     /// option is not an error, because the exchange can still answer the message.
+    #[inline]
     pub fn parse(message: &'a [u8]) -> Result<Self, OuchError> {
         let &[kind, ..] = message else { return Err(OuchError::Empty) };
         let (fixed, appendage) = match kind {

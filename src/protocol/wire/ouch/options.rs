@@ -122,6 +122,7 @@ impl Options {
     ///
     /// # Errors
     /// [`MalformedAppendage`].
+    #[inline(always)]
     pub fn parse(mut elements: &[u8]) -> Result<Self, MalformedAppendage> {
         let mut options = Self::default();
         let mut user_ref_idx = None;
@@ -204,6 +205,7 @@ impl Options {
 
     /// Writes the present options, in the order of their tags, to the front of `out` and returns
     /// their size. `out` must have room for [`OPTIONS_BYTES_MAX`].
+    #[inline(always)]
     pub fn emit(&self, out: &mut [u8]) -> usize {
         let mut writer = Writer { out, size: 0 };
         writer.put(tag::SECONDARY_REF, &self.secondary_ref.to_be_bytes());
@@ -251,6 +253,7 @@ pub(crate) const fn price_decimals_element(decimals: u8) -> [u8; PRICE_DECIMALS_
 /// The number of price decimals stated in `elements`, if any.
 #[doc(hidden)]
 #[must_use]
+#[inline]
 pub fn taken_price_decimals(elements: &[u8]) -> Option<u8> {
     each_element(elements).find_map(|it| character(it.strip_prefix(&[tag::PRICE_DECIMALS])?))
 }
@@ -290,6 +293,7 @@ struct Writer<'a> {
 
 impl Writer<'_> {
     /// Appends one element, unless its value is all zero, which means absent.
+    #[inline(always)]
     fn put(&mut self, tag: u8, value: &[u8]) {
         if value.iter().all(|&byte| byte == 0) {
             return;
