@@ -223,7 +223,7 @@ impl Core {
         let Some(connection) = &mut self.connections[slot as usize] else { return Read::Left };
         let id = match (connection.login, connection.link) {
             (LoginState::Up { .. } | LoginState::None, Link::Tcp(id)) => id,
-            (LoginState::Held { login, not_before, .. }, _) if now >= not_before => {
+            (LoginState::Held { login, not_before }, _) if now >= not_before => {
                 return self.read_login(slot, &login, time, transport);
             }
             _ => return Read::Left,

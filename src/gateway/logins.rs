@@ -106,17 +106,15 @@ impl Core {
         let is_unread = previous.is_some_and(ClientConnection::has_backlog);
         let Some(connection) = &mut self.connections[slot as usize] else { return };
         let mut not_before = port.up_at.after(TAKEOVER_INTERVAL);
-        let since = match connection.login {
-            LoginState::Held { since, .. } => since,
-            _ => arrived,
-        };
+        // Over TCP nothing is read after the login; over UDP it has opened the session.
+        let since = if connected { connection.session.dead_at } else { connection.session.opened };
         let is_unread = is_unread || (port.is_elsewhere && !self.merge.have_others_read(since));
-        if connected && is_unread && arrived < since.after(DRAIN_TIME_MAX) {
+        if is_unread && arrived < since.after(DRAIN_TIME_MAX) {
             not_before = not_before.max(now.after(DRAIN_INTERVAL));
         }
         if !port.epoch.is_none() && now < not_before {
-            connection.login = LoginState::Held { login: *login, not_before, since };
-            if !connected {
+            connection.login = LoginState::Held { login: *login, not_before };
+            if !connected && !is_unread {
                 // The peer repeats it.
                 self.counters.logins_dropped += 1;
                 self.take_connection(slot);

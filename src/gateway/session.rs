@@ -33,7 +33,7 @@ pub struct Session {
     pub(crate) opened: Nanos,
     last_sent: Nanos,
     /// When the session ends if no packet arrives before.
-    dead_at: Nanos,
+    pub(super) dead_at: Nanos,
     /// The timeout requested by a login of SoupBinTCP 4.10.
     asked_timeout: Option<Nanos>,
 }

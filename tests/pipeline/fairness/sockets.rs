@@ -98,3 +98,15 @@ fn a_new_login_waits_for_what_the_ports_session_has_in_the_kernel() {
     new.write_all(&[beside.world.pipeline.login("ALFA01"), bid(501)].concat()).unwrap();
     assert_eq!(beside.logged(501), (1..=501).collect::<Vec<_>>());
 }
+
+#[test]
+fn a_login_at_another_gateway_waits_for_the_sessions_backlog_too() {
+    let (mut beside, [mut old, _other]) = Beside::new(1);
+    beside.world.pipeline.wait(Nanos::from_millis(300));
+    let login = beside.world.pipeline.login("ALFA01");
+    beside.world.connects_again(0);
+    old.write_all(&(1..=500).flat_map(bid).collect::<Vec<_>>()).unwrap();
+    beside.world.brokers[0].unsent = [login, bid(501)].concat();
+    beside.world.sends(0, usize::MAX);
+    assert_eq!(beside.logged(501), (1..=501).collect::<Vec<_>>());
+}

@@ -125,6 +125,13 @@ impl World {
         world
     }
 
+    /// Gives a broker a new TCP connection, without a login.
+    pub(super) fn connects_again(&mut self, at: usize) {
+        let before = self.pipeline.gateway.counters().connections;
+        self.brokers[at].connection = Some(self.brokers[at].host.connect(40_001));
+        self.until(|world| world.pipeline.gateway.counters().connections > before);
+    }
+
     /// Lets all brokers send, with time passing quickly enough for their TCP's timeouts.
     #[track_caller]
     pub(super) fn until(&mut self, is_done: impl Fn(&Self) -> bool) {
