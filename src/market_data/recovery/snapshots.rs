@@ -192,7 +192,7 @@ impl Snapshots {
             is_behind = self.follower.follow(STEP_FRAMES)? == STEP_FRAMES;
         }
         // A thread that waits for this core runs now, and its time counts for the pause.
-        std::thread::yield_now();
+        thread::yield_now();
         let used = Duration::from_nanos(thread_cpu_time().since(used).0);
         let pause = YIELD_MAX.min(YIELD_FACTOR * began.elapsed().saturating_sub(used));
         if self.follower.is_checkpoint_due() {

@@ -116,6 +116,24 @@ fn a_server_that_starts_late_reads_only_the_end_and_answers_for_the_whole_day() 
 }
 
 #[test]
+fn a_server_that_skips_the_order_flow_answers_for_all_of_it() {
+    let mut world = World::new();
+    world.day();
+    let mut lookup = Lookup::new(world.events.reader(), PRICE_DECIMALS).unwrap();
+    world.day_end();
+    world.day();
+    for _ in 0..5 {
+        (0..40).for_each(|_| world.orders(500));
+        lookup.skip().unwrap();
+        assert!(lookup.follow(usize::MAX).unwrap() < 4);
+    }
+    assert_eq!(lookup.session(), Some((session(), 100_003)));
+    for sequence in (3..100_003).step_by(499).chain(19_000..20_100) {
+        assert_eq!(answer(&mut lookup, sequence, 1).unwrap()[0][11..19], sequence.to_be_bytes());
+    }
+}
+
+#[test]
 fn a_snapshot_ends_with_the_number_of_the_feeds_next_message() {
     let mut world = World::new();
     world.term(1);
