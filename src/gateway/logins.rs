@@ -106,8 +106,7 @@ impl Core {
         let is_unread = previous.is_some_and(ClientConnection::has_backlog);
         let Some(connection) = &mut self.connections[slot as usize] else { return };
         let mut not_before = port.up_at.after(TAKEOVER_INTERVAL);
-        // Over TCP nothing is read after the login; over UDP it has opened the session.
-        let since = if connected { connection.session.dead_at } else { connection.session.opened };
+        let since = connection.session.login_time();
         let is_unread = is_unread || (port.is_elsewhere && !self.merge.have_others_read(since));
         if is_unread && arrived < since.after(DRAIN_TIME_MAX) {
             not_before = not_before.max(now.after(DRAIN_INTERVAL));

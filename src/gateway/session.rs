@@ -30,10 +30,11 @@ pub const PEER_TIMEOUT_MIN: Nanos = Nanos::from_secs(2);
 #[derive(Debug)]
 pub struct Session {
     state: State,
-    pub(crate) opened: Nanos,
+    opened: Nanos,
+    /// Until the session is established, the time of its login.
     last_sent: Nanos,
     /// When the session ends if no packet arrives before.
-    pub(super) dead_at: Nanos,
+    dead_at: Nanos,
     /// The timeout requested by a login of SoupBinTCP 4.10.
     asked_timeout: Option<Nanos>,
 }
@@ -153,19 +154,23 @@ impl Session {
                 Packet::ClientHeartbeat => self.note_heartbeat(now),
                 _ => self.note_received(now),
             }
-            if let Some(request) = self.take(packet)? {
+            if let Some(request) = self.take(packet, now)? {
                 return Ok(Received { consumed, packets, request: Some(request) });
             }
         }
         Ok(Received { consumed, packets, request: None })
     }
 
-    fn take<'a>(&mut self, packet: Packet<'a>) -> Result<Option<Request<'a>>, Violation> {
+    fn take<'a>(
+        &mut self,
+        packet: Packet<'a>,
+        now: Nanos,
+    ) -> Result<Option<Request<'a>>, Violation> {
         let established = self.state == State::Established;
         match packet {
             Packet::LoginRequest(_) if established => Err(Violation::SecondLogin),
             Packet::LoginRequest(mut login) => {
-                self.state = State::LoginPending;
+                (self.state, self.last_sent) = (State::LoginPending, now);
                 self.asked_timeout = asked_timeout(login.heartbeat_timeout_ms);
                 login.name = login.name.upper();
                 login.secret.make_ascii_uppercase();
@@ -197,6 +202,11 @@ impl Session {
     /// Notes that a packet other than a heartbeat arrived.
     pub fn note_received(&mut self, now: Nanos) {
         self.dead_at = now.after(self.asked_timeout.unwrap_or(FIRST_HEARTBEAT_TIMEOUT));
+    }
+
+    /// When the login that is being decided was read.
+    pub(super) const fn login_time(&self) -> Nanos {
+        self.last_sent
     }
 
     /// Notes that a heartbeat arrived.
