@@ -90,7 +90,8 @@ part() {
         released)
             tests/released/program.sh
             tests/released/program.sh cd49a822
-            tests/released/programs.py
+            # Their tests put control files there, which are refused if /tmp is in memory.
+            TMPDIR=${TMPDIR:-/var/tmp} tests/released/programs.py
             ;;
         install) tests/install.sh ;;
         package) PROFILE=dev hwconfig/deb.sh ;;

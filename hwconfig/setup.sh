@@ -16,7 +16,7 @@ RUN_COMMANDS="ip:iproute2 ethtool:ethtool"
 BENCH_COMMANDS="wrk:wrk"
 CHECK_COMMANDS="git:git shellcheck:shellcheck"
 TEST_COMMANDS="tshark:tshark node:nodejs npm:npm chromium-headless-shell:chromium-headless-shell
-systemd-analyze:systemd valgrind:valgrind openssl:openssl curl:curl strace:strace"
+systemd-analyze:systemd valgrind:valgrind openssl:openssl curl:curl strace:strace xz:xz-utils pgrep:procps"
 GUEST_COMMANDS="modprobe:kmod mkfs.ext4:e2fsprogs udevadm:udev"
 # Where linters and commands of cargo are put that the system lacks.
 TOOLS=$(dirname "$0")/../target/tools

@@ -32,7 +32,8 @@ const STORY: &str = r#"
 
 /// What a node with the capabilities says.
 fn run(order_entry: &str, capabilities: &str) -> String {
-    let directory = Scratch::within(&std::env::temp_dir()).unwrap();
+    // The other user may not reach `target`, and the control file is refused on a tmpfs like /tmp.
+    let directory = Scratch::within("/var/tmp".as_ref()).unwrap();
     let directory = with_node_files(directory, &format!("order_entry = {{ {order_entry} }}"));
     let mut command = Command::new(LAB);
     command.args(["sh", "-c", STORY, "sh", env!("CARGO_BIN_EXE_rialto")]);

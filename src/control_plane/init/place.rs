@@ -391,7 +391,8 @@ mod tests {
 
     #[test]
     fn a_restore_can_open_a_control_file_in_the_data_directory() {
-        let folder = tempfile::tempdir().unwrap();
+        // A control file is refused in memory, where /tmp may be.
+        let folder = tempfile::tempdir_in("/var/tmp").unwrap();
         let data = folder.path().join("data");
         let file = format!("control.directory = '{}'\n[venue]", data.display());
         let plan = Place::within(&data).plan(1, &file, None).unwrap();
