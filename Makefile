@@ -33,23 +33,23 @@ MAKEFLAGS += --no-print-directory
 BUILD := cargo build --release --locked --workspace
 RIALTO := $${CARGO_TARGET_DIR:-target}/release/rialto
 .DEFAULT_GOAL := help
-.PHONY: help run cluster soak bench check test test-long surface dist deb setup setup-aeron setup-bench setup-test
+.PHONY: help run cluster soak bench check test test-long surface dist deb setup setup-aeron setup-bench setup-lab setup-test
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-9s %s\n", $$1, $$2 }' Makefile
 
-run: setup ## build, then the demo with its web page; DURATION=60 RATE=20000 BACKEND=dpdk
+run: setup-lab ## build, then the demo with its web page; DURATION=60 RATE=20000 BACKEND=dpdk
 	@$(BUILD) --config .config/demo.toml --bin rialto --bin rialto-api --bin rialto-hw
 	@$(RIALTO) demo $(if $(DURATION),--duration $(DURATION)) \
 		$(if $(RATE),--rate $(RATE)) --backend $(BACKEND) --dir $(DIR)
 
-cluster: setup-aeron ## build, then three nodes over DPDK and Aeron whose leader fails in four ways; KILLS=3
+cluster: setup-aeron setup-lab ## build, then three nodes over DPDK and Aeron whose leader fails in four ways; KILLS=3
 	@rm -rf target/cluster
 	@$(BUILD) --features aeron --bin rialto
 	@$(RIALTO) cluster drill --backend $(BACKEND) --transport aeron --aeron-feed --election-ms auto \
 		--kills $(KILLS) --dir target/cluster
 
-soak: setup-test ## build, then a whole venue under all faults, checked against its log; MINUTES=30 SEED=7 BACKEND=dpdk
+soak: setup-test setup-lab ## build, then a whole venue under all faults, checked against its log; MINUTES=30 SEED=7 BACKEND=dpdk
 	@rm -rf target/soak
 	@$(BUILD) --features aeron --bins
 	@$(RIALTO)-checker target/soak --timed --minutes $(MINUTES) --python .python/bin/python \
@@ -81,6 +81,10 @@ deb: setup-aeron ## a Debian package with all programs, in target/debian, tried 
 
 setup: ## system packages and tool chain, where missing
 	@hwconfig/setup.sh
+
+# And a trial of the private network, so that a missing permission is named before the build.
+setup-lab:
+	@hwconfig/setup.sh lab
 
 # And CMake, which builds Aeron's media driver.
 setup-aeron:

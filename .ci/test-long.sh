@@ -106,7 +106,7 @@ part() {
     esac
 }
 
-step "set-up" hwconfig/setup.sh long
+step "set-up" hwconfig/setup.sh long lab
 [[ $# -gt 0 ]] || set -- "${PARTS[@]}"
 for name in "$@"; do
     step "$name" part "$name"

@@ -6,7 +6,9 @@ source "$(dirname "$0")/steps.sh"
 # A rare input takes minutes, so new ones are for `make test-long`.
 export PROPTEST_RNG_SEED=1
 
-step "set-up of the tools" hwconfig/setup.sh check aeron
+# Otherwise the set-up in the background would fail only after the build.
+hwconfig/setup.sh test preflight
+step "set-up of the tools" hwconfig/setup.sh check aeron lab
 # It waits for downloads and compiles QuickFIX on one core, so it runs beside the compiler.
 hwconfig/setup.sh test &
 third_parties=$!

@@ -3,6 +3,8 @@
 # argument `aeron`, able to build it with Aeron; with `bench`, able to run every benchmark; with `check`,
 # able to lint it and run unit tests; with `test`, able to test it too: programs of others that speak the
 # same protocols; with `long`, able to run `make test-long`.
+# With `lab` it also tries the private network of the demo and the tests. With `preflight` it installs
+# nothing, and only fails if packages are missing that it may not install.
 # Several arguments add up. `install PACKAGE...` is the part that needs root.
 # Says on stderr what it will install. Called by the Makefile.
 set -eu
@@ -134,6 +136,7 @@ install_packages() {
             stop_for "$become_root" "'\"$(realpath "$0")\" install $missing'"
         fi
     fi
+    ! wants preflight || return 0
     say "missing: $missing"
     $as_root apt-get -qq update >&2 || stop "apt-get failed, see above"
     # The names are split into words on purpose.
@@ -256,19 +259,19 @@ check_rust() {
     stop_for "curl --proto '=https' --tlsv1.2 -sSf https://sh.rustup.rs | sh -s -- -y"
 }
 
+purposes=
 if [ "${1:-}" = install ]; then
     shift
     install_packages "$*"
     exit
 fi
 
-purposes=
 for purpose in "${@:-run}"; do
     case $purpose in
-        run | check) purposes="$purposes $purpose" ;;
-        aeron | bench) purposes="$purposes run $purpose" ;;
+        run | check | preflight) purposes="$purposes $purpose" ;;
+        aeron | bench | lab) purposes="$purposes run $purpose" ;;
         test | long) purposes="$purposes run aeron check test $purpose" ;;
-        *) stop "usage: setup.sh [run|aeron|bench|check|test|long]..." ;;
+        *) stop "usage: setup.sh [run|aeron|bench|check|test|long|lab|preflight]..." ;;
     esac
 done
 ! wants aeron || PACKAGES="$PACKAGES $AERON_PACKAGES"
@@ -279,6 +282,9 @@ else
     check_other_system
 fi
 check_rust
+! wants preflight || exit 0
+! wants lab || "$(dirname "$0")/lab.sh" true ||
+    stop "the demo and the tests need a private network, which cannot be made: see above"
 ! wants aeron || install_cmake
 wants check || exit 0
 install_ruff
