@@ -245,11 +245,12 @@ install_guest() {
     ) >&2 || stop "no QEMU or kernel for the guests: run apt-get update"
 }
 
-# Its name and version.
+# Its name and version. Unoptimised, because a release build of nextest takes 27 minutes of CPU time.
 install_cargo_command() {
     command -v "$1" >/dev/null || [ -x "$TOOLS/bin/$1" ] && return 0
     say "installing $1 $2 in $TOOLS"
-    cargo install --locked --version "$2" --root "$TOOLS" "$1" >&2 ||
+    CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false CARGO_PROFILE_DEV_DEBUG_ASSERTIONS=false \
+        cargo install --debug --locked --version "$2" --root "$TOOLS" "$1" >&2 ||
         stop "$1 could not be installed, see above"
 }
 
