@@ -53,14 +53,14 @@ soak: setup-test setup-lab ## build, then a whole venue under all faults, checke
 	@rm -rf target/soak
 	@$(BUILD) --features aeron --bins
 	@$(RIALTO)-checker target/soak --timed --minutes $(MINUTES) --python .python/bin/python \
-		$(if $(SEED),--seed $(SEED)) $(if $(RELEASED),--released $(RELEASED),$(if $(filter dpdk,$(BACKEND)),--drawing))
+		$(if $(SEED),--seed $(SEED)) $(if $(RELEASED),--released $(RELEASED),$(if $(filter dpdk,$(BACKEND)),--dpdk-aeron))
 
 # Not rialto-fix, which takes another minute to build: its benchmark is skipped, unless it was built before.
 bench: setup-bench ## build, then the benchmarks for a short time, in some ten minutes
 	@$(BUILD) --bin rialto --bin rialto-bench --bin rialto-api --bin rialto-reporter --bin rialto-venue
 	@$(RIALTO) bench all --quick
 
-check: ## in minutes: format, lints, unit tests of what changed, golden stories, structure
+check: ## in minutes: format, lints, unit tests of what changed, golden tests, structure
 	@.ci/check.sh
 
 test: ## everything that a change must pass

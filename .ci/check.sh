@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# `make check`: format, lints, the unit tests of the packages that changed, golden stories, structure.
+# `make check`: format, lints, the unit tests of the packages that changed, golden tests, structure.
 # shellcheck source=.ci/steps.sh
 source "$(dirname "$0")/steps.sh"
 

@@ -4,7 +4,7 @@
 # shellcheck source=.ci/steps.sh
 source "$(dirname "$0")/steps.sh"
 
-PARTS=(features rustdoc tests drawing disks alerts seeds fuzz released install package guests)
+PARTS=(features rustdoc tests dpdk-aeron disks alerts seeds fuzz released install package guests)
 PARTS+=(dependencies advisories)
 
 export RIALTO_SEED=${RIALTO_SEED:-$((RANDOM << 15 | RANDOM))}
@@ -17,11 +17,11 @@ SEEDED+=' | package(=rialto-site) | test(/^(lived_in|ends|fairness|regulators)::
 SEEDED+=' | binary(=node) & test(/^(lossy|sessions|bad_input|recovery|upgrade)::/)'
 # Those that get their inputs from proptest.
 PROPERTIES='package(=rialto-engine) | package(=rialto-protocol) | package(=rialto-gateway)'
-# The stories of venues with several hosts.
-STORIES='package(=rialto-venue) & kind(test) - test(/^(namespaces|released|confinement|reload|safeguards)::/)'
+# The tests of venues with several hosts.
+CLUSTERS='package(=rialto-venue) & kind(test) - test(/^(namespaces|released|confinement|reload|safeguards)::/)'
 # One binds the card's address in the kernel, and one compares files that name each host's card.
-STORIES+=' - test(another_program_answers_at_its_address) - test(a_wiped_founder_joins)'
-STORIES+=' | binary(=fix) & test(/^(failover|night)::/) | binary(=desk) & test(/^cluster::/)'
+CLUSTERS+=' - test(another_program_answers_at_its_address) - test(a_wiped_founder_joins)'
+CLUSTERS+=' | binary(=fix) & test(/^(failover|night)::/) | binary(=desk) & test(/^cluster::/)'
 
 # check_disks FILE_SYSTEM THREADS DURABILITY CUTS FAULTS: one run of the checker, with so many power
 # cuts before these faults. Two of three cuts hit all hosts. A run that fails stays in target/disks.
@@ -55,8 +55,8 @@ part() {
             tests/released/program.sh e9d1af8c
             cargo nextest run "${ALL[@]}" --profile long --filterset 'test(long::)'
             ;;
-        drawing)
-            RIALTO_DRAWING=1 cargo nextest run "${ALL[@]}" --profile long --filterset "$STORIES" \
+        dpdk-aeron | drawing)
+            RIALTO_DRAWING=1 cargo nextest run "${ALL[@]}" --profile long --filterset "$CLUSTERS" \
                 --config "target.'cfg(unix)'.runner = '$PWD/hwconfig/lab.sh'"
             ;;
         disks)

@@ -71,7 +71,7 @@ pub struct Args {
     ///
     /// Fills and the best bid and offer are compared after each message; every order's place, and
     /// the shares traded at each price, at the end. Trades and orders that the record lacks are a
-    /// difference, yours and stale ones too. What a mending leaves out only lowers the percentages.
+    /// difference, yours and stale ones too. What a repair leaves out only lowers the percentages.
     ///
     /// A vendor's books are LOBSTER's orderbook file or the first symbol of Databento's MBP, and
     /// exclude --from. Their changes are aligned as diff aligns lines: 99 % must be equal, and the

@@ -57,7 +57,7 @@ impl Summary {
             summary.line(count, &format!("orders {words}: {}", remedy(code)));
             summary.json["rejected"][key] = count.into();
         }
-        summary.text += if out.mendings.0.is_empty() { "mended nothing\n" } else { "mended\n" };
+        summary.text += if out.mendings.0.is_empty() { "repaired nothing\n" } else { "repaired\n" };
         for (mend, &(count, first)) in &out.mendings.0 {
             let (key, words) = mend.names();
             let unit = cursor.record.format.unit();

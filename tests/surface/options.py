@@ -18,6 +18,7 @@ def names(text: str) -> Iterator[str]:
         values += "".join(re.findall(r"\[possible values: (.*?)]", about)).replace(",", "").split()
         if not name.endswith("--help"):
             yield name.replace(", ", "/") + ("=" + "|".join(sorted(values)) if values else "")
+        yield from (f"--{it}" for it in re.findall(r"\[alias(?:es)?:\s+-*([\w-]+)]", about))
 
 
 def commands(program: Path, words: list[str], seen: dict[str, str]) -> Iterator[str]:

@@ -46,7 +46,7 @@ pub(super) fn findings(config: &Config, node_file: &Path) -> Vec<Finding> {
         let (sound, failing): (Vec<_>, Vec<_>) =
             actions.iter().partition(|it| it.problem.is_none());
         let (sound, lossy): (Vec<_>, Vec<_>) = sound.into_iter().partition(|it| it.loss.is_none());
-        let remedy = "mend that or revoke the action, or else the instrument opens halted";
+        let remedy = "fix that or revoke the action, or else the instrument opens halted";
         for (actions, remedy) in
             [(sound, None), (lossy, Some(FRACTIONS_REMEDY)), (failing, Some(remedy))]
         {

@@ -89,13 +89,13 @@ struct Arguments {
     /// services, and upgrades them to a venue while clients trade.
     #[arg(long, value_name = "DIRECTORY", conflicts_with = "brokers")]
     released: Option<PathBuf>,
-    /// Runs the venue of the README's drawing: DPDK on a card without an address of the kernel,
-    /// Aeron, and several threads. The programs must be built with Aeron.
-    #[arg(long, conflicts_with = "released")]
-    drawing: bool,
+    /// Runs a cluster with DPDK and Aeron, on several threads and on cards where the kernel has no
+    /// address. The programs must be built with Aeron.
+    #[arg(long, visible_alias = "drawing", conflicts_with = "released")]
+    dpdk_aeron: bool,
     /// Gives each host a block device with this file system, for the faults of disks. Snapshots,
     /// retention, archiving, pruning and backups run meanwhile. Needs root and xfsprogs.
-    #[arg(long, conflicts_with_all = ["released", "drawing"])]
+    #[arg(long, conflicts_with_all = ["released", "dpdk_aeron"])]
     file_system: Option<FileSystem>,
     /// The venue's `logs.durability`.
     #[arg(long, default_value = "memory", requires = "file_system")]

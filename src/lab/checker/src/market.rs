@@ -178,7 +178,7 @@ pub(crate) fn settings(arguments: &Arguments) -> String {
         if retires { "needed" } else { "all" },
         match arguments.threads {
             Some(Threads::One) => ONE_THREAD,
-            None if !arguments.drawing => "",
+            None if !arguments.dpdk_aeron => "",
             _ => THREADS,
         },
     )

@@ -181,7 +181,7 @@ impl Run {
              --api-firm {} --settings settings.toml",
             REST.firm
         );
-        if arguments.drawing {
+        if arguments.dpdk_aeron {
             add_cards()?;
             let card = "net_af_packet0,iface=card";
             init = format!("{init} --dpdk {card}@{}/24 --transport aeron", trading(SERVICE));

@@ -69,7 +69,7 @@ mod long {
 
     #[test]
     fn a_venue_with_dpdk_and_aeron_keeps_its_rules_too() {
-        short_run(&["--drawing"]);
+        short_run(&["--dpdk-aeron"]);
     }
 
     #[test]

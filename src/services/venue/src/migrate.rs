@@ -176,7 +176,7 @@ fn import(
     if command.status().map_err(|error| about(&path, &error))?.success() {
         Ok(())
     } else {
-        Err(format!("{program} has not finished its part: mend the cause above, and repeat").into())
+        Err(format!("{program} has not finished its part: fix the cause above, and repeat").into())
     }
 }
 
