@@ -52,8 +52,9 @@ pub struct Args {
     /// Write all order books to this file when the node stops.
     #[arg(long, value_name = "FILE")]
     books_out: Option<PathBuf>,
-    /// Start although the log or the control file is missing. Its contents are lost: the trading
-    /// day continues under a new session id, or a new exchange begins.
+    /// Start although the log or the control file is missing. A host of a cluster fetches the log
+    /// from the others. On a lone host the contents are lost: the trading day continues under a new
+    /// session id, or a new exchange begins.
     #[arg(long)]
     new_incarnation: bool,
     /// Source ports whose connections and datagrams order entry echoes: set by `rialto bench`.

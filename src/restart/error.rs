@@ -77,8 +77,9 @@ pub enum NodeError {
     /// The command log is empty, but the control file says that it was durable.
     #[error(
         "the log in {} is empty, but according to the control file it was durable up to position \
-         {durable}: restore it from a copy; to start a new exchange without it, use \
-         --new-incarnation --market FILE",
+         {durable}: if other hosts have the log, start once with --new-incarnation to fetch it; \
+         otherwise restore it from a copy, or give up all its data with --new-incarnation \
+         --market FILE",
         directory.display()
     )]
     LogGone {

@@ -53,6 +53,7 @@ fn a_node_misses_its_durable_log_and_a_new_incarnation_starts_a_new_session() {
         &said,
         &[&node.site.logs.display().to_string(), "durable up to position", "--new-incarnation"],
     );
+    must_say(&said, &["if other hosts have the log", "restore it from a copy"]);
     assert!(said.contains(&before.durable.to_string()), "{said}");
     assert!(control_of(&node) == before, "a refused start changes nothing");
 

@@ -145,7 +145,7 @@ fn give_up_quorum(meanwhile: fn(&mut Node)) {
     });
     let (done, said) =
         cluster.asks(leader, &["recover-quorum", "--lost", &one, "--lost", &other, "--lost", "4"]);
-    assert!(done && said.contains("are lost"), "{said}");
+    assert!(done && said.contains("are lost") && said.contains("restarts by itself"), "{said}");
     // A single node does not serve brokers. The lost nodes return without data.
     for node in lost {
         cluster.nodes[node].site.founds = false;

@@ -190,6 +190,15 @@ impl Place {
         }
     }
 
+    /// The command that starts the host as an observer.
+    #[must_use]
+    pub fn observer_command(&self) -> String {
+        match self.directory {
+            None => "systemctl enable --now rialto-observe".to_owned(),
+            Some(_) => format!("{} observe --config {}", typed_name(), self.config().display()),
+        }
+    }
+
     /// The commands that start the host and let other commands find it, one a line.
     #[must_use]
     pub fn next_commands(&self) -> String {

@@ -180,7 +180,9 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
                 // Success ends the stage too: the node starts again as a new incarnation.
                 Err(end) => {
                     pending.responder.send(match end {
-                        NodeFailure::Refounded { .. } => Ok(end.to_string()),
+                        NodeFailure::Refounded { .. } => {
+                            Ok(format!("the node now restarts by itself; {end}"))
+                        }
                         _ => Err(Refusal::other(&end)),
                     });
                     return Err(end.into());

@@ -13,6 +13,7 @@ use rialto_client::{ClientError, Credentials, Incoming, SessionClient};
 use rialto_protocol::types::SessionId;
 use rialto_protocol::types::event::Event;
 use rialto_protocol::wire::ouch::{AccountQuery, Options, REQUEST_BYTES_MAX};
+use rialto_protocol::wire::soup::LoginReject;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};
@@ -29,6 +30,9 @@ pub const ANSWER_MAX: Duration = Duration::from_secs(5);
 const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 /// Interval at which that delay checks whether a trading day has begun or ended.
 const DAY_POLL: Duration = Duration::from_millis(10);
+/// A secret that is refused this soon causes no warning: after a founding or a rotation of the key,
+/// the leader takes a moment to give the API's port its secret.
+const SECRET_GRACE: Duration = Duration::from_secs(2);
 /// Interval at which an idle session is polled, so that it sends its heartbeats.
 const IDLE_POLL: Duration = Duration::from_millis(500);
 /// Jobs sent per flush.
@@ -44,6 +48,13 @@ const BARRIER_CHANNEL: u8 = 255;
 #[must_use]
 pub const fn is_barrier(event: &Event<'_>) -> bool {
     matches!(event, Event::AccountAnswered(answer) if answer.user_ref_idx == BARRIER_CHANNEL)
+}
+
+fn is_early_refusal(error: &ClientError, since_start: Duration) -> bool {
+    let (ClientError::Refused(why) | ClientError::RefusedBecause(why, _)) = error else {
+        return false;
+    };
+    *why == LoginReject::NotAuthorized && since_start < SECRET_GRACE
 }
 
 /// The application's side of a [`ReconnectingSession`]: encodes its requests and watches the event
@@ -180,7 +191,7 @@ impl<T: SessionHandler> ReconnectingSession<T> {
     #[doc(hidden)]
     pub async fn run_observed(&mut self, mut on_login: impl FnMut(Result<(), &ClientError>)) {
         let port = self.credentials.name;
-        let mut last_error = String::new();
+        let (started, mut last_error) = (Instant::now(), String::new());
         loop {
             self.day = self.handler.open_day();
             let login = self.log_in().await;
@@ -199,6 +210,9 @@ impl<T: SessionHandler> ReconnectingSession<T> {
                 None | Some(ClientError::Refused(_) | ClientError::RefusedBecause(..))
             );
             match error {
+                Some(error) if is_early_refusal(&error, started.elapsed()) => {
+                    tracing::info!("{port}: {error}; trying again, as the secret may be new");
+                }
                 // Log an error only once: between trading days every attempt fails alike.
                 Some(error) if last_error != error.to_string() => {
                     last_error = error.to_string();
@@ -367,5 +381,14 @@ mod tests {
         let opening = Instant::now() + 3 * DAY_POLL;
         reconnect_delay(|| Instant::now() >= opening).await;
         assert_eq!(Instant::now(), opening);
+    }
+
+    #[test]
+    fn a_refused_secret_is_excused_only_at_first() {
+        let secret = ClientError::Refused(LoginReject::NotAuthorized);
+        assert!(is_early_refusal(&secret, RECONNECT_DELAY));
+        assert!(!is_early_refusal(&secret, SECRET_GRACE));
+        let other = ClientError::Refused(LoginReject::SessionNotAvailable);
+        assert!(!is_early_refusal(&other, Duration::ZERO));
     }
 }

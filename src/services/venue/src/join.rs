@@ -94,10 +94,12 @@ pub(crate) fn run(Args { address, token, place }: &Args) -> Result<(), Failure> 
     };
     let stranger = format!("the answer of {address} is not from the token's maker");
     let files = key.open(&token, &sealed).ok_or_else(|| cut_off(&stranger))?;
-    install(place, host, &files).map_err(|error| cut_off(&error))?;
+    let config = install(place, host, &files).map_err(|error| cut_off(&error))?;
     fs::remove_file(&unfinished).map_err(|error| about(&unfinished, &error))?;
     println!("This is host {host} of the venue. Start it:\n");
-    place.next_commands().lines().for_each(|line| println!("    {line}"));
+    let votes = config.cluster().is_none_or(|cluster| cluster.votes(host));
+    let commands = if votes { place.next_commands() } else { place.observer_command() };
+    commands.lines().for_each(|line| println!("    {line}"));
     Ok(())
 }
 
@@ -135,7 +137,7 @@ fn apply(mut stream: TcpStream, key: &JoinKey, token: &Token) -> io::Result<Answ
     })
 }
 
-fn install(place: &Place, host: u32, files: &Files) -> Result<(), Failure> {
+fn install(place: &Place, host: u32, files: &Files) -> Result<Config, Failure> {
     // The file of a migrated venue names its own host.
     let mut config: toml_edit::DocumentMut =
         files.config.parse().map_err(|_| "node.toml is invalid")?;
@@ -144,7 +146,7 @@ fn install(place: &Place, host: u32, files: &Files) -> Result<(), Failure> {
         node.remove("name");
     }
     let plan = place.plan(host, &config.to_string(), files.hosts.as_deref())?;
-    plan.install(&files.market, |config| {
+    let installed = plan.install(&files.market, |config| {
         let control = config.control();
         let mut texts = vec![(control.cluster_key_file.as_path(), &files.cluster_key)];
         let access = config.service().and_then(|it| it.order_entry.access_file.as_deref());
@@ -159,5 +161,5 @@ fn install(place: &Place, host: u32, files: &Files) -> Result<(), Failure> {
         }
         files.identity.map_or(Ok(()), |identity| identity.store(&control.directory))
     })?;
-    Ok(())
+    Ok(installed)
 }

@@ -118,7 +118,7 @@ fn an_observer_joins_with_a_token_and_takes_commands() {
     change(&venue, 3, &format!("add 4@{}:{port} --learner", venue.ip(4)));
     let token = venue.directory(3).join("tokens/4.token");
     let (has_joined, said) = join(link(&venue, 3), &token, &venue.directory(4));
-    assert!(has_joined, "{said}");
+    assert!(has_joined && said.contains("rialto observe --config"), "{said}");
     venue.equip(4).unwrap();
     let mut observe = rialto();
     observe.args(["observe", "--config"]).arg(venue.config_file(4));
