@@ -39,13 +39,19 @@ const ATTEMPTS: u32 = 10;
 const BY_SIGNAL: i32 = 128;
 
 impl Scratch {
-    /// Makes the directory, after removing the abandoned ones beside it.
+    /// Makes the directory, after removing the abandoned ones beside it. A name that is taken gets
+    /// a suffix: names have a process id, which repeats in containers and other PID namespaces.
     ///
     /// # Errors
-    /// It exists or cannot be made.
+    /// It cannot be made.
     pub fn make(path: &Path) -> io::Result<Self> {
         remove_abandoned(&path.with_file_name("."));
-        fs::create_dir(path)?;
+        match fs::create_dir(path) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+                return Self::make(&path.with_added_extension(real_time().0.to_string()));
+            }
+            created => created?,
+        }
         let mut lock = File::create_new(path.join(LOCK))?;
         lock.lock()?;
         lock.write_all(path.file_name().unwrap_or_default().as_bytes())?;
@@ -145,4 +151,18 @@ pub fn remove_on_signal() {
         }
         exit(BY_SIGNAL + i32::try_from(signal.load(Ordering::Relaxed)).unwrap_or(0));
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_commands_with_the_same_process_id_get_a_directory_each() {
+        let parent = tempfile::tempdir().unwrap();
+        let name = parent.path().join("rialto-bench-wire-1");
+        let [first, second] = [(); 2].map(|()| Scratch::make(&name).unwrap());
+        drop(first);
+        assert!(!name.exists() && second.path().is_dir());
+    }
 }
