@@ -52,7 +52,7 @@ test('buy from another broker, leave an order in the book, cancel it', () =>
       await sees(page, '#orders tr', /25\.00\s*60\s*60\s*25\.00[^]*Filled/);
       await sees(page, '#orders-empty', 'Some may be missing. This server has no history');
     },
-    { mayWrite: /\b404\b.*\/v1\/(orders.*startTime|account\/entitlements)/ },
+    { mayWrite: /\b404\b.*\/v1\/orders.*startTime/ },
   ));
 
 test('an anonymous user sees the market and cannot trade', () =>

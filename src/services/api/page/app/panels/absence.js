@@ -20,6 +20,9 @@ export function mountAbsence(model, actions) {
   let latest = 0;
   let snapshots = 0;
   let amendments = 0;
+  /** Reading the orders shows whether the server has history, which entitlements need. */
+  let reading = Promise.resolve();
+  let lacksHistory = false;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let timer;
 
@@ -32,13 +35,14 @@ export function mountAbsence(model, actions) {
         clearTimeout(timer);
         timer = setTimeout(() => catchUp(latest, RETRY_MS), HISTORY_LAG_MS);
       }
+      if (latest !== model.absences && model.account) {
+        latest = model.absences;
+        reading = catchUp(latest, RETRY_MS);
+      }
       if (snapshots !== model.snapshots && model.account && !model.isDemo) {
         snapshots = model.snapshots;
         readEntitlements(snapshots, RETRY_MS);
       }
-      if (latest === model.absences || !model.account) return;
-      latest = model.absences;
-      catchUp(latest, RETRY_MS);
     },
   };
 
@@ -48,7 +52,8 @@ export function mountAbsence(model, actions) {
    */
   async function readEntitlements(snapshot, pause) {
     const isWanted = () => snapshot === snapshots && model.account;
-    if (!isWanted()) return;
+    await reading;
+    if (lacksHistory || !isWanted()) return;
     try {
       /** @type {{ entitlements: Entitlement[] }} */
       const { entitlements } = await actions.call('GET', '/v1/account/entitlements');
@@ -69,12 +74,14 @@ export function mountAbsence(model, actions) {
     /** @type {Map<string, Order>} */
     const orders = new Map();
     let gap = '';
+    lacksHistory = false;
     try {
       // Today's come first: they need no database, and include carried orders of any age.
       if (!(await read('', orders)) || !(await readPast(PAST_MS, orders))) {
         gap = 'You have too many orders to list all. See the history under Account.';
       }
     } catch (error) {
+      lacksHistory = statusOf(error) === 404 && !isRemoved(error);
       gap = `Some may be missing. ${messageOf(error)}`;
       const longer = Math.min(2 * pause, RETRY_MAX_MS);
       if (statusOf(error) !== 404) setTimeout(catchUp, pause, absence, longer);
