@@ -243,6 +243,34 @@ test('a button keeps its order while the list changes, and a bust is shown', () 
     await sees(page, '#lists', 'Open orders –');
   }));
 
+test('a bust replaces the notice of its fill, and a phone shows new notices from the top', () =>
+  visit(address, async (page) => {
+    await sees(page, '#send', 'Buy 100 at 25.05');
+    await page.locator('#send').click();
+    await sees(page, '#lists', 'Open orders 1');
+    const [order] = exchange.orders.values();
+    const fill = (/** @type {string} */ orderId, /** @type {number} */ busted) => {
+      const shares = { executedQuantity: String(100 - busted), bustedQuantity: String(busted) };
+      exchange.send({
+        channel: 'orders',
+        type: 'change',
+        orders: [{ ...order, ...shares, orderId, status: 'FILLED', averagePrice: '25.05' }],
+      });
+    };
+    fill(order.orderId, 0);
+    await sees(page, '#news', 'Bought 100 at');
+    fill(order.orderId, 100);
+    await sees(page, '#news', 'Bought nothing');
+    assert.doesNotMatch(await page.locator('#news').innerText(), /Bought 100/);
+
+    await page.setViewportSize({ width: 375, height: 600 });
+    for (let busted = 1; busted <= 6; busted += 1) fill(`90${busted}`, busted);
+    await sees(page, '#news', 'Other news: 4');
+    await page.getByText('Got it').click();
+    await sees(page, '#news', 'Other news: 1');
+    assert.equal(await page.locator('.news').evaluate((it) => it.scrollTop), 0);
+  }));
+
 test('a market order asks again if its price has become worse during the question', () =>
   visit(address, async (page) => {
     await sees(page, '#send', 'Buy 100 at 25.05');

@@ -163,7 +163,7 @@ await sees(page, '#lists', 'Open orders 1');
 await exchange('day-start');
 await sees(page, '#send', 'Buy 100 at 199,500');
 await sees(page, '#lists', /Open orders\s+1\s+Fills\s+0/);
-await sees(page, '#news', /Buy 5 at market, stop 205,000, limit 225,500\. Expired/);
+await sees(page, '#news', /Buy 5 at market, stop 205,000\. Expired/);
 assert.doesNotMatch(await page.locator('#news').innerText(), /Buy 100.*(Expired|Canceled)/);
 await press('Got it');
 
@@ -216,7 +216,7 @@ await page.waitForURL(`${address}/`);
 await open('trade');
 await sees(page, '#lists', 'Ended 5');
 await sees(page, '#news', /Test Electronics.*: Dividend: you received 15,000 KRW\./);
-await sees(page, '#news', /stop 196,000\. Canceled: corporate action\./);
+await sees(page, '#news p:first-child', /stop 196,000\. Canceled: corporate action\./);
 await sees(page, '#ticket', /Free cash\s*493,984,397 KRW/);
 await inspect('morning');
 await press('Got it');

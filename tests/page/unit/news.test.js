@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { announcementsOf } from '../../../src/services/api/page/app/corporate-actions.js';
 import { Model } from '../../../src/services/api/page/app/model.js';
-import { News, noticeOf } from '../../../src/services/api/page/app/news.js';
+import { News, byUrgency, noticeOf } from '../../../src/services/api/page/app/news.js';
 import { outcomeOf } from '../../../src/services/api/page/app/order.js';
 
 /** @import { Order } from '../../../src/services/api/page/messages' */
@@ -165,4 +165,16 @@ test('a dividend, a split and its fraction are told once', () => {
     'Split: your 100 shares became 33.',
     'Fraction of a share after the split: you received 25.00 USD.',
   ]);
+});
+
+test('a canceled stop order is more urgent than a dividend, and has its limit if triggered', () => {
+  const terms = { price: null, stopPrice: '26.00', protectionPrice: '28.60' };
+  /** @type {Order} */
+  const stop = { ...PART, ...terms, executedQuantity: '0', status: 'CANCELED' };
+  stop.cancelReason = 'CORPORATE_ACTION';
+  const share = { time: 0, symbol: 'GLAS', instrumentId: '1', currency: 'USD', balance: '33' };
+  const dividend = { ...share, id: '1', kind: 'dividend', amount: '5.00' };
+  assert.deepEqual([stop, dividend, FILLED].sort(byUrgency), [FILLED, dividend, stop]);
+  assert.match(noticeOf(stop), /stop 26.00. Canceled/);
+  assert.match(noticeOf({ ...stop, triggered: true }), /stop 26.00, limit 28.60. Canceled/);
 });

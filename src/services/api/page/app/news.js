@@ -117,16 +117,19 @@ function isEndedByExchange({ cancelReason, stopPrice }) {
 }
 
 /**
- * Sorts last what nobody expects: busts, corrections, corporate actions and the exchange's cancels.
+ * Sorts last what nobody expects: busts, corrections and the exchange's cancels. Dividends and
+ * splits come just before them, because they need no new order.
  *
  * @param {Notice} one
  * @param {Notice} other
  */
-export const byUrgency = (one, other) => Number(isUrgent(one)) - Number(isUrgent(other));
+export const byUrgency = (one, other) => urgencyOf(one) - urgencyOf(other);
 
 /** @param {Notice} item */
+const urgencyOf = (item) => ('kind' in item ? 1 : 2 * Number(isUrgent(item)));
+
+/** @param {OrderNotice} item */
 const isUrgent = (item) =>
-  'kind' in item ||
   Boolean(item.isCorrected) ||
   bustedOf(item) > 0 ||
   (item.status === 'CANCELED' && isEndedByExchange(item));
@@ -139,7 +142,9 @@ export function noticeOf(item) {
   const isTraded = Number(executedQuantity) > 0;
   if (!isTraded && bustedOf(item) === 0) {
     const state = item.triggered ? 'Triggered' : 'Accepted';
-    return `${describe(item)}. ${isOpen(item) ? state : endOf(item)}.`;
+    // The limit played no part in the end of a stop order that was still waiting.
+    const terms = isOpen(item) || item.triggered ? item : { ...item, protectionPrice: undefined };
+    return `${describe(terms)}. ${isOpen(item) ? state : endOf(item)}.`;
   }
   const part = executedQuantity === quantity ? '' : ` of ${exact(quantity)}`;
   const mean = Number(averagePrice) === Number(price) ? '' : ' on average';

@@ -50,7 +50,11 @@ export function mountNews(model) {
       clearTimeout(timer);
       timer = setTimeout(expire, SHOWN_MS);
     }
-    passing = passing.filter((item) => model.order(item.orderId)?.status === item.status);
+    // A bust or a correction leaves the status as it is.
+    passing = passing.filter(
+      ({ orderId, status }) =>
+        model.order(orderId)?.status === status && !news.lasting.has(orderId),
+    );
     const lasting = [...news.lasting.values()].sort(byUrgency);
     const lines = [passing, lasting].flatMap(linesOf);
     // A screen reader would read the same lines out again.
@@ -58,6 +62,8 @@ export function mountNews(model) {
       byId('news').replaceChildren(
         ...lines.map((textContent) => Object.assign(document.createElement('p'), { textContent })),
       );
+      // On a phone the customer has scrolled down to the button.
+      byId('news').parentElement?.scrollTo(0, 0);
     }
     byId('close-news').hidden = lasting.length === 0;
   }
