@@ -50,7 +50,14 @@ pub(super) fn halt(operator: &Operator, on: &Instruments) -> Result<(), CliError
         reason: on.reason,
         ..Halt::new_zeroed()
     };
-    give(operator, &halt, |_| String::new())
+    give(operator, &halt, |_| String::new()).map_err(|error| match (&error, on.symbol) {
+        (CliError::Refused(Some(Refusal::Phase)), None) => refused(
+            "the instrument's phase does not allow this: the market is already halted or closed. \
+             A break of the calendar still ends on time; to stay halted, run \
+             `rialto market resume --auction-ms 600000`, and halt during that auction",
+        ),
+        _ => error,
+    })
 }
 
 pub(super) fn resume(

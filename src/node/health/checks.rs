@@ -271,7 +271,9 @@ fn leader(facts: &Facts) -> Option<Outcome> {
         let remedy = "stop the venue that was given up; if that is the other, restart these hosts";
         failed("another venue answers at the service address", remedy)
     } else if facts.is("replica.quorum_lost") {
-        let remedy = "start all hosts that are left, and run `rialto cluster recover-quorum`";
+        let remedy = "if the venue has been restored elsewhere, stop these hosts, or both would \
+                      trade; otherwise start all hosts that are left, and run `rialto cluster \
+                      recover-quorum`";
         failed("no quorum: too many voters have lost their memory, as in a power cut", remedy)
     } else if voters == 0 {
         let remedy = "start the other nodes; announce a new host with `rialto cluster add`";
@@ -320,8 +322,13 @@ fn day(facts: &Facts) -> Option<Outcome> {
         0 => ("no trading day is open", "start the next"),
         _ => ("a trading day is open", "end it"),
     };
-    let remedy = "see the leader's log for errors of the calendar; `rialto market day-end` and \
-                  `day-start` work without it";
+    let step = match facts.get("health.calendar_break") {
+        1 => "begin a break",
+        2 => "end the break",
+        _ => step,
+    };
+    let remedy = "see the leader's log for errors of the calendar; `rialto market day-end`, \
+                  `day-start`, `halt` and `resume` work without it";
     Some(match facts.get("health.calendar_due_s") {
         0 if facts.is("health.day_open") => ok(text),
         0 => failed(text, "when it is time, run `rialto market day-start`"),

@@ -67,7 +67,7 @@ impl Watched {
 impl Services {
     pub(crate) const READER: &[&str] = &["lag_ms", "still_s", "stalled"];
     pub(crate) const DAYS: &[&str] =
-        &["calendar_due_s", "archive_failing_s", "copies_state", "copies_day"];
+        &["calendar_due_s", "calendar_break", "archive_failing_s", "copies_state", "copies_day"];
     pub(crate) const REPORTER: &[&str] =
         &["reconciled_s", "reconcile_failing_s", "supervision_alerts", "reconciled_event"];
 

@@ -70,6 +70,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         let step = market.next(now);
         let numbers = [
             ("calendar_due_s", step.map_or(0, |step| step.due().second())),
+            ("calendar_break", step.map_or(0, Step::break_code)),
             ("archive_failing_s", archiver.failing_since()),
             ("copies_state", copies[0].load(Ordering::Relaxed)),
             ("copies_day", copies[1].load(Ordering::Relaxed)),

@@ -28,6 +28,15 @@ pub(super) enum Step {
 }
 
 impl Step {
+    /// The value of the counter `health.calendar_break`.
+    pub(super) const fn break_code(self) -> u64 {
+        match self {
+            Self::End(_) | Self::Start(_) => 0,
+            Self::Halt(_) => 1,
+            Self::Resume(_) => 2,
+        }
+    }
+
     pub(super) const fn due(self) -> Nanos {
         match self {
             Self::End(at)

@@ -169,6 +169,9 @@ fn a_break_keeps_day_orders_takes_cancels_and_ends_by_auction() {
     let (mut alfa, mut beta) = (venue.broker("ALFA01"), venue.broker("BETA01"));
     alfa.bids(100, "ACME", "25.00");
     alfa.bids(10, "ACME", "25.01");
+    let doctor_says = |text: &str| venue.run(1, &["doctor"]).1.contains(text);
+    apply(&venue, 1, &file("breaks = ['18:00:00-19:00:00']"));
+    eventually("the doctor names the break", || doctor_says("will begin a break in"));
     must_say(&apply(&venue, 1, &file("breaks = ['11:00:00-15:00:00']")), &["break 11:00:00"]);
     await_due(&venue, 1, clock.midnight() + 15 * HOUR);
     must_say(&venue.run(1, &["market", "export"]).1, &["breaks = [\"11:00:00-15:00:00\"]"]);
@@ -176,6 +179,8 @@ fn a_break_keeps_day_orders_takes_cancels_and_ends_by_auction() {
     must_say(&beta.hears(), &["rejected #1"]);
     alfa.cancels(2, 0);
     must_say(&alfa.hears(), &["canceled #2"]);
+    eventually("the doctor names its end", || doctor_says("will end the break in"));
+    must_say(&venue.run(1, &["market", "halt"]).1, &["still ends on time", "resume --auction-ms"]);
 
     apply(&venue, 1, &file("breaks = ['11:00:00-11:30:00']"));
     await_due(&venue, 1, clock.midnight() + 20 * HOUR);
