@@ -154,9 +154,11 @@ fn clocks_and_paths_are_findings_of_the_host() {
 
 #[test]
 fn a_cluster_that_waits_for_an_operator_names_the_command() {
-    for (fact, command) in
-        [("replica.quorum_lost", "recover-quorum"), ("replica.refuses_jump", "confirm-date")]
-    {
+    for (fact, command) in [
+        ("replica.quorum_lost", "recover-quorum"),
+        ("replica.quorum_lost", "restored elsewhere"),
+        ("replica.refuses_jump", "confirm-date"),
+    ] {
         let found = diagnosis(&[("replica.leader", 0), ("replica.voters", 0), (fact, 1)]);
         assert!(found.findings[0].remedy.unwrap().contains(command), "{found:?}");
     }
