@@ -5,12 +5,17 @@
 //! is the same byte for byte.
 
 use std::collections::VecDeque;
+use std::fs::{self, File, Permissions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
-use std::{fs, thread};
+use std::thread;
 
 use rialto_event_store::manifest::{REPORTED_FILE, reported_text};
+use rialto_event_store::{Cursor, Reader};
 use rialto_protocol::types::{Nanos, Position};
 
+use crate::days::Days;
 use crate::intake::{EVENTS_MAX, Intake, Transaction};
 use crate::rows::{FirmRow, PositionRow};
 use crate::source::{Places, Source};
@@ -31,6 +36,7 @@ pub struct Reporter {
     /// The next transactions: one that is not known to be committed, and one that was prepared
     /// meanwhile, or the reason why it could not be.
     pending: VecDeque<Result<Transaction, ReportError>>,
+    logs: PathBuf,
     /// The directory of the file `reported`.
     told_in: PathBuf,
     /// With [`Reporter::hold_days`], the days that were stored and not released yet, each with a
@@ -115,6 +121,7 @@ impl Reporter {
             intake,
             written,
             pending: VecDeque::new(),
+            logs: logs.to_owned(),
             told_in: logs.to_owned(),
             held: None,
             told: None,
@@ -167,10 +174,31 @@ impl Reporter {
     pub fn release_day(&mut self, day: u64) {
         let Some(held) = &mut self.held else { return };
         let released = held.iter().take_while(|(number, _)| *number <= day).count();
-        let border = held.drain(..released).next_back();
-        if let Some((_, border)) = border {
+        let border = held.drain(..released).next_back().map(|(_, border)| border);
+        if let Some(border) = border.or_else(|| self.find_border(day)) {
             self.tell_node(&border);
         }
+    }
+
+    /// The position before the last frames of a day whose end an earlier reporter has stored.
+    /// `None` if the logs do not have them; the next day then releases this one too.
+    fn find_border(&mut self, day: u64) -> Option<PositionRow> {
+        let (event, command) = Days::read(&mut self.database).ok()?.get(day.try_into().ok()?).end;
+        let before = |log: &str, sequence: u64| {
+            let mut reader = Reader::open(&self.logs.join(log)).ok()?;
+            reader.seek_to_sequence(sequence).ok()?;
+            Cursor::of(&reader).ok().flatten()
+        };
+        let (events, commands) = (before("events", event)?, before("commands", command)?);
+        (Some(events.sequence) > self.told).then(|| PositionRow {
+            event_sequence: events.sequence,
+            event_frame: events.frame.0,
+            event_hash: events.hash,
+            command_sequence: commands.sequence,
+            command_frame: commands.frame.0,
+            command_hash: commands.hash,
+            ..PositionRow::default()
+        })
     }
 
     /// Stores the next events, some 262,000 at most, in one transaction. The events after them are
@@ -247,11 +275,22 @@ impl Reporter {
         let [events, commands] = position
             .starts()
             .map(|start| (start.after, (start.frame, start.hash.unwrap_or_default())));
-        let path = self.told_in.join(REPORTED_FILE);
-        let unfinished = path.with_extension("new");
-        let told = fs::write(&unfinished, reported_text(events, commands))
-            .and_then(|()| fs::rename(&unfinished, &path));
+        let told = write_reported(&self.told_in, &reported_text(events, commands));
         self.is_node_told = told.is_ok();
         self.told = told.is_ok().then_some(position.event_sequence);
     }
+}
+
+/// A reporter may run as another user than the node, also as root: a server may know it by that
+/// user. The node must still read its file, and the next reporter replace an unfinished one.
+fn write_reported(directory: &Path, text: &str) -> io::Result<()> {
+    let path = directory.join(REPORTED_FILE);
+    let unfinished = path.with_extension("new");
+    let _usually_absent = fs::remove_file(&unfinished);
+    let mut file = File::create_new(&unfinished)?;
+    if file.metadata()?.uid() != directory.metadata()?.uid() {
+        file.set_permissions(Permissions::from_mode(0o644))?;
+    }
+    file.write_all(text.as_bytes())?;
+    fs::rename(unfinished, path)
 }

@@ -259,3 +259,23 @@ fn each_day_is_reconciled_at_its_end_and_the_node_keeps_its_logs_until_then() {
     assert!(reconciled().unwrap().2 > 0);
     assert_eq!(fs::read(&reported).unwrap(), told);
 }
+
+#[test]
+fn a_day_that_is_reconciled_after_a_restart_releases_its_logs() {
+    let (scratch, _exchange) = ended_day(200);
+    let reported = scratch.logs().join("reported");
+    let told = || {
+        let file: serde_json::Value =
+            serde_json::from_slice(&fs::read(&reported).unwrap()).unwrap();
+        ["events", "commands"].map(|log| file[log]["last_sequence"].as_u64().unwrap())
+    };
+    catch_up(&scratch, &scratch.file());
+    let ends = told();
+    fs::rename(&reported, reported.with_extension("new")).unwrap();
+    let mut command = run(&scratch, &address(&scratch.file()));
+    let _reporter = Running::spawn(command.arg("--reconcile"), &scratch.join("said")).unwrap();
+    until("the day is reported", || reported.exists());
+    for (border, end) in told().into_iter().zip(ends) {
+        assert!((end / 2..end).contains(&border), "{border} of {end}");
+    }
+}
