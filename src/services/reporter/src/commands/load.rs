@@ -1,7 +1,9 @@
 //! `rialto report load`: fills a new database from the archive.
 
+use std::io;
 use std::path::PathBuf;
 
+use rialto_control_plane::copies::is_url;
 use rialto_protocol::types::Date;
 use rialto_reporter::{Load, Location, ReportError};
 
@@ -35,6 +37,10 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
     let Args { archive, logs, from, to, firms, database } = args;
+    if is_url(archive) && !archive.exists() {
+        let source = io::Error::other("it is a URL; mount that storage, and name its directory");
+        return Err(ReportError::Io { action: "read", path: archive.clone(), source });
+    }
     become_owner_of(database);
     let load =
         Load { archive, logs: logs.as_deref(), from: *from, to: *to, firms: firms.as_deref() };

@@ -10,7 +10,7 @@ use rialto_protocol::types::{Nanos, Position};
 
 use super::Reports;
 use crate::ReportError;
-use crate::answer::{Columns, Value};
+use crate::answer::{Columns, Record, Value};
 use crate::days::Days;
 use crate::question::{Span, Statement};
 use crate::store::{See, Store};
@@ -189,13 +189,17 @@ impl Reports {
     #[doc(hidden)]
     pub fn kept_orders(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
         let wanted = past.order.filter(|order| past.events.contains(order));
-        let Some((order, (carried, Nanos(time)))) = wanted.zip(self.first_kept(past)?) else {
-            return self.orders(past, &format!("{ORDERS} AND {IS_NO_CONTINUATION}"), true, see);
-        };
-        let entry = format!("SELECT {order} AS order_number, {time} AS time");
-        let select = ORDERS.replace("SELECT o.order_number, o.time", &entry);
-        let select = select.replace("COALESCE(b.first_order, o.replaces)", "0");
-        self.orders(&Past { events: carried..carried + 1, ..past.clone() }, &select, true, see)
+        self.ask_kept(past, see, |reports, first, see| {
+            let Some((order, (carried, Nanos(time)))) = wanted.zip(first) else {
+                let select = format!("{ORDERS} AND {IS_NO_CONTINUATION}");
+                return reports.orders(past, &select, true, see);
+            };
+            let entry = format!("SELECT {order} AS order_number, {time} AS time");
+            let select = ORDERS.replace("SELECT o.order_number, o.time", &entry);
+            let select = select.replace("COALESCE(b.first_order, o.replaces)", "0");
+            let past = Past { events: carried..carried + 1, ..past.clone() };
+            reports.orders(&past, &select, true, see)
+        })
     }
 
     /// As [`Reports::past_executions`]. An order that was carried beyond the days whose rows are
@@ -205,9 +209,33 @@ impl Reports {
     /// Errors of the database and of `see`.
     #[doc(hidden)]
     pub fn kept_executions(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
-        let start = self.first_kept(past)?.map_or(0, |(carried, _)| carried);
-        let events = past.events.start.max(start)..past.events.end;
-        self.past_executions(&Past { events, ..past.clone() }, see)
+        self.ask_kept(past, see, |reports, first, see| {
+            let start = first.map_or(0, |(carried, _)| carried);
+            let events = past.events.start.max(start)..past.events.end;
+            reports.past_executions(&Past { events, ..past.clone() }, see)
+        })
+    }
+
+    /// Asks from [`Reports::first_kept`] on, and again if that day is removed meanwhile.
+    fn ask_kept(
+        &mut self,
+        past: &Past,
+        see: See<'_>,
+        ask: impl Fn(&mut Self, Option<(u64, Nanos)>, See<'_>) -> Result<Columns, ReportError>,
+    ) -> Result<Columns, ReportError> {
+        loop {
+            let (first, mut page) = (self.first_kept(past)?, Vec::new());
+            let answer = ask(self, first, &mut |row: &Record<'_>| {
+                page.push(row.values().to_vec());
+                Ok(())
+            });
+            let is_removed = matches!(answer, Err(ReportError::DayRemoved { .. }));
+            if !is_removed || self.first_kept(past)? == first {
+                let columns = answer?;
+                page.iter().try_for_each(|values| see(&columns.record(values)))?;
+                return Ok(columns);
+            }
+        }
     }
 
     /// If rows of `past.order` were removed or omitted: the number under which it was carried into

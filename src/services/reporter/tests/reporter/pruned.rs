@@ -1,7 +1,7 @@
 //! A database with few days or firms answers as a whole one does, or names what to load.
 
-use std::fs;
 use std::path::PathBuf;
+use std::{fs, thread};
 
 use rialto::types::{Date, Nanos};
 use rialto_archive::Cut;
@@ -18,7 +18,7 @@ use crate::process::{address, program};
 use crate::reconciling::execute;
 use crate::scratch::{must_end, new_exchange};
 use crate::server::Server;
-use crate::{Scratch, See, ask, catch_up, reconciled, rows, said};
+use crate::{Scratch, See, ask, catch_up, reconciled, rows, said, until};
 
 const QUESTIONS: [Question; 11] = {
     use Question::*;
@@ -233,6 +233,49 @@ fn a_pruned_server_with_loaded_days_answers_as_a_whole_file() {
 }
 
 #[test]
+fn a_users_view_of_one_day_keeps_its_rows_and_holds_up_no_removal() {
+    let (history, server) = (History::lived_in(), Server::start());
+    let database = &server.database("shared");
+    catch_up(&history.scratch, database);
+    execute(database, "CREATE VIEW own AS SELECT * FROM orders_day_1");
+    let Location::Server(config) = database else { panic!("a server") };
+    let mut analyst = config.connect(postgres::NoTls).unwrap();
+    let mut count = |from: &str| -> i64 {
+        analyst.query_one(&format!("SELECT COUNT(*) FROM {from}"), &[]).unwrap().get(0)
+    };
+    let before = count("own");
+    assert!(history.close(database).prune(2, 1..=u64::MAX, u64::MAX).unwrap() && before > 0);
+    assert_eq!([count("own"), count("orders WHERE day <= 2")], [before, 0]);
+}
+
+#[test]
+fn a_carried_order_is_found_while_its_first_day_is_removed() {
+    let (history, server) = (History::lived_in(), Server::start());
+    let database = &server.database("raced");
+    catch_up(&history.scratch, database);
+    let Location::Server(config) = database else { panic!("a server") };
+    let mut keeper = config.connect(postgres::NoTls).unwrap();
+    let carried = "SELECT o.account::bigint, o.order_number::bigint, c.day::bigint FROM orders o \
+        JOIN order_conditions c ON c.first_order = o.order_number AND c.day > o.day LIMIT 1";
+    let carried = keeper.query_one(carried, &[]).unwrap();
+    let [account, number, day] = [0, 1, 2].map(|column| carried.get::<usize, i64>(column));
+    let (account, order) = (account.try_into().unwrap(), Some(number.cast_unsigned()));
+    let (events, times) = (1..u64::MAX, Nanos::ZERO..Nanos::MAX);
+    let past = Past { account, instrument: None, order, events, times, limit: 9 };
+    // The query reads this table after it has seen which days are there.
+    let removal = format!("BEGIN; LOCK omitted_firms; UPDATE coverage SET first_day = {day}");
+    keeper.batch_execute(&removal).unwrap();
+    let mut reports = Reports::open(database).unwrap();
+    let query = thread::spawn(move || rows(|see| reports.kept_orders(&past, see)));
+    until("the query waits", || {
+        !keeper.query("SELECT 1 FROM pg_locks WHERE NOT granted", &[]).unwrap().is_empty()
+    });
+    keeper.batch_execute("COMMIT").unwrap();
+    let found = query.join().unwrap();
+    assert_eq!((found.len(), found[0]["order_number"].as_i64()), (1, Some(number)));
+}
+
+#[test]
 fn other_firms_keep_their_trades_and_supervision_and_the_error_loads_their_orders() {
     let history = History::lived_in();
     let (scratch, database) = (&history.scratch, &Location::File(history.scratch.join("few")));
@@ -277,6 +320,7 @@ fn other_firms_keep_their_trades_and_supervision_and_the_error_loads_their_order
     Keeper::open(database).unwrap().close_days().unwrap();
     assert_eq!(tax(database), tax(&whole));
     must_end(&load(&remedy), 1, "name a new database");
+    must_end(&load("load --archive s3://bucket/days --database A"), 1, "is a URL");
     must_end(&load("load --archive archives --firm NONE --database A"), 1, "no firm has the code");
     must_end(
         &load("load --archive archives --from 2099-01-01 --database B"),

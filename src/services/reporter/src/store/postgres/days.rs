@@ -79,10 +79,17 @@ pub(super) fn add_partition(
 }
 
 impl Postgres {
-    /// Fails while a long query reads the tables, because the reporter would wait behind this.
+    /// Fails while a long query reads the tables, because the reporter would wait behind this. A
+    /// partition that a user's view names is detached, and left to that user.
     pub(crate) fn drop_day(&mut self, day: i64) -> Result<(), ReportError> {
         tables_by_day().try_for_each(|table| {
-            let drop = format!("DROP TABLE IF EXISTS {table}_day_{day}");
+            let name = format!("{table}_day_{day}");
+            let drop = format!(
+                "DO $$ BEGIN DROP TABLE IF EXISTS {name}; \
+                 EXCEPTION WHEN dependent_objects_still_exist THEN \
+                 IF (SELECT relispartition FROM pg_class WHERE oid = to_regclass('{name}')) THEN \
+                 ALTER TABLE {table} DETACH PARTITION {name}; END IF; END $$"
+            );
             self.first.execute(&format!("SET LOCAL lock_timeout = '500ms'; {drop}"))
         })
     }
