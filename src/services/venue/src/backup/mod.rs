@@ -18,6 +18,7 @@ use rialto_config::secrets::load_cluster_key;
 use rialto_config::venue::{Program, Venue};
 use rialto_config::{Config, locate};
 use rialto_control_plane::ControlPlane;
+use rialto_control_plane::copies::is_url;
 use rialto_control_plane::files::{about, become_node_user};
 use rialto_control_plane::market::current_file;
 use rialto_control_plane::registry::{Expect, Table, Write};
@@ -85,6 +86,10 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let file = locate(args.config.as_deref())?;
     let config = Config::load(&file)?;
     let keys_file = keys_path(&args.backup, args.keys.as_deref());
+    if let Some(url) = [&args.backup, &keys_file].into_iter().find(|path| is_url(path)) {
+        let url = url.display();
+        return Err(format!("{url} is a URL: mount that storage, and name a path in it").into());
+    }
     let was_root = is_root();
     become_node_user(&config);
     let mut places = [&args.backup, &keys_file].into_iter().chain(&args.days);

@@ -11,7 +11,7 @@ use rialto_runtime::sys::owner::as_root;
 
 use super::RECORD_PATIENCE;
 use crate::Failure;
-use crate::copies::Copies;
+use crate::copies::{Copies, Trouble};
 
 /// Whether the node's user can make a file at `path`, or above it, that root can then read. A file
 /// server knows no capabilities, and may refuse either.
@@ -47,6 +47,9 @@ pub(super) fn check(config: &Config, copies: Copies<'_>, anew: bool) -> Result<(
 pub(super) fn record(config: &Config, copies: Copies<'_>, anew: bool) -> Result<(), Failure> {
     if !is_the_venues(config, copies.directory) {
         return Ok(());
+    }
+    if !copies.is_mounted() {
+        eprintln!("warning: {}", Trouble::at(State::Local, copies.directory));
     }
     let plane = ControlPlane::operator(config)?;
     let (version, logged) = Verified::logged(&plane.rows()?);

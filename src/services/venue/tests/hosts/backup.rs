@@ -148,6 +148,7 @@ fn a_damaged_or_partial_backup_foreign_keys_and_a_used_host_change_nothing() {
     must_say(&fails(&mut restore(&backup, &venue.directory(1))), &["set up already"]);
     venue.run(1, &["restore", "--from-log"]).must_fail_with("stop it first");
     must_say(&fails(venue.command(1, &["backup"]).arg(&backup)), &["is not empty"]);
+    venue.run(1, &["backup", "s3://bucket/monday"]).must_fail_with("is a URL");
     let mut over_keys = venue.command(1, &["backup"]);
     must_say(&fails(over_keys.arg(&to).arg("--keys").arg(&foreign)), &["today's keys"]);
     assert!(!to.exists());
