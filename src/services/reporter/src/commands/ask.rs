@@ -11,7 +11,7 @@ use rialto_reporter::{
 
 use super::output::{Format, Output, write_value};
 use super::status::is_behind;
-use super::{ARCHIVE, DATABASE, say};
+use super::{ARCHIVE, DATABASE, become_owner_of, say};
 
 /// Arguments of a query.
 #[derive(Debug, clap::Args)]
@@ -202,6 +202,7 @@ pub(crate) fn order(args: &OrderArgs) -> Result<(), ReportError> {
 /// Compares the database with the logs.
 pub(crate) fn reconcile(args: &ReconcileArgs) -> Result<ExitCode, ReportError> {
     let ReconcileArgs { logs, archive, date, from } = args;
+    become_owner_of(&from.database);
     let mut out = Output::new(from.format);
     let see = &mut |row: &Record<'_>| out.row(row);
     let (done, columns) =
@@ -220,6 +221,7 @@ pub(crate) fn reconcile(args: &ReconcileArgs) -> Result<ExitCode, ReportError> {
 /// Exports a day for regulators.
 pub(crate) fn regulators(args: &RegulatorsArgs) -> Result<ExitCode, ReportError> {
     let RegulatorsArgs { database, archive, date, out } = args;
+    become_owner_of(database);
     match rialto_reporter::export_day_with_archive(database, archive.as_deref(), *date, out) {
         Ok(files) => {
             for Exported { path, events } in files {
@@ -237,6 +239,7 @@ pub(crate) fn regulators(args: &RegulatorsArgs) -> Result<ExitCode, ReportError>
 
 impl Source {
     fn open(&self, filter: &Filter) -> Result<(Reports, Output), ReportError> {
+        become_owner_of(&self.database);
         let mut reports = Reports::open(&self.database)?;
         if reports.cursor()?.is_none() {
             say(&format!("{}: has no events yet; its reporter's log says why", self.database));

@@ -29,7 +29,7 @@ fn say(words: &str) {
     tell("rialto", words);
 }
 
-/// Lets root write a SQLite file as its owner.
+/// Lets root use a SQLite file as its owner. A reader too makes files beside it.
 fn become_owner_of(database: &Location) {
     if let Location::File(file) = database {
         become_owner(file);

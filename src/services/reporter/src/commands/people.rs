@@ -79,6 +79,8 @@ const KEY_FILE: &str =
 const KEY_VARIABLE: &str = "RIALTO_PEOPLE_KEY";
 
 pub(crate) fn run(command: &Command) -> Result<(), ReportError> {
+    // Before root becomes the owner of the database.
+    let user = user();
     match command {
         Command::Key { file } => make_key(file),
         Command::List { database, format } => {
@@ -97,7 +99,7 @@ pub(crate) fn run(command: &Command) -> Result<(), ReportError> {
             let personal = people.personal(*applicant, &key);
             // Nothing is shown unless its trace is stored.
             let action = if matches!(personal, Ok(Some(_))) { "read" } else { "read refused" };
-            people.record_access(*applicant, (action, &user()), now())?;
+            people.record_access(*applicant, (action, &user), now())?;
             if let Some(personal) = personal? {
                 return write_value(&Json::Object(personal), true);
             }
@@ -115,7 +117,7 @@ pub(crate) fn run(command: &Command) -> Result<(), ReportError> {
         Command::Erase { applicant, database } => {
             let mut people = open(database)?;
             people.erase(*applicant)?;
-            people.record_access(*applicant, ("erased", &user()), now())
+            people.record_access(*applicant, ("erased", &user), now())
         }
     }
 }

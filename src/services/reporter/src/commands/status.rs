@@ -13,8 +13,8 @@ use rialto_reporter::{Location, ReportError, Reports};
 use rialto_runtime::sys::clock::since_boot;
 use serde_json::json;
 
-use super::DATABASE;
 use super::output::write_value;
+use super::{DATABASE, become_owner_of};
 
 /// A database may lag by this much: the reporter commits up to a second of events at once.
 const LAG_MAX: Duration = Duration::from_secs(5);
@@ -34,6 +34,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ReportError> {
+    become_owner_of(&args.database);
     let mut reports = Reports::open(&args.database)?;
     let mut tail = ControlPlane::of_logs(&args.logs).logs()?;
     let state = tail.as_mut().map_or(TailState::Stalled(Stall::NoWriter), await_commit);

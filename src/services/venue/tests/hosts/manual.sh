@@ -165,7 +165,23 @@ says "archive.copies is in order" rialto doctor
 # As on a file server, no capability lets the node's user write here, so root does.
 setpriv --bounding-set -dac_override rialto backup /mnt/backups/roots
 [[ -O /mnt/backups/roots ]]
+umount --lazy /mnt/backups
+says "on this host's own disk" daily local --anew
+mount --bind /mnt/storage /mnt/backups
 stop
+
+# SQLite gives root's new files away, unless it is killed first. Here it lacks the right.
+database=/var/lib/rialto/reporter/report.db
+python3 -c "import sqlite3; db = sqlite3.connect('$database'); db.execute('VACUUM'); db.close()"
+setpriv --bounding-set -chown rialto report cash --database $database
+[[ -z $(find /var/lib/rialto ! -user rialto) ]]
+rialto report run --once --logs /var/lib/rialto/logs --archive /mnt/backups/days --database week.db
+"${service[@]}" cat /var/lib/rialto/logs/reported
+rm /var/lib/rialto/logs/reported
+rialto report people key people.key
+rialto report people show 1 --key people.key --database $database || true
+says "uid 0 " rialto report people accesses --database $database
+
 typed --from-log
 start "${service[@]}"
 stop
