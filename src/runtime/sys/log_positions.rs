@@ -63,7 +63,7 @@ const CLOSED_WORD: usize = 24;
 const MARKED_WORD: usize = 25;
 /// The id of the mount through which the writer opened the file; 0 if the kernel does not tell.
 const MOUNT_WORD: usize = 26;
-/// A copy of the first boot word: the ring is of this boot. An earlier release's writer has no ring.
+/// A copy of the first boot word: the ring is of this boot. Earlier releases write no ring.
 const RING_BOOT_WORD: usize = 27;
 /// A ring of earlier routine ranges, each with its start and its end.
 const RING_WORDS: Range<usize> = 32..WORDS;

@@ -7,6 +7,7 @@
 use std::io::{self, Write as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
+use std::sync::OnceLock;
 
 use libc::{c_int, c_long, c_ulong};
 
@@ -17,10 +18,18 @@ pub fn is_root() -> bool {
     unsafe { libc::geteuid() == 0 }
 }
 
+/// The user who has started this process, also after [`become_owner`].
+pub(super) fn first_user() -> u32 {
+    static USER: OnceLock<u32> = OnceLock::new();
+    // SAFETY: has no arguments, and cannot fail.
+    *USER.get_or_init(|| unsafe { libc::getuid() })
+}
+
 /// If this process is root's, makes it that of the owner of `path`, or of the nearest directory
 /// above it that exists. Threads that were started before lose their capabilities.
 pub fn become_owner(path: &Path) {
     let Some(path) = std::path::absolute(path).ok().filter(|_| is_root()) else { return };
+    first_user();
     let owner = path.ancestors().find_map(|path| path.metadata().ok());
     if let Some(owner) = owner.filter(|owner| owner.uid() != 0)
         && let Err(error) = become_user(owner.uid(), owner.gid())

@@ -16,8 +16,7 @@ use std::process::{Child, Command};
 pub fn operator() -> String {
     let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
     let login = ["SUDO_USER", "USER", "LOGNAME"].into_iter().find_map(variable);
-    // SAFETY: `getuid` has no arguments and cannot fail.
-    let login = login.unwrap_or_else(|| format!("uid {}", unsafe { libc::getuid() }));
+    let login = login.unwrap_or_else(|| format!("uid {}", super::owner::first_user()));
     variable("RIALTO_OPERATOR").map(|name| format!("{name} as {login}")).unwrap_or(login)
 }
 
