@@ -25,24 +25,49 @@ struct Chain {
     /// The numbers that it may have, oldest first.
     possible: Vec<u32>,
     former: VecDeque<u32>,
+    /// Its open shares at most, once a replace was accepted.
+    open: Option<u32>,
 }
 
 impl Chains {
     pub(super) fn sent(&mut self, message: &[u8]) {
         let Ok(Inbound::Replace(replace, options)) = Inbound::parse(message) else { return };
         let first = self.first((channel(options), replace.orig_user_ref_num.get()));
-        let new = || Chain { possible: vec![first.1], former: VecDeque::new() };
+        let new = || Chain { possible: vec![first.1], former: VecDeque::new(), open: None };
         self.by_first.entry(first).or_insert_with(new).possible.push(replace.user_ref_num.get());
         self.firsts.insert((first.0, replace.user_ref_num.get()), first);
     }
 
     pub(super) fn heard(&mut self, message: &[u8]) {
+        self.count_shares(message);
         let Some(lost) = lost_name(message) else { return };
         let Some(chain) = self.by_first.get_mut(&self.first(lost)) else { return };
         chain.possible.retain(|number| *number != lost.1);
         chain.former.push_front(lost.1);
         if let Some(oldest) = chain.former.remove(FORMER_MAX) {
             self.firsts.remove(&(lost.0, oldest));
+        }
+    }
+
+    /// Forgets an order that has no shares left.
+    fn count_shares(&mut self, message: &[u8]) {
+        let (number, options, open, gone) = match Outbound::parse(message) {
+            Ok(Outbound::Replaced(it, options)) => {
+                (it.user_ref_num, options, Some(it.quantity.get()), 0)
+            }
+            Ok(Outbound::Executed(it, options)) => {
+                (it.user_ref_num, options, None, it.quantity.get())
+            }
+            Ok(Outbound::Canceled(it, options)) => {
+                (it.user_ref_num, options, None, it.quantity.get())
+            }
+            _ => return,
+        };
+        let first = self.first((channel(options), number.get()));
+        let Some(chain) = self.by_first.get_mut(&first) else { return };
+        chain.open = open.or(chain.open).map(|open| open.saturating_sub(gone));
+        if chain.open == Some(0) {
+            self.cancel(first, true);
         }
     }
 
@@ -78,4 +103,32 @@ pub(super) fn lost_name(message: &[u8]) -> Option<Name> {
 
 fn channel(options: &[u8]) -> u8 {
     Options::parse(options).map_or(0, |it| it.user_ref_idx)
+}
+
+#[cfg(test)]
+mod tests {
+    use rialto_protocol::wire::ouch::{Executed, Replace, Replaced};
+    use zerocopy::{FromZeros as _, IntoBytes as _};
+
+    use super::*;
+
+    #[test]
+    fn a_replaced_order_is_forgotten_with_its_last_fill() {
+        let plain = |message: &[u8]| [message, &[0, 0]].concat();
+        let (mut chains, [orig_user_ref_num, user_ref_num]) =
+            (Chains::default(), [1, 2].map(Into::into));
+        let replace =
+            Replace { kind: b'U', orig_user_ref_num, user_ref_num, ..Replace::new_zeroed() };
+        chains.sent(&plain(replace.as_bytes()));
+        let replaced =
+            Replaced { kind: b'U', orig_user_ref_num, user_ref_num, ..Replaced::new_zeroed() };
+        chains.heard(&plain(Replaced { quantity: 100.into(), ..replaced }.as_bytes()));
+        let half =
+            Executed { kind: b'E', user_ref_num, quantity: 50.into(), ..Executed::new_zeroed() };
+        for expected in [Some(vec![2]), None] {
+            chains.heard(&plain(half.as_bytes()));
+            assert_eq!(chains.cancel((0, 1), false), expected);
+        }
+        assert!(chains.firsts.is_empty());
+    }
 }
