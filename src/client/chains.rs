@@ -78,7 +78,7 @@ impl Chains {
         if !ends {
             return Some(self.by_first.get(&first)?.possible.clone());
         }
-        let Chain { possible, former } = self.by_first.remove(&first)?;
+        let Chain { possible, former, .. } = self.by_first.remove(&first)?;
         for number in possible.iter().chain(&former) {
             self.firsts.remove(&(name.0, *number));
         }
