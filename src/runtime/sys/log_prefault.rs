@@ -12,12 +12,14 @@ use std::time::Duration;
 use super::log_memory::LogMemory;
 
 /// The length of a round while the log grows, and while it is nearly idle.
-const ROUND: Duration = Duration::from_millis(5);
+const ROUND: Duration = Duration::from_millis(2);
 const IDLE_ROUND: Duration = Duration::from_millis(50);
 /// A log that grows by less in a round is nearly idle.
 const PAGE_BYTES: u64 = 4096;
+/// One that grows by less has longer rounds, which save wake-ups.
+const BUSY_BYTES: u64 = 128 << 10;
 /// The lead, in rounds at the last round's speed, and its limits in bytes.
-const LEAD_ROUNDS: u64 = 16;
+const LEAD_ROUNDS: u64 = 40;
 const LEAD_MIN: u64 = 1 << 20;
 const LEAD_MAX: u64 = 8 << 20;
 /// Pages are released in steps of this size, at least one step behind the commit position, where
@@ -51,13 +53,19 @@ fn run(log: &LogMemory, stopped: &Receiver<()>) {
     while stopped.recv_timeout(round) == Err(RecvTimeoutError::Timeout) {
         let end = appended();
         let grown = end.saturating_sub(std::mem::replace(&mut last, end));
-        round = if grown < PAGE_BYTES { IDLE_ROUND } else { ROUND };
+        round = match grown {
+            ..PAGE_BYTES => IDLE_ROUND,
+            PAGE_BYTES..BUSY_BYTES => 3 * ROUND,
+            _ => ROUND,
+        };
         if grown > 0 {
             let lead = (grown * LEAD_ROUNDS).clamp(LEAD_MIN, LEAD_MAX);
             // The pages of the next two rounds again, in case they were written back.
             log.prefault(end.next_multiple_of(PAGE_BYTES)..end + lead.min(2 * grown));
-            log.prefault(ready.max(end)..end + lead);
-            ready = ready.max(end + lead);
+            // The lead grows by a quarter of the writer's speed, so that no round is a burst.
+            let to = (ready + grown + grown / 4).clamp(end + LEAD_MIN, end + lead);
+            log.prefault(ready.max(end)..to);
+            ready = ready.max(to);
         }
         let steps = log.committed().map_or(0, |position| position.0 / RELEASE_BYTES);
         let passed = steps.saturating_sub(1) * RELEASE_BYTES;

@@ -15,7 +15,7 @@ use rialto_protocol::types::Line;
 use super::{LogMemory, SPARE_FILE, Segment, file, segment_path, to_usize};
 
 /// A step takes some 100 us.
-const STEP_BYTES: usize = 256 << 10;
+const STEP_BYTES: usize = 64 << 10;
 const STEP_PAUSE: Duration = Duration::from_micros(100);
 
 /// How the pages of a segment in memory are made.
@@ -83,12 +83,13 @@ impl LogMemory {
     }
 
     /// The offsets of the steps in which segment `number` is prepared. In steps it pauses before
-    /// each, unless the writer is too close: two passes must end within half of its segment.
+    /// each, unless the writer is too close: all passes must end within half of its segment.
     fn steps(&self, number: u64, pace: Pace) -> impl Iterator<Item = Range<u64>> {
         let appended = || self.appended().map_or(u64::MAX, |position| position.0);
         let (size, begun) = (self.segment_bytes, appended());
+        let passes = 1 + u64::from(self.is_prefaulted_whole());
         (0..size).step_by(STEP_BYTES).map(move |at| {
-            let is_ahead = appended().saturating_sub(begun) < at / 4;
+            let is_ahead = appended().saturating_sub(begun) < at / (2 * passes);
             if pace == Pace::InSteps && is_ahead && appended() + size / 2 < number * size {
                 std::thread::sleep(STEP_PAUSE);
             }
@@ -141,7 +142,7 @@ impl Segment {
     /// Unmaps a segment that is no longer used, with pauses: at once it takes milliseconds.
     #[doc(hidden)]
     pub fn unmap_in_steps(self: Arc<Self>) {
-        const BYTES: usize = 8 * STEP_BYTES;
+        const BYTES: usize = 16 * STEP_BYTES;
         let end = self.start + self.log.segment_bytes;
         for at in (self.start..end).step_by(BYTES) {
             self.log.unmap_pages(at..end.min(at + BYTES as u64));
