@@ -256,7 +256,7 @@ impl Ports {
     }
 
     /// Remembers the event's position in its streams, and what it says about a token.
-    #[inline]
+    #[inline(always)]
     pub(super) fn note(&mut self, header: &EventHeader, event: &LogEvent<'_>, position: Position) {
         if header.port_sequence != 0
             && let Some(port) = self.get_mut(header.port)

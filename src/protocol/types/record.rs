@@ -126,6 +126,7 @@ macro_rules! records {
             ///
             /// # Errors
             /// [`RecordError`] for an unknown kind or too few lines.
+            #[inline]
             pub fn parse(lines: &'a [Line]) -> Result<Self, RecordError> {
                 let (record, _) = split_record(lines)?;
                 let (kind, count) = (record[0].0[0], record[0].0[1]);

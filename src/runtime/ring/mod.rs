@@ -70,7 +70,7 @@ impl Consumer {
     /// # Panics
     /// If the record is not complete, which cannot happen because [`Producer::push`] adds whole
     /// records.
-    #[inline]
+    #[inline(always)]
     pub fn peek(&mut self) -> Option<&[Line]> {
         if self.head_lines == 0 {
             let count = usize::from(self.ring.peek().ok()?.0[1]);

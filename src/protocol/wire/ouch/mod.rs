@@ -74,6 +74,7 @@ enum Appendage {
 }
 
 /// Splits a message into its fixed fields, of `fixed` bytes, and the elements of its appendage.
+#[inline(always)]
 fn split(message: &[u8], fixed: usize, appendage: Appendage) -> Result<(&[u8], &[u8]), OuchError> {
     let &[kind, ..] = message else { return Err(OuchError::Empty) };
     let wrong = OuchError::Length { kind, length: message.len() };
@@ -128,6 +129,7 @@ fn extend<M>(out: &mut [u8], size: usize, element: &[u8]) -> usize {
 
 /// Writes fixed fields and options to the front of `out` and returns the size of the message. `out`
 /// must have room for the largest message.
+#[inline(always)]
 fn join(fields: &[u8], options: &Options, appendage: Appendage, out: &mut [u8]) -> usize {
     let (head, tail) = out.split_at_mut(fields.len());
     head.copy_from_slice(fields);

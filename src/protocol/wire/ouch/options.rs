@@ -138,6 +138,7 @@ impl Options {
     }
 
     /// Takes the first element, and returns its tag and the remaining elements.
+    #[inline(always)]
     fn take<'a>(&mut self, elements: &'a [u8]) -> Option<(u8, &'a [u8])> {
         let (&length, rest) = elements.split_first()?;
         let (element, rest) = rest.split_at_checked(usize::from(length))?;
@@ -146,6 +147,7 @@ impl Options {
         Some((tag, rest))
     }
 
+    #[inline(always)]
     fn set(&mut self, tag: u8, value: &[u8]) -> Option<()> {
         match tag {
             tag::SECONDARY_REF => self.secondary_ref = u64::from_be_bytes(value.try_into().ok()?),
