@@ -14,7 +14,7 @@ use rialto_control_plane::init::{Place, SECRETS_FILE, STAFF, found, tokens};
 use rialto_net::ipv4::Ipv4Network;
 
 use self::files::MarketFile;
-use self::network::Card;
+use self::network::{Card, ClusterCard};
 use crate::Failure;
 
 /// Arguments of `rialto init`.
@@ -41,9 +41,14 @@ pub(crate) struct Args {
     #[arg(long, value_name = "NETWORK,...", value_delimiter = ',')]
     allow: Vec<Ipv4Network>,
     /// Serve OUCH and the feed through DPDK: the device, which all hosts have, and a free address
-    /// of its network, as in 0000:81:00.0@10.9.5.1/24. FIX and API stay at --address.
+    /// of its network, as in 0000:81:00.0@10.9.5.1/24. FIX and API stay at --address. The node
+    /// then spins, if that takes at most half of this host's physical cores.
     #[arg(long, value_name = "DEVICE@ADDRESS/BITS")]
     dpdk: Option<Card>,
+    /// Replicate through DPDK: a second device, which all hosts have, and a network for it, as in
+    /// 0000:81:00.1@10.9.2.0/24. In it each host has the last bits of its address in --hosts.
+    #[arg(long, value_name = "DEVICE@NETWORK/BITS", requires = "hosts")]
+    cluster_dpdk: Option<ClusterCard>,
     /// How commands reach the other hosts. Aeron uses multicast, and also carries a line of the
     /// feed [default: udp].
     #[arg(long, value_parser = ["udp", "udp-multicast", "aeron"], requires = "hosts")]
@@ -94,10 +99,10 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     }
     let file = MarketFile::read(&args.market, args.api_firm.as_deref())?;
     let mut settings = files::node(args, &file)?;
-    // Hosts on loopback are a trial, and share their machine.
-    if args.hosts.iter().chain(&args.address).any(|address| !address.is_loopback()) {
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        settings += sizing::placement(cores, &settings.parse()?);
+    // Hosts on loopback are a trial, and several of them share their machine.
+    let is_trial = args.hosts.iter().chain(&args.address).all(Ipv4Addr::is_loopback);
+    if !is_trial || args.hosts.len() <= 1 {
+        settings += &sizing::placement(rialto_node::physical_cores(), is_trial, &settings.parse()?);
     }
     let config = found(&args.place, &settings, &args.market, &file.text, &args.staff)?;
     tell(args, &config);
@@ -147,7 +152,7 @@ fn tell(args: &Args, config: &Config) {
     if let Some(found) = rialto_node::check_file_system(config) {
         println!("Note: {};\n{}.", found.text, found.remedy.unwrap_or_default());
     }
-    if let Some(advice) = sizing::jumbo_frames(config) {
+    for advice in [sizing::idling(config), sizing::jumbo_frames(config)].into_iter().flatten() {
         println!("{advice}");
     }
     if venue.applications.is_none() {

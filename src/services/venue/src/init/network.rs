@@ -1,4 +1,4 @@
-//! The settings that follow from `--dpdk` and `--transport`, and those of the feed's recovery.
+//! The settings that follow from the DPDK ports and `--transport`, and those of the feed's recovery.
 
 use std::fmt::{self, Write as _};
 use std::net::Ipv4Addr;
@@ -48,6 +48,25 @@ impl FromStr for Card {
     }
 }
 
+/// The DPDK port of replication.
+#[derive(Clone, Debug)]
+pub(super) struct ClusterCard {
+    device: String,
+    network: Ipv4Network,
+}
+
+impl FromStr for ClusterCard {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let parts = text.rsplit_once('@').filter(|it| !it.0.is_empty() && it.1.contains('/'));
+        let card = parts.and_then(|(device, network)| {
+            Some(Self { device: device.to_owned(), network: network.parse().ok()? })
+        });
+        card.ok_or("write the device and its network as in 0000:81:00.1@10.9.2.0/24")
+    }
+}
+
 /// Where the feed's recovery listens. In a cluster the service address comes and goes.
 pub(crate) fn recovery_address(is_cluster: bool, service: Option<Ipv4Addr>) -> Ipv4Addr {
     if is_cluster { Ipv4Addr::UNSPECIFIED } else { service.unwrap_or(Ipv4Addr::LOCALHOST) }
@@ -56,6 +75,9 @@ pub(crate) fn recovery_address(is_cluster: bool, service: Option<Ipv4Addr>) -> I
 impl Args {
     /// Continues `[cluster]`.
     pub(super) fn write_transport(&self, text: &mut String) -> fmt::Result {
+        if let Some(ClusterCard { device, network }) = &self.cluster_dpdk {
+            writeln!(text, "network = \"{network}\"\ndpdk.device = {}", Value::from(device))?;
+        }
         let port = self.port_base.map_or(9300, |base| Endpoint::Feed.port(Some(base)));
         match self.transport.as_deref() {
             Some("aeron") => text.push_str("transport = \"aeron\"\n\n[cluster.aeron]\n"),

@@ -2,23 +2,58 @@
 
 use std::fs;
 
-use rialto_config::Config;
+use rialto_config::{Backend, Config};
 use rialto_control_plane::init::network_of;
+use rialto_runtime::agent::Idle;
 
-/// With fewer cores, the companions need them more than the node.
-const CORES_MIN: usize = 8;
+/// Physical cores for each busy thread: a node keeps at most half of them free for those threads.
+const CORES_PER_THREAD: usize = 2;
+const SPREAD_THREADS: usize = 4;
+const SPREAD: &str = "# For eight cores or more. Without this list all agents share one thread.\n\
+    threads = [\n    { agents = [\"order_entry\"] },\n    { agents = [\"sequencer\"] },\n    \
+    { agents = [\"engine\"] },\n    { agents = [\"market_data\", \"admin\"] },\n]\n";
+const SPIN: &str = "idle = \"spin\"    # a DPDK port wakes no thread that sleeps\n";
 const JUMBO_MTU: usize = 9_000;
 
-/// A `[placement]` for so many cores, unless the `settings` have one, or other agents than usual.
-/// No thread is pinned, because all hosts share the file.
-pub(super) fn placement(cores: usize, settings: &toml::Table) -> &'static str {
-    let entry = |key| settings.get("order_entry").and_then(|table| table.get(key)).is_some();
-    if cores < CORES_MIN || settings.contains_key("placement") || entry("shards") || entry("tls") {
-        return "";
+/// A `[placement]` for so many physical cores, unless the `settings` have one. A trial keeps one
+/// thread. No thread is pinned, because all hosts share the file.
+pub(super) fn placement(cores: usize, is_trial: bool, settings: &toml::Table) -> String {
+    let get = |table: &str, key: &str| settings.get(table)?.get(key);
+    let has = |table, key| get(table, key).is_some();
+    let backend = get("order_entry", "backend").and_then(toml::Value::as_str);
+    let polls = backend == Some("dpdk") || has("cluster", "dpdk");
+    let has_tls = has("order_entry", "tls");
+    // These have threads of their own, which spin with the others.
+    let beside = usize::from(has_tls) + usize::from(polls && has("recovery", "aeron"));
+    let fits = |threads| CORES_PER_THREAD * (threads + beside) <= cores;
+    let spins = polls && fits(1);
+    let spreads = fits(SPREAD_THREADS) && !(is_trial || has_tls || has("order_entry", "shards"));
+    if settings.contains_key("placement") || !(spins || spreads) {
+        return String::new();
     }
-    "\n[placement]\n# For eight cores or more. Without this table all agents share one thread.\n\
-     threads = [\n    { agents = [\"order_entry\"] },\n    { agents = [\"sequencer\"] },\n    \
-     { agents = [\"engine\"] },\n    { agents = [\"market_data\", \"admin\"] },\n]\n"
+    ["\n[placement]\n", if spins { SPIN } else { "" }, if spreads { SPREAD } else { "" }].concat()
+}
+
+/// What a venue with a DPDK port pays for spinning, or loses without it.
+pub(super) fn idling(config: &Config) -> Option<String> {
+    let polls = config.service()?.order_entry.backend == Backend::Dpdk
+        || config.replication().port.is_some();
+    let has_line = config.recovery().is_some_and(|recovery| recovery.aeron.is_some());
+    let threads = config.placement().threads.len() + usize::from(has_line);
+    polls.then(|| {
+        if config.placement().idle == Idle::Spin {
+            format!(
+                "The node spins: it keeps {threads} of each host's cores busy (placement.idle)."
+            )
+        } else {
+            format!(
+                "The node sleeps when it is idle, and a DPDK port does not wake it. In a quiet\n\
+             market an order is then no faster than over kernel sockets, and can wait for\n\
+             milliseconds. With {} physical cores on each host, set placement.idle = \"spin\".",
+                CORES_PER_THREAD * threads
+            )
+        }
+    })
 }
 
 /// Advice if the cluster's interface has jumbo frames. Only the operator knows the switches.
@@ -42,18 +77,39 @@ mod tests {
 
     use super::*;
 
+    fn config(cores: usize, settings: &str) -> Config {
+        let placement = placement(cores, false, &settings.parse().unwrap());
+        let text = format!("{settings}\n[venue]\n{placement}");
+        let host = Host::new(1, "/srv/venue".into());
+        Config::parse_with_host("node.toml".as_ref(), &text, &host, None).unwrap()
+    }
+
     #[test]
     fn a_large_host_spreads_the_agents_unless_the_settings_decide() {
-        let threads = |cores, settings: &str| {
-            let text =
-                format!("{settings}\n[venue]\n{}", placement(cores, &settings.parse().unwrap()));
-            let host = Host::new(1, "/srv/venue".into());
-            let config = Config::parse_with_host("node.toml".as_ref(), &text, &host, None).unwrap();
-            config.placement().threads.len()
-        };
+        let threads = |cores, settings| config(cores, settings).placement().threads.len();
         assert_eq!(
             [threads(4, ""), threads(8, ""), threads(8, "placement.idle = 'spin'")],
             [1, 4, 1]
         );
+    }
+
+    #[test]
+    fn a_venue_with_dpdk_spins_on_half_of_the_cores_or_says_what_it_loses() {
+        let dpdk = "order_entry = { backend = 'dpdk', listen = '10.9.5.1:9001' }";
+        let line = "recovery = { requests = '127.0.0.1:9101', aeron.control_port = 9103 }";
+        for (cores, more, said) in [
+            (1, "", "With 2 physical cores"),
+            (2, "", "keeps 1 of"),
+            (8, "", "keeps 4 of"),
+            (2, line, "With 4 physical cores"),
+            (8, line, "keeps 2 of"),
+            (10, line, "keeps 5 of"),
+            (16, "placement.idle = 'backoff'", "sleeps"),
+        ] {
+            let told = idling(&config(cores, &format!("{dpdk}\n{more}"))).unwrap();
+            assert!(told.contains(said), "{cores} cores, {more}: {told}");
+        }
+        let sockets = config(16, "");
+        assert!(sockets.placement().idle != Idle::Spin && idling(&sockets).is_none());
     }
 }

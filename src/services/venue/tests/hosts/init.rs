@@ -57,6 +57,23 @@ fn a_dpdk_card_needs_a_usable_address_of_its_own() {
 }
 
 #[test]
+fn replication_gets_its_dpdk_port_with_every_transport() {
+    for transport in ["udp", "udp-multicast", "aeron"] {
+        let folder = with_market(SMALL_MARKET);
+        let options = "--directory venue --hosts 127.0.0.1,127.0.0.2,127.0.0.3 --cluster-dpdk";
+        let with = |card| init(&folder, &format!("--transport {transport} {options} {card}"));
+        for (card, why) in [("net_null1", "as in"), ("net_null1@10.9.2.0/30", "no host can have")] {
+            must_say(&String::from_utf8_lossy(&with(card).output().unwrap().stderr), &[why]);
+        }
+        must_say(&succeeds(&mut with("net_null1@10.9.2.0/24")), &["sleeps", "placement.idle"]);
+        let config = Config::load(&folder.join("venue/node.toml")).unwrap();
+        let (path, third) = (config.replication(), config.cluster().unwrap().peers[2].address);
+        assert_eq!(path.port.as_ref().unwrap().dpdk.device, "net_null1");
+        assert_eq!(path.address_of(third).ip().octets(), [10, 9, 2, 3]);
+    }
+}
+
+#[test]
 fn a_lone_host_trades_after_one_command_and_keeps_its_companions_running() {
     let operator = "[[port]]\nname = \"OPER01\"\nfirm = \"XRLT\"\nkind = \"admin\"\n";
     assert!(SMALL_MARKET.contains(operator));
