@@ -33,18 +33,18 @@ pub(crate) fn assert_fills(run: &str, result: &Value) {
     }
 }
 
-#[test]
-fn a_result_is_written_only_under_the_name_of_its_run() {
-    let (result, _) = figures("feed", &["--rounds", "1", "--shorten", "200"]);
-    assert_fills("feed", &result);
-    assert!(write("fed", &result).unwrap_err().contains("no key begins with \"fed\""));
-    assert!(write("store", &result).unwrap_err().contains("no figure \"store."));
-}
-
 /// The benchmarks that no other test of this program runs, except `api`, which needs `wrk`.
 #[cfg(feature = "dpdk")]
 mod long {
     use super::*;
+
+    #[test]
+    fn a_result_is_written_only_under_the_name_of_its_run() {
+        let (result, _) = figures("feed", &["--rounds", "1", "--shorten", "200"]);
+        assert_fills("feed", &result);
+        assert!(write("fed", &result).unwrap_err().contains("no key begins with \"fed\""));
+        assert!(write("store", &result).unwrap_err().contains("no figure \"store."));
+    }
 
     #[test]
     fn the_engine_and_the_services_have_the_figures_of_the_page() {

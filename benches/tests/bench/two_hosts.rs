@@ -43,29 +43,6 @@ fn report(arguments: &str) -> (Value, String) {
 }
 
 #[test]
-fn orders_cross_the_card_and_the_report_describes_both_hosts() {
-    let (report, text) =
-        report(&format!("wire --rounds 1 --samples 100 {CARD} --remote-address 10.9.0.2"));
-    assert_measured(&report, "dpdk", Some("net_af_packet"));
-    for (host, backend) in [("host", "dpdk"), ("remote_host", "kernel")] {
-        let host = &report[host];
-        assert!(host["cpu"].is_string() && host["rialto"].is_string(), "{host}");
-        assert_eq!(host["card"]["backend"], backend, "{host}");
-    }
-    assert_eq!(report["remote_host"]["card"]["mtu"], "1500");
-    assert!(text.contains("brokers: ") && text.contains("card: kernel over lab0"), "{text}");
-}
-
-#[test]
-fn a_rate_is_measured_next_to_the_echo_with_a_subscriber_on_the_other_host() {
-    let (report, _) = report(&format!("rate --rates 1600 --step-seconds 1 --seconds 0 {KERNEL}"));
-    assert_latencies(&report["one_at_a_time"]);
-    let step = &report["latency"][0];
-    assert!(step["accepted"] == 1_600 && positive(&step["feed_messages"]), "{step}");
-    assert_eq!(report["host"]["device"], "rialto1");
-}
-
-#[test]
 fn wrong_addresses_are_explained() {
     for (addresses, cause) in [
         ("--address 10.9.1.1 --remote-address 10.9.0.2", "only in their last number"),
@@ -81,6 +58,30 @@ fn wrong_addresses_are_explained() {
 
 mod long {
     use super::*;
+
+    #[test]
+    fn orders_cross_the_card_and_the_report_describes_both_hosts() {
+        let (report, text) =
+            report(&format!("wire --rounds 1 --samples 100 {CARD} --remote-address 10.9.0.2"));
+        assert_measured(&report, "dpdk", Some("net_af_packet"));
+        for (host, backend) in [("host", "dpdk"), ("remote_host", "kernel")] {
+            let host = &report[host];
+            assert!(host["cpu"].is_string() && host["rialto"].is_string(), "{host}");
+            assert_eq!(host["card"]["backend"], backend, "{host}");
+        }
+        assert_eq!(report["remote_host"]["card"]["mtu"], "1500");
+        assert!(text.contains("brokers: ") && text.contains("card: kernel over lab0"), "{text}");
+    }
+
+    #[test]
+    fn a_rate_is_measured_next_to_the_echo_with_a_subscriber_on_the_other_host() {
+        let (report, _) =
+            report(&format!("rate --rates 1600 --step-seconds 1 --seconds 0 {KERNEL}"));
+        assert_latencies(&report["one_at_a_time"]);
+        let step = &report["latency"][0];
+        assert!(step["accepted"] == 1_600 && positive(&step["feed_messages"]), "{step}");
+        assert_eq!(report["host"]["device"], "rialto1");
+    }
 
     #[test]
     fn a_second_run_finds_the_node_in_the_brokers_arp_cache() {
