@@ -26,28 +26,37 @@ const EVENT: &str = "raw_syscalls:sys_enter";
 const PATIENCE: Duration = Duration::from_mins(1);
 
 /// Why system calls cannot be counted on this host; none if they can.
-pub(super) fn lacks_counting() -> Option<String> {
+pub(crate) fn lacks_counting() -> Option<String> {
     let tried = said(Command::new("perf").args(["stat", "--event", EVENT, "--", "true"]));
     tried.err().map(|_| "counting them needs root, and perf (Debian: linux-perf)".to_owned())
 }
 
 /// Counts the system calls of processes with `perf stat`. That slows every call down, so nothing is
 /// timed meanwhile.
-pub(super) struct Calls {
+pub(crate) struct Calls {
     children: Children,
     counters: Vec<(ProcessId, PathBuf)>,
 }
 
 impl Calls {
     /// Begins to count for all threads of each process. Files go to `dir`.
-    pub(super) fn count(processes: &[u32], dir: &Path) -> Result<Self, BenchError> {
+    pub(crate) fn count(processes: &[u32], dir: &Path) -> Result<Self, BenchError> {
+        Self::attach("--pid", processes, dir)
+    }
+
+    /// Begins to count for one thread.
+    pub(crate) fn of_thread(thread: u32, dir: &Path) -> Result<Self, BenchError> {
+        Self::attach("--tid", &[thread], dir)
+    }
+
+    fn attach(option: &str, processes: &[u32], dir: &Path) -> Result<Self, BenchError> {
         let (mut children, mut counters) = (Children::new(dir), Vec::new());
         for process in processes {
             let file = dir.join(format!("calls-{process}"));
             let mut perf = Command::new("perf");
             perf.args(["stat", "--field-separator", ",", "--event", EVENT, "--output"]).arg(&file);
             // It counts while its command runs.
-            perf.args(["--pid", &process.to_string(), "--", "sh", "-c", "echo counting; exec cat"]);
+            perf.args([option, &process.to_string(), "--", "sh", "-c", "echo counting; exec cat"]);
             let id = children.start(&format!("perf-{process}"), perf)?;
             children.await_line(id, "counting", PATIENCE)?;
             counters.push((id, file));
@@ -56,7 +65,7 @@ impl Calls {
     }
 
     /// The calls of each process since then.
-    pub(super) fn finish(mut self) -> Result<Vec<u64>, BenchError> {
+    pub(crate) fn finish(mut self) -> Result<Vec<u64>, BenchError> {
         for (id, _) in &self.counters {
             self.children.close_input(*id);
         }

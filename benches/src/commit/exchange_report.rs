@@ -175,7 +175,8 @@ impl Measured {
     fn text(&self, parts: &Parts) -> String {
         let mut lines = vec![format!(
             "the whole exchange; full load is {SESSIONS} sessions with {} orders in flight \
-             each;\nthe open loop has {} orders/s in segments of {BATCH}; costs are for an order",
+             each;\nthe open loop has {} orders/s in segments of {BATCH}; costs are for an order;\n\
+             replication, also by Aeron, has the network that its column names: kernel or DPDK",
             self.in_flight, self.rate
         )];
         for (title, is_before) in [("before", true), ("", false)] {

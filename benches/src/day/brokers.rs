@@ -9,19 +9,18 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto::agent::real_time;
-use rialto::client::{Credentials, SoupClient};
-use rialto::config::venue::Endpoint;
-use rialto::types::SessionId;
-use rialto::wire::soup::LoginRequest;
 use rialto_site::http::{Answer, Caller};
 use rialto_site::{Venue, credentials};
 
 use super::flow::Flow;
 use super::site::{FIX_FIRM, OUCH_FIRMS, PATIENCE, REST_FIRM, account, port, retry};
-use super::{Args, Failure};
+use super::{Args, Failure, failure};
+use crate::error::BenchError;
 use crate::fix::client::Client;
 use crate::harness::distribution::Distribution;
 use crate::harness::nanos_since;
+use crate::wire::client::{Session, login_when_open};
+use crate::wire::ways::{KernelWire, Wire};
 
 /// Unanswered orders of an OUCH session.
 pub(super) const IN_FLIGHT_MAX: usize = 256;
@@ -53,26 +52,27 @@ pub(super) fn caller(venue: &Venue) -> Result<Caller, Failure> {
     Ok(caller)
 }
 
-/// Logs all brokers in, as soon as the gateways serve.
-pub(super) fn connect(
-    venue: &Venue,
-    caller: &Caller,
-) -> Result<(Vec<Flow>, Client, Rest), Failure> {
+/// Logs the brokers of FIX and REST in, as soon as the gateways serve.
+pub(super) fn connect(venue: &Venue, caller: &Caller) -> Result<(Client, Rest), Failure> {
     let rest = retry(|| {
         let mut rest =
             Rest { stream: rialto_site::connect(caller.address)?, caller: caller.clone() };
         rest.trade(0).map(|_| rest)
     })?;
     let fix = retry(|| Ok(Client::log_on(venue, &port(FIX_FIRM))?))?;
-    let log_in = |firm| {
-        let Credentials { name, secret } = credentials(&venue.secrets(), &port(firm))?;
-        let session = SessionId::BLANK;
-        let login = LoginRequest { name, secret, session, sequence: 0, heartbeat_timeout_ms: None };
-        let mut connection = SoupClient::connect(venue.public(Endpoint::OrderEntry), PATIENCE)?;
-        connection.login(&login, PATIENCE)?;
-        Ok(Flow::new(connection, firm))
-    };
-    Ok(((0..OUCH_FIRMS).map(log_in).collect::<Result<_, Failure>>()?, fix, rest))
+    Ok((fix, rest))
+}
+
+/// Logs the brokers of OUCH in. Returns each firm with its session.
+pub(super) fn log_in<W: Wire>(
+    venue: &Venue,
+    mut connect: impl FnMut(Option<u16>) -> Result<W, BenchError>,
+) -> Result<Vec<(u32, Session<W>)>, Failure> {
+    let sessions = (0..OUCH_FIRMS).map(|firm| {
+        let login = credentials(&venue.secrets(), &port(firm))?;
+        Ok((firm, login_when_open(&mut connect, login).map_err(failure)?))
+    });
+    sessions.collect()
 }
 
 /// When the order with this number is due: of every 20 seconds, the last has a quarter of them.
@@ -84,12 +84,15 @@ fn due(order: u64, rate: u64) -> Duration {
 }
 
 pub(super) fn ouch(
-    mut flows: Vec<Flow>,
+    sessions: Vec<(u32, Session<KernelWire>)>,
     args: &Args,
     progress: &Progress,
 ) -> Result<Distribution, Failure> {
+    let flows =
+        sessions.into_iter().map(|(firm, it)| Flow::new(Box::new(it.wire), it.received, firm));
+    let mut flows: Vec<_> = flows.collect();
     let (start, mut times) = (Instant::now(), Distribution::default());
-    let mut poll = |flows: &mut [Flow]| {
+    let mut poll = |flows: &mut [Flow<KernelWire>]| {
         for flow in flows {
             let accepted = flow.poll(|_, time, _| times.record(time))?;
             progress.orders.fetch_add(accepted, Relaxed);
@@ -104,12 +107,14 @@ pub(super) fn ouch(
             && flows[turn].pending.len() < IN_FLIGHT_MAX
             && !progress.must_wait.load(Relaxed)
         {
-            flows[turn].send(start + due(sent, args.rate))?;
+            flows[turn].send(start + due(sent, args.rate));
             (sent, turn) = (sent + 1, (turn + 1) % flows.len());
         }
     }
     // An answer to a last order shows that all before it are carried out.
-    flows.iter_mut().try_for_each(|flow| flow.enter(None, Instant::now()))?;
+    for flow in &mut flows {
+        flow.enter(None, Instant::now());
+    }
     while poll(&mut flows)? && flows.iter().any(|flow| !flow.pending.is_empty()) {}
     progress.cancels.fetch_add(flows.iter().map(|flow| flow.cancels).sum(), Relaxed);
     Ok(times)

@@ -8,18 +8,18 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
-use rialto::client::SoupClient;
 use rialto::types::{
     AccountId, ClientOrderId, Price, Quantity, Side, Symbol, TimeInForce, UserRefNum,
 };
 use rialto::wire::ouch::{
     CANCEL_BYTES_MAX, Cancel, ENTER_BYTES_MAX, Enter, Options, REPLACE_BYTES_MAX, Replace,
 };
-use rialto::wire::soup::Packet;
+use rialto::wire::soup::{self, Packet};
 
-use super::Failure;
-use super::site::{ACCOUNTS, SYMBOLS, account, symbol};
+use super::site::{ACCOUNTS, PATIENCE, SYMBOLS, account, symbol};
+use super::{Failure, failure};
 use crate::harness::nanos;
+use crate::wire::ways::Wire;
 
 /// Places for resting orders. About half are taken: 200 orders a book from all brokers together.
 const PLACES: usize = 5_000;
@@ -27,6 +27,8 @@ const PLACES: usize = 5_000;
 const REMEMBERED: usize = 1 << 17;
 const MID_CENTS: u64 = 2_500;
 const LOT: u32 = 100;
+const READ_BYTES: usize = 1 << 16;
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy)]
 struct Resting {
@@ -36,8 +38,13 @@ struct Resting {
     executed: u32,
 }
 
-pub(super) struct Flow {
-    pub(super) connection: SoupClient,
+pub(super) struct Flow<W: ?Sized> {
+    wire: Box<W>,
+    received: Vec<u8>,
+    unsent: Vec<u8>,
+    chunk: Vec<u8>,
+    beat_at: Instant,
+    heard_at: Instant,
     firm: u32,
     random: Rng,
     /// Each symbol as often as it is active.
@@ -50,18 +57,23 @@ pub(super) struct Flow {
     last_number: u32,
     /// The unanswered orders, with the times at which they were due.
     pub(super) pending: VecDeque<(u32, Instant)>,
-    answered: Vec<(Instant, Option<u64>)>,
     pub(super) cancels: u64,
 }
 
-impl Flow {
-    pub(super) fn new(connection: SoupClient, firm: u32) -> Self {
+impl<W: Wire + ?Sized> Flow<W> {
+    /// Continues a session, of which `received` has arrived after the login.
+    pub(super) fn new(wire: Box<W>, received: Vec<u8>, firm: u32) -> Self {
         let copies = |rank| vec![Symbol::new(&symbol(rank)); 10 * SYMBOLS / (rank + 1)];
         let mut random = Rng::with_seed(firm.into());
         let distances =
             std::array::from_fn(|_| (1..90).find(|_| random.u8(..8) == 0).unwrap_or(90));
         Self {
-            connection,
+            wire,
+            received,
+            unsent: Vec::new(),
+            chunk: vec![0; READ_BYTES],
+            beat_at: Instant::now(),
+            heard_at: Instant::now(),
             firm,
             random,
             symbols: (0..SYMBOLS).flat_map(copies).flatten().collect(),
@@ -70,18 +82,18 @@ impl Flow {
             distances,
             last_number: 0,
             pending: VecDeque::new(),
-            answered: Vec::new(),
             cancels: 0,
         }
     }
 
     /// Queues an order or a replace, and the cancels before it. Returns their number.
-    pub(super) fn send(&mut self, due: Instant) -> Result<u64, Failure> {
+    pub(super) fn send(&mut self, due: Instant) -> u64 {
         let before = self.cancels;
-        self.queue_next(due).map(|()| 1 + self.cancels - before)
+        self.queue_next(due);
+        1 + self.cancels - before
     }
 
-    fn queue_next(&mut self, due: Instant) -> Result<(), Failure> {
+    fn queue_next(&mut self, due: Instant) {
         loop {
             if self.random.u8(..100) < 6 {
                 return self.enter(None, due);
@@ -91,16 +103,58 @@ impl Flow {
             if self.random.u8(..44) < 9 {
                 return self.replace(place, old, due);
             }
-            let mut bytes = [0; CANCEL_BYTES_MAX];
-            let size =
-                Cancel::new(UserRefNum(old.number), Quantity(0)).emit(&channel(place), &mut bytes);
-            self.connection.queue(&bytes[..size])?;
-            self.cancels += 1;
+            self.cancel(old.number, place);
         }
     }
 
+    fn cancel(&mut self, number: u32, place: usize) {
+        let mut bytes = [0; CANCEL_BYTES_MAX];
+        let size = Cancel::new(UserRefNum(number), Quantity(0)).emit(&channel(place), &mut bytes);
+        self.queue(&bytes[..size]);
+        self.cancels += 1;
+    }
+
+    fn queue(&mut self, message: &[u8]) {
+        self.unsent.extend(soup::unsequenced_header(message.len()).expect("a short message"));
+        self.unsent.extend_from_slice(message);
+    }
+
+    /// Sends as much of what is queued as the connection takes.
+    pub(super) fn flush(&mut self) -> Result<(), Failure> {
+        if !self.unsent.is_empty() {
+            let sent = self.wire.send_some(&self.unsent).map_err(failure)?;
+            self.unsent.drain(..sent);
+        }
+        Ok(())
+    }
+
+    pub(super) fn log_out(&mut self) -> Result<(), Failure> {
+        self.unsent.extend(soup::LOGOUT_REQUEST);
+        self.flush()
+    }
+
+    /// Sends a plain order for the first symbol, below all prices of the flow. It is due now.
+    pub(super) fn bid(&mut self) -> Result<(), Failure> {
+        self.last_number += 1;
+        let (number, price) = (UserRefNum(self.last_number), Price(100 * (MID_CENTS - 100)));
+        let order =
+            Enter::new(number, Side::Buy, Quantity(LOT), self.symbols[0], price, TimeInForce::Day);
+        let mut bytes = [0; ENTER_BYTES_MAX];
+        let length = order.emit(&Options::default(), &mut bytes);
+        self.queue(&bytes[..length]);
+        self.pending.push_back((number.0, Instant::now()));
+        self.flush()
+    }
+
+    /// Cancels that order, which is pending again until the answer. The cancel is not timed.
+    pub(super) fn cancel_bid(&mut self) -> Result<(), Failure> {
+        self.cancel(self.last_number, 0);
+        self.pending.push_back((self.last_number, Instant::now()));
+        self.flush()
+    }
+
     /// Queues an order that rests in this place, or an immediate one.
-    pub(super) fn enter(&mut self, place: Option<usize>, due: Instant) -> Result<(), Failure> {
+    pub(super) fn enter(&mut self, place: Option<usize>, due: Instant) {
         let side = if self.random.bool() { Side::Buy } else { Side::Sell };
         let (price, quantity) = self.terms(side, place.is_none());
         let (number, mut options) = self.begin(place, (side, quantity, 0), due);
@@ -113,10 +167,10 @@ impl Flow {
         let order = Enter::new(number, side, Quantity(quantity), symbol, price, duration);
         let mut bytes = [0; ENTER_BYTES_MAX];
         let length = order.emit(&options, &mut bytes);
-        Ok(self.connection.queue(&bytes[..length])?)
+        self.queue(&bytes[..length]);
     }
 
-    fn replace(&mut self, place: usize, old: Resting, due: Instant) -> Result<(), Failure> {
+    fn replace(&mut self, place: usize, old: Resting, due: Instant) {
         let trades = self.random.u8(..9) == 0;
         let (price, open) = self.terms(old.side, trades);
         let quantity = old.executed + open;
@@ -124,7 +178,7 @@ impl Flow {
         let replace = Replace::new(UserRefNum(old.number), number, Quantity(quantity), price);
         let mut bytes = [0; REPLACE_BYTES_MAX];
         let size = replace.emit(&options, &mut bytes);
-        Ok(self.connection.queue(&bytes[..size])?)
+        self.queue(&bytes[..size]);
     }
 
     fn begin(
@@ -166,10 +220,20 @@ impl Flow {
         &mut self,
         mut note: impl FnMut(Instant, u64, Option<u64>),
     ) -> Result<u64, Failure> {
-        let mut accepted = 0;
-        while let Some(packet) = self.connection.receive(Duration::ZERO)? {
-            let Packet::SequencedData(message) = packet else {
-                return Err("the session has ended".into());
+        self.flush()?;
+        let mut count = READ_BYTES;
+        while count == READ_BYTES {
+            count = self.wire.receive(&mut self.chunk).map_err(failure)?;
+            self.received.extend_from_slice(&self.chunk[..count]);
+        }
+        // The clock is read once, after the last answer has arrived, so no time is too short.
+        let (now, mut accepted, mut taken) = (Instant::now(), 0, 0);
+        while let Some((packet, size)) = soup::parse(&self.received[taken..], u16::MAX.into())? {
+            (taken, self.heard_at) = (taken + size, now);
+            let message = match packet {
+                Packet::SequencedData(message) => message,
+                Packet::ServerHeartbeat | Packet::Debug(_) => continue,
+                _ => return Err("the session has ended".into()),
             };
             // Offsets of OUCH 5.0: after type and time, a `UserRefNum`, then another or a quantity.
             let word = |at: usize| Some(u32::from_be_bytes(*message.get(at..)?.first_chunk()?));
@@ -182,12 +246,13 @@ impl Flow {
                         if sent == number {
                             let order = message.get(36..).and_then(<[u8]>::first_chunk);
                             let order = order.filter(|_| kind == b'A').copied();
-                            self.answered.push((due, order.map(u64::from_be_bytes)));
+                            note(due, nanos(now - due), order.map(u64::from_be_bytes));
                         }
                     }
                     accepted += 1;
                 }
                 kind @ (b'E' | b'C') => {
+                    self.pending.pop_front_if(|it| it.0 == first);
                     let place = usize::from(self.place_of[first as usize % REMEMBERED]);
                     self.places[place].take_if(|order| {
                         order.executed +=
@@ -203,9 +268,15 @@ impl Flow {
                 _ => {}
             }
         }
-        // The clock is read once, after the last answer, so no time is too short.
-        let now = Instant::now();
-        self.answered.drain(..).for_each(|(due, order)| note(due, nanos(now - due), order));
+        self.received.drain(..taken);
+        if now > self.beat_at {
+            if now - self.heard_at > PATIENCE {
+                return Err("the venue has sent nothing for a minute".into());
+            }
+            self.beat_at = now + HEARTBEAT_INTERVAL;
+            self.unsent.extend(soup::CLIENT_HEARTBEAT);
+            self.flush()?;
+        }
         Ok(accepted)
     }
 }

@@ -7,6 +7,7 @@ mod held;
 mod processes;
 mod report;
 mod schedule;
+mod sessions;
 mod site;
 
 use std::error::Error;
@@ -23,19 +24,38 @@ use self::brokers::Progress;
 use self::processes::{LOOK, Processes};
 use self::report::Day;
 use self::site::Site;
-use crate::commit::setup::{Backend, Transport};
+use crate::commit::setup::Transport;
 use crate::error::BenchError;
 use crate::harness::distribution::Distributions;
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
 use crate::harness::{Common, report_file, scratch};
+use crate::wire::ways::KernelWire;
 
 type Failure = Box<dyn Error + Send + Sync>;
+
+#[expect(clippy::needless_pass_by_value, reason = "it is for `map_err`")]
+fn failure(error: BenchError) -> Failure {
+    error.to_string().into()
+}
+
+/// What carries OUCH, the feed and the echo.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
+enum Backend {
+    /// Kernel sockets.
+    Kernel,
+    /// DPDK on a veth pair, with kernel sockets at the brokers' end.
+    Dpdk,
+    /// DPDK at both ends of shared memory: no kernel, but also no card, bus or wire.
+    Memif,
+}
 
 /// The brokers wait while a gateway is further behind, so that their sessions do not time out.
 const LAG_MAX: Duration = Duration::from_secs(3);
 /// Disk space for an order in logs, database and archive, with a margin.
 const ORDER_BYTES: u64 = 1_200;
+/// The orders a second for which a search of the highest rate needs disk space.
+const SEARCH_RATE: u64 = 150_000;
 /// `--drop-segments` keeps this many GiB of each log.
 const KEPT_GIB: u64 = 2;
 
@@ -46,7 +66,10 @@ const KEPT_GIB: u64 = 2;
     rialto bench day --orders 1000000000 --rate 200000 --drop-segments\n  \
     rialto bench day --orders 200000 --days 30 --large\n  \
     rialto bench day --hold 5,1000,43000,215000 --plot held.svg\n  \
+    rialto bench day --one-in-flight --hold 1000 --highest --backend kernel,memif\n  \
     rialto bench day --hold 43000 --backend dpdk --transport aeron")]
+#[command(group(clap::ArgGroup::new("held").multiple(true).conflicts_with_all(["orders", "rate"])))]
+#[expect(clippy::struct_excessive_bools, reason = "flags of the command line")]
 pub(crate) struct Args {
     /// New orders and replaces of the day. Cancels come on top.
     #[arg(long, value_name = "N", default_value_t = 2_000_000)]
@@ -58,7 +81,7 @@ pub(crate) struct Args {
     rate: u64,
     /// Live through so many dates. For the last, in turns with the first of a second venue, give
     /// the cost of each program, and of reports, REST requests, a backup and a new host's database.
-    #[arg(long, value_name = "N", conflicts_with_all = ["hold", "drop_segments", "plot"])]
+    #[arg(long, value_name = "N", conflicts_with_all = ["held", "drop_segments", "plot"])]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000))]
     days: Option<u64>,
     /// The settings of a large venue: two days on the host, and rows of only the API's orders.
@@ -70,26 +93,35 @@ pub(crate) struct Args {
     database: Vec<String>,
     /// Instead of a day, hold these rates of requests a second one after the other, and measure the
     /// latencies of OUCH, feed, FIX and REST.
-    #[arg(long, value_name = "RATES", value_delimiter = ',')]
-    #[arg(conflicts_with_all = ["orders", "rate"])]
+    #[arg(long, value_name = "RATES", value_delimiter = ',', group = "held")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     hold: Vec<u64>,
+    /// Instead of a day, send one order at a time, in turns with an echo on the same port.
+    #[arg(long, group = "held")]
+    one_in_flight: bool,
+    /// Instead of a day, measure the full load, and search the highest rate at which OUCH, FIX and
+    /// REST all keep up.
+    #[arg(long, group = "held")]
+    highest: bool,
+    /// Let the node spin, also where `rialto init` lets it sleep.
+    #[arg(long, requires = "held")]
+    spin: bool,
     /// How long each rate is held.
-    #[arg(long, value_name = "N", default_value_t = 60, requires = "hold")]
+    #[arg(long, value_name = "N", default_value_t = 60, requires = "held")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
     /// So many of the eight OUCH sessions at those rates belong to the firm of the API.
-    #[arg(long, value_name = "N", default_value_t = 0, requires = "hold")]
+    #[arg(long, value_name = "N", default_value_t = 0, requires = "held")]
     #[arg(value_parser = clap::value_parser!(u32).range(0..=8))]
     api_sessions: u32,
     /// After those rates, time the first FIX logon of a port that has traded over OUCH.
-    #[arg(long, requires = "hold")]
+    #[arg(long, requires = "held")]
     first_logon: bool,
-    /// The network stack of OUCH and the feed at those rates.
-    #[arg(long, value_enum, default_value = "kernel", requires = "hold")]
-    backend: Backend,
+    /// The network stacks of OUCH and the feed at those rates. Each gets a new venue.
+    #[arg(long, value_enum, value_delimiter = ',', default_value = "kernel", requires = "held")]
+    backend: Vec<Backend>,
     /// Hold the rates on three hosts, with this transport between them.
-    #[arg(long, value_enum, requires = "hold")]
+    #[arg(long, value_enum, requires = "held")]
     transport: Option<Transport>,
     /// Open orders that each of the ten firms may have. Its window of client order ids has eight
     /// times as many.
@@ -116,9 +148,16 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let seconds = args.options.at_most(args.seconds, 2);
-    let orders = match args.hold.iter().sum::<u64>() {
-        0 => args.options.at_most(args.orders, 200_000),
-        rates => rates * seconds * if args.transport.is_some() { 3 } else { 1 },
+    if args.backend.contains(&Backend::Memif) && args.transport.is_some() {
+        let why = "memif links the brokers to one host: with --transport, use --backend dpdk";
+        return Err(BenchError::Hosts(why.to_owned()));
+    }
+    let is_held = !args.hold.is_empty() || args.one_in_flight || args.highest;
+    let orders = if is_held {
+        let fixed = args.hold.iter().sum::<u64>() * if args.transport.is_some() { 3 } else { 1 };
+        seconds * (fixed + SEARCH_RATE * u64::from(args.highest || args.one_in_flight))
+    } else {
+        args.options.at_most(args.orders, 200_000)
     };
     let args = &Args { orders, seconds, ..args.clone() };
     if is_volatile(&args.disk).map_err(BenchError::file(&args.disk))? {
@@ -130,7 +169,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     if free < need {
         return Err(BenchError::NoRoom { path: args.disk.clone(), need, free });
     }
-    if args.backend == Backend::Dpdk && args.options.inside.is_none() {
+    if args.backend.contains(&Backend::Dpdk) && args.options.inside.is_none() {
         return crate::wire::in_lab();
     }
     let (host, folder) = (Host::look(&[])?, scratch(&args.disk, "day")?);
@@ -138,9 +177,8 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
         let said = format!("{why}\n{}", site::last_warnings(log));
         BenchError::Program { program: "the day".to_owned(), said: said.trim_end().to_owned() }
     };
-    if !args.hold.is_empty() {
-        let venue = site::start_held(args, folder.path()).map_err(|why| failed(why, ""))?;
-        return held::run(args, &venue, &host).map_err(|why| failed(why, &venue.log_text(1)));
+    if is_held {
+        return held::run(args, folder.path(), &host).map_err(|why| failed(why, ""));
     }
     let mut site = Site::start(args, folder.path()).map_err(|why| failed(why, ""))?;
     if let Some(days) = args.days {
@@ -160,7 +198,9 @@ fn trade(
     caller: &Caller,
     processes: &mut Processes,
 ) -> Result<(Progress, Distributions, Duration), Failure> {
-    let (ouch, fix, rest) = brokers::connect(&site.venue, caller)?;
+    let (fix, rest) = brokers::connect(&site.venue, caller)?;
+    let entry = site::order_entry(&site.venue);
+    let ouch = brokers::log_in(&site.venue, |from| KernelWire::connect(entry, from))?;
     let (progress, start) = (Progress::default(), Instant::now());
     let brokers = thread::scope(|scope| {
         let threads = [

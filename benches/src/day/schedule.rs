@@ -1,237 +1,242 @@
-//! Brokers that hold a fixed rate. All times count from when a request was due.
+//! Brokers that hold a load. All times count from when a request was due.
 //!
 //! Real brokers have hosts of their own. So these sleep between events, and run with real-time
-//! priority on the first core, which a node never reserves.
+//! priority on the first core, which a node never reserves. Beside a node that spins, those of
+//! OUCH spin too if they have one order in flight, or a third core.
 
-use std::io::{self, Read as _, Write as _};
-use std::net::{Ipv4Addr, TcpListener, TcpStream};
-use std::os::fd::AsFd as _;
 use std::process::Command;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::OnceLock;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use foldhash::HashMap;
-use rialto::client::{FeedItem, FeedOrder, FeedSocket};
-use rialto_runtime::sys::epoll::Epoll;
 use rialto_runtime::sys::scheduling::{CoreSet, thread_id};
-use rialto_runtime::sys::wait::readable;
-use rialto_site::{Venue, output};
+use rialto_site::output;
 
-use super::brokers::{FIX_SHARE, IN_FLIGHT_MAX, REST_SHARE, Rest, connect};
-use super::flow::Flow;
-use super::site::{PATIENCE, subscribers_address};
-use super::{Args, Failure, LOOK};
+use super::brokers::{FIX_SHARE, REST_SHARE, Rest};
+use super::sessions::{Pass, Sessions};
+use super::{Failure, LOOK};
 use crate::fix::client::Client;
 use crate::harness::distribution::{Distribution, Distributions};
 use crate::harness::{nanos, nanos_since};
 
-const WARM_UP: Duration = Duration::from_secs(1);
-/// At higher rates several requests of a session are due together.
-const SENDS_PER_SECOND_MAX: u64 = 2_000;
-/// For the clients with one request in flight, which must not wait for themselves.
+/// For FIX, REST and the echo.
 const SINGLES_PER_SECOND_MAX: u64 = 20;
-/// About the size of an order.
-const ECHO_BYTES: usize = 56;
+/// A venue keeps up if it takes this share of the rate, and answers within these times. A queue
+/// that grows soon exceeds the median, and a stall of the host does not.
+const SENT_PERCENT_MIN: u64 = 98;
+const MEDIAN_MAX: Duration = Duration::from_millis(50);
+const WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// When orders were due or seen, by their reference numbers.
-type Sightings = Vec<(u64, Instant)>;
-
-#[derive(Clone, Copy)]
-pub(super) struct Schedule {
-    rate: u64,
-    start: Instant,
-    pub(super) counts_from: Instant,
-    pub(super) end: Instant,
+/// What the OUCH sessions send. Rates are requests a second.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Load {
+    OneInFlight,
+    Rate(u64),
+    /// A rate that is given up once a request has waited too long.
+    Trial(u64),
+    /// As much as the node takes.
+    Full,
 }
 
+impl Load {
+    pub(super) const fn rate(self) -> u64 {
+        match self {
+            Self::OneInFlight => 0,
+            Self::Rate(rate) | Self::Trial(rate) => rate,
+            Self::Full => 1_000_000,
+        }
+    }
+}
+
+pub(super) struct Schedule {
+    pub(super) load: Load,
+    pub(super) start: Instant,
+    pub(super) counts_from: Instant,
+    pub(super) end: Instant,
+    /// When it was ended early.
+    stopped: OnceLock<Instant>,
+}
+
+#[derive(Default)]
 pub(super) struct Held {
     /// The OUCH requests that were sent in the measured time.
     pub(super) requests: u64,
+    pub(super) per_second: Option<u64>,
     pub(super) times: Distributions,
     pub(super) feed_missing: u64,
+    pub(super) is_stopped: bool,
     pub(super) is_real_time: bool,
+    pub(super) spins: bool,
+}
+
+impl Held {
+    pub(super) fn keeps_up(&self, rate: u64) -> bool {
+        let is_prompt = |times: &Distribution| {
+            times.counted_at(0.5).is_some_and(|median| median < nanos(MEDIAN_MAX))
+                && times.max() < nanos(WAIT_MAX)
+        };
+        self.per_second >= Some(rate * SENT_PERCENT_MIN / 100)
+            && !self.is_stopped
+            && self.feed_missing == 0
+            && self.times.iter().all(|(_, times)| is_prompt(times))
+    }
 }
 
 pub(super) struct Brokers {
-    ouch: Vec<Flow>,
-    fix: Client,
-    rest: (Rest, u64),
-    feed: FeedSocket,
-    echo: TcpStream,
+    pub(super) sessions: Sessions,
+    pub(super) fix: Client,
+    /// With the number of its last order.
+    pub(super) rest: (Rest, u64),
+    pub(super) node_spins: bool,
 }
 
 impl Brokers {
-    pub(super) fn connect(args: &Args, venue: &Venue) -> Result<Self, Failure> {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-        let (echo, (mut server, _)) =
-            (TcpStream::connect(listener.local_addr()?)?, listener.accept()?);
-        echo.set_nodelay(true).and(server.set_nodelay(true))?;
-        thread::spawn(move || -> io::Result<()> {
-            let mut bytes = [0; ECHO_BYTES];
-            loop {
-                server.read_exact(&mut bytes)?;
-                server.write_all(&bytes)?;
-            }
-        });
-        let (ouch, fix, rest) = connect(venue, &super::brokers::caller(venue)?)?;
-        let feed = FeedSocket::join(venue.feed(), subscribers_address(args))?;
-        Ok(Self { ouch, fix, rest: (rest, 0), feed, echo })
-    }
-
-    /// Follows the schedule, while this thread runs `watch`.
-    pub(super) fn hold<T>(
+    /// Follows the schedule, while another thread runs `watch`.
+    pub(super) fn hold<T: Send>(
         &mut self,
-        schedule: Schedule,
-        watch: impl FnOnce() -> Result<T, Failure>,
+        schedule: &Schedule,
+        watch: impl FnOnce() -> Result<T, Failure> + Send,
     ) -> Result<(Held, T), Failure> {
-        let (Self { ouch, fix, rest: (rest, number), feed, echo }, is_over) =
-            (self, &AtomicBool::new(false));
-        let echo = || {
-            let (start, mut bytes) = (Instant::now(), [0; ECHO_BYTES]);
-            echo.write_all(&bytes)?;
-            Ok(echo.read_exact(&mut bytes).map(|()| nanos_since(start))?)
-        };
+        let Self { sessions, fix, rest: (rest, number), node_spins } = self;
         let rest = || {
             *number += 1;
             rest.trade(*number)
         };
+        let all = CoreSet::of(thread_id()).unwrap_or_default();
+        let has_core = all.cores().count() > 2;
+        let spins = *node_spins && (has_core || schedule.load == Load::OneInFlight);
         thread::scope(|scope| {
-            let ouch = scope.spawn(|| (stand_apart(), schedule.ouch(ouch)));
-            let feed = scope.spawn(|| schedule.feed(feed, is_over));
+            let watch = scope.spawn(watch);
             // Each has its own phase, so that none finds the node awake from another.
             let singles = [
                 ("fix", scope.spawn(|| schedule.singles((FIX_SHARE, 293), || Ok(fix.bid()?)))),
                 ("rest", scope.spawn(|| schedule.singles((REST_SHARE, 733), rest))),
-                ("echo", scope.spawn(|| schedule.singles((1, 551), echo))),
             ];
-            let (watched, (is_real_time, ouch)) =
-                (watch(), ouch.join().expect("it does not panic"));
-            is_over.store(true, Ordering::Relaxed);
-            let (requests, accepted, due) = ouch.map_err(|error| format!("ouch: {error}"))?;
-            let (feed_missing, seen) = feed.join().expect("it does not panic")?;
-            let due: HashMap<_, _> = due.into_iter().collect();
-            let public = seen.iter().filter_map(|(order, at)| Some(nanos(*at - *due.get(order)?)));
-            let public = Distribution::of(&public.collect::<Vec<_>>());
-            let mut times = vec![("ouch".to_owned(), accepted), ("feed".to_owned(), public)];
+            move_to_core(usize::from(spins && has_core));
+            // A real-time thread that spins would starve the companions.
+            let is_real_time = !spins && set_real_time(true);
+            let mut pass = Pass::new(sessions, schedule, spins);
+            let mut ended = pass.run().inspect_err(|_| schedule.stop());
+            while ended.is_ok() && !singles.iter().all(|(_, thread)| thread.is_finished()) {
+                ended = pass.poll(Instant::now() + LOOK).map(drop);
+            }
+            // Later threads and programs inherit both.
+            set_real_time(false);
+            all.give_to(thread_id())?;
+            ended.map_err(|error| format!("ouch: {error}"))?;
+            let (requests, feed_missing) = (pass.requests, pass.feed.counters().missing);
+            let mut times = pass.times();
             for (name, thread) in singles {
                 let taken = thread.join().expect("it does not panic");
                 times.push((name.to_owned(), taken.map_err(|error| format!("{name}: {error}"))?));
             }
-            Ok((Held { requests, times, feed_missing, is_real_time }, watched?))
+            let stopped = schedule.stopped.get();
+            let length = schedule.end.min(*stopped.unwrap_or(&schedule.end)) - schedule.counts_from;
+            let per_second = (1_000_000_000 * requests).checked_div(nanos(length));
+            let (per_second, is_stopped) = (per_second.filter(|_| requests > 0), stopped.is_some());
+            let held =
+                Held { requests, per_second, times, feed_missing, is_stopped, is_real_time, spins };
+            Ok((held, watch.join().expect("it does not panic")?))
         })
     }
 }
 
-/// Moves the calling thread to the first core. Returns whether it has got real-time priority.
-fn stand_apart() -> bool {
+/// Moves the calling thread to the core with this index among those that it may use.
+fn move_to_core(index: usize) {
     let all = CoreSet::of(thread_id()).unwrap_or_default();
-    let _only_for_steadiness = all.cores().skip(1).fold(all, CoreSet::without).give_to(thread_id());
-    output(Command::new("chrt").args(["--fifo", "--pid", "1", &thread_id().to_string()])).is_ok()
+    let others = all.cores().take(index).chain(all.cores().skip(index + 1));
+    let _only_for_steadiness = others.fold(all, CoreSet::without).give_to(thread_id());
+}
+
+/// Returns whether the calling thread has got that priority.
+fn set_real_time(is_on: bool) -> bool {
+    let [policy, priority] = if is_on { ["--fifo", "1"] } else { ["--other", "0"] };
+    output(Command::new("chrt").args([policy, "--pid", priority, &thread_id().to_string()])).is_ok()
 }
 
 impl Schedule {
-    pub(super) fn new(rate: u64, length: Duration) -> Self {
-        let start = Instant::now();
-        Self { rate, start, counts_from: start + WARM_UP, end: start + WARM_UP + length }
+    pub(super) fn new(load: Load, warm_up: Duration, length: Duration) -> Self {
+        let (start, stopped) = (Instant::now(), OnceLock::new());
+        Self { load, start, counts_from: start + warm_up, end: start + warm_up + length, stopped }
+    }
+
+    pub(super) fn stop(&self) {
+        self.stopped.get_or_init(Instant::now);
+    }
+
+    pub(super) fn goes_on(&self) -> bool {
+        self.stopped.get().is_none() && Instant::now() < self.end
+    }
+
+    pub(super) fn counts(&self, time: Instant) -> bool {
+        (self.counts_from..self.end).contains(&time)
+    }
+
+    /// Ends a trial that has failed.
+    pub(super) fn note_wait(&self, wait: Duration) {
+        if wait > WAIT_MAX && matches!(self.load, Load::Trial(_)) {
+            self.stop();
+        }
     }
 
     /// Whether an order is among the some thousand a second that are looked for in the feed.
-    const fn follows(self, order: u64) -> bool {
-        order.is_multiple_of((self.rate / 5_000) | 1)
+    pub(super) const fn follows(&self, order: u64) -> bool {
+        order.is_multiple_of((self.load.rate() / 5_000) | 1)
     }
 
-    /// Returns the requests sent, the times until acceptance, and when orders were due.
-    fn ouch(self, flows: &mut [Flow]) -> Result<(u64, Distribution, Sightings), Failure> {
-        let (epoll, sends) = (Epoll::new()?, self.rate.min(SENDS_PER_SECOND_MAX));
-        (0..).zip(&*flows).try_for_each(|(at, flow)| epoll.add(flow.connection.as_fd(), at))?;
-        let (mut times, mut followed) = (Distribution::default(), Sightings::new());
-        let mut note = |due: Instant, time: u64, order: Option<u64>| {
-            if (self.counts_from..self.end).contains(&due) {
-                times.record(time);
-                followed.extend(order.filter(|it| self.follows(*it)).map(|order| (order, due)));
-            }
-        };
-        let (mut tick, mut turn, mut sent, mut counted) = (0, 0, 0, 0);
-        while Instant::now() < self.end {
-            let due = self.start + Duration::from_nanos(tick * 1_000_000_000 / sends);
-            let (flow, now) = (&mut flows[turn], Instant::now());
-            if flow.pending.len() >= IN_FLIGHT_MAX {
-                readable(epoll.file(), LOOK)?;
-            } else if now < due {
-                readable(epoll.file(), due - now)?;
-            } else {
-                tick += 1;
-                while sent < tick * self.rate / sends {
-                    let requests = flow.send(due)?;
-                    sent += requests;
-                    counted += requests * u64::from(due >= self.counts_from);
-                }
-                flow.connection.flush()?;
-                turn = (turn + 1) % flows.len();
-            }
-            let mut ready = 0_u64;
-            epoll.poll(|at, readiness| ready |= u64::from(readiness.readable) << at);
-            for (_, flow) in (0..).zip(&mut *flows).filter(|(at, _)| ready >> at & 1 == 1) {
-                flow.poll(&mut note)?;
-            }
-        }
-        // An answer to a last order shows that all before it are carried out.
-        for flow in flows {
-            flow.enter(None, self.end)?;
-            while flow.poll(&mut note).map(|_| !flow.pending.is_empty())? {
-                let left =
-                    PATIENCE.checked_sub(self.end.elapsed()).ok_or("an order got no answer")?;
-                readable(&flow.connection, left)?;
-            }
-        }
-        Ok((counted, times, followed))
+    /// A time for each `share` of the rate, at `phase` thousandths of their interval, without end.
+    pub(super) fn slots(&self, share: u64, phase: u32) -> impl Iterator<Item = Instant> {
+        let rate = (self.load.rate() / share).clamp(1, SINGLES_PER_SECOND_MAX);
+        let interval = Duration::from_nanos(1_000_000_000 / rate);
+        (0..).map(move |slot| self.start + interval * slot + interval * phase / 1_000)
     }
 
-    /// Returns the number of missed messages, and when orders were added to the book.
-    fn feed(
-        self,
-        socket: &mut FeedSocket,
-        is_over: &AtomicBool,
-    ) -> Result<(u64, Sightings), Failure> {
-        stand_apart();
-        let (mut feed, mut seen) = (FeedOrder::new(false), Sightings::new());
-        while !is_over.load(Ordering::Relaxed) {
-            let Some(datagram) = socket.receive(LOOK)? else { continue };
-            let now = Instant::now();
-            feed.take(datagram, |item| {
-                // ITCH's Add Order has its reference number at offset 11.
-                let FeedItem::Message { message: message @ [b'A', ..], .. } = item else { return };
-                let order = message
-                    .get(11..)
-                    .and_then(<[u8]>::first_chunk)
-                    .copied()
-                    .map(u64::from_be_bytes);
-                seen.extend(order.filter(|it| self.follows(*it)).map(|order| (order, now)));
-            });
-        }
-        Ok((feed.counters().missing, seen))
-    }
-
-    /// One request for each `share` of the rate, at `phase` thousandths of their interval. `ask`
-    /// returns the time until its answer.
+    /// A client with one request in flight. `ask` returns the time until its answer. Slots that
+    /// pass meanwhile are left out, or the client would measure its own queue.
     fn singles(
-        self,
+        &self,
         (share, phase): (u64, u32),
         mut ask: impl FnMut() -> Result<u64, Failure>,
     ) -> Result<Distribution, Failure> {
-        stand_apart();
-        let rate = (self.rate / share).clamp(1, SINGLES_PER_SECOND_MAX);
-        let interval = Duration::from_nanos(1_000_000_000 / rate);
-        let (mut due, mut times) = (self.start + interval * phase / 1_000, Distribution::default());
-        while due < self.end {
-            thread::sleep(due.saturating_duration_since(Instant::now()));
+        move_to_core(0);
+        set_real_time(true);
+        let mut times = Distribution::default();
+        let first_counted = self.slots(share, phase).find(|due| *due >= self.counts_from);
+        for due in self.slots(share, phase).filter(|due| *due >= Instant::now()) {
+            while self.goes_on() && Instant::now() < due {
+                thread::sleep(due.saturating_duration_since(Instant::now()).min(LOOK));
+            }
+            if self.stopped.get().is_some() || due >= self.end {
+                break;
+            }
             let time = nanos_since(due) + ask()?;
-            if due >= self.counts_from {
+            self.note_wait(Duration::from_nanos(time));
+            // A request of the warm-up counts if its wait has taken a measured slot.
+            if Some(Instant::now()) >= first_counted {
                 times.record(time);
             }
-            due += interval;
         }
-        Ok(times)
+        // After this answer the gateway has no backlog that would delay the next load.
+        ask().map(|_| times)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_venue_keeps_up_only_with_the_whole_rate_and_prompt_answers() {
+        let held = |times: &[u64]| Held {
+            per_second: Some(1_000),
+            times: vec![("fix".to_owned(), Distribution::of(times))],
+            ..Held::default()
+        };
+        assert!(held(&[1, 1, 900_000_000]).keeps_up(1_000) && !held(&[1]).keeps_up(1_100));
+        for late in [&[][..], &[60_000_000], &[1, 1, 1_100_000_000]] {
+            assert!(!held(late).keeps_up(1_000), "{late:?}");
+        }
+        assert!(!Held { feed_missing: 1, ..held(&[1]) }.keeps_up(1_000));
+        assert!(!Held { is_stopped: true, ..held(&[1]) }.keeps_up(1_000));
     }
 }

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::ops::Range;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use rialto::config::venue::Program;
+use rialto::config::venue::{Endpoint, Program};
 use rialto_site::{Running, Venue, VenuePlan, output, signal};
 
 use super::{Args, Backend, Failure, KEPT_GIB, LOOK, Transport};
@@ -21,6 +22,11 @@ pub(super) const OUCH_FIRMS: u32 = 8;
 pub(super) const FIX_FIRM: u32 = OUCH_FIRMS;
 pub(super) const REST_FIRM: u32 = FIX_FIRM + 1;
 pub(super) const PATIENCE: Duration = Duration::from_mins(1);
+
+/// The brokers' address in the network of the DPDK port.
+pub(super) const BROKERS: Ipv4Addr = Ipv4Addr::new(10, 9, 5, 2);
+/// The node echoes connections from these ports, which the kernel never chooses by itself.
+pub(super) const ECHO_PORTS: Range<u16> = 18_200..18_300;
 
 /// The days that a large venue keeps.
 pub(super) const KEPT_DAYS: usize = 2;
@@ -136,27 +142,48 @@ fn copies(folder: &Path) -> Result<String, Failure> {
     Ok(std::path::absolute(folder.join("copies"))?.display().to_string())
 }
 
-/// Starts the venue of `--hold`. With DPDK this process must be in a lab.
-pub(super) fn start_held(args: &Args, folder: &Path) -> Result<Venue, Failure> {
-    let plan = plan(args, folder)?;
-    let mut plan = match args.transport {
+/// Starts the venue of held rates, with the shared memory of Aeron's feed in `memory`. With a veth
+/// pair this process must be in a lab.
+pub(super) fn start_held(
+    args: &Args,
+    backend: Backend,
+    [folder, memory]: [&Path; 2],
+) -> Result<Venue, Failure> {
+    let echo = format!("--bench-echo={}-{}", ECHO_PORTS.start, ECHO_PORTS.end - 1);
+    let plan = plan(args, folder)?.run_argument(echo);
+    let plan = match args.transport {
         None => plan,
         Some(Transport::Udp) => plan.hosts(3),
         Some(Transport::Multicast) => plan.hosts(3).transport(rialto_site::Transport::Multicast),
-        Some(Transport::Aeron) => plan.hosts(3).transport(rialto_site::Transport::Aeron),
+        Some(Transport::Aeron) => plan
+            .hosts(3)
+            .transport(rialto_site::Transport::Aeron)
+            .init_arguments(&["--transport=aeron"])
+            .settings(&format!("recovery.aeron.shared_memory = '{}'", memory.display()))
+            // Aeron knows an interface only by its first address.
+            .settings("recovery.source = '127.0.0.1'"),
     };
-    if args.backend == Backend::Dpdk {
-        plan = plan.backend(rialto_site::Backend::Cards);
-    }
-    Ok(Venue::try_start(&plan)?)
+    let card = |device: &str| format!("--dpdk={device}@10.9.5.1/24");
+    let plan = match backend {
+        Backend::Kernel => plan,
+        Backend::Dpdk => plan
+            .backend(rialto_site::Backend::Cards)
+            .init_arguments(&[&card("net_af_packet0,iface=card1")]),
+        Backend::Memif => plan.init_arguments(&[&card(&memif("server"))]),
+    };
+    Ok(Venue::try_start(&if args.spin { plan.settings("placement.idle = 'spin'") } else { plan })?)
 }
 
-/// The address of the interface at which the feed arrives.
-pub(super) const fn subscribers_address(args: &Args) -> Ipv4Addr {
-    match args.backend {
-        Backend::Kernel => Ipv4Addr::LOCALHOST,
-        Backend::Dpdk => Ipv4Addr::new(10, 9, 5, 2),
-    }
+/// The device of one end of the shared memory.
+pub(super) fn memif(role: &str) -> String {
+    format!("net_memif0,role={role},socket=rialto-day-{}", std::process::id())
+}
+
+pub(super) fn order_entry(venue: &Venue) -> SocketAddrV4 {
+    let SocketAddr::V4(address) = venue.public(Endpoint::OrderEntry) else {
+        unreachable!("a venue has only IPv4")
+    };
+    address
 }
 
 impl Site {

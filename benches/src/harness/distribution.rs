@@ -83,14 +83,19 @@ impl Distribution {
         self.at(1.0 - float(left) / 1e9)
     }
 
+    /// As [`Distribution::at`]; none if nothing was counted.
+    pub(crate) fn counted_at(&self, quantile: f64) -> Option<u64> {
+        (!self.is_empty()).then(|| self.at(quantile))
+    }
+
     /// Its main percentiles, in nanoseconds.
     pub(crate) fn json(&self) -> Value {
         json!({
-            "p50_ns": self.at(0.5),
-            "p90_ns": self.at(0.9),
-            "p99_ns": self.at(0.99),
-            "p999_ns": self.at(0.999),
-            "max_ns": self.max(),
+            "p50_ns": self.counted_at(0.5),
+            "p90_ns": self.counted_at(0.9),
+            "p99_ns": self.counted_at(0.99),
+            "p999_ns": self.counted_at(0.999),
+            "max_ns": self.counted_at(1.0),
             "count": self.0.len(),
         })
     }

@@ -129,7 +129,7 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(30);
 const STRIDE: usize = 7_919;
 /// The first local port for connections that are not echoed.
 #[cfg(feature = "dpdk")]
-pub(super) const FREE_PORT: u16 = 40_000;
+pub(crate) const FREE_PORT: u16 = 40_000;
 const SYMBOL: &str = "ACME";
 /// 25.00 dollars.
 const PRICE: Price = Price(250_000);
@@ -297,7 +297,7 @@ fn keep_alive<W: Wire>(
 
 /// Repeats the login until the day is open. A node reports that it is ready before it has read all
 /// of a long market and opened the day.
-pub(super) fn login_when_open<W: Wire>(
+pub(crate) fn login_when_open<W: Wire>(
     connect: &mut impl FnMut(Option<u16>) -> Result<W, BenchError>,
     credentials: Credentials,
 ) -> Result<Session<W>, BenchError> {
@@ -346,16 +346,16 @@ fn echoed_within(wire: &mut impl Wire, patience: Duration) -> Result<Duration, B
 }
 
 /// Bytes of an order's packet: its header, the order, and the length of its empty appendage.
-const PACKET_BYTES: usize = soup::HEADER_BYTES + size_of::<Enter>() + 2;
+pub(crate) const PACKET_BYTES: usize = soup::HEADER_BYTES + size_of::<Enter>() + 2;
 
 pub(super) fn silence(what: &'static str) -> BenchError {
     BenchError::Silence { what, seconds: ANSWER_MAX.as_secs() }
 }
 
 /// A broker's session.
-pub(super) struct Session<W> {
-    pub(super) wire: W,
-    pub(super) received: Vec<u8>,
+pub(crate) struct Session<W> {
+    pub(crate) wire: W,
+    pub(crate) received: Vec<u8>,
     last: u32,
 }
 

@@ -9,7 +9,7 @@
 
 mod breakdown;
 pub(crate) mod brokers;
-mod client;
+pub(crate) mod client;
 #[cfg(feature = "dpdk")]
 mod flood;
 #[cfg(feature = "dpdk")]

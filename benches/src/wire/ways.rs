@@ -34,10 +34,10 @@ pub(crate) trait Wire {
 /// `TIME_WAIT`. With ten thousand such ports, the kernel would take milliseconds to find a free
 /// one, and the next client would connect so slowly that its first connections would exceed the
 /// time limit for a login.
-pub(super) struct KernelWire(TcpStream);
+pub(crate) struct KernelWire(pub(crate) TcpStream);
 
 impl KernelWire {
-    pub(super) fn connect(to: SocketAddrV4, from: Option<u16>) -> Result<Self, BenchError> {
+    pub(crate) fn connect(to: SocketAddrV4, from: Option<u16>) -> Result<Self, BenchError> {
         let connect = || {
             let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
             socket.set_linger(Some(Duration::ZERO))?;
@@ -111,10 +111,10 @@ impl Wire for KernelWire {
 }
 
 /// Datagrams between two ports. A lost datagram is not repeated: the bench fails.
-pub(super) struct KernelDatagrams(UdpSocket);
+pub(crate) struct KernelDatagrams(pub(crate) UdpSocket);
 
 impl KernelDatagrams {
-    pub(super) fn bind(to: SocketAddrV4, from: u16) -> Result<Self, BenchError> {
+    pub(crate) fn bind(to: SocketAddrV4, from: u16) -> Result<Self, BenchError> {
         let bind = || {
             let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, from))?;
             socket.connect(to)?;
@@ -122,6 +122,16 @@ impl KernelDatagrams {
             Ok(Self(socket))
         };
         bind().map_err(BenchError::Connection)
+    }
+
+    /// Receives a multicast group, with as large a buffer as the kernel allows.
+    pub(crate) fn join(group: SocketAddrV4, interface: Ipv4Addr) -> io::Result<Self> {
+        let socket = Socket::new(Domain::IPV4, Type::DGRAM.nonblocking(), None)?;
+        socket.set_reuse_address(true)?;
+        socket.set_recv_buffer_size(256 << 20)?;
+        socket.bind(&group.into())?;
+        socket.join_multicast_v4(group.ip(), &interface)?;
+        Ok(Self(socket.into()))
     }
 }
 
@@ -139,7 +149,7 @@ impl Wire for KernelDatagrams {
 }
 
 #[cfg(feature = "dpdk")]
-pub(super) use dpdk::{DpdkWire, open};
+pub(crate) use dpdk::{DpdkFeed, DpdkWire, open};
 
 #[cfg(feature = "dpdk")]
 mod dpdk {
@@ -164,7 +174,7 @@ mod dpdk {
     type Host = Rc<RefCell<ClientHost<DpdkDevice>>>;
 
     /// Opens the port and gives it this address.
-    pub(in super::super) fn open(
+    pub(crate) fn open(
         device: &str,
         address: Ipv4Addr,
         node: SocketAddrV4,
@@ -177,15 +187,32 @@ mod dpdk {
         Ok(Rc::new(RefCell::new(ClientHost::new(device, network, node, real_time()))))
     }
 
+    /// The datagrams of the port's subscription. They arrive while a [`DpdkWire`] receives.
+    pub(crate) struct DpdkFeed(pub(crate) Host);
+
+    impl Wire for DpdkFeed {
+        /// A subscriber has no room to send.
+        fn send_some(&mut self, _: &[u8]) -> Result<usize, BenchError> {
+            Ok(0)
+        }
+
+        fn receive(&mut self, into: &mut [u8]) -> Result<usize, BenchError> {
+            let mut host = self.0.borrow_mut();
+            let datagram = host.next_datagram().unwrap_or_default();
+            into[..datagram.len()].copy_from_slice(datagram);
+            Ok(datagram.len())
+        }
+    }
+
     /// A connection over the DPDK port.
-    pub(in super::super) struct DpdkWire {
+    pub(crate) struct DpdkWire {
         host: Host,
         connection: ClientConnection,
     }
 
     impl DpdkWire {
         /// Connects from a local port that no other connection uses.
-        pub(in super::super) fn connect(host: &Host, from: u16) -> Result<Self, BenchError> {
+        pub(crate) fn connect(host: &Host, from: u16) -> Result<Self, BenchError> {
             let connection = host.borrow_mut().connect(from);
             let start = Instant::now();
             while !host.borrow().is_open(connection) {

@@ -9,6 +9,13 @@ fn a_day_that_the_disk_cannot_hold_is_refused_at_once() {
     assert!(!output.status.success() && said.contains("--drop-segments"), "{said}");
 }
 
+#[test]
+fn memif_is_refused_for_a_cluster() {
+    let (output, _) = output(&["day", "--highest", "--backend=memif", "--transport=udp"]);
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success() && said.contains("--backend dpdk"), "{said}");
+}
+
 /// Holds a low rate for a second. Every request of every client must have its time.
 fn assert_holds(setup: &[&str]) {
     let disk = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
@@ -28,6 +35,28 @@ fn a_held_rate_has_the_latencies_of_every_door() {
 
 mod long {
     use super::*;
+
+    #[test]
+    #[cfg(feature = "dpdk")]
+    fn memif_is_measured_beside_kernel_sockets_up_to_the_highest_rate() {
+        let loads = ["--one-in-flight", "--hold=500", "--highest", "--first-logon", "--seconds=1"];
+        let place = ["--backend=memif,kernel", "--disk", env!("CARGO_TARGET_TMPDIR")];
+        let (result, _) = figures("day", &[&loads[..], &place].concat());
+        for of in [&result["kernel"], &result["memif"]] {
+            for door in ["echo", "ouch", "feed", "fix", "rest"] {
+                let loads = ["one_in_flight", "500"];
+                assert!(loads.iter().all(|it| positive(&of[it][door]["p9999_ns"])), "{door}: {of}");
+            }
+            let costs = ["order_thread_cpu_ns", "other_threads_cpu_ns"];
+            assert!(costs.iter().all(|cost| positive(&of["full_load"][cost])), "{of}");
+            let held = of["search"].as_array().unwrap().iter().filter(|it| it["keeps_up"] == true);
+            assert_eq!(
+                held.filter_map(|it| it["rate"].as_u64()).max(),
+                of["highest_per_s"].as_u64()
+            );
+            assert!(of["500"]["feed_missing"] == 0 && of["first_logon_ms"].is_u64(), "{of}");
+        }
+    }
 
     #[test]
     #[cfg(all(feature = "dpdk", feature = "aeron"))]

@@ -1,5 +1,5 @@
-//! A TCP client over a [`Device`], for benchmarks and tests over devices that the kernel cannot
-//! use.
+//! A TCP client and a subscriber over a [`Device`], for benchmarks and tests over devices that the
+//! kernel cannot use.
 //!
 //! Not part of the exchange. It has few connections, so all share one socket set.
 
@@ -16,7 +16,9 @@ use super::{engine, send_arp};
 use crate::arp::{ArpPacket, Neighbours};
 use crate::device::{Device, FrameBurst};
 use crate::ethernet::{ETHER_TYPE_ARP, ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
-use crate::ipv4::Ipv4Network;
+use crate::inbox::Inbox;
+use crate::ipv4::{Ipv4Header, Ipv4Network, PROTOCOL_UDP};
+use crate::udp::UdpHeader;
 
 /// A host that connects to one server.
 pub struct ClientHost<D> {
@@ -25,6 +27,7 @@ pub struct ClientHost<D> {
     neighbours: Neighbours,
     interface: Interface,
     sockets: SocketSet<'static>,
+    subscription: Option<(SocketAddrV4, Inbox)>,
     now: Nanos,
 }
 
@@ -34,6 +37,8 @@ pub struct ClientConnection(SocketHandle);
 
 /// Size of each buffer of a connection.
 const BUFFER_BYTES: usize = 16 * 1024;
+/// Datagrams that may wait: more than a receive ring holds.
+const DATAGRAMS_MAX: usize = 4_096;
 
 impl<D: Device> ClientHost<D> {
     /// Creates a host with the address of `network`, in which `server` must be too.
@@ -41,7 +46,20 @@ impl<D: Device> ClientHost<D> {
         let mtu = device.mtu();
         let interface = engine(&mut device, network, (now.0, mtu), now);
         let neighbours = Neighbours::new(device.mac(), network);
-        Self { device, server, neighbours, interface, sockets: SocketSet::new(Vec::new()), now }
+        let sockets = SocketSet::new(Vec::new());
+        Self { device, server, neighbours, interface, sockets, subscription: None, now }
+    }
+
+    /// Keeps the datagrams to `group` from now on. It sends no IGMP, so it needs a direct link.
+    #[doc(hidden)]
+    pub fn subscribe(&mut self, group: SocketAddrV4) {
+        self.subscription = Some((group, Inbox::new(DATAGRAMS_MAX)));
+    }
+
+    /// The oldest of those datagrams that [`ClientHost::poll`] has received.
+    #[doc(hidden)]
+    pub fn next_datagram(&mut self) -> Option<&[u8]> {
+        Some(self.subscription.as_mut()?.1.pop()?.1)
     }
 
     /// Opens a connection from `port`. The server's Ethernet address is requested until it is
@@ -103,6 +121,16 @@ impl<D: Device> ClientHost<D> {
                 let mut link = Link::with(&mut self.device, header.source, payload);
                 let now = engine_time(self.now);
                 self.interface.poll_ingress_single(now, &mut link, &mut self.sockets);
+            }
+            ETHER_TYPE_IPV4 => {
+                if let Some((group, inbox)) = &mut self.subscription
+                    && let Some((ip, packet)) = Ipv4Header::parse(payload)
+                    && ip.protocol == PROTOCOL_UDP
+                    && let Some((udp, datagram)) = UdpHeader::parse(&ip, packet)
+                    && SocketAddrV4::new(ip.destination, udp.destination_port) == *group
+                {
+                    inbox.push(SocketAddrV4::new(ip.source, udp.source_port), datagram);
+                }
             }
             _ => {}
         }
@@ -170,5 +198,14 @@ mod tests {
         assert_eq!(received[0], b'x');
         assert!(host.is_open(second));
         assert_eq!(host.receive(second, &mut received), 0);
+
+        let group = |port| SocketAddrV4::new(Ipv4Addr::new(239, 9, 9, 9), port);
+        host.subscribe(group(9100));
+        assert!(server.send_datagram(group(9101), b"other"));
+        assert!(server.send_datagram(group(9100), b"feed"));
+        server.flush(now);
+        host.poll(now);
+        assert_eq!(host.next_datagram(), Some(&b"feed"[..]));
+        assert_eq!(host.next_datagram(), None);
     }
 }

@@ -59,6 +59,7 @@ pub struct VenuePlan {
     pub(crate) market: String,
     settings: Vec<String>,
     pub(crate) init_arguments: Vec<String>,
+    pub(crate) run_arguments: Vec<String>,
     pub(crate) program: Option<PathBuf>,
     pub(crate) backend: Backend,
     pub(crate) transport: Transport,
@@ -140,6 +141,13 @@ impl VenuePlan {
     #[must_use]
     pub fn init_arguments(mut self, arguments: &[&str]) -> Self {
         self.init_arguments.extend(arguments.iter().map(|&argument| argument.to_owned()));
+        self
+    }
+
+    /// Adds an argument to each `rialto run`.
+    #[must_use]
+    pub fn run_argument(mut self, argument: String) -> Self {
+        self.run_arguments.push(argument);
         self
     }
 

@@ -230,7 +230,7 @@ impl Venue {
             command = self.plan.program.as_ref().map_or(command, Command::new);
             crate::checkpoint_often(&mut command).env(CONFIG_VARIABLE, self.config_file(host));
         }
-        command.arg("run").args(arguments);
+        command.arg("run").args(arguments).args(&self.plan.run_arguments);
         if self.plan.is_bare && !self.secrets().exists() {
             command
                 .args(["--market", &self.folder.file("market.toml"), "--secrets"])
@@ -325,7 +325,7 @@ impl Venue {
     fn join_with(&self, host: u32, other: u32, token: &std::path::Path) {
         let address = self.address(other, Endpoint::Cluster);
         eventually("the link listens", || TcpStream::connect(address).is_ok());
-        let mut join = rialto();
+        let mut join = if self.plan.bench.is_some() { self.command(host, &[]) } else { rialto() };
         join.args(["join", &address.to_string(), "--token"]).arg(token);
         succeeds(join.arg("--directory").arg(self.directory(host)));
     }
