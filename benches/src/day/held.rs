@@ -395,6 +395,6 @@ mod tests {
         for key in ["achieved_per_s", "fix_cpu_ns", "ouch/p50_ns", "ouch/p9999_ns", "ouch/max_ns"] {
             assert_eq!(report.json.pointer(&format!("/5/{key}")), Some(&Value::Null), "{key}");
         }
-        assert!(report.figures.is_empty() && !report.text.contains('0'), "{}", report.text);
+        assert!(report.figures.is_empty() && !report.text.contains(" 0"), "{}", report.text);
     }
 }

@@ -192,8 +192,8 @@ mod long {
             );
         }
         assert!(positive(&result["frames_sent"]), "{result}");
-        // Fragments are left out: the kernel reassembles them before this device, and lets hardly any
-        // through.
+        // Fragments are left out: the kernel reassembles them before this device, and lets hardly
+        // any through.
         for reason in ["malformed", "denied", "datagrams_unwanted"] {
             assert!(positive(&result["dropped"][reason]), "{reason} in {result}");
         }

@@ -1,4 +1,4 @@
-//! The settings that follow from the DPDK ports and `--transport`, and those of the feed's recovery.
+//! The settings of the DPDK ports, of `--transport` and of the feed's recovery.
 
 use std::fmt::{self, Write as _};
 use std::net::Ipv4Addr;
