@@ -80,9 +80,7 @@ pub(crate) fn report_file(text: &str) -> Result<PathBuf, String> {
 pub(crate) fn scratch(parent: impl AsRef<Path>, name: &str) -> Result<Scratch, BenchError> {
     static WATCH: Once = Once::new();
     WATCH.call_once(remove_on_signal);
-    // The first process of every lab has the id 1.
-    let id = Some(std::process::id()).filter(|id| *id != 1).unwrap_or_else(|| fastrand::u32(..));
-    let path = parent.as_ref().join(format!("rialto-bench-{name}-{id}"));
+    let path = parent.as_ref().join(format!("rialto-bench-{name}-{}", std::process::id()));
     Scratch::make(&path).map_err(BenchError::file(&path))
 }
 
