@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rialto_config::{Admin, Config, Service, Stage};
+use rialto_config::{Config, Service, Stage};
 use rialto_engine::Engine;
 use rialto_engine::order_manager::Instrument;
 use rialto_event_store::Durability;
@@ -11,7 +11,7 @@ use rialto_market_data::{CapCounters, FeedCounters, MarketData, MarketDataConfig
 use rialto_net::{DATAGRAM_LINES_MAX, KernelConfig, KernelCounters, KernelTransport};
 use rialto_protocol::types::{Nanos, PortKind, Price, RECORD_LINES_MAX, Rules, SessionId};
 use rialto_protocol::wire::itch::Listing;
-use rialto_runtime::agent::{Agent, Alarm, Progress, ReadyFlag, SystemClock, Tracer};
+use rialto_runtime::agent::{Agent, Alarm, Idle, Progress, ReadyFlag, SystemClock, Tracer};
 use rialto_runtime::counters::{CounterFile, CounterSet as _};
 use rialto_runtime::log::warn;
 use rialto_runtime::ring::{Consumer, Producer, ring};
@@ -38,6 +38,8 @@ const PROPOSAL_RING_LINES: usize = 256;
 /// Interval between two checks of the operators' connections. Each check is a system call, which
 /// would delay orders on the same core if it happened in every duty cycle.
 pub(super) const OPERATORS_LOOK_INTERVAL: Nanos = Nanos::from_micros(100);
+/// The same for operators alone, on a node that spins for the sake of its latency.
+const SPINNING_LOOK_INTERVAL: Nanos = Nanos::from_millis(1);
 /// Maximum number of connected operators.
 const OPERATORS_MAX: usize = 16;
 /// The shard numbers of the operators' gateway, of the TLS gateway and of the gateway for this
@@ -201,7 +203,8 @@ pub(super) fn wire(
         local_in.map(|to| front(brokers(LOCAL_SHARD), to, "order_entry_local", role.clone()));
     let operators = gateway(PortKind::Admin, ADMIN_SHARD);
     let back = front(operators, operators_in, Stage::Admin.name(), role.clone());
-    let operators_transport = operators_transport(&service.admin, &mut counters, role.is_some())?;
+    let operators_transport =
+        operators_transport((config, service), &mut counters, role.is_some())?;
     let feed = MarketDataConfig { group: service.feed.group, term, ready: feed_ready };
     let published = counters.block(Stage::MarketData.name(), FeedCounters::NAMES);
     let market_data = MarketData::new(feed, events, datagrams_in, published)
@@ -299,17 +302,18 @@ fn ordering(
 
 /// The listener for operators; in a cluster it is closed until the node leads.
 fn operators_transport(
-    admin: &Admin,
+    (config, service): (&Config, &Service),
     counters: &mut CounterFile,
     shut: bool,
 ) -> Result<KernelTransport, NodeError> {
+    let spins = config.placement().idle == Idle::Spin;
     let loopback = KernelConfig {
         connections_max: OPERATORS_MAX,
-        look_interval: OPERATORS_LOOK_INTERVAL,
+        look_interval: if spins { SPINNING_LOOK_INTERVAL } else { OPERATORS_LOOK_INTERVAL },
         // All operators connect from loopback.
         connections_per_source_max: OPERATORS_MAX,
         shut,
-        ..KernelConfig::new(admin.listen)
+        ..KernelConfig::new(service.admin.listen)
     };
     KernelTransport::new(&loopback, counters.block("admin.kernel", KernelCounters::NAMES))
         .map_err(NodeError::admin)
