@@ -47,6 +47,12 @@ const TIMER_MAX: Duration = Duration::from_millis(10);
 /// a thread expects another, and yields through it.
 const SHORT_GAPS: u32 = 16;
 const SHORT_GAP: Nanos = Nanos(300_000);
+/// After a gap of this length, the next few pieces of work are mostly a tick and its commit. A
+/// thread that polls then backs off faster, up to its mean sleep between the ticks of a cluster.
+const LONG_GAP: Nanos = Nanos::from_millis(50);
+const QUIET_GAPS: u32 = 6;
+const QUIET_DIVISOR: u32 = 3;
+const QUIET_SLEEP: Duration = Duration::from_millis(2);
 
 impl Idle {
     /// The pause after `idle_cycles` cycles without work, the first of which was `idle` ago.
@@ -69,6 +75,8 @@ pub(super) struct Idler {
     idle_since: Nanos,
     /// How many of the last gaps were short.
     short_gaps: u32,
+    /// For how many more gaps the last long one counts.
+    quiet_gaps: u32,
 }
 
 impl Idler {
@@ -77,7 +85,14 @@ impl Idler {
         if sleeper.is_some() {
             prefer_short_slices();
         }
-        Self { idle, sleeper, idle_cycles: 0, idle_since: steady_time(), short_gaps: 0 }
+        Self {
+            idle,
+            sleeper,
+            idle_cycles: 0,
+            idle_since: steady_time(),
+            short_gaps: 0,
+            quiet_gaps: 0,
+        }
     }
 
     /// The pause after a cycle that begins `now` and finds no work.
@@ -92,6 +107,10 @@ impl Idler {
                 } else {
                     Pause::Sleep(sleep.max((idle / 2).clamp(TIMER_MIN, TIMER_MAX)))
                 }
+            }
+            (Idle::BackOff { sleep }, Some(_)) if self.quiet_gaps > 0 => {
+                let sleep = sleep.max(QUIET_SLEEP.min(idle / QUIET_DIVISOR));
+                Idle::BackOff { sleep }.pause(YIELDS, idle)
             }
             _ => self.idle.pause(self.idle_cycles, idle),
         }
@@ -116,6 +135,8 @@ impl Idler {
         if worked {
             let gaps = self.short_gaps.saturating_add((self.idle_cycles > 0).into());
             self.short_gaps = if now.since(self.idle_since) < SHORT_GAP { gaps } else { 0 };
+            let left = self.quiet_gaps.saturating_sub((self.idle_cycles > 0).into());
+            self.quiet_gaps = if now.since(self.idle_since) < LONG_GAP { left } else { QUIET_GAPS };
             self.idle_cycles = 0;
             self.sleeper.iter().for_each(Sleeper::has_worked);
             return Ok(Some(true));
@@ -146,6 +167,22 @@ mod tests {
             count += 1;
         }
         count
+    }
+
+    #[test]
+    fn a_thread_that_polls_backs_off_faster_after_a_lone_tick_than_among_orders() {
+        let mut idler = Idler::new(Idle::BackOff { sleep: Duration::from_micros(50) }, true);
+        let (mut now, millis) = (Nanos::ZERO, Nanos::from_millis);
+        let mut pause_after = |gap| {
+            idler.cycle(now, || Ok(false)).unwrap();
+            now = now.after(millis(gap));
+            idler.cycle(now, || Ok(true)).unwrap();
+            idler.cycle(now, || Ok(false)).unwrap();
+            idler.sleeper.as_mut().unwrap().polls = true;
+            idler.pause(now.after(millis(3)))
+        };
+        assert_eq!(pause_after(100), Pause::Sleep(Duration::from_millis(1)));
+        assert_eq!([5; QUIET_GAPS as usize].map(pause_after).last(), Some(&Pause::Yield));
     }
 
     #[test]
