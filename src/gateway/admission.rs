@@ -81,6 +81,7 @@ impl Admission {
     }
 
     /// Takes over a change of the ports' networks, if there is one; returns whether there was.
+    #[inline]
     pub(super) fn follow(&mut self) -> bool {
         let Some(changed) = self.watch.as_mut().and_then(Watch::changed) else { return false };
         self.networks = changed;

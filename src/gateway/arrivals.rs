@@ -94,6 +94,7 @@ impl Arrivals {
     }
 
     /// The time of the next place to read.
+    #[inline]
     pub(super) fn oldest(&self) -> Option<Nanos> {
         self.places.front().filter(|_| self.released > 0).map(|place| place.time)
     }

@@ -22,6 +22,7 @@ impl Elapsed {
     }
 
     /// Advances to `now`, the time of the caller's clock.
+    #[inline]
     pub(super) fn advance(&mut self, now: Nanos) {
         let step = now.since(self.seen.unwrap_or(now)).min(STEP_MAX);
         self.now = self.now.after(step);

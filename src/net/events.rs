@@ -58,6 +58,7 @@ impl EventQueue {
     }
 
     /// Removes the oldest event.
+    #[inline]
     pub(super) fn pop(&mut self) -> Option<NetEvent> {
         let event = self.events.pop_front()?;
         if self.events.is_empty() {

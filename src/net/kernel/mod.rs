@@ -482,6 +482,7 @@ impl Transport for KernelTransport {
         Some(Dating::Timestamp)
     }
 
+    #[inline]
     fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {
         let (mut arrival, time) = self.reorder.as_mut()?.pop()?;
         if let Arrival::Bytes(id, count) = &mut arrival {
@@ -494,10 +495,12 @@ impl Transport for KernelTransport {
         self.epoll.file().try_clone().ok()
     }
 
+    #[inline]
     fn watermark(&self) -> Nanos {
         self.reorder.as_ref().map_or(Nanos::MAX, Reorder::watermark)
     }
 
+    #[inline]
     fn next_event(&mut self) -> Option<NetEvent> {
         self.events.pop()
     }

@@ -72,6 +72,7 @@ impl Tracer {
 
     /// Whether a new trace can start.
     #[must_use]
+    #[inline]
     pub fn is_idle(&self) -> bool {
         self.is_at(IDLE).is_some()
     }
@@ -122,6 +123,7 @@ impl Tracer {
     }
 
     /// Notes that the order has reached `step`, if its last step was the one before.
+    #[inline]
     pub fn reach(&self, step: Step) {
         let before = (step as u8).wrapping_sub(1);
         let Some((shared, state)) = self.is_at(before) else { return };

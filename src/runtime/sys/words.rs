@@ -74,6 +74,7 @@ impl SharedWords {
         self.word(word).store(value, Ordering::Release);
     }
 
+    #[inline]
     fn word(&self, word: usize) -> &AtomicU64 {
         assert!(word < self.len(), "word {word} of {}", self.len());
         #[expect(clippy::cast_ptr_alignment, reason = "a page, and a multiple of 8 into it")]
