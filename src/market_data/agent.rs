@@ -88,7 +88,7 @@ pub struct MarketData {
 enum Stage {
     /// Reading events from before this term.
     CatchingUp,
-    /// Publishing messages with at least this sequence number.
+    /// Publishing messages with at least this sequence number, and all of later days.
     Publishing { from: u64 },
 }
 
@@ -251,7 +251,7 @@ impl Agent for MarketData {
             }
             let Some(frame) = self.events.next_frame()? else { break };
             work += 1;
-            match self.stage {
+            match &mut self.stage {
                 Stage::Publishing { from } => {
                     self.feed.publish(&frame, from, now);
                     if self.may_follow {
@@ -348,7 +348,7 @@ impl Feed {
         self.ending = 0;
     }
 
-    fn publish(&mut self, frame: &Frame<'_>, from: u64, now: Nanos) {
+    fn publish(&mut self, frame: &Frame<'_>, from: &mut u64, now: Nanos) {
         for record in frame.records().map_while(Result::ok) {
             let (event, header) = (LogEvent::parse(record.lines), EventHeader::view(record.lines));
             let (Ok(event), Some(header)) = (event, header) else {
@@ -356,10 +356,10 @@ impl Feed {
             };
             if let LogEvent::DayStarted(_) | LogEvent::DayEnded(_) = event {
                 self.send_packet(now);
-                self.packet = None;
+                (self.packet, *from) = (None, 0);
             }
             self.learn(&event, header);
-            if header.feed_sequence == 0 || header.feed_sequence < from {
+            if header.feed_sequence == 0 || header.feed_sequence < *from {
                 continue;
             }
             let Some(day) = self.messages.day().copied() else { continue };
