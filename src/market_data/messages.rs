@@ -4,7 +4,7 @@
 use std::cell::Cell;
 use std::ops::Range;
 
-use rialto_event_store::{Reader, StoreError};
+use rialto_event_store::{CHECKED_AGAIN_BYTES, Reader, StoreError};
 use rialto_protocol::events;
 use rialto_protocol::types::event::{EventHeader, InstrumentDefined, LogEvent};
 use rialto_protocol::types::{Nanos, Position, Rules, SessionId, Standing};
@@ -72,7 +72,7 @@ impl Messages {
         events.despite_retention(|events| {
             let end = events.committed();
             let day = events.last_day(Nanos::MAX)?.unwrap_or(end);
-            let near = near_last_message(events, day..end)?;
+            let near = near_last_message(events, day..end, CHECKED_AGAIN_BYTES)?;
             events.seek(day)?;
             events.read_rare(near, &mut |record| {
                 let header = EventHeader::view(record.lines);
@@ -169,12 +169,13 @@ impl Messages {
     }
 }
 
-/// A frame with one of the last messages in this range; the range's start if it has none.
+/// The first frame with a message in the last `bytes` of this range, or else an earlier one; the
+/// range's start if it has none.
 pub(super) fn near_last_message(
     events: &mut Reader,
     Range { start: first, mut end }: Range<Position>,
+    mut bytes: u64,
 ) -> Result<Position, StoreError> {
-    let mut bytes = 32 << 10;
     while end > first {
         let start = Position(end.0.saturating_sub(bytes)).max(first);
         if let Some((_, frame)) = first_message(events, start..end)? {

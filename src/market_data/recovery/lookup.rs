@@ -75,7 +75,9 @@ impl Lookup {
             }
             messages.learn(&event, header);
         };
-        match near_last_message(past, new).and_then(|near| newest.read_rare(near, learn)) {
+        match near_last_message(past, new, SCANNED_BYTES / 5)
+            .and_then(|near| newest.read_rare(near, learn))
+        {
             // `follow` begins again then.
             Ok(_) | Err(StoreError::Retired { .. }) => Ok(()),
             Err(error) => Err(error),
