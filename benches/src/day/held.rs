@@ -162,7 +162,8 @@ impl Market<'_> {
             (json[key]["calls_per_s"], json[key]["calls"]) = (json!(calls), json!(each));
             writeln!(
                 text,
-                "The order thread makes {calls} system calls a second, {each} a request."
+                "In a second pass it makes {calls} system calls a second, {each} a request. That \
+                 includes\npolling the kernel sockets of FIX, API and operators."
             )?;
         }
         Ok(())
@@ -296,8 +297,11 @@ impl Report {
         }
         for (door, times) in held.times {
             let cell = |(_, share)| match times.counted_at(share) {
-                None => "-".to_owned(),
-                Some(time) => format!("{:.*}", usize::from(time < 100_000), float(time) / 1e3),
+                // A percentile needs enough samples.
+                Some(time) if float(times.len()) * (1.0 - share) >= 0.5 => {
+                    format!("{:.*}", usize::from(time < 100_000), float(time) / 1e3)
+                }
+                _ => "-".to_owned(),
             };
             writeln!(text, "{}", line(&door, PERCENTILES.map(cell)))?;
             if !times.is_empty() {
