@@ -218,8 +218,8 @@ fn a_restart_repeats_the_last_messages_and_no_more() {
         world.orders(1_000);
     }
     world.term(2);
-    let (mut feed, mut ring) = world.feed(2);
-    let mut packets = Vec::new();
+    let (feed, mut ring) = world.feed(2);
+    let (mut feed, mut packets) = (feed.near_the_end().unwrap(), Vec::new());
     for _ in 0..200 {
         feed.do_work(START).unwrap();
         packets.extend(sent(&mut ring));
@@ -228,6 +228,12 @@ fn a_restart_repeats_the_last_messages_and_no_more() {
     let repeated = 40_002 - first + 1;
     assert!((REPEAT_MAX..REPEAT_MAX + 2).contains(&repeated), "{repeated} repeated");
     assert!(packets.last().unwrap().ends_with("-40002"));
+
+    world.day_end();
+    world.day();
+    world.orders(3);
+    feed.do_work(START).unwrap();
+    assert_eq!(sent(&mut ring).last().unwrap(), "1-5", "the next day is published whole");
 }
 
 #[test]
