@@ -166,8 +166,16 @@ impl Rest {
         let start = Instant::now();
         loop {
             let time = real_time().0 / 1_000_000;
-            self.stream.write_all(&self.caller.prepare(time, method, path, body))?;
-            let answer = Answer::read(&self.stream)?;
+            let _shows_in_the_read =
+                self.stream.write_all(&self.caller.prepare(time, method, path, body));
+            let answer = match Answer::read(&self.stream) {
+                // The server closes a connection that was idle between two loads.
+                Err(_) if start.elapsed() < PATIENCE => {
+                    self.stream = rialto_site::connect(self.caller.address)?;
+                    continue;
+                }
+                answer => answer?,
+            };
             match answer.status {
                 200 | 201 => return Ok(()),
                 503 | 504 if start.elapsed() < PATIENCE => thread::sleep(super::LOOK),

@@ -60,6 +60,10 @@ impl Distribution {
         self.0.add(&other.0).expect("all distributions have the same bounds");
     }
 
+    pub(crate) fn len(&self) -> u64 {
+        self.0.len()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
