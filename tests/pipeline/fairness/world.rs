@@ -127,6 +127,12 @@ impl World {
 
     /// Gives a broker a new TCP connection, without a login.
     pub(super) fn connects_again(&mut self, at: usize) {
+        // The tap follows one connection of each host, so the old one must be silent.
+        for _ in 0..3 {
+            self.sends(at, 0);
+            self.steps(20);
+        }
+        self.tap = Tap::default();
         let before = self.pipeline.gateway.counters().connections;
         self.brokers[at].connection = Some(self.brokers[at].host.connect(40_001));
         self.until(|world| world.pipeline.gateway.counters().connections > before);
