@@ -95,7 +95,10 @@ impl Reader {
             {
                 let mut entries = &entries[..];
                 let events = std::iter::from_fn(|| split_entry(&mut entries));
-                events.filter(|event| event.position >= start).for_each(&mut *see);
+                // Earlier releases counted more kinds as rare.
+                events
+                    .filter(|event| event.position >= start && is_rare(event))
+                    .for_each(&mut *see);
                 self.seek(next.start)?;
                 last = Some(next.first_sequence - 1);
             }
