@@ -75,11 +75,13 @@ fn the_readme_is_short_and_has_the_figures_of_the_performance_page() {
     assert!(readme.len() <= 6_000, "the README has {} bytes", readme.len());
     let page = Page::read("docs/reference/performance.md").text;
     assert!(page.len() <= 10_000, "performance.md has {} bytes", page.len());
-    let held = [5, 1_000, 43_000, 215_000].map(|rate| ("held", rate));
-    for (run, rate) in held.into_iter().chain([5, 1_000, 43_000].map(|rate| ("drawing", rate))) {
-        let (_, row) = page.split_once(&format!("`day-{run}.{rate}` |")).unwrap();
-        let figures = row.lines().next().unwrap();
-        assert!(readme.contains(figures), "the README's row for {rate}/s must end with{figures}");
+    let single = ["single.kernel.one_in_flight", "single.memif.one_in_flight"];
+    let rates = ["held.kernel.43000", "held.memif.43000", "highest.highest", "cluster.1000"];
+    let highest = ["highest.highest_per_s", "cluster.highest_per_s"];
+    for key in [&single[..], &rates, &highest].concat() {
+        let (_, row) = page.split_once(&format!("`day-{key}` |")).unwrap();
+        let figures = row.lines().next().unwrap().trim_end_matches(" |");
+        assert!(readme.contains(figures), "for {key} the README must have{figures}");
     }
 }
 
