@@ -121,7 +121,7 @@ impl Core {
             return self.arm(slot);
         }
         if is_unread && !port.epoch.is_none() && self.lines.sessions.has_room(now) {
-            warn!(name = %port.name, "a login ends the port's session, which may have unread messages");
+            warn!(name = %port.name, "a login ends a session that may have unread messages");
         }
         let up = PortUp {
             header: CommandHeader::new::<PortUp>(port.id, Epoch::NONE, arrived),

@@ -22,7 +22,7 @@ pub fn physical_cores() -> usize {
 pub(super) struct Cores {
     /// The cores that the node was started with.
     all: CoreSet,
-    /// Those of them that are hyperthreads of one physical core, for each such core.
+    /// The same cores, grouped into the hyperthreads of each physical core.
     physical: Vec<Vec<usize>>,
     /// Has a directory for each core. Its lock keeps the other nodes of the machine from that core.
     directory: PathBuf,

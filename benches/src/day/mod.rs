@@ -39,7 +39,7 @@ fn failure(error: BenchError) -> Failure {
     error.to_string().into()
 }
 
-/// What carries OUCH, the feed and the echo.
+/// The network of OUCH, the feed and the echo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
 enum Backend {
     /// Kernel sockets.

@@ -27,7 +27,7 @@ const SENT_PERCENT_MIN: u64 = 98;
 const MEDIAN_MAX: Duration = Duration::from_millis(50);
 const WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// What the OUCH sessions send. Rates are requests a second.
+/// The load of the OUCH sessions. Rates are requests a second.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Load {
     OneInFlight,

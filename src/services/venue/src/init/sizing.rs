@@ -34,7 +34,7 @@ pub(super) fn placement(cores: usize, is_trial: bool, settings: &toml::Table) ->
     ["\n[placement]\n", if spins { SPIN } else { "" }, if spreads { SPREAD } else { "" }].concat()
 }
 
-/// What a venue with a DPDK port pays for spinning, or loses without it.
+/// Advice for a venue with a DPDK port: the cost of spinning, or of sleeping.
 pub(super) fn idling(config: &Config) -> Option<String> {
     let polls = config.service()?.order_entry.backend == Backend::Dpdk
         || config.replication().port.is_some();
