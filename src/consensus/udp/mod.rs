@@ -17,6 +17,7 @@ pub use fragment::{FRAGMENT_HEADER_BYTES, Fragment, MessageShape, STRIDE_MIN};
 use group::{Group, Reception, Signal};
 pub use reassembly::{KEPT_MESSAGES_MAX, Reassembly, ReassemblyCounters};
 use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::wake;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::sys::datagrams::Received;
 #[doc(hidden)]
@@ -290,6 +291,8 @@ impl<W: Wire> UdpTransport<W> {
                 None => self.counters.malformed += 1,
             }
         }
+        // No socket signals the datagrams that are left in the inbox.
+        wake::at(Nanos::ZERO);
         None
     }
 

@@ -1,5 +1,5 @@
 //! Kernel sockets as the transport's wire. A batch takes one system call, and the fragments of a
-//! message pass through the kernel together (UDP segmentation offload).
+//! message pass through the kernel together (UDP segmentation and receive offload).
 
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, SocketAddrV4, UdpSocket};
@@ -40,6 +40,7 @@ impl Sockets {
         let options = SockRef::from(&own);
         options.set_recv_buffer_size(SOCKET_BUFFER_BYTES).map_err(failed)?;
         options.set_send_buffer_size(SOCKET_BUFFER_BYTES).map_err(failed)?;
+        datagrams::coalesce(&own);
         let SocketAddr::V4(address) = own.local_addr().map_err(failed)? else {
             unreachable!("the socket is of IPv4")
         };
@@ -71,6 +72,7 @@ impl Sockets {
         socket.set_reuse_address(true)?;
         socket.attach_filter(&all_but_from(self.address))?;
         socket.set_recv_buffer_size(SOCKET_BUFFER_BYTES)?;
+        datagrams::coalesce(&socket);
         socket.bind(&group.into())?;
         socket.join_multicast_v4(group.ip(), self.address.ip())?;
         Ok(socket.into())

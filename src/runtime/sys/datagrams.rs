@@ -2,6 +2,7 @@
 //! without allocation. The sockets must be of IPv4.
 
 use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
+use std::ops::Range;
 use std::os::fd::AsRawFd;
 use std::{io, ptr};
 
@@ -9,6 +10,8 @@ use std::{io, ptr};
 pub const BATCH_MAX: usize = 32;
 /// The longest payload of a datagram. It also limits a send that the kernel segments.
 pub const PAYLOAD_BYTES_MAX: usize = 65_507;
+/// Most datagrams that the kernel coalesces: `UDP_MAX_SEGMENTS`.
+const SEGMENTS_MAX: usize = 128;
 
 pub(super) const NO_ADDRESS: libc::sockaddr_in =
     address(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0));
@@ -17,10 +20,26 @@ const NO_BYTES: libc::iovec = libc::iovec { iov_base: ptr::null_mut(), iov_len: 
 /// A queue of received datagrams. It is filled in batches, and reused once it has been read.
 #[derive(Debug)]
 pub struct Received {
-    /// One place of [`PAYLOAD_BYTES_MAX`] for each datagram. Only pages in use take memory.
+    /// One place of [`PAYLOAD_BYTES_MAX`] for each datagram, or for several that were
+    /// [coalesced](coalesce). Only pages in use take memory.
     places: Box<[u8]>,
-    /// The sender and the length of each datagram.
-    datagrams: Vec<(SocketAddrV4, usize)>,
+    places_used: usize,
+    /// The sender of each datagram, and its bytes in `places`.
+    datagrams: Vec<(SocketAddrV4, Range<usize>)>,
+}
+
+/// A control message of the type `UDP_GRO`: the size of each coalesced datagram but the last.
+#[derive(Clone, Copy)]
+#[repr(C)]
+struct SegmentSize(libc::cmsghdr, libc::c_int);
+
+impl SegmentSize {
+    const NONE: Self = Self(libc::cmsghdr { cmsg_len: 0, cmsg_level: 0, cmsg_type: 0 }, 0);
+
+    fn get(self) -> Option<usize> {
+        let is_set = (self.0.cmsg_level, self.0.cmsg_type) == (libc::SOL_UDP, libc::UDP_GRO);
+        usize::try_from(self.1).ok().filter(|size| is_set && *size > 0)
+    }
 }
 
 impl Received {
@@ -31,21 +50,22 @@ impl Received {
     #[must_use]
     pub fn new() -> Self {
         let places = vec![0; Self::PLACES * PAYLOAD_BYTES_MAX].into();
-        Self { places, datagrams: Vec::with_capacity(Self::PLACES) }
+        Self { places, places_used: 0, datagrams: Vec::with_capacity(Self::PLACES * SEGMENTS_MAX) }
     }
 
     /// The sender and the payload of the datagram at `index`.
     #[inline]
     #[must_use]
     pub fn get(&self, index: usize) -> Option<(SocketAddrV4, &[u8])> {
-        let &(from, length) = self.datagrams.get(index)?;
-        Some((from, &self.places[index * PAYLOAD_BYTES_MAX..][..length]))
+        let (from, bytes) = self.datagrams.get(index)?;
+        Some((*from, &self.places[bytes.clone()]))
     }
 
     /// Removes all datagrams.
     #[inline]
     pub fn clear(&mut self) {
         self.datagrams.clear();
+        self.places_used = 0;
     }
 
     /// Appends a datagram that came from elsewhere than a socket.
@@ -54,35 +74,53 @@ impl Received {
     /// If the queue holds two full batches, or the payload is longer than [`PAYLOAD_BYTES_MAX`].
     #[inline]
     pub fn push(&mut self, from: SocketAddrV4, payload: &[u8]) {
-        let place = &mut self.places[self.datagrams.len() * PAYLOAD_BYTES_MAX..];
+        let place = &mut self.places[self.places_used * PAYLOAD_BYTES_MAX..];
         place[..PAYLOAD_BYTES_MAX][..payload.len()].copy_from_slice(payload);
-        self.datagrams.push((from, payload.len()));
+        self.note(from, payload.len(), PAYLOAD_BYTES_MAX);
+    }
+
+    /// Notes the `length` bytes in the next place as datagrams of at most `size`.
+    #[inline]
+    fn note(&mut self, from: SocketAddrV4, length: usize, size: usize) {
+        let start = self.places_used * PAYLOAD_BYTES_MAX;
+        self.places_used += 1;
+        // An empty datagram counts too.
+        for offset in (0..length.max(1)).step_by(size) {
+            self.datagrams.push((from, start + offset..start + length.min(offset + size)));
+        }
     }
 
     /// Appends up to [`BATCH_MAX`] datagrams that wait at `socket`, as far as there is room, and
-    /// returns their number. Never blocks.
+    /// returns their number. Coalesced ones count as one. Never blocks.
     ///
     /// # Errors
     /// [`io::ErrorKind::WouldBlock`] if none waits, or another error of the operating system.
     pub fn receive(&mut self, socket: &UdpSocket) -> io::Result<usize> {
         let (mut senders, mut buffers) = ([NO_ADDRESS; BATCH_MAX], [NO_BYTES; BATCH_MAX]);
-        let free = self.places.chunks_exact_mut(PAYLOAD_BYTES_MAX).skip(self.datagrams.len());
+        let free = self.places.chunks_exact_mut(PAYLOAD_BYTES_MAX).skip(self.places_used);
         let mut count = 0;
         for (buffer, place) in buffers.iter_mut().zip(free) {
             *buffer = libc::iovec { iov_base: place.as_mut_ptr().cast(), iov_len: place.len() };
             count += 1;
         }
         let mut headers = headers(&mut senders, &mut buffers);
+        let mut sizes = [SegmentSize::NONE; BATCH_MAX];
+        for (header, size) in headers.iter_mut().zip(&mut sizes) {
+            header.msg_hdr.msg_control = ptr::from_mut(size).cast();
+            header.msg_hdr.msg_controllen = size_of::<SegmentSize>();
+        }
         let (descriptor, first) = (socket.as_raw_fd(), headers.as_mut_ptr());
         // SAFETY: the descriptor is open, since it is borrowed. Each of the first `count` headers
-        // points to an address of the length that it states, and to one buffer, which is a place of
-        // its own in `self.places`. Nothing else uses or moves any of these during the call.
+        // points to an address and a control message of the lengths that it states, for which all
+        // bits are valid, and to one buffer, which is a place of its own in `self.places`. Nothing
+        // else uses or moves any of these during the call.
         let result = unsafe {
             libc::recvmmsg(descriptor, first, count, libc::MSG_DONTWAIT, ptr::null_mut())
         };
         let count = usize::try_from(result).map_err(|_| io::Error::last_os_error())?;
-        for (header, sender) in headers.iter().zip(senders).take(count) {
-            self.datagrams.push((sender_of(sender), header.msg_len as usize));
+        for ((header, sender), size) in headers.iter().zip(senders).zip(sizes).take(count) {
+            let size = size.get().unwrap_or(PAYLOAD_BYTES_MAX);
+            self.note(sender_of(sender), header.msg_len as usize, size);
         }
         Ok(count)
     }
@@ -127,6 +165,13 @@ pub fn send<'a>(
 /// An error of the operating system.
 pub fn segment_at(socket: &UdpSocket, bytes: u16) -> io::Result<()> {
     set_option(socket, (libc::SOL_UDP, libc::UDP_SEGMENT), bytes.into())
+}
+
+/// Lets consecutive datagrams of one sender pass through the kernel together (generic receive
+/// offload, GRO). Only [`Received`] separates them again, so nothing else may read `socket`.
+#[doc(hidden)]
+pub fn coalesce(socket: &impl AsRawFd) {
+    let _single_before_linux_5 = set_option(socket, (libc::SOL_UDP, libc::UDP_GRO), 1);
 }
 
 /// Sets the size of the send buffer. Without `CAP_NET_ADMIN` it is at most `net.core.wmem_max`.
@@ -333,5 +378,17 @@ mod tests {
         assert_eq!(send(&near, [(to, &b"0123456789"[..])].into_iter()).unwrap(), 1);
         let parts = ["0123", "4567", "89"].map(|part| (from, part.as_bytes().to_vec()));
         assert_eq!(take(&far, 3), parts);
+    }
+
+    #[test]
+    fn coalesced_datagrams_are_separated_again() {
+        let ((near, from), (far, to)) = (socket(), socket());
+        segment_at(&near, 4).unwrap();
+        coalesce(&far);
+        let sends = ["0123456789", "", "abcdefgh", "z"].map(|text| (to, text.as_bytes()));
+        assert_eq!(send(&near, sends.into_iter()).unwrap(), 4);
+        assert_eq!(far.peek(&mut [0; 16]).unwrap(), 10);
+        let parts = ["0123", "4567", "89", "", "abcd", "efgh", "z"];
+        assert_eq!(take(&far, 7), parts.map(|part| (from, part.as_bytes().to_vec())));
     }
 }
