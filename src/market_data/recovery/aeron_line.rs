@@ -7,7 +7,7 @@ use rialto_event_store::{Reader, StoreError};
 use rialto_net::Datagram;
 use rialto_net::aeron::{FeedPublication, Offer};
 use rialto_protocol::types::Nanos;
-use rialto_runtime::agent::{Agent, AgentError, WorkResult};
+use rialto_runtime::agent::{Agent, AgentError, WorkResult, wake};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::warn;
 use rialto_runtime::ring::Consumer;
@@ -18,7 +18,7 @@ use crate::MarketData;
 /// How long the line may lag behind the event log for the sake of its subscribers. After that it
 /// drops the packets that nobody takes, until it has caught up.
 const LAG_MAX: Nanos = Nanos::from_millis(100);
-/// Maximum number of steps of the driver in a duty cycle; each sends up to four datagrams.
+/// Maximum number of steps of the driver in a duty cycle.
 const STEPS_MAX: usize = 64;
 
 counter_set! {
@@ -112,6 +112,9 @@ impl Agent for AeronLine {
             if self.publication.is_sent() {
                 break;
             }
+        }
+        if !self.publication.is_connected() {
+            wake::not_by_others();
         }
         self.publish(now);
         Ok(work)

@@ -34,6 +34,7 @@ struct Wanted {
     files: Files,
     deadline: Option<Nanos>,
     polls: bool,
+    ignores_others: bool,
 }
 
 /// Whether the thread sleeps after this duty cycle, unless it finds work.
@@ -72,6 +73,13 @@ pub fn at(time: Nanos) {
 #[inline]
 pub fn by_polling() {
     want(|wanted| wanted.polls = true);
+}
+
+/// Lets this thread sleep through the work of [`others`], while nobody waits for its own.
+#[doc(hidden)]
+#[inline]
+pub fn not_by_others() {
+    want(|wanted| wanted.ignores_others = true);
 }
 
 /// Wakes the sleeping threads, which then see all that this one has written. It makes a system
@@ -122,6 +130,9 @@ impl Sleeper {
         let result = cycle();
         IS_LAST_LOOK.set(false);
         self.polls = WANTED.with_borrow(|wanted| wanted.polls);
+        if WANTED.with_borrow(|wanted| wanted.ignores_others) {
+            self.bell.sleeps.store(false, Ordering::Relaxed);
+        }
         result
     }
 
