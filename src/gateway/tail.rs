@@ -57,13 +57,15 @@ impl Core {
             let Some(header) = EventHeader::view(record.lines) else { continue };
             self.ports.note(header, &event, record.position);
             let of = header.port;
-            if header.port_sequence != 0 {
-                if self.config.serves == PortKind::Admin
-                    && let Some(port) = self.ports.get(of)
-                {
+            if header.port_sequence != 0
+                && let Some(port) = self.ports.get(of)
+            {
+                if port.kind == PortKind::Admin {
                     self.asked.hear(of, port.name, record.lines);
                 }
-                self.send_live(of, of, &record, &event, transport, now);
+                if port.slot.is_some() {
+                    self.send_live(of, of, &record, &event, transport, now);
+                }
             }
             if header.firm_sequence != 0 {
                 for copy in 0..self.ports.copies_of(header.firm).len() {

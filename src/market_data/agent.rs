@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use rialto_event_store::{CHECKED_AGAIN_BYTES, Frame, Reader, StoreError};
 use rialto_net::{Datagram, TailProbe};
-use rialto_protocol::types::event::{EventHeader, LogEvent};
-use rialto_protocol::types::{Nanos, Position, Standing};
+use rialto_protocol::types::event::{DayStarted, EventHeader, LogEvent};
+use rialto_protocol::types::{Nanos, Position, Record as _, Standing};
 use rialto_protocol::wire::{itch, mold};
 use rialto_runtime::agent::{Agent, AgentError, Leads, Progress, ReadyFlag, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
@@ -323,12 +323,13 @@ impl Feed {
     fn note(&self, frame: &Frame<'_>, recent: &mut VecDeque<(Position, u64)>) {
         let mut first = 0;
         for record in frame.records().map_while(Result::ok) {
-            if let Ok(LogEvent::DayStarted(_)) = LogEvent::parse(record.lines) {
+            let Some(header) = EventHeader::view(record.lines) else { continue };
+            if header.kind == DayStarted::KIND {
                 recent.clear();
                 first = 0;
             }
             if first == 0 {
-                first = EventHeader::view(record.lines).map_or(0, |header| header.feed_sequence);
+                first = header.feed_sequence;
             }
         }
         if first > 0 {
