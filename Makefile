@@ -18,6 +18,8 @@ SEED ?=
 RELEASED ?=
 # The parts of `make test-long` to run: by default all.
 PARTS ?=
+# `make install` puts the programs into its `bin`, as `cargo install` does.
+PREFIX ?= $(or $(CARGO_HOME),$(HOME)/.cargo)
 
 # Where rustup puts cargo, for a shell that has not been told yet; and where set-up puts its tools.
 export PATH := $(HOME)/.cargo/bin:$(CURDIR)/.cmake/bin:$(CURDIR)/target/tools/bin:$(PATH)
@@ -31,21 +33,31 @@ MAKEFLAGS += --no-print-directory
 # With --workspace every dependency has the same features whichever programs are built, so none is
 # compiled twice.
 BUILD := cargo build --release --locked --workspace
+# For trying Rialto. All targets with these settings share one build.
+TRIAL := $(BUILD) --config .config/demo.toml
+VENUE := rialto $(addprefix rialto-,api archive desk fix hw metrics reporter top venue)
 RIALTO := $${CARGO_TARGET_DIR:-target}/release/rialto
 .DEFAULT_GOAL := help
-.PHONY: help run cluster soak bench check test test-long surface dist deb setup setup-aeron setup-bench setup-lab setup-test
+.PHONY: help run build install cluster soak bench check test test-long surface dist deb setup setup-aeron setup-bench setup-lab setup-test
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-9s %s\n", $$1, $$2 }' Makefile
 
 run: setup-lab ## build, then the demo with its web page; DURATION=60 RATE=20000 BACKEND=dpdk
-	@$(BUILD) --config .config/demo.toml --bin rialto --bin rialto-api --bin rialto-hw
+	@$(TRIAL) --bin rialto --bin rialto-api --bin rialto-hw
 	@$(RIALTO) demo $(if $(DURATION),--duration $(DURATION)) \
 		$(if $(RATE),--rate $(RATE)) --backend $(BACKEND) --dir $(DIR)
 
+build: setup ## add the other programs of a venue to the demo's, in target/release
+	@$(TRIAL) $(addprefix --bin ,$(VENUE))
+
+install: setup ## build all programs fully optimised, and install them; PREFIX=~/.cargo
+	@$(BUILD) --bins
+	@install -Dv -t $(PREFIX)/bin $(VENUE:rialto%=$(RIALTO)%) $(RIALTO)-bench $(RIALTO)-checker
+
 cluster: setup-aeron setup-lab ## build, then three nodes over DPDK and Aeron whose leader fails in four ways; KILLS=3
 	@rm -rf target/cluster
-	@$(BUILD) --features aeron --bin rialto
+	@$(TRIAL) --features aeron --bin rialto
 	@$(RIALTO) cluster drill --backend $(BACKEND) --transport aeron --aeron-feed --election-ms auto \
 		--kills $(KILLS) --dir target/cluster
 
@@ -55,9 +67,9 @@ soak: setup-test setup-lab ## build, then a whole venue under all faults, checke
 	@$(RIALTO)-checker target/soak --timed --minutes $(MINUTES) --python .python/bin/python \
 		$(if $(SEED),--seed $(SEED)) $(if $(RELEASED),--released $(RELEASED),$(if $(filter dpdk,$(BACKEND)),--dpdk-aeron))
 
-# Not rialto-fix, which takes another minute to build: its benchmark is skipped, unless it was built before.
+# All programs, so that none of the demo's build is measured.
 bench: setup-bench ## build, then the benchmarks for a short time, in some ten minutes
-	@$(BUILD) --bin rialto --bin rialto-bench --bin rialto-api --bin rialto-reporter --bin rialto-venue
+	@$(BUILD) --bins
 	@$(RIALTO) bench all --quick
 
 check: ## in minutes: format, lints, unit tests of what changed, golden tests, structure

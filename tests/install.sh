@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs the last commit by the `cargo install --git` of install.md, which builds each package
-# alone. Then runs the demo, and a DPDK venue with all companions, outside the checkout.
+# Installs the last commit by `make install`, and by `cargo install --git`, which builds each package
+# alone. Each then runs the demo, and a DPDK venue with all companions, outside the checkout.
 set -euo pipefail
 checkout=$(realpath "$(dirname "$0")/..")
 
@@ -41,7 +41,7 @@ if [[ ${1:-} == venue ]]; then
 fi
 
 root=$checkout/target/install
-read -ra packages < <(sed -n '/^cargo install/{N;s/.* URL //;s/\\\n//;p}' "$checkout/docs/operating/install.md")
+packages=(rialto{,-api,-archive,-bench,-checker,-desk,-fix,-hw,-reporter,-top,-venue})
 # Optimisation would double the time, and changes no feature.
 mapfile -t unoptimised < <(sed -n 's/^\(rialto.*opt-level\) = 1$/--config=profile.dev.package.\1=0/p' "$checkout/Cargo.toml")
 scratch=$(mktemp -d -p /var/tmp)
@@ -49,9 +49,15 @@ trap 'rm -rf "$scratch"' EXIT
 cd "$scratch"
 CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0 cargo install --locked --debug "${unoptimised[@]}" \
     --root "$root" --target-dir "$root/build" --git "file://$checkout" "${packages[@]}"
-export PATH=$root/bin:$PATH
+git clone "$checkout" rialto
+CARGO_TARGET_DIR=$root/build make -C rialto install PREFIX="$scratch/made"
+diff <(ls "$root/bin") <(ls made/bin)
 
-rialto demo --duration 5 --rate 200 --history 1 --dir demo | tee demo.txt
-grep -F http:// demo.txt
-cp "$checkout/hwconfig/market-small.toml" .
-"$checkout/hwconfig/lab.sh" "$checkout/tests/install.sh" venue
+for programs in "$root/bin" "$scratch/made/bin"; do
+    cd "$(mktemp -d -p "$scratch")"
+    PATH=$programs:$PATH
+    rialto demo --duration 5 --rate 200 --history 1 --dir demo | tee demo.txt
+    grep -F http:// demo.txt
+    cp "$checkout/hwconfig/market-small.toml" .
+    "$checkout/hwconfig/lab.sh" "$checkout/tests/install.sh" venue
+done

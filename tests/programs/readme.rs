@@ -25,7 +25,7 @@ fn commands_of_the_readme_lead_to_a_trade() {
     let blocks = section.split("```sh\n").skip(1).map(|rest| rest.split("```").next().unwrap());
     let text = blocks.collect::<String>().replace("\\\n", " ");
     let [build, init, run, feed, sell, buy] = text.lines().collect::<Vec<_>>().try_into().unwrap();
-    assert_eq!(build, "cargo build --release --workspace");
+    assert_eq!(build, "make build");
 
     let checkout = Checkout::new();
     checkout.start("init", init).finish();

@@ -189,8 +189,8 @@ pub enum CliError {
     Credentials,
     /// The program `rialto-archive` is missing.
     #[error(
-        "{}: not found. Archiving is a separate program: build it with \
-         cargo build --release --package rialto-archive, and put it beside this one", path.display()
+        "{}: not found. Archiving is a separate program: run `make build`, or \
+         cargo build --release --package rialto-archive, and keep it beside this one", path.display()
     )]
     NoArchiver {
         /// Where the program is expected.

@@ -54,9 +54,7 @@ impl Plan<'_> {
             };
             let is_installed = this.with_file_name(file).exists();
             if !is_installed && matches!(program, Program::Api | Program::Fix) {
-                eprintln!(
-                    "{file} is missing; to build it: cargo build --release --workspace --bin {file}"
-                );
+                eprintln!("{file} is missing; to build it: make build");
             }
             is_installed
         });
