@@ -45,7 +45,7 @@ pub(super) const RULES: &[Rule] = &[
                 "`0` day (default), `1` good till canceled, `3` immediate or cancel, `4` fill or kill, `6` good till date, `2` at the opening, `7` at the close",
             ),
             tag(126, Optional, "with TimeInForce `6`: expiry of the order, within 24 hours"),
-            tag(432, Optional, "in its place: the last date, within 90 days"),
+            tag(432, Optional, "instead of ExpireTime: the last date, within 90 days"),
             tag(
                 110,
                 Optional,
@@ -59,7 +59,7 @@ pub(super) const RULES: &[Rule] = &[
                 "`6` post-only: the order is canceled instead of taking liquidity. `1`, `5`, `B`, `E` and `F` have no effect",
             ),
             tag(528, Optional, "`A` agency (default), `P` principal, `R` riskless principal"),
-            tag(47, Fix42, "the same; `I` is agency too"),
+            tag(47, Fix42, "as OrderCapacity; `I` is agency too"),
             tag(15, Optional, "currency, which must be the instrument's"),
             unused(21),
             tag(63, Optional, "`0` regular"),
