@@ -11,12 +11,6 @@ const FEW: u64 = 20;
 const MANY: u64 = 300;
 
 #[test]
-fn twenty_clusters_keep_their_guarantees_and_converge() {
-    let first = seed_or(1);
-    simulate(first..first + FEW);
-}
-
-#[test]
 fn a_run_that_finds_nothing_logs_nothing_of_its_clocks() {
     let said = |levels: Option<&str>| {
         let mut sim = rialto_site::rialto();
@@ -55,6 +49,12 @@ mod long {
                 scope.spawn(|| simulate(seeds));
             }
         });
+    }
+
+    #[test]
+    fn twenty_clusters_keep_their_guarantees_and_converge() {
+        let first = seed_or(1);
+        simulate(first..first + FEW);
     }
 }
 

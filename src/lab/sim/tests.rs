@@ -65,16 +65,6 @@ fn violation_within_200_seeds(sabotage: Sabotage) -> String {
 }
 
 #[test]
-fn a_campaign_with_members_that_are_two_changes_old_is_detected() {
-    assert!(found_within_200_seeds(Flaw::StaleMembers).contains("changes unapplied"));
-}
-
-#[test]
-fn a_leader_that_stays_after_its_removal_is_detected() {
-    assert!(found_within_200_seeds(Flaw::LeadAfterRemoval).contains("panicked"));
-}
-
-#[test]
 fn a_wrong_clock_in_the_log_is_detected() {
     assert!(found_within_200_seeds(Flaw::TrustOwnClock).contains("of the future"));
 }
@@ -268,5 +258,19 @@ fn all_payload_modes_and_durabilities_survive_all_faults() {
         let outcome = run(&plan);
         assert!(outcome.violations.is_empty(), "{plan:?}: {:?}", outcome.violations);
         assert!(outcome.converged, "{plan:?}: {:#?}", outcome.nodes);
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_campaign_with_members_that_are_two_changes_old_is_detected() {
+        assert!(found_within_200_seeds(Flaw::StaleMembers).contains("changes unapplied"));
+
+        #[test]
+        fn a_leader_that_stays_after_its_removal_is_detected() {
+            assert!(found_within_200_seeds(Flaw::LeadAfterRemoval).contains("panicked"));
+        }
     }
 }

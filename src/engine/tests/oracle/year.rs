@@ -48,19 +48,6 @@ pub(in super::super) fn logs(seed: u64, has_listing_rules: bool) -> [FrameList; 
     Year::new(seed, has_listing_rules).live()
 }
 
-#[test]
-fn the_oracle_agrees_with_every_event_of_a_year() {
-    // A year takes as long as a hundred cases of the other properties.
-    let usual = Config::default();
-    let config = Config { cases: usual.cases.div_ceil(128), max_shrink_iters: 0, ..usual };
-    let years = |seed| {
-        logs(seed, false);
-        logs(seed, true);
-        Ok(())
-    };
-    TestRunner::new(config).run(&any::<u64>(), years).unwrap();
-}
-
 fn minutes(count: u64) -> Nanos {
     Nanos::from_secs(60 * count)
 }
@@ -366,5 +353,18 @@ mod long {
         for has_listing_rules in [false, true] {
             super::Year { busy_steps: 4_000, ..super::Year::new(5, has_listing_rules) }.live();
         }
+    }
+
+    #[test]
+    fn the_oracle_agrees_with_every_event_of_a_year() {
+        // A year takes as long as a hundred cases of the other properties.
+        let usual = Config::default();
+        let config = Config { cases: usual.cases.div_ceil(128), max_shrink_iters: 0, ..usual };
+        let years = |seed| {
+            logs(seed, false);
+            logs(seed, true);
+            Ok(())
+        };
+        TestRunner::new(config).run(&any::<u64>(), years).unwrap();
     }
 }

@@ -147,7 +147,11 @@ fn a_customer_applies_trades_and_lives_through_a_failover_and_a_night() {
     a_customers_story("1440");
 }
 
-#[test]
-fn a_customer_does_all_that_on_a_phone() {
-    a_customers_story("360");
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_customer_does_all_that_on_a_phone() {
+        a_customers_story("360");
+    }
 }

@@ -227,12 +227,6 @@ fn a_pruned_file_with_loaded_days_answers_as_a_whole_one() {
 }
 
 #[test]
-fn a_pruned_server_with_loaded_days_answers_as_a_whole_file() {
-    let server = Server::start();
-    History::lived_in().prune_and_load(3, |name| server.database(name));
-}
-
-#[test]
 fn a_users_view_of_one_day_keeps_its_rows_and_holds_up_no_removal() {
     let (history, server) = (History::lived_in(), Server::start());
     let database = &server.database("shared");
@@ -458,5 +452,11 @@ mod long {
         let history = History::of(scratch);
         assert!(history.dates.len() > 200);
         history.prune_and_load(60, |name| Location::File(history.scratch.join(name)));
+    }
+
+    #[test]
+    fn a_pruned_server_with_loaded_days_answers_as_a_whole_file() {
+        let server = Server::start();
+        History::lived_in().prune_and_load(3, |name| server.database(name));
     }
 }
