@@ -7,8 +7,14 @@ use rialto::sim::{Plan, run};
 
 const SECONDS: u64 = 60;
 /// Seeds outside the long tier, and in both tiers together.
-const FEW: u64 = 20;
+const FEW: u64 = 4;
 const MANY: u64 = 300;
+
+#[test]
+fn a_few_clusters_keep_their_guarantees_and_converge() {
+    let first = seed_or(1);
+    simulate(first..first + FEW);
+}
 
 #[test]
 fn a_run_that_finds_nothing_logs_nothing_of_its_clocks() {
@@ -49,12 +55,6 @@ mod long {
                 scope.spawn(|| simulate(seeds));
             }
         });
-    }
-
-    #[test]
-    fn twenty_clusters_keep_their_guarantees_and_converge() {
-        let first = seed_or(1);
-        simulate(first..first + FEW);
     }
 }
 

@@ -348,10 +348,12 @@ impl Year {
 
 #[cfg(test)]
 mod long {
+    use super::*;
+
     #[test]
     fn the_oracle_and_the_customers_agree_with_sessions_of_thousands_of_steps() {
         for has_listing_rules in [false, true] {
-            super::Year { busy_steps: 4_000, ..super::Year::new(5, has_listing_rules) }.live();
+            Year { busy_steps: 4_000, ..Year::new(5, has_listing_rules) }.live();
         }
     }
 
