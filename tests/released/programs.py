@@ -35,6 +35,10 @@ MOVED = {
     "rialto_admin::venue": "rialto_control_plane::requests",
     "steward_socket(&config)": "socket_path(&config.control().directory)",
     "steward_socket": "socket_path",
+    "prune(2, &self.scratch.archives(),": "prune(2, 1..=u64::MAX,",
+    "prune(2, &copies,": "prune(2, 1..=u64::MAX,",
+    # A test that makes an old schema from the newest overlooked this index.
+    "DROP INDEX balances_of_day;": "DROP INDEX balances_of_day; DROP INDEX candles_of_day;",
     '#[path = "../src/main.rs"]': f'#[path = "{ROOT}/src/main.rs"]',
 }
 # Files without tests whose helpers use inner items that are gone. Those of a later release, which
@@ -88,7 +92,12 @@ BEFORE_VERSION_4 = [
 OF_LAYOUT = ["tests/architecture.rs"]
 # The releases, and the further tests that are left out of each.
 RELEASES: dict[str, list[str]] = {}
-RELEASES["e9d1af8c"] = []
+RELEASES["e9d1af8c"] = [
+    # It expects the reporter to verify a copy, which the log now records.
+    "test(a_day_stays_without_a_sound_copy_and_an_interrupted_removal_ends_beside_a_reader)",
+    # It expects no tax lots of an omitted firm.
+    "test(other_firms_keep_their_trades_and_supervision_and_the_error_loads_their_orders)",
+]
 RELEASES["cd49a822"] = [
     *BEFORE_VERSION_5,
     # It expects a replay to lose the volume of an execution out of turn.
