@@ -27,7 +27,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
 /// Makes the help of `rialto` list its commands in groups, for which clap has no setting.
 pub(crate) fn grouped(rialto: Command) -> Command {
     let (header, literal) = (rialto.get_styles().get_header(), rialto.get_styles().get_literal());
-    let mut text = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
+    let mut text = String::new();
     for (users, names) in GROUPS {
         let _infallible = writeln!(text, "\n{header}{users}:{header:#}");
         for command in names.iter().filter_map(|name| rialto.find_subcommand(name)) {
@@ -35,12 +35,13 @@ pub(crate) fn grouped(rialto: Command) -> Command {
             let _infallible = writeln!(text, "  {literal}{name:10}{literal:#}  {about}");
         }
     }
-    let _infallible = write!(
-        text,
-        "\n{header}Options:{header:#}\n{{options}}\n\n\
+    let template = format!(
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{{before-help}}\
+         {header}Options:{header:#}\n{{options}}\n\n\
          `rialto help COMMAND [SUBCOMMAND]` shows the options of a command."
     );
-    rialto.help_template(text)
+    // Without a width, clap would wrap the list as if it were sentences.
+    rialto.term_width(0).before_help(text.trim().to_owned()).help_template(template)
 }
 
 /// The command line `rialto help COMMAND [SUBCOMMAND]...`.
@@ -55,9 +56,9 @@ struct Request {
 
 /// The words after `help`, if this process is asked for the help of a command that another program
 /// runs. Such a command has no `--help` of its own, and passes that option on.
-pub(crate) fn of_another_program(rialto: &Command) -> Option<Vec<String>> {
+pub(crate) fn of_another_program(rialto: fn() -> Command) -> Option<Vec<String>> {
     let Request { words, .. } = Request::try_parse().ok()?;
-    let is_passed_on = rialto.find_subcommand(words.first()?)?.is_disable_help_flag_set();
+    let is_passed_on = rialto().find_subcommand(words.first()?)?.is_disable_help_flag_set();
     // After an option or `--`, the program could take `--help` for a value, and act.
     (is_passed_on && !words.iter().any(|word| word.starts_with('-'))).then_some(words)
 }

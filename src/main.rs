@@ -2,10 +2,10 @@
 
 pub(crate) mod help;
 
-use std::io::stderr;
+use std::io::{IsTerminal as _, stderr, stdout};
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use clap::{CommandFactory as _, Parser, Subcommand};
 use rialto::cli::logging::{LogArgs, fail};
 use rialto::cli::programs::{API, BENCH, DESK, FIX, HW, METRICS, REPORTER, TOP, run_package};
 use rialto::cli::{self, CliError};
@@ -104,12 +104,11 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    let rialto = help::grouped(Arguments::command());
-    if let Some(words) = help::of_another_program(&rialto) {
+    if let Some(words) = help::of_another_program(Arguments::command) {
         return pass_help_on(&words);
     }
-    let arguments =
-        Arguments::from_arg_matches(&rialto.get_matches()).unwrap_or_else(|error| error.exit());
+    let arguments = cli::manual::try_parse::<Arguments>(|| help::grouped(Arguments::command()));
+    let arguments = arguments.unwrap_or_else(|error| error.exit());
     // The log is written by a thread of its own, so that a stage never waits for a terminal or a
     // pipe. Lines that do not fit into its queue, which every start initialises, are dropped.
     let queue = tracing_appender::non_blocking::NonBlockingBuilder::default();
@@ -118,6 +117,7 @@ fn main() -> ExitCode {
         // A simulation has faults on purpose, and its nodes would log each.
         Command::Sim(_) => "info,rialto::agent::log_clock=off,rialto::node=off",
         Command::Run(_) => cli::run::log_levels(),
+        Command::Demo(_) if stdout().is_terminal() => "warn",
         _ => "info",
     };
     if let Err(error) = arguments.log.start_with(levels, log) {

@@ -120,7 +120,7 @@ enum Bench {
 
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>(programs::THIS);
-    let arguments = Arguments::parse();
+    let arguments = rialto_manual::help::parse::<Arguments>();
     if let Err(error) = arguments.log.start_with("warn", std::io::stderr) {
         fail("rialto", error);
         return ExitCode::FAILURE;

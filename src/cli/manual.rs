@@ -6,6 +6,8 @@ use std::process::Command;
 
 use rialto_admin::CliError;
 use rialto_control_plane::programs::{PROGRAMS, VENUE};
+#[doc(hidden)]
+pub use rialto_manual::help::try_parse;
 
 /// Arguments of `rialto manual`.
 #[derive(Debug, clap::Args)]

@@ -87,7 +87,7 @@ enum Command {
 
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-api");
-    let arguments = Arguments::parse();
+    let arguments = rialto_manual::help::parse::<Arguments>();
     let done =
         arguments.log.start(queued_stderr()).map_err(Failure::from).and_then(|()| match &arguments
             .command

@@ -70,7 +70,7 @@ enum Command {
 
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-archive");
-    match run(&Arguments::parse().command) {
+    match run(&rialto_manual::help::parse::<Arguments>().command) {
         Ok(()) if UNSAID.load(Ordering::Relaxed) => ExitCode::FAILURE,
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -2,13 +2,12 @@
 
 use std::process::ExitCode;
 
-use clap::Parser as _;
 use rialto_desk::{Arguments, run};
 use rialto_runtime::logging::{fail, queued_stderr};
 
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-desk");
-    let arguments = Arguments::parse();
+    let arguments = rialto_manual::help::parse::<Arguments>();
     if let Err(error) = arguments.log.start(queued_stderr()) {
         fail("rialto", error);
         return ExitCode::FAILURE;

@@ -29,7 +29,7 @@ use std::io::{self, ErrorKind, Write as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory as _, Parser, Subcommand};
 
 use host::Host;
 
@@ -93,7 +93,8 @@ enum Command {
 
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-hw");
-    let arguments = Arguments::try_parse().unwrap_or_else(|error| {
+    let arguments = rialto_manual::help::try_parse::<Arguments>(Arguments::command);
+    let arguments = arguments.unwrap_or_else(|error| {
         // Fails only if the output is closed.
         let _ = error.print();
         let status = if error.use_stderr() { INVALID_ARGUMENTS } else { 0 };

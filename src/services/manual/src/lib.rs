@@ -2,6 +2,18 @@
 //!
 //! Every program of Rialto calls [`on_request`] first. `rialto manual DIR` writes those of `rialto`
 //! and runs the programs beside it with the option [`OPTION`].
+//!
+//! It also has what the programs' output for people has in common: help that fits the terminal,
+//! and the numbers, colours and graphs of the demo and of `rialto top`.
+
+#[doc(hidden)]
+pub mod format;
+#[doc(hidden)]
+pub mod graph;
+#[doc(hidden)]
+pub mod help;
+#[doc(hidden)]
+pub mod terminal;
 
 use std::env;
 use std::ffi::OsStr;

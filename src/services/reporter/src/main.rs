@@ -78,7 +78,7 @@ enum Command {
 
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-reporter");
-    let arguments = Arguments::parse();
+    let arguments = rialto_manual::help::parse::<Arguments>();
     rialto_runtime::logging::queued_stderr();
     if let Err(error) = arguments.log.choose() {
         fail("rialto", error);

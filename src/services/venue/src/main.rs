@@ -57,7 +57,7 @@ enum Command {
 
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-venue");
-    run(Arguments::parse()).unwrap_or_else(|error| {
+    run(rialto_manual::help::parse::<Arguments>()).unwrap_or_else(|error| {
         fail("rialto", error);
         ExitCode::FAILURE
     })

@@ -24,7 +24,7 @@ struct Arguments {
 
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-metrics");
-    let arguments = Arguments::parse();
+    let arguments = rialto_manual::help::parse::<Arguments>();
     if let Err(error) = arguments.log.start(queued_stderr()) {
         fail("rialto", error);
         return ExitCode::FAILURE;

@@ -1,0 +1,139 @@
+//! Parses a program's arguments, with help that fits the terminal. Into a pipe, help is not
+//! wrapped, so that `grep` finds whole sentences.
+//!
+//! Clap wraps sentences well. But it leaves usage lines too long, and would break tables, and
+//! examples so that they cannot be pasted.
+
+use std::io::{IsTerminal as _, stderr, stdout};
+
+use clap::builder::StyledStr;
+use clap::{Command, Error, FromArgMatches, Parser};
+
+use crate::terminal::{size, width};
+
+/// Longer lines are hard to read.
+const COLUMNS_MAX: usize = 100;
+/// A table's last column wraps within itself if it is at least so wide.
+const CELL_MIN: usize = 20;
+
+/// The arguments of this process. Ends it after help or an error.
+#[must_use]
+pub fn parse<T: Parser>() -> T {
+    try_parse(T::command).unwrap_or_else(|error| error.exit())
+}
+
+/// The arguments of this process, by the command line that `command` makes.
+///
+/// # Errors
+/// They are wrong, or ask for help.
+pub fn try_parse<T: FromArgMatches>(command: impl Fn() -> Command) -> Result<T, Error> {
+    let mut plain = command().term_width(0);
+    let matches = plain.try_get_matches_from_mut(std::env::args_os()).or_else(|error| {
+        let (columns, _) = match error.use_stderr() {
+            true if stderr().is_terminal() => size(stderr()),
+            false if stdout().is_terminal() => size(stdout()),
+            _ => return Err(error),
+        };
+        plain.build();
+        fitted(command(), &mut plain, columns.min(COLUMNS_MAX)).try_get_matches()
+    })?;
+    T::from_arg_matches(&matches).map_err(|error| error.format(&mut plain))
+}
+
+/// Fits the help of a command and its subcommands. Only a `built` command knows its usage.
+fn fitted(mut command: Command, built: &mut Command, columns: usize) -> Command {
+    let fit = |text: &StyledStr| fit(&text.ansi().to_string(), columns);
+    if let Some(text) = built.get_before_help() {
+        command = command.before_help(fit(text));
+    }
+    if let Some(text) = built.get_after_help() {
+        command = command.after_help(fit(text));
+    }
+    if let Some(text) = built.get_after_long_help() {
+        command = command.after_long_help(fit(text));
+    }
+    let usage = built.render_usage().ansi().to_string();
+    if usage.lines().any(|line| width(line) > columns) {
+        let lines = usage.lines().map(|line| fill(line.split(' '), columns, "", "           "));
+        let usage = lines.collect::<Vec<_>>().join("\n");
+        // Clap adds the heading.
+        command = command.override_usage(usage.split_once(' ').unwrap_or_default().1.to_owned());
+    }
+    command.term_width(columns).mut_subcommands(|part| {
+        match built.find_subcommand_mut(part.get_name()) {
+            Some(built) => fitted(part, built, columns),
+            None => part,
+        }
+    })
+}
+
+/// Wraps the indented lines of a text, which are examples or rows of tables.
+fn fit(text: &str, columns: usize) -> String {
+    let indent = |line: &str| line.len() - line.trim_start().len();
+    let text = text.split("\\\n").enumerate();
+    let text: String =
+        text.map(|(at, part)| if at > 0 { part.trim_start() } else { part }).collect();
+    let (mut lines, mut wrapped) = (text.lines().peekable(), Vec::new());
+    while let Some(line) = lines.next() {
+        wrapped.push(if width(line) <= columns || indent(line) == 0 {
+            line.to_owned()
+        } else if line.trim_start().starts_with("rialto") {
+            example(line.trim_start(), columns)
+        } else {
+            let cell = line.rfind("  ").map_or(0, |gap| width(&line[..gap + 2]));
+            let mut words: Vec<_> = line.split(' ').collect();
+            while let Some(more) = lines.next_if(|next| indent(next) == cell && cell > indent(line))
+            {
+                words.extend(more.split_whitespace());
+            }
+            let margin = if cell + CELL_MIN <= columns { cell } else { 6 };
+            fill(words, columns, "", &" ".repeat(margin))
+        });
+    }
+    wrapped.join("\n")
+}
+
+/// Breaks a command as a shell reads it. A remark behind it becomes a comment above it.
+fn example(line: &str, columns: usize) -> String {
+    let (command, remark) = line.split_once("  ").unwrap_or((line, ""));
+    // A quotation stays whole, and an option stays with its value.
+    let mut parts = vec![" ".to_owned()];
+    for word in command.split(' ') {
+        let is_open = |part: &str| {
+            part.matches(['\'', '"']).count() % 2 == 1
+                || part.starts_with('-') && !part.contains(' ') && !word.starts_with('-')
+                || part == ">"
+        };
+        match parts.last_mut() {
+            Some(part) if is_open(part) => part.extend([" ", word]),
+            _ => parts.push(word.to_owned()),
+        }
+    }
+    let command = fill(parts.iter().map(String::as_str), columns, " \\", "      ");
+    if remark.is_empty() {
+        return command;
+    }
+    let remark = fill(["  #"].into_iter().chain(remark.split_whitespace()), columns, "", "  # ");
+    format!("{remark}\n{command}")
+}
+
+/// Joins words to lines. A line that is continued ends with `end`, and the next begins with
+/// `margin`.
+fn fill<'a>(
+    words: impl IntoIterator<Item = &'a str>,
+    columns: usize,
+    end: &str,
+    margin: &str,
+) -> String {
+    let mut words = words.into_iter();
+    let mut text = words.next().unwrap_or_default().to_owned();
+    for word in words {
+        let used = text.lines().next_back().map_or(0, width);
+        if used + 1 + width(word) + end.len() <= columns {
+            text.extend([" ", word]);
+        } else if !word.is_empty() {
+            text.extend([end, "\n", margin, word]);
+        }
+    }
+    text
+}

@@ -1,0 +1,70 @@
+//! What the terminal can show, and the web page's colours on it.
+
+use std::env;
+use std::io::{self, IsTerminal as _};
+use std::os::fd::AsFd;
+
+/// The page's blue, as the nearest of a terminal's 256 colours.
+pub const BLUE: u8 = 74;
+/// The page's gold.
+pub const GOLD: u8 = 179;
+/// The page's green.
+pub const GREEN: u8 = 71;
+/// The page's colour of alarms.
+pub const ORANGE: u8 = 209;
+
+/// A piece of a horizontal line.
+pub const LINE: &str = "\u{2500}";
+/// The prefix of microseconds.
+pub const MICRO: &str = "\u{b5}";
+
+/// Columns and rows; 80 by 24 for a terminal that does not tell, such as a serial line.
+pub fn size(terminal: impl AsFd) -> (usize, usize) {
+    let size = terminal_size::terminal_size_of(terminal);
+    size.map_or((80, 24), |(width, height)| (width.0.into(), height.0.into()))
+}
+
+/// Whether standard output is a terminal that can move its cursor.
+#[must_use]
+pub fn is_screen() -> bool {
+    io::stdout().is_terminal() && variable("TERM").is_none_or(|name| name != "dumb")
+}
+
+/// Whether `NO_COLOR` allows colours.
+#[must_use]
+pub fn has_colours() -> bool {
+    variable("NO_COLOR").is_none()
+}
+
+/// Whether the locale is UTF-8.
+#[must_use]
+pub fn is_unicode() -> bool {
+    let locale = ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().find_map(variable);
+    locale.is_some_and(|name| name.to_lowercase().replace('-', "").contains("utf8"))
+}
+
+/// The columns that a text takes. Its escape sequences may only set styles.
+#[must_use]
+pub fn width(text: &str) -> usize {
+    visible(text).count()
+}
+
+/// The beginning of a text that fits into so many columns.
+#[must_use]
+pub fn cut(text: &str, columns: usize) -> &str {
+    visible(text).nth(columns).map_or(text, |end| &text[..end])
+}
+
+/// The offsets of the characters outside of escape sequences.
+fn visible(text: &str) -> impl Iterator<Item = usize> {
+    let mut is_open = false;
+    text.char_indices().filter_map(move |(offset, character)| {
+        let is_escape = is_open || character == '\x1b';
+        is_open = is_escape && character != 'm';
+        (!is_escape).then_some(offset)
+    })
+}
+
+fn variable(name: &str) -> Option<String> {
+    env::var(name).ok().filter(|value| !value.is_empty())
+}
