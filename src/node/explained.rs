@@ -46,6 +46,7 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         ("durable", DurableCounters::NAMES.to_vec()),
         ("engine", [EngineCounters::NAMES, EngineGauges::NAMES].concat()),
         ("engine", FastPathCounters::NAMES.to_vec()),
+        ("latency.recent", vec!["p50_ns", "p99_ns"]),
         ("reporter", vec!["behind_bytes"]),
         ("shadow", CompanionCounters::NAMES.to_vec()),
         ("companion.api", [CompanionCounters::NAMES, WatchCounters::NAMES].concat()),

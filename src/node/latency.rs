@@ -20,6 +20,9 @@ pub(super) struct Latency {
     /// Times that need the network device's timestamps: from the wire to the stack, and from the
     /// wire to the end of the way. Without orders if the device has no timestamps.
     hardware: Clocked,
+    /// Times of the whole way since the last publication: after hours, the percentiles since the
+    /// start no longer show a slow second.
+    recent: (Histogram<u64>, CounterBlock),
 }
 
 /// Times of orders by one clock. Published are the number of orders and, for each time, its
@@ -44,10 +47,12 @@ impl Latency {
     /// Records the orders whose times arrive through `traces`.
     pub(super) fn new(traces: Consumer, counters: &mut CounterFile) -> Self {
         let stages: Vec<_> = STAGES.into_iter().chain(["whole", "poll"]).collect();
+        let recent = counters.block("latency.recent", &["p50_ns", "p99_ns"]).every(INTERVAL);
         Self {
             traces,
             software: Clocked::new("latency.software", &stages, counters),
             hardware: Clocked::new("latency.hardware", &["wire_to_rx", "wire_to_tx"], counters),
+            recent: (histogram(), recent),
         }
     }
 
@@ -58,6 +63,7 @@ impl Latency {
             self.traces.pop();
             let whole = stages.iter().sum();
             self.software.record(stages.into_iter().chain([whole, poll]));
+            self.recent.0.saturating_record(whole);
             if let Some(wait) = wire_to_rx {
                 self.hardware.record([wait, wait + whole]);
             }
@@ -74,6 +80,12 @@ impl Latency {
     fn publish(&mut self, now: Nanos) {
         self.software.publish(now);
         self.hardware.publish(now);
+        let (times, published) = &mut self.recent;
+        if published.is_due(now) {
+            published.put(times.value_at_quantile(0.5));
+            published.put(times.value_at_quantile(0.99));
+            times.reset();
+        }
     }
 }
 
@@ -82,8 +94,6 @@ impl Clocked {
     fn new(clock: &str, names: &[&str], counters: &mut CounterFile) -> Self {
         let figures = counter_names(names);
         let figures: Vec<_> = figures.iter().map(String::as_str).collect();
-        let histogram =
-            || Histogram::new_with_bounds(1, LONGEST_NS, DIGITS).expect("the bounds are sound");
         Self {
             times: names.iter().map(|_| histogram()).collect(),
             published: counters.block(clock, &figures).every(INTERVAL),
@@ -108,6 +118,10 @@ impl Clocked {
             self.published.put(histogram.max());
         }
     }
+}
+
+fn histogram() -> Histogram<u64> {
+    Histogram::new_with_bounds(1, LONGEST_NS, DIGITS).expect("the bounds are sound")
 }
 
 /// The names of the counters for these times, in the order of publication.
