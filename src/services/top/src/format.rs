@@ -1,31 +1,7 @@
 //! Compact formatting of numbers, sizes and times.
 
+pub(crate) use rialto_manual::format::{count, time};
 use rialto_protocol::types::Nanos;
-
-/// An integer with thousands separators.
-pub(crate) fn count(number: u64) -> String {
-    let digits = number.to_string();
-    let mut text = String::with_capacity(digits.len() * 4 / 3);
-    for (index, digit) in digits.chars().enumerate() {
-        if index > 0 && (digits.len() - index).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
-}
-
-/// A latency in a suitable unit, with one decimal below 100: `8.1 us`, `754 us`.
-pub(crate) fn time(nanos: u64) -> String {
-    let (unit, name) = match nanos {
-        0..1_000 => return format!("{nanos} ns"),
-        1_000..1_000_000 => (1_000, "us"),
-        1_000_000..1_000_000_000 => (1_000_000, "ms"),
-        _ => (1_000_000_000, "s"),
-    };
-    let (whole, tenth) = (nanos / unit, nanos % unit * 10 / unit);
-    if whole < 100 { format!("{whole}.{tenth} {name}") } else { format!("{} {name}", count(whole)) }
-}
 
 /// A size in a suitable binary unit.
 pub(crate) fn bytes(number: u64) -> String {

@@ -192,6 +192,12 @@ impl Activity {
         self.symbols.get(usize::from(instrument.0)).copied().unwrap_or_default()
     }
 
+    /// The orders and the trades of all instruments.
+    pub(crate) fn totals(&self) -> [u64; 2] {
+        let sum = |figure: fn(&Traffic) -> u64| self.symbols.iter().map(figure).sum();
+        [sum(|traffic| traffic.orders), sum(|traffic| traffic.executed)]
+    }
+
     fn apply(&mut self, event: &LogEvent<'_>, header: &EventHeader, sequence: u64, time: Nanos) {
         match event {
             LogEvent::DayStarted(_) => self.begin_day(),

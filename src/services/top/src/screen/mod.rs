@@ -1,5 +1,6 @@
 //! The screen of `rialto top`: one view at a time on a small terminal, all panels on a large one.
 
+mod graphs;
 mod layout;
 mod panels;
 mod table;
@@ -28,6 +29,7 @@ pub struct Model {
     span: Option<Span>,
     findings: Findings,
     errors: Vec<LoggedError>,
+    history: graphs::History,
 }
 
 impl Model {
@@ -35,7 +37,8 @@ impl Model {
     #[must_use]
     pub fn new(logs: PathBuf, watcher: Watcher, market: Market) -> Self {
         let (findings, errors) = (Findings::default(), Vec::new());
-        let mut model = Self { logs, watcher, market, span: None, findings, errors };
+        let history = graphs::History::default();
+        let mut model = Self { logs, watcher, market, span: None, findings, errors, history };
         model.update();
         model
     }
@@ -56,6 +59,7 @@ impl Model {
         if let Ok(span) = self.watcher.readings() {
             self.span = Some(span.clone());
         }
+        self.history.sample(self.watcher.readings().ok(), &self.market.now());
         self.findings = self.watcher.findings();
         self.errors = logged_errors(&self.logs);
     }

@@ -6,11 +6,20 @@ mod pipeline;
 
 pub(super) use market::{books, sessions};
 pub(super) use network::{cluster, network};
-pub(super) use pipeline::{latency, queues, threads, traffic};
+pub(super) use pipeline::{latency, queues, readers, threads, traffic};
 
 use super::Model;
 use super::table::{Align, Table};
 use crate::format::{clock, count};
+
+/// How a panel names stages and counters.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Names {
+    /// As the web page does: on the screen.
+    Page,
+    /// As `rialto stat` does: in text, which scripts read.
+    Counters,
+}
 
 /// The errors and warnings that the node has logged, newest first.
 pub(super) fn errors(model: &Model) -> Table {

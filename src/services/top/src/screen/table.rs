@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use ratatui::Frame;
 use ratatui::layout::Rect;
-use ratatui::text::Line;
-use ratatui::widgets::{Block, Borders, Paragraph};
+use ratatui::text::{Line, Span};
+use ratatui::widgets::Paragraph;
 
 use super::Theme;
 
@@ -68,37 +68,87 @@ impl Table {
         if is_alarm { self.alarm(cells) } else { self.row(cells) }
     }
 
+    /// Whether a row needs attention.
+    pub(super) fn has_alarm(&self) -> bool {
+        self.rows.iter().any(|row| row.is_alarm)
+    }
+
     /// The height in lines, including the title and the header.
     pub(super) fn height(&self) -> u16 {
-        u16::try_from(2 + self.rows.len().max(1)).unwrap_or(u16::MAX)
+        u16::try_from(self.head_height() + self.rows.len().max(1)).unwrap_or(u16::MAX)
+    }
+
+    /// If the first column has no name, the title takes its place in the header.
+    fn head_height(&self) -> usize {
+        if self.columns[0].0.is_empty() || self.rows.is_empty() { 1 } else { 2 }
     }
 
     /// Draws the table from row `offset` on, which is lowered if the last rows would not fill the
     /// area.
     pub(super) fn draw(&self, frame: &mut Frame<'_>, area: Rect, theme: Theme, offset: &mut usize) {
-        let space = usize::from(area.height).saturating_sub(2);
+        let space = usize::from(area.height).saturating_sub(self.head_height());
         *offset = (*offset).min(self.rows.len().saturating_sub(space));
         let shown = &self.rows[*offset..self.rows.len().min(*offset + space)];
         let mut title = self.title.clone();
-        if shown.len() < self.rows.len() {
+        if shown.len() < self.rows.len() && !shown.is_empty() {
             let last = *offset + shown.len();
             let _ = write!(title, ", {} to {last} of {}", *offset + 1, self.rows.len());
         }
-        let borders = theme.borders();
-        let block = Block::new().borders(Borders::TOP).border_set(borders);
-        let block = block.border_style(Theme::dim());
-        let block = block.title(Line::styled(format!(" {title} "), theme.title()));
-        let widths = self.widths(area.width.into());
-        let mut text = vec![if self.rows.is_empty() {
-            Line::raw(self.empty.clone())
+        let (columns, taken) = (usize::from(area.width), title.chars().count());
+        let is_merged = self.head_height() == 1 && !self.rows.is_empty();
+        let widths = self.stretched(columns, if is_merged { taken } else { 0 });
+        let header = self.header(&widths);
+        let mut head = Line::from(Span::styled(title + " ", Theme::title()));
+        let mut text = Vec::new();
+        if is_merged {
+            let names = header.trim_start();
+            let gap = (header.len() - names.len()).saturating_sub(taken + 2);
+            head.extend([theme.rule(gap), Span::styled(format!(" {names}"), Theme::dim())]);
+            text.push(head);
         } else {
-            Line::styled(self.header(&widths), Theme::dim())
-        }];
+            head.push_span(theme.rule(columns));
+            let second = if self.rows.is_empty() { self.empty.clone() } else { header };
+            text.extend([head, Line::styled(second, Theme::dim())]);
+        }
         text.extend(shown.iter().map(|row| {
-            let line = self.line(&row.cells, &widths);
+            let cells: Vec<_> = row.cells.iter().map(|cell| theme.unit(cell)).collect();
+            let line = self.line(&cells, &widths);
             if row.is_alarm { Line::styled(line, theme.alarm()) } else { Line::raw(line) }
         }));
-        frame.render_widget(Paragraph::new(text).block(block), area);
+        frame.render_widget(Paragraph::new(text), area);
+    }
+
+    /// Draws the first two columns as a strip: a line of names above a line of values.
+    pub(super) fn draw_across(&self, frame: &mut Frame<'_>, area: Rect, theme: Theme) {
+        let width = |row: &Row| 1 + row.cells[0].len().max(row.cells[1].len());
+        let wanted = self.title.len() + self.rows.iter().map(width).sum::<usize>();
+        let spare = usize::from(area.width).saturating_sub(wanted) / self.rows.len().max(1);
+        let mut names = Line::from(Span::styled(&self.title, Theme::title()));
+        let mut values = Line::raw(format!("{:1$}", self.columns[1].0, self.title.len()));
+        for row in &self.rows {
+            let width = width(row) + spare.min(3 * GAP);
+            let (name, value) = (&row.cells[0], &row.cells[1]);
+            let value = Span::raw(format!("{value:>width$}"));
+            names.push_span(Span::styled(format!("{name:>width$}"), Theme::dim()));
+            values.push_span(if row.is_alarm { value.style(theme.alarm()) } else { value });
+        }
+        frame.render_widget(Paragraph::new(vec![names, values]), area);
+    }
+
+    /// The widths of columns that fill `space`, of which the first is at least `first` wide.
+    fn stretched(&self, space: usize, first: usize) -> Vec<usize> {
+        let more = first.saturating_sub(self.widths(usize::MAX)[0]);
+        let mut widths = self.widths(space.saturating_sub(more));
+        let Some(last) = widths.len().checked_sub(1) else { return vec![space] };
+        widths[0] += more;
+        if self.columns[last].1 != Align::Text {
+            let spare = space.saturating_sub(widths.iter().sum::<usize>() + GAP * last);
+            for width in &mut widths {
+                *width += spare / (last + 1);
+            }
+            widths[0] += spare % (last + 1);
+        }
+        widths
     }
 
     /// The whole table as text.

@@ -1,9 +1,8 @@
-//! Colours and borders. No information is conveyed by colour alone.
-
-use std::env;
+//! The web page's colours, and lines. No information is conveyed by colour alone.
 
 use ratatui::style::{Color, Modifier, Style};
-use ratatui::symbols::border;
+use ratatui::text::Span;
+use rialto_manual::terminal::{self, GOLD, LINE, MICRO, ORANGE};
 
 /// How the screen looks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,18 +12,6 @@ pub struct Theme {
     is_ascii: bool,
 }
 
-/// ASCII borders.
-const ASCII: border::Set<'static> = border::Set {
-    top_left: "-",
-    top_right: "-",
-    bottom_left: "-",
-    bottom_right: "-",
-    vertical_left: "|",
-    vertical_right: "|",
-    horizontal_top: "-",
-    horizontal_bottom: "-",
-};
-
 impl Theme {
     /// ASCII without colours, for any terminal or file.
     pub const TEXT: Self = Self { has_colours: false, is_ascii: true };
@@ -32,19 +19,26 @@ impl Theme {
     /// The theme that `NO_COLOR` and the locale select.
     #[must_use]
     pub fn from_environment() -> Self {
-        let is_set = |name: &str| env::var_os(name).is_some_and(|value| !value.is_empty());
-        let locale = ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().find(|name| is_set(name));
-        let locale = locale.and_then(|name| env::var(name).ok()).unwrap_or_default();
-        let is_unicode = locale.to_lowercase().replace('-', "").contains("utf8");
-        Self { has_colours: !is_set("NO_COLOR"), is_ascii: !is_unicode }
+        Self { has_colours: terminal::has_colours(), is_ascii: !terminal::is_unicode() }
     }
 
-    pub(super) const fn borders(self) -> border::Set<'static> {
-        if self.is_ascii { ASCII } else { border::PLAIN }
+    pub(super) const fn is_unicode(self) -> bool {
+        !self.is_ascii
     }
 
-    pub(super) const fn title(self) -> Style {
-        self.coloured(Color::Cyan).add_modifier(Modifier::BOLD)
+    /// A text with microseconds as the web page writes them.
+    pub(super) fn unit(self, text: &str) -> String {
+        let number = text.strip_suffix(" us").filter(|_| !self.is_ascii);
+        number.map_or_else(|| text.to_owned(), |number| format!("{number} {MICRO}s"))
+    }
+
+    /// A horizontal line.
+    pub(super) fn rule(self, columns: usize) -> Span<'static> {
+        Span::styled(if self.is_ascii { "-" } else { LINE }.repeat(columns), Self::dim())
+    }
+
+    pub(super) const fn title() -> Style {
+        Style::new().add_modifier(Modifier::BOLD)
     }
 
     /// For borders, headers and key hints.
@@ -54,15 +48,15 @@ impl Theme {
 
     /// For alarms.
     pub(super) const fn alarm(self) -> Style {
-        self.coloured(Color::Red).add_modifier(Modifier::BOLD)
+        self.coloured(ORANGE).add_modifier(Modifier::BOLD)
     }
 
     /// For the selected tab.
-    pub(super) const fn selected() -> Style {
-        Style::new().add_modifier(Modifier::REVERSED)
+    pub(super) const fn selected(self) -> Style {
+        self.coloured(GOLD).add_modifier(Modifier::BOLD).add_modifier(Modifier::UNDERLINED)
     }
 
-    const fn coloured(self, colour: Color) -> Style {
-        if self.has_colours { Style::new().fg(colour) } else { Style::new() }
+    pub(super) const fn coloured(self, colour: u8) -> Style {
+        if self.has_colours { Style::new().fg(Color::Indexed(colour)) } else { Style::new() }
     }
 }

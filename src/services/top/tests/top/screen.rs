@@ -5,7 +5,8 @@ use std::process::Command;
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::crossterm::event::{KeyCode, KeyEvent};
-use rialto_site::{Venue, eventually};
+use rialto::config::venue::Program;
+use rialto_site::{Venue, VenuePlan, eventually};
 use rialto_top::health::Watcher;
 use rialto_top::market::Market;
 use rialto_top::screen::{Look, Picture, Theme, draw};
@@ -81,6 +82,44 @@ fn a_large_terminal_shows_everything() {
         assert!(all.contains(part), "{part} is missing:\n{all}");
     }
     assert!(all.contains("GLOBX") && all.contains("ALFA01"), "{all}");
+}
+
+#[test]
+fn orders_make_bars_of_rate_and_latency_and_stages_have_the_names_of_the_page() {
+    let venue = start();
+    let [_seller, mut buyer] = trade(&venue);
+    let mut picture = picture(&venue);
+    let mut refresh = || {
+        picture.refresh();
+        lines(&picture, &mut Look::new(Theme::TEXT), (80, 24))
+    };
+    eventually("both graphs have a bar", || {
+        buyer.buys(1, "ACME", "24.00");
+        refresh().iter().any(|line| line.matches("#|0").count() == 2)
+    });
+    eventually("both figures forget the orders", || {
+        let heading = refresh().remove(3);
+        heading.starts_with("0 orders/s") && heading.contains("- median")
+    });
+    let screen = refresh().join("\n");
+    let page = include_str!("../../../api/page/app/panels/stages.js");
+    let names = page.split("name: '").skip(1).filter_map(|rest| rest.split('\'').next());
+    assert_eq!(names.filter(|name| screen.contains(&format!("  {name}  "))).count(), 7, "{screen}");
+}
+
+#[test]
+fn a_reader_that_falls_behind_is_marked_in_the_overview() {
+    let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Api]));
+    let mut picture = picture_without_trade(&venue);
+    let mut shows = |readers: &str| {
+        eventually(readers, || {
+            picture.refresh();
+            let screen = lines(&picture, &mut Look::new(Theme::TEXT), (80, 24));
+            row(&screen, "Readers").join(" ").ends_with(readers)
+        });
+    };
+    shows("api api_books");
+    venue.hold_back(Program::Api, || shows("api ! api_books !"));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! The panels of the cluster and of network traffic.
 
+use super::Names;
 use crate::format::count;
 use crate::screen::Model;
 use crate::screen::table::{Align, Table};
@@ -100,13 +101,45 @@ const LOSSES: &[&str] = &[
     "recovery.snapshots.slow",
 ];
 
+/// The names of order entry's counters on the screen; those of drops are the web page's.
+const LABELS: &[(&str, &str)] = &[
+    ("rx_packets", "Frames received"),
+    ("tx_packets", "Frames sent"),
+    ("bytes_in", "Bytes received"),
+    ("feed.datagrams", "Feed datagrams"),
+    ("mbufs_in_use", "Buffers in use"),
+    ("mbufs_free", "Buffers free"),
+    ("connections", "Connections"),
+    ("order_entry_tls.kernel.connections", "TLS connections"),
+    ("rx_missed", "Ring full"),
+    ("rx_no_mbuf", "No buffer"),
+    ("rx_errors", "Receive errors"),
+    ("tx_errors", "Send errors"),
+    ("checksum_wrong", "Bad checksum"),
+    ("malformed", "Malformed"),
+    ("fragments", "IP fragments"),
+    ("impostors", "Spoofed source"),
+    ("denied", "Not in the allowlist"),
+    ("source_flood", "Rate-limited"),
+    ("passed_lost", "Lost between shards"),
+];
+
+fn label(counter: &str, names: Names) -> String {
+    let short = counter.trim_start_matches("order_entry.").replace("market_data", "feed");
+    let key = ["port.", "stack.", "kernel."].iter().find_map(|part| short.strip_prefix(part));
+    match LABELS.iter().find(|(known, _)| *known == key.unwrap_or(&short)) {
+        Some((_, label)) if names == Names::Page => (*label).to_owned(),
+        _ => short,
+    }
+}
+
 /// Throughput, and every loss counter above zero. Rising loss counters come first, because a small
 /// terminal shows only the first rows. `rialto stat --describe` explains the names.
-pub(in crate::screen) fn network(model: &Model) -> Table {
+pub(in crate::screen) fn network(model: &Model, names: Names) -> Table {
     let columns = [("", Align::Left), ("total", Align::Right), ("rate/s", Align::Right)];
     let mut table = Table::new("Network", &columns).or("no counters");
     let Some(span) = &model.span else { return table };
-    let short = |name: &str| name.trim_start_matches("order_entry.").replace("market_data", "feed");
+    let short = |name: &str| label(name, names);
     let row = |name: &str| [short(name), count(span.now.get(name)), count(span.rate(name))];
     let is_loss = |name: &str| LOSSES.iter().any(|loss| name.ends_with(loss));
     let nonzero = span.now.own().filter(|(name, value)| *value > 0 && !name.starts_with("admin."));

@@ -1,7 +1,11 @@
 //! The panels of the pipeline: throughput, latency, duty cycles and queue depths.
 
+use std::time::Duration;
+
+use rialto_event_store::freshness::LAG_MAX;
 use rialto_runtime::agent::STAGES;
 
+use super::Names;
 use crate::format::{bytes, count, percent, time};
 use crate::reading::{Reading, Span};
 use crate::screen::Model;
@@ -9,6 +13,8 @@ use crate::screen::table::{Align, Table};
 
 /// Capacity of a ring between two agents, in lines.
 const RING_LINES: u64 = 16_384;
+/// The reporter stores in batches, so it is behind later than a gateway.
+const REPORTER_LAG_MAX: Duration = Duration::from_secs(5);
 const SECOND_NS: u64 = 1_000_000_000;
 
 /// The node's throughput.
@@ -41,9 +47,10 @@ pub(in crate::screen) fn traffic(model: &Model) -> Table {
 }
 
 /// Order latency by stage.
-pub(in crate::screen) fn latency(model: &Model) -> Table {
+pub(in crate::screen) fn latency(model: &Model, names: Names) -> Table {
+    let is_page = names == Names::Page;
     let columns = [
-        ("step", Align::Left),
+        (if is_page { "" } else { "step" }, Align::Left),
         ("p50", Align::Right),
         ("p99", Align::Right),
         ("max", Align::Right),
@@ -52,36 +59,44 @@ pub(in crate::screen) fn latency(model: &Model) -> Table {
     let reading = model.span.as_ref().map(|span| &span.now);
     let get = |name: &str| reading.map_or(0, |reading| reading.get(name));
     let orders = get("latency.software.orders");
-    let title = format!("Latency of {} orders", count(orders));
+    let title = if is_page {
+        "Latency by stage".to_owned()
+    } else {
+        format!("Latency of {} orders", count(orders))
+    };
     let mut table = Table::new(title, &columns).or("no latency samples yet");
-    let mut add = |clock: &str, step: &str, what: &str| {
+    let mut add = |clock: &str, step: &str, (name, what): (&str, &str)| {
         let figures = ["p50", "p99", "max"];
         let [p50, p99, max] =
             figures.map(|figure| time(get(&format!("latency.{clock}.{step}_{figure}_ns"))));
-        table.row([step.to_owned(), p50, p99, max, what.to_owned()]);
+        table.row([if is_page { name } else { step }.to_owned(), p50, p99, max, what.to_owned()]);
     };
     if orders > 0 {
         for (step, what) in STAGES.into_iter().zip(STEPS) {
             add("software", step, what);
         }
-        add("software", "whole", "from receipt to response");
+        add("software", "whole", ("In software", "from receipt to response"));
     }
     if get("latency.hardware.orders") > 0 {
-        add("hardware", "wire_to_rx", "from the wire to the node");
-        add("hardware", "wire_to_tx", "from the wire until the response is sent");
+        add("hardware", "wire_to_rx", ("Wire to node", "from the wire to the node"));
+        add(
+            "hardware",
+            "wire_to_tx",
+            ("Wire to response", "from the wire until the response is sent"),
+        );
     }
     table
 }
 
-/// What happens in each of [`STAGES`].
-const STEPS: [&str; STAGES.len()] = [
-    "read and parsed",
-    "queued for the sequencer",
-    "written to the log",
-    "committed by a quorum, or synced",
-    "checked, matched, events written",
-    "response written to the connection",
-    "response handed to the network",
+/// The web page's name of each of [`STAGES`], and what happens in it.
+const STEPS: [(&str, &str); STAGES.len()] = [
+    ("Parse", "read and parsed"),
+    ("Queue", "queued for the sequencer"),
+    ("Sequence", "written to the log"),
+    ("Commit", "committed by a quorum, or synced"),
+    ("Match", "checked, matched, events written"),
+    ("Respond", "response written to the connection"),
+    ("Send", "response handed to the network"),
 ];
 
 /// Utilisation and cycle times of the threads and their agents.
@@ -164,16 +179,45 @@ pub(in crate::screen) fn queues(model: &Model) -> Table {
         ];
         table.row_or_alarm(span.rate(&stalls) > 0, cells);
     }
-    let on_disk = now.get("durable.position");
-    let unsynced = now.get("sequencer.commit_position").max(on_disk) - on_disk;
-    for (name, waiting) in [
-        ("engine", now.has("engine.behind_bytes").then(|| now.get("engine.behind_bytes"))),
-        ("disk", (on_disk > 0).then_some(unsynced)),
-        ("reporter", now.has("reporter.behind_bytes").then(|| now.get("reporter.behind_bytes"))),
-    ] {
-        if let Some(waiting) = waiting {
-            table.row([name.to_owned(), bytes(waiting), String::new(), String::new()]);
-        }
+    for (name, waiting) in backlogs(now) {
+        table.row([name.to_owned(), bytes(waiting), String::new(), String::new()]);
     }
     table
+}
+
+/// How far each reader is behind its log: the node's own in bytes, its companions in time.
+pub(in crate::screen) fn readers(model: &Model) -> Table {
+    let mut table = Table::new("Readers", &[("", Align::Left), ("lag", Align::Right)]);
+    let Some(Span { now, .. }) = &model.span else { return table };
+    for (name, waiting) in backlogs(now) {
+        if !now.has(&format!("reader.{name}.lag_ms")) {
+            table.row([name.to_owned(), bytes(waiting)]);
+        }
+    }
+    for (name, millis) in now.below("reader.") {
+        let Some(name) = name.strip_suffix(".lag_ms") else { continue };
+        let is_stalled = now.get(&format!("reader.{name}.stalled")) > 0;
+        let lag = match millis {
+            _ if is_stalled => "stalled".to_owned(),
+            0..1_000 => format!("{millis} ms"),
+            _ => time(millis.saturating_mul(1_000_000)),
+        };
+        let limit = if name == "reporter" { REPORTER_LAG_MAX } else { LAG_MAX };
+        let is_alarm = is_stalled || Duration::from_millis(millis) > limit;
+        table.row_or_alarm(is_alarm, [name.to_owned(), lag]);
+    }
+    table
+}
+
+/// The bytes of the logs that wait for the engine, the disk and the reporter.
+fn backlogs(now: &Reading) -> impl Iterator<Item = (&'static str, u64)> {
+    let on_disk = now.get("durable.position");
+    let unsynced = now.get("sequencer.commit_position").max(on_disk) - on_disk;
+    let behind = |name| now.has(name).then(|| now.get(name));
+    let backlogs = [
+        ("engine", behind("engine.behind_bytes")),
+        ("disk", (on_disk > 0).then_some(unsynced)),
+        ("reporter", behind("reporter.behind_bytes")),
+    ];
+    backlogs.into_iter().filter_map(|(name, waiting)| Some((name, waiting?)))
 }
