@@ -13,4 +13,5 @@ mod replay;
 mod sandbox;
 mod simulation;
 mod strategies;
+mod terminal;
 mod tutorial;

@@ -12,7 +12,9 @@ mod market;
 mod outside;
 mod page;
 mod report;
+mod screen;
 mod show;
+mod status;
 mod trader;
 mod walk;
 
@@ -34,7 +36,8 @@ use crate::network::site::BackendArg;
     rialto demo --rate 50000 --symbols 500\n  \
     rialto demo --backend kernel\n  \
     rialto demo --duration 20 --report --dir demo\n\n\
-    The last line on standard output is the result, one JSON object. Logs of all processes are in the \
+    A terminal shows the page's link and a live status, and then a summary. Without one, the last \
+    line on standard output is the result, one JSON object. Logs of all processes are in the \
     directory.")]
 pub struct Args {
     /// How long brokers trade, in seconds [default: until Ctrl-C on a terminal, else 60].
@@ -131,6 +134,10 @@ pub fn run(args: &Args) -> Result<(), DemoError> {
 
 /// Prints a line. A closed pipe is ignored, so that the demo still ends in order.
 fn say(line: &str) {
+    print(&format!("{line}\n"));
+}
+
+fn print(text: &str) {
     let mut output = io::stdout().lock();
-    let _nobody_reads = writeln!(output, "{line}").and_then(|()| output.flush());
+    let _nobody_reads = output.write_all(text.as_bytes()).and_then(|()| output.flush());
 }

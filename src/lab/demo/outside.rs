@@ -7,9 +7,10 @@ use std::process::Command;
 use std::{env, fs};
 
 use rialto_control_plane::programs::REPORTER;
+use rialto_manual::terminal;
 use rialto_runtime::sys::{file, process};
 
-use super::{Args, DemoError, SHORT, page};
+use super::{Args, DemoError, SHORT, page, screen};
 use crate::network;
 use crate::network::{Lab, LabError};
 use crate::scratch::{Scratch, remove_abandoned};
@@ -28,7 +29,12 @@ pub(super) fn run(args: &Args) -> Result<(), DemoError> {
     let (logs, duration) = make_logs(args, &dir)?;
     let listener = page::listen().and_then(|listener| Ok((process::hand_on(&listener)?, listener)));
     let (page, _listener) = listener.map_err(LabError::start("the listener of the web page"))?;
-    let status = network::run(Lab::Wire, arguments(args, &dir, logs.path(), duration, page))?;
+    let arguments = arguments(args, &dir, logs.path(), duration, page);
+    let status = if terminal::is_screen() {
+        screen::run_in_lab(&dir, arguments)?
+    } else {
+        network::run(Lab::Wire, arguments)?
+    };
     if !status.success() {
         return Err(DemoError::Inside);
     }

@@ -9,7 +9,7 @@ use std::os::fd::RawFd;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::Stdio;
-use std::sync::mpsc::channel;
+use std::sync::mpsc::{Sender, channel};
 use std::thread;
 use std::time::Duration;
 
@@ -40,12 +40,13 @@ pub(super) fn listen() -> io::Result<TcpListener> {
 }
 
 /// In the private network: serves the page of the demo in `dir` through the listener with this file
-/// descriptor, under the supervisor of a node's companions. Each start prints a link that signs a
+/// descriptor, under the supervisor of a node's companions. Each start sends a link that signs a
 /// browser in to the visitor's account. `None` if the program is missing.
 pub(super) fn serve(
     market: DemoMarket,
     dir: &Path,
     listener: RawFd,
+    links: Sender<String>,
 ) -> Result<Option<Companion>, LabError> {
     let Some(mut command) = network::neighbour_beyond_the_wire(API)? else {
         eprintln!("{MISSING}");
@@ -62,13 +63,13 @@ pub(super) fn serve(
     command.stdout(Stdio::piped()).process_group(0);
     let (report, is_ready) = channel();
     let start = move || {
-        let (mut child, report) = (command.spawn()?, report.clone());
+        let (mut child, report, links) = (command.spawn()?, report.clone(), links.clone());
         let output = BufReader::new(child.stdout.take().expect("the output is piped"));
         thread::spawn(move || {
             let mut lines = output.lines().map_while(Result::ok);
             let link = lines.find_map(|line| line.strip_prefix(READY).map(str::to_owned));
             if let Some(link) = &link {
-                super::say(&format!("the exchange in your browser: {link}"));
+                let _the_demo_has_ended = links.send(link.clone());
             }
             let _only_the_first_is_awaited = report.send(link.is_some());
         });

@@ -85,9 +85,13 @@ impl Latencies {
     }
 
     /// The latency that `per_mille` of a thousand do not exceed, in whole microseconds.
-    #[expect(clippy::float_arithmetic, reason = "the histogram takes a share of one")]
     pub(super) fn micros(&self, per_mille: u32) -> u64 {
-        self.0.value_at_quantile(f64::from(per_mille) / 1_000.0) / 1_000
+        self.nanos(per_mille) / 1_000
+    }
+
+    #[expect(clippy::float_arithmetic, reason = "the histogram takes a share of one")]
+    pub(super) fn nanos(&self, per_mille: u32) -> u64 {
+        self.0.value_at_quantile(f64::from(per_mille) / 1_000.0)
     }
 }
 
@@ -114,8 +118,8 @@ pub(super) fn line(counts: &Counts, latencies: &Latencies) -> String {
 pub(super) struct Totals {
     pub(super) counts: Counts,
     pub(super) latencies: Latencies,
-    second: Counts,
-    latencies_of_second: Latencies,
+    pub(super) second: Counts,
+    pub(super) latencies_of_second: Latencies,
 }
 
 impl Totals {

@@ -2,7 +2,7 @@
 //! and brings them to an end in an order that leaves nothing in flight. It trades nothing itself.
 
 use std::fs;
-use std::io;
+use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,6 +16,8 @@ use super::companies::LEADERS;
 use super::history::History;
 use super::market::DemoMarket;
 use super::report::{FeedResult, Summary, Totals};
+use super::screen::Screen;
+use super::status::Phase;
 use super::{Args, BackendArg, DemoError, broker, page, say};
 use crate::network;
 use crate::network::files::NodeFile;
@@ -47,21 +49,28 @@ const FEED_MAX: Duration = Duration::from_secs(5);
 
 pub(super) fn run(args: &Args, logs: &Path) -> Result<(), DemoError> {
     let stop = network::stop_flag()?;
+    let screen = Screen::open(args)?;
     let files = Files::write(args, logs)?;
     if args.backend == BackendArg::Kernel {
         network::give_address()?;
     }
-    let mut show = Show::start(args, &files)?;
+    let mut show = Show::start(args, &files, screen)?;
     if let Some(beyond) = network::way_beyond_the_wire() {
         let (guest, secrets) = (DemoMarket::GUEST, files.secrets.display());
         let (symbol, ..) = LEADERS[0];
-        say(&format!(
-            "to trade along, from another terminal:\n    {beyond} client --connect {ORDER_ENTRY} \
-             --user {guest} --secrets {secrets} buy 100 {symbol} market"
+        show.screen.invite(format!(
+            "{beyond} client --connect {ORDER_ENTRY} --user {guest} --secrets {secrets} \
+             buy 100 {symbol} market"
         ));
     }
     show.trade(&stop)?;
     let books_equal = show.end(&files)?;
+    if io::stdout().is_terminal() {
+        let summary = show.screen.status.summary(&show.totals, show.feed, books_equal, &files.dir);
+        drop(show);
+        say(&summary);
+        return Ok(());
+    }
     let service = files.config.service().filter(|_| args.backend == BackendArg::Dpdk);
     let pmd = service.map(|service| service.dpdk.driver().to_owned());
     let summary = Summary::new(
@@ -173,12 +182,13 @@ struct Show {
     totals: Totals,
     /// What the subscriber said last.
     feed: FeedResult,
+    screen: Screen,
 }
 
 impl Show {
     /// Starts all: the subscriber first, so that it hears everything; brokers when the node is
     /// ready.
-    fn start(args: &Args, files: &Files) -> Result<Self, DemoError> {
+    fn start(args: &Args, files: &Files, screen: Screen) -> Result<Self, DemoError> {
         let mut children = Children::new(&files.dir);
         let mut feed = network::rialto_beyond_the_wire()?;
         feed.args([
@@ -220,11 +230,13 @@ impl Show {
             duration: Duration::from_secs(args.pace().0.into()),
             totals: Totals::new(),
             feed: FeedResult::default(),
+            screen,
         };
         show.children.await_line(node, READY, START_MAX)?;
         if let Some(listener) = args.page {
             let market = DemoMarket { symbols: args.symbols, brokers: args.brokers };
-            show.page = page::serve(market, &files.dir, listener)?;
+            show.page = page::serve(market, &files.dir, listener, show.screen.links())?;
+            show.screen.refresh();
         }
         for number in 0..args.brokers {
             let command = broker_command(args, files, number)?;
@@ -237,11 +249,12 @@ impl Show {
 }
 
 impl Show {
-    /// Lets the brokers trade until their time is over or `stop` is set, with a line each second.
+    /// Lets the brokers trade until their time is over or `stop` is set, and reports each second.
     fn trade(&mut self, stop: &AtomicBool) -> Result<(), DemoError> {
         for &broker in &self.brokers {
             self.children.tell(broker, "go")?;
         }
+        self.screen.status.phase = Phase::Live;
         let start = Instant::now();
         let mut next_line = start + SECOND + HEARING;
         let mut deadline = start + self.duration + END_MAX;
@@ -260,10 +273,13 @@ impl Show {
             let now = Instant::now();
             if now >= next_line {
                 next_line += SECOND;
+                self.screen.status.add_second(&self.totals);
                 self.say_second(start);
             }
+            self.screen.refresh();
             if stop.load(Ordering::Relaxed) && !stopping {
                 stopping = true;
+                self.screen.status.phase = Phase::Ending;
                 deadline = now + END_MAX;
                 for &broker in &trading {
                     self.children.close_input(broker);
@@ -280,8 +296,9 @@ impl Show {
 
     fn say_second(&mut self, start: Instant) {
         let line = self.totals.end_second(start.elapsed(), self.feed.gaps);
+        self.screen.status.set_totals(start.elapsed(), &self.totals, self.feed);
         if let Some(line) = line {
-            say(&line);
+            self.screen.log(&line);
         }
     }
 
@@ -303,6 +320,8 @@ impl Show {
 
     /// Brings node and subscriber to an end at the same message, and has their books compared.
     fn end(&mut self, files: &Files) -> Result<bool, DemoError> {
+        self.screen.status.phase = Phase::Ending;
+        self.screen.refresh();
         // First, because it enters what its visitors order.
         self.page = None;
         self.listen(QUIET, |_| false)?;

@@ -1,0 +1,296 @@
+//! The demo for people: the rows of its status display, and its summary. It prints nothing.
+
+use std::iter::repeat_n;
+use std::path::Path;
+use std::time::Duration;
+
+use rialto_manual::format::{count, time};
+use rialto_manual::graph::Series;
+use rialto_manual::terminal::{self, BLUE, GOLD, GREEN, LINE, MICRO, ORANGE, cut, width};
+
+use super::report::{FeedResult, Totals};
+use super::{Args, BackendArg};
+
+/// What the display shows.
+pub(super) struct Status {
+    pub(super) phase: Phase,
+    pub(super) link: Option<String>,
+    /// The command with which a guest trades.
+    pub(super) command: Option<String>,
+    style: Style,
+    setting: String,
+    elapsed: Duration,
+    /// Of each second; latencies are in nanoseconds.
+    orders: Series,
+    trades: Series,
+    median: Series,
+    p99: Series,
+    /// In the order of [`TOTALS`].
+    totals: [u64; 5],
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Phase {
+    Starting,
+    Live,
+    Ending,
+}
+
+/// A row of the terminal.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) enum Row {
+    /// It is cut at the edge.
+    Line(String),
+    /// The terminal wraps it, so that it can be clicked or copied as one.
+    Whole(String),
+    /// The rest of the row above.
+    Continued,
+}
+
+impl Row {
+    pub(super) const EMPTY: Self = Self::Line(String::new());
+}
+
+const TOTALS: [&str; 5] = ["Orders", "Trades", "Rejected", "Feed messages", "Feed gaps"];
+const DOT: &str = "\u{25cf}";
+/// Columns between two graphs.
+const GAP: usize = 2;
+/// The least size for two graphs side by side with their headings, and the rows for four.
+const TWO_GRAPHS: (usize, usize) = (64, 6);
+const FOUR_GRAPHS: usize = 20;
+
+impl Status {
+    pub(super) fn new(args: &Args) -> Self {
+        let network = if args.backend == BackendArg::Dpdk { "DPDK" } else { "kernel sockets" };
+        let (brokers, symbols) = (counted(args.brokers, "broker"), counted(args.symbols, "symbol"));
+        Self {
+            phase: Phase::Starting,
+            link: None,
+            command: None,
+            style: Style {
+                is_screen: terminal::is_screen(),
+                has_colours: terminal::has_colours(),
+                is_unicode: terminal::is_unicode(),
+            },
+            setting: format!("{brokers}, {symbols}, {network}"),
+            elapsed: Duration::ZERO,
+            orders: Series::default(),
+            trades: Series::default(),
+            median: Series::default(),
+            p99: Series::default(),
+            totals: [0; 5],
+        }
+    }
+
+    /// Adds the second that `totals` is about to end to the graphs.
+    pub(super) fn add_second(&mut self, totals: &Totals) {
+        self.orders.push(totals.second.orders);
+        self.trades.push(totals.second.executions);
+        self.median.push(totals.latencies_of_second.nanos(500));
+        self.p99.push(totals.latencies_of_second.nanos(990));
+    }
+
+    pub(super) fn set_totals(&mut self, elapsed: Duration, totals: &Totals, feed: FeedResult) {
+        let all = &totals.counts;
+        self.totals = [all.orders, all.executions, all.rejected_in_all(), feed.sequence, feed.gaps];
+        self.elapsed = elapsed;
+    }
+
+    /// All rows of a terminal. A small one loses the command, the totals, and last the link.
+    pub(super) fn rows(
+        &self,
+        (columns, height): (usize, usize),
+        warning: Option<&str>,
+    ) -> Vec<Row> {
+        let style = self.style;
+        let rule = Row::Line(style.dim(&if style.is_unicode { LINE } else { "-" }.repeat(columns)));
+        let whole = |caption: String, text: String| {
+            let more = repeat_n(Row::Continued, width(&text).saturating_sub(1) / columns);
+            [Row::Line(caption), Row::Whole(text)].into_iter().chain(more).collect::<Vec<_>>()
+        };
+        let link = self.link.as_ref().map(|link| {
+            whole("The exchange in your browser".to_owned(), style.paint("4", Some(BLUE), link))
+        });
+        let command = self
+            .command
+            .as_ref()
+            .map(|command| whole("To trade from another terminal".to_owned(), style.dim(command)));
+        let keys = format!("{} {}", style.bold("Ctrl-C"), style.dim("ends the demo"));
+        let warning =
+            warning.map(|line| style.paint("1", Some(ORANGE), &format!("! {}", message(line))));
+        let notice = warning.map_or_else(|| rule.clone(), Row::Line);
+        let mut free = height;
+        // Takes room for these rows, if so many more are left for the figures.
+        let mut take = |rows: Vec<Row>, more: usize| {
+            let rows = if rows.len() + more <= free { rows } else { Vec::new() };
+            free -= rows.len();
+            rows
+        };
+        let link = take(link.unwrap_or_default(), 0);
+        let title = take(vec![self.title(columns)], 0);
+        let [gap, notice, keys, rule] =
+            [Row::EMPTY, notice, Row::Line(keys), rule].map(|row| take(vec![row], 2));
+        let totals = take(self.total_rows(columns), TWO_GRAPHS.1);
+        let command = command.map(|rows| [vec![Row::EMPTY], rows].concat());
+        let command = take(command.unwrap_or_default(), TWO_GRAPHS.1);
+        let mut figures = self.figures(columns, free);
+        figures.resize(free, Row::EMPTY);
+        [title, rule, link, gap, figures, totals, command, notice, keys].concat()
+    }
+
+    fn title(&self, columns: usize) -> Row {
+        let style = self.style;
+        let (phase, colour) = match self.phase {
+            Phase::Starting => ("Starting", GOLD),
+            Phase::Live => ("Live", GREEN),
+            Phase::Ending => ("Ending", GOLD),
+        };
+        let dot = style.paint("1", Some(colour), if style.is_unicode { DOT } else { "*" });
+        let right = format!("  {dot} {phase}  {}", style.dim(&clock(self.elapsed)));
+        let room = columns.saturating_sub(width(&right));
+        let left = if width(&self.heading()) <= room { self.heading() } else { self.name() };
+        Row::Line(padded(&left, room) + &right)
+    }
+
+    fn name(&self) -> String {
+        self.style.paint("1", Some(GOLD), "Rialto demo")
+    }
+
+    fn heading(&self) -> String {
+        format!("{}   {}", self.name(), self.style.dim(&self.setting))
+    }
+
+    /// The figures of the last second, and as many graphs as fit.
+    fn figures(&self, columns: usize, height: usize) -> Vec<Row> {
+        let style = self.style;
+        let figure = |value: Option<String>, name: &str| {
+            format!("{} {}", style.bold(value.as_deref().unwrap_or("-")), style.dim(name))
+        };
+        let rate = |series: &Series, name| figure(series.last().map(count), name);
+        let latency = |series: &Series, name| {
+            figure(series.last().filter(|nanos| *nanos > 0).map(|nanos| style.time(nanos)), name)
+        };
+        let half = columns.saturating_sub(GAP) / 2;
+        let pair = |left: &str, right: &str| Row::Line(padded(left, half + GAP) + right);
+        let graphs = |rates: &Series, latencies: &Series, height| {
+            let left = rates.graph((half, height), count, style.is_unicode);
+            let right =
+                latencies.graph((half, height), |nanos| style.time(nanos), style.is_unicode);
+            let paint = |(bars, axis): &(String, String), colour| {
+                style.paint("0", Some(colour), bars) + &style.dim(axis)
+            };
+            let rows = left.iter().zip(&right);
+            rows.map(|(left, right)| pair(&paint(left, BLUE), &paint(right, GOLD))).collect()
+        };
+        let (orders, trades) = (rate(&self.orders, "orders/s"), rate(&self.trades, "trades/s"));
+        let (median, p99) = (latency(&self.median, "median"), latency(&self.p99, "p99"));
+        let (rates, latencies) = (format!("{orders}   {trades}"), format!("{median}   {p99}"));
+        let titles = pair("Order rate", "Round trip of a broker's order");
+        if columns < TWO_GRAPHS.0 || height < TWO_GRAPHS.1 {
+            vec![Row::Line(rates), Row::Line(latencies)]
+        } else if height < FOUR_GRAPHS {
+            let graphs = graphs(&self.orders, &self.median, height - 2);
+            [vec![titles, pair(&rates, &latencies)], graphs].concat()
+        } else {
+            let lower = (height - 4) / 2;
+            [
+                vec![titles, pair(&orders, &median)],
+                graphs(&self.orders, &self.median, height - 4 - lower),
+                vec![Row::EMPTY, pair(&trades, &p99)],
+                graphs(&self.trades, &self.p99, lower),
+            ]
+            .concat()
+        }
+    }
+
+    fn total_rows(&self, columns: usize) -> Vec<Row> {
+        let cell = (columns / TOTALS.len()).max(15);
+        let row = |cells: [String; 5]| {
+            Row::Line(cells.iter().take(columns / cell).map(|text| padded(text, cell)).collect())
+        };
+        let values = self.totals.map(|total| self.style.bold(&count(total)));
+        vec![Row::EMPTY, row(TOTALS.map(|name| self.style.dim(name))), row(values)]
+    }
+
+    /// What stays on the terminal after the demo.
+    pub(super) fn summary(
+        &self,
+        Totals { counts, latencies, .. }: &Totals,
+        feed: FeedResult,
+        books_equal: bool,
+        dir: &Path,
+    ) -> String {
+        let style = self.style;
+        let [orders, trades, messages] =
+            [counts.orders, counts.executions, feed.messages].map(|all| style.bold(&count(all)));
+        let [accepted, rejected, recovered] =
+            [counts.accepted, counts.rejected_in_all(), feed.recovered].map(count);
+        let [median, p99, p999] =
+            [500, 990, 999].map(|share| style.bold(&style.time(latencies.nanos(share))));
+        let (symbols, gaps) =
+            (counted(counts.traded.len() as u64, "symbol"), counted(feed.gaps, "gap"));
+        let (colour, verdict) =
+            if books_equal { (GREEN, "equal") } else { (ORANGE, "differ from") };
+        let verdict = style.paint("1", Some(colour), verdict);
+        let rows = [
+            ("Traded for", clock(self.elapsed)),
+            ("Orders", format!("{orders} sent, {accepted} accepted, {rejected} rejected")),
+            ("Trades", format!("{trades} in {symbols}")),
+            ("Round trip", format!("{median} median, {p99} p99, {p999} p99.9")),
+            ("Feed", format!("{messages} messages, {recovered} retransmitted, {gaps}")),
+            ("Order books", format!("those rebuilt from the feed {verdict} the exchange's")),
+            ("Logs", dir.display().to_string()),
+        ];
+        let rows =
+            rows.map(|(name, text)| format!("  {}{text}\n", style.dim(&format!("{name:13}"))));
+        format!("\n{}\n\n{}", self.heading(), rows.concat())
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Style {
+    is_screen: bool,
+    has_colours: bool,
+    is_unicode: bool,
+}
+
+impl Style {
+    /// `attribute` is a parameter of the escape sequence SGR: 1 is bold, 2 dim, 4 underlined.
+    fn paint(self, attribute: &str, colour: Option<u8>, text: &str) -> String {
+        match colour.filter(|_| self.has_colours) {
+            _ if !self.is_screen => text.to_owned(),
+            Some(colour) => format!("\x1b[{attribute};38;5;{colour}m{text}\x1b[0m"),
+            None => format!("\x1b[{attribute}m{text}\x1b[0m"),
+        }
+    }
+
+    fn bold(self, text: &str) -> String {
+        self.paint("1", None, text)
+    }
+
+    fn dim(self, text: &str) -> String {
+        self.paint("2", None, text)
+    }
+
+    fn time(self, nanos: u64) -> String {
+        time(nanos).replace('u', if self.is_unicode { MICRO } else { "u" })
+    }
+}
+
+/// A line of standard error without its beginning: time, level and source, or the program.
+fn message(line: &str) -> &str {
+    line.split_once(": ").map_or(line, |(_, message)| message)
+}
+
+fn padded(text: &str, columns: usize) -> String {
+    format!("{}\x1b[0m{}", cut(text, columns), " ".repeat(columns.saturating_sub(width(text))))
+}
+
+fn counted(number: u64, noun: &str) -> String {
+    format!("{} {noun}{}", count(number), if number == 1 { "" } else { "s" })
+}
+
+fn clock(elapsed: Duration) -> String {
+    let seconds = elapsed.as_secs();
+    format!("{}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)
+}
