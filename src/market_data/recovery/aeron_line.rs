@@ -113,11 +113,16 @@ impl Agent for AeronLine {
                 break;
             }
         }
-        if !self.publication.is_connected() {
-            wake::not_by_others();
-        }
         self.publish(now);
-        Ok(work)
+        if self.publication.is_connected() {
+            return Ok(work);
+        }
+        // Nobody waits, so the line reads the log in batches between the longest sleeps.
+        wake::not_by_others();
+        if work > 0 {
+            wake::at(Nanos::ZERO);
+        }
+        Ok(0)
     }
 
     fn on_close(&mut self) -> Result<(), AgentError> {
