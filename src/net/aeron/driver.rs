@@ -37,8 +37,10 @@ const COUNTERS_BYTES: usize = 1 << 20;
 const DRIVER_BYTES: u64 = 16 << 20;
 /// Interval of the driver's timers, which find new peers and peers that are gone.
 const TIMER: Duration = Duration::from_millis(20);
-/// Longest interval between two status messages of a receiver.
-const STATUS_INTERVAL: Duration = Duration::from_millis(20);
+/// Longest interval between two status messages of a receiver, unless fewer than so many would fit
+/// into the silence that ends a stream.
+const STATUS_INTERVAL: Duration = Duration::from_millis(50);
+const STATUSES_PER_SILENCE: u32 = 12;
 /// Longest delay before a receiver requests a missing part. Receivers use random delays, so that
 /// one request serves several of them.
 const NAK_BACKOFF: Duration = Duration::from_micros(500);
@@ -171,7 +173,8 @@ impl Driver {
             context.set_timer_interval_ns(nanos(TIMER))?;
             context.set_image_liveness_timeout_ns(nanos(silence))?;
             context.set_publication_connection_timeout_ns(nanos(silence))?;
-            context.set_rcv_status_message_timeout_ns(nanos(STATUS_INTERVAL))?;
+            let status = STATUS_INTERVAL.min(silence / STATUSES_PER_SILENCE);
+            context.set_rcv_status_message_timeout_ns(nanos(status))?;
             context.set_nak_multicast_max_backoff_ns(nanos(NAK_BACKOFF))?;
             context.set_client_liveness_timeout_ns(nanos(NEVER))?;
             context.set_publication_unblock_timeout_ns(2 * nanos(NEVER))?;
