@@ -72,7 +72,10 @@ impl LogArgs {
     {
         let format = self.choose()?;
         let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(levels));
-        let lines = layer::<Registry>().with_writer(writer).with_ansi(stderr().is_terminal());
+        let is_plain = std::env::var_os("NO_COLOR").is_some_and(|it| !it.is_empty())
+            || std::env::var_os("TERM").is_some_and(|it| it == "dumb")
+            || !stderr().is_terminal();
+        let lines = layer::<Registry>().with_writer(writer).with_ansi(!is_plain);
         let lines = match format {
             LogFormat::Text => lines.boxed(),
             LogFormat::Json => lines.json().flatten_event(true).boxed(),

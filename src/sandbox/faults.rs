@@ -24,7 +24,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const ANSWER_TIMEOUT: Duration = Duration::from_mins(1);
 
 #[derive(Clone, Debug, clap::Parser)]
-#[command(name = "fault", no_binary_name = true)]
+#[command(name = "fault", no_binary_name = true, term_width = 0)]
 enum Fault {
     /// Drop the next datagrams of the feed that have messages.
     Drop { datagrams: u64 },
