@@ -125,12 +125,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             .find(|(follower, commit)| *commit > self.channels.told(follower.host))
     }
 
-    /// Starts the delay of a commit notice, or ends it if an append has announced the commit. While
-    /// frames are in flight, the next commit follows soon, and one message announces both.
+    /// Starts the delay of a commit notice, or ends it if an append has announced the commit.
     pub(super) fn plan_notice(&mut self, now: Nanos) {
         let due = self.notice_due.unwrap_or(now.after(NOTICE_DELAY));
-        let is_settled = self.committed == self.log().chain().index;
-        self.notice_due = (is_settled && self.untold().is_some()).then_some(due);
+        self.notice_due = self.untold().map(|_| due);
     }
 
     /// Sends the commit notices that are due. An earlier release gets a heartbeat instead.

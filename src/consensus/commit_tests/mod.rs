@@ -73,22 +73,6 @@ fn the_quorum_causes_no_message_and_followers_learn_the_commit_by_a_frame_or_a_n
 }
 
 #[test]
-fn a_commit_gets_no_notice_while_another_frame_is_in_flight() {
-    let mut cluster = Cluster::new(Unicast, &[]);
-    let [first, ..] = cluster.committed();
-    cluster.propose(1);
-    cluster.cycle(2);
-    cluster.propose(1);
-    cluster.cycle(1);
-    assert_eq!(cluster.committed(), [first + 1, first, first]);
-    cluster.now.monotonic = cluster.now.monotonic.after(Nanos::from_micros(300));
-    assert_eq!(told(&cluster.record(|cluster| cluster.cycle(1))), [""; 0]);
-    cluster.settle();
-    cluster.pass(Nanos::from_millis(1));
-    assert_eq!(cluster.committed(), [first + 2; 3]);
-}
-
-#[test]
 fn a_burst_of_frames_gets_one_response() {
     let mut cluster = Cluster::new(Unicast, &[]);
     let [first, ..] = cluster.committed();
