@@ -75,13 +75,16 @@ fn the_readme_is_short_and_has_the_figures_of_the_performance_page() {
     assert!(readme.len() <= 6_000, "the README has {} bytes", readme.len());
     let page = Page::read("docs/reference/performance.md").text;
     assert!(page.len() <= 10_000, "performance.md has {} bytes", page.len());
-    let single = ["single.kernel.one_in_flight", "single.memif.one_in_flight"];
-    let rates = ["held.kernel.43000", "held.memif.43000", "highest.highest", "cluster.1000"];
-    let highest = ["highest.highest_per_s", "cluster.highest_per_s"];
-    for key in [&single[..], &rates, &highest].concat() {
-        let (_, row) = page.split_once(&format!("`day-{key}` |")).unwrap();
-        let figures = row.lines().next().unwrap().trim_end_matches(" |");
-        assert!(readme.contains(figures), "for {key} the README must have{figures}");
+    let single = ["day-single.kernel.one_in_flight", "day-single.memif.one_in_flight"];
+    let rates = ["day-held.kernel.43000", "day-held.memif.43000"];
+    let highest = ["day-highest.highest_per_s", "day-cluster.highest_per_s"];
+    let parts = ["cluster-long.gap_ms.p50", "engine.ordinary"];
+    let rows = [(single, 0..4), (rates, 0..4), (highest, 0..1), (parts, 0..1)];
+    let rows = rows.into_iter().flat_map(|(keys, cells)| keys.map(|key| (key, cells.clone())));
+    for (key, cells) in rows.chain([("day-highest.highest", 2..3)]) {
+        let (_, row) = page.split_once(&format!("`{key}` |")).unwrap();
+        let figures = row.split('|').collect::<Vec<_>>()[cells].join("|");
+        assert!(readme.contains(&figures), "for {key} the README must have{figures}");
     }
 }
 
