@@ -35,8 +35,9 @@ pub(super) struct HostList {
     counters: NodeCounters,
     /// Held from reading the list until the node has answered and the new list is stored.
     changing: Mutex<()>,
-    /// Held while the file is compared and replaced.
-    file: Mutex<()>,
+    /// The hosts that have been listed ever since the node started, and need no announcement. Held
+    /// while the file is compared and replaced.
+    known: Mutex<Vec<(u32, SocketAddrV4, bool)>>,
 }
 
 pub(super) fn spawn(work: impl FnOnce() + Send + 'static) -> io::Result<()> {
@@ -54,7 +55,7 @@ impl HostList {
             queue: queue.clone(),
             counters: NodeCounters::new(&config.logs().directory),
             changing: Mutex::default(),
-            file: Mutex::default(),
+            known: Mutex::new(Hosts::configured(config).all().collect()),
         });
         let maintained = Arc::clone(&list);
         spawn(move || maintained.maintain()).map(|()| Some(list))
@@ -106,10 +107,11 @@ impl HostList {
 
     /// Stores `hosts` if it is newer. A removed host keeps its list, which must name the host.
     pub(super) fn adopt(&self, hosts: &Hosts) -> io::Result<()> {
-        let _file = lock(&self.file);
+        let mut known = lock(&self.known);
         let is_listed = hosts.address(self.config.node().id).is_some();
         if is_listed && hosts.version > Hosts::current(&self.config)?.version {
             hosts.store(&self.config)?;
+            known.retain(|old| hosts.all().any(|new| new == *old));
             info!(hosts = ?hosts.all().collect::<Vec<_>>(), "the list of hosts has changed");
         }
         Ok(())
@@ -133,7 +135,6 @@ impl HostList {
     /// Spreads the list of hosts, and tells the node of hosts that were added since its start: only
     /// the leader of that moment expects them, and it may fail before they join.
     fn maintain(&self) {
-        let known = Hosts::configured(&self.config);
         let (mut told, mut spread_at, mut round) = (BTreeMap::new(), Instant::now(), None);
         while !self.queue.is_closed() {
             thread::sleep(CHECK_INTERVAL);
@@ -143,7 +144,7 @@ impl HostList {
             }
             let _changing = lock(&self.changing);
             let Ok(hosts) = Hosts::current(&self.config) else { continue };
-            for new in hosts.all().filter(|new| known.all().all(|old| old != *new)) {
+            for new in hosts.all().filter(|new| !lock(&self.known).contains(new)) {
                 let term = Role::in_cluster(&self.counters).term();
                 if told.insert(new, term) != Some(term) {
                     let (host, address, votes) = new;
