@@ -177,6 +177,21 @@ fn a_host_is_replaced_across_a_change_of_leader_and_no_file_needs_an_edit() {
 }
 
 #[test]
+fn a_host_that_is_added_again_joins_after_a_change_of_leader() {
+    let mut venue = Venue::start(&VenuePlan::new(3).only(&[Program::Link]));
+    let third = venue.address(3, Endpoint::Cluster);
+    change(&venue, 1, "transfer --to 1");
+    change(&venue, 1, "remove 3");
+    venue.wipe(3);
+    eventually("host 2 has the list", || !venue.config(2).cluster().unwrap().votes(3));
+    change(&venue, 1, &format!("add 3@{third}"));
+    change(&venue, 1, "transfer --to 2");
+    venue.join(3);
+    venue.start_host(3);
+    eventually("host 3 votes", || venue.counter(3, "replica.votes") == Some(1));
+}
+
+#[test]
 fn a_cluster_shrinks_to_one_voter_and_grows_from_there() {
     let mut venue = Venue::start(&VenuePlan::new(3).only(&[Program::Link]));
     for host in [3, 2] {
