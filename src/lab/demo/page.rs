@@ -66,8 +66,8 @@ pub(super) fn serve(
         let (mut child, report, links) = (command.spawn()?, report.clone(), links.clone());
         let output = BufReader::new(child.stdout.take().expect("the output is piped"));
         thread::spawn(move || {
-            let mut lines = output.lines().map_while(Result::ok);
-            let link = lines.find_map(|line| line.strip_prefix(READY).map(str::to_owned));
+            let mut said = output.lines().map_while(Result::ok);
+            let link = said.find_map(|line| line.strip_prefix(READY).map(str::to_owned));
             if let Some(link) = &link {
                 let _the_demo_has_ended = links.send(link.clone());
             }
