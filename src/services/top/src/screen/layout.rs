@@ -14,6 +14,7 @@ use super::panels::Names;
 use super::table::Table;
 use super::{Model, Theme, View, ViewState, panels};
 use crate::format::{clock, count, duration};
+use crate::reading::Reading;
 
 /// The least columns for two, three and four panels side by side.
 const TWO_PANELS: u16 = 64;
@@ -150,6 +151,9 @@ fn status_line(model: &Model, theme: Theme, width: usize) -> Line<'static> {
         TextSpan::styled(format!("up {uptime}  "), Theme::dim()),
     ];
     let findings = [&model.findings.broken[..], &model.findings.missing].concat();
+    if findings.is_empty() && width > 0 {
+        spans.extend(caution(now, theme));
+    }
     spans.push(match &findings[..] {
         [] => TextSpan::styled("ready", theme.coloured(GREEN).patch(Theme::title())),
         [finding] => TextSpan::styled(format!("! {finding}"), theme.alarm()),
@@ -162,15 +166,27 @@ fn status_line(model: &Model, theme: Theme, width: usize) -> Line<'static> {
     Line::from(spans)
 }
 
+/// The worst news about a node that is ready.
+fn caution(now: &Reading, theme: Theme) -> Option<TextSpan<'static>> {
+    if let Some(host) = panels::silent_hosts(now).next() {
+        Some(TextSpan::styled(format!("! host {host} does not answer  "), theme.alarm()))
+    } else if now.get("health.troubles") > 0 {
+        Some(TextSpan::styled("! unfit: run rialto doctor  ", theme.alarm()))
+    } else {
+        let is_closed = now.get("health.checked_s") > 0 && now.get("health.day_open") == 0;
+        is_closed.then(|| TextSpan::styled("market closed  ", theme.coloured(GOLD)))
+    }
+}
+
 /// The tabs. One with an alarm is marked, as the overview of a small terminal lacks its panel.
+/// The network's is not: a healthy venue also rejects logins and retransmits.
 fn tab_bar(model: &Model, ui: &ViewState, width: usize) -> Line<'static> {
     let wanted: usize = View::ALL.iter().map(|view| view.name().len() + "1   ".len()).sum();
     let mut line = Line::default();
     for (index, view) in View::ALL.into_iter().enumerate() {
         let has_alarm = match view {
-            View::Queues => panels::queues(model).has_alarm(),
+            View::Queues => panels::queues(model).has_alarm() || panels::readers(model).has_alarm(),
             View::Cluster => panels::cluster(model).has_alarm(),
-            View::Network => panels::network(model, Names::Page).has_alarm(),
             _ => false,
         };
         line.push_span(TextSpan::styled((index + 1).to_string(), Theme::dim()));

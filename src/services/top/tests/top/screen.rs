@@ -123,6 +123,22 @@ fn a_reader_that_falls_behind_is_marked_in_the_overview() {
 }
 
 #[test]
+fn the_heading_names_a_closed_market_and_a_lost_host() {
+    let mut venue = Venue::start(&VenuePlan::new(3).only(&[]));
+    let mut picture = picture_without_trade(&venue);
+    let mut shows = |words: &str| {
+        eventually(words, || {
+            picture.refresh();
+            lines(&picture, &mut Look::new(Theme::TEXT), (80, 24))[0].contains(words)
+        });
+    };
+    venue.operate(&["day-end"]);
+    shows("market closed");
+    venue.kill(3);
+    shows("! host 3 does not answer");
+}
+
+#[test]
 fn any_size_and_any_key_are_survived() {
     let venue = start();
     let picture = picture_without_trade(&venue);

@@ -2,6 +2,7 @@
 
 use super::Names;
 use crate::format::count;
+use crate::reading::Reading;
 use crate::screen::Model;
 use crate::screen::table::{Align, Table};
 
@@ -23,6 +24,9 @@ pub(in crate::screen) fn cluster(model: &Model) -> Table {
     table.row_or_alarm(get("leader") == 0, ["leader".to_owned(), leader, String::new()]);
     let members = format!("{}, {}", get("voters"), get("learners"));
     table.row(["voters, learners".to_owned(), members, String::new()]);
+    for host in silent_hosts(now) {
+        table.alarm(["does not answer".to_owned(), format!("host {host}"), String::new()]);
+    }
     let frames = "replica.committed_index";
     table.row(["committed frames".to_owned(), count(now.get(frames)), count(span.rate(frames))]);
     table.row(["lag in frames".to_owned(), count(get("behind_frames")), String::new()]);
@@ -42,6 +46,12 @@ pub(in crate::screen) fn cluster(model: &Model) -> Table {
         table.row_or_alarm(is_loss && rate > 0, cells);
     }
     table
+}
+
+/// The members of the cluster that do not answer.
+pub(in crate::screen) fn silent_hosts(now: &Reading) -> impl Iterator<Item = u32> {
+    let silent = now.get("replica.member_hosts") & !now.get("replica.answering_hosts");
+    (1..=u64::BITS).filter(move |host| silent >> (host - 1) & 1 == 1)
 }
 
 /// Throughput counters.

@@ -60,7 +60,7 @@ pub(in crate::screen) fn latency(model: &Model, names: Names) -> Table {
     let get = |name: &str| reading.map_or(0, |reading| reading.get(name));
     let orders = get("latency.software.orders");
     let title = if is_page {
-        "Latency by stage".to_owned()
+        "Latency since start".to_owned()
     } else {
         format!("Latency of {} orders", count(orders))
     };
