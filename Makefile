@@ -45,7 +45,7 @@ help: ## this list
 
 run: setup-lab ## build, then the demo with its web page; DURATION=60 RATE=20000 BACKEND=dpdk
 	@$(TRIAL) --bin rialto --bin rialto-api --bin rialto-hw
-	@$(RIALTO) demo $(if $(DURATION),--duration $(DURATION)) \
+	@exec $(RIALTO) demo $(if $(DURATION),--duration $(DURATION)) \
 		$(if $(RATE),--rate $(RATE)) --backend $(BACKEND) --dir $(DIR)
 
 build: setup ## add the other programs of a venue to the demo's, in target/release

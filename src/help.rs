@@ -38,7 +38,7 @@ pub(crate) fn grouped(rialto: Command) -> Command {
     let template = format!(
         "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{{before-help}}\
          {header}Options:{header:#}\n{{options}}\n\n\
-         `rialto help COMMAND [SUBCOMMAND]` shows the options of a command."
+         `rialto help COMMAND [SUBCOMMAND]` shows its options."
     );
     // Without a width, clap would wrap the list as if it were sentences.
     rialto.term_width(0).before_help(text.trim().to_owned()).help_template(template)

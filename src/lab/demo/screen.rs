@@ -105,7 +105,7 @@ impl Screen {
             Some(display) if display.suspended.load(Ordering::Relaxed) == 1 => {
                 if !display.rows.is_empty() {
                     display.leave();
-                    say("demo: the exchange runs on; `fg` shows it again");
+                    say("demo: the exchange runs on; Enter shows your prompt, and `fg` the demo");
                 }
             }
             Some(display) => display.draw(&self.status),

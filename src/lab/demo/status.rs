@@ -232,12 +232,13 @@ impl Status {
         let (colour, verdict) =
             if books_equal { (GREEN, "equal") } else { (ORANGE, "differ from") };
         let verdict = style.paint("1", Some(colour), verdict);
+        let rate = count(counts.orders / self.elapsed.as_secs().max(1));
         let rows = [
-            ("Traded for", clock(self.elapsed)),
+            ("Traded for", format!("{} at {rate} orders/s", clock(self.elapsed))),
             ("Orders", format!("{orders} sent, {accepted} accepted, {rejected} rejected")),
             ("Trades", format!("{trades} in {symbols}")),
             ("Round trip", format!("{median} median, {p99} p99, {p999} p99.9")),
-            ("Feed", format!("{messages} messages, {recovered} retransmitted, {gaps}")),
+            ("Feed", format!("{messages} messages ({recovered} fetched to catch up), {gaps}")),
             ("Order books", format!("those rebuilt from the feed {verdict} the exchange's")),
             ("Logs", dir.display().to_string()),
         ];
