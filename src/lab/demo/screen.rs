@@ -101,15 +101,12 @@ impl Screen {
             self.log(&format!("the exchange in your browser: {link}"));
             self.status.link = Some(link);
         }
-        match &mut self.display {
-            Some(display) if display.suspended.load(Ordering::Relaxed) == 1 => {
-                if !display.rows.is_empty() {
-                    display.leave();
-                    say("demo: the exchange runs on; Enter shows your prompt, and `fg` the demo");
-                }
-            }
-            Some(display) => display.draw(&self.status),
-            None => {}
+        let Some(display) = &mut self.display else { return };
+        if display.suspended.load(Ordering::Relaxed) == 0 {
+            display.draw(&self.status);
+        } else if !display.rows.is_empty() {
+            display.leave();
+            say("demo: the exchange runs on; Enter shows your prompt, and `fg` the demo");
         }
     }
 }
