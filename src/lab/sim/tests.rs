@@ -267,10 +267,10 @@ mod long {
     #[test]
     fn a_campaign_with_members_that_are_two_changes_old_is_detected() {
         assert!(found_within_200_seeds(Flaw::StaleMembers).contains("changes unapplied"));
+    }
 
-        #[test]
-        fn a_leader_that_stays_after_its_removal_is_detected() {
-            assert!(found_within_200_seeds(Flaw::LeadAfterRemoval).contains("panicked"));
-        }
+    #[test]
+    fn a_leader_that_stays_after_its_removal_is_detected() {
+        assert!(found_within_200_seeds(Flaw::LeadAfterRemoval).contains("panicked"));
     }
 }

@@ -142,11 +142,11 @@ impl Table {
         let Some(last) = widths.len().checked_sub(1) else { return vec![space] };
         widths[0] += more;
         if self.columns[last].1 != Align::Text {
-            let spare = space.saturating_sub(widths.iter().sum::<usize>() + GAP * last);
+            let unused = space.saturating_sub(widths.iter().sum::<usize>() + GAP * last);
             for width in &mut widths {
-                *width += spare / (last + 1);
+                *width += unused / (last + 1);
             }
-            widths[0] += spare % (last + 1);
+            widths[0] += unused % (last + 1);
         }
         widths
     }
