@@ -42,6 +42,9 @@ const PARTS_AT_ONCE_MAX: usize = 64;
 const STREAK_MAX: usize = 64;
 /// Attempts to offer a message while the driver switches to its next term.
 const OFFERS_MAX: usize = 3;
+/// Bytes of payloads that may wait in a peer's stream beyond its receive window. A host that has
+/// stopped gets them in one burst when it returns, and losses on a slow line then never end.
+const BACKLOG_BYTES_MAX: i64 = 128 << 10;
 /// Time for which payloads go to each host directly until the log says so.
 const DIRECTLY_BEFORE_WARNING: Duration = Duration::from_secs(2);
 
@@ -174,6 +177,8 @@ struct Peer {
     host: u32,
     consensus: AeronExclusivePublication,
     repair: AeronExclusivePublication,
+    /// The positions of `repair`.
+    sending: Sending,
 }
 
 /// One stream from one peer.
@@ -267,7 +272,8 @@ impl AeronTransport {
         let (consensus, repair) = (publication(Stream::Consensus)?, publication(Stream::Repair)?);
         let sources = [Stream::Payload, Stream::Repair, Stream::Consensus].map(subscription);
         let sources = sources.into_iter().collect::<Result<Vec<_>, AeronError>>()?;
-        self.peers.push(Peer { host, consensus, repair });
+        let sending = driver.sending(&config.direct_out(address, Stream::Repair), &repair)?;
+        self.peers.push(Peer { host, consensus, repair, sending });
         self.sources.extend(sources);
         Ok(())
     }
@@ -306,6 +312,7 @@ impl AeronTransport {
         for (peer, (_, address)) in self.peers.iter_mut().zip(&config.peers) {
             let channel = config.direct_out(*address, Stream::Repair);
             let repair = driver.publication(&channel, Stream::Repair.number(config.host))?;
+            peer.sending = driver.sending(&channel, &repair)?;
             std::mem::replace(&mut peer.repair, repair).revoke_on_close();
         }
         let channel = config.payload_out(self.silence);
@@ -475,7 +482,12 @@ impl Transport for AeronTransport {
         }
         self.note_directly(Instant::now());
         for peer in 0..self.peers.len() {
-            self.send_to(peer, Stream::Repair, message);
+            let Peer { repair, sending, .. } = &self.peers[peer];
+            if repair.position() - sending.limit() < BACKLOG_BYTES_MAX {
+                self.send_to(peer, Stream::Repair, message);
+            } else {
+                self.counters.not_sent_full += 1;
+            }
         }
     }
 }
