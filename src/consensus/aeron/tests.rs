@@ -250,6 +250,18 @@ fn a_stopped_host_delays_no_other_and_receives_again_when_it_continues() {
 }
 
 #[test]
+fn few_payloads_wait_for_a_stopped_host() {
+    let (mut cluster, mut number) = (Cluster::new(3, 26_971, group(26_970)), 0);
+    cluster.stopped = vec![2];
+    while cluster.hosts[0].counters().not_sent_full == 0 {
+        cluster.publish(&mut number);
+    }
+    let Peer { repair, sending, .. } = &cluster.hosts[0].peers[1];
+    let waiting = repair.position() - sending.limit();
+    assert!((1..2 * BACKLOG_BYTES_MAX).contains(&waiting), "{waiting} bytes");
+}
+
+#[test]
 fn a_host_that_is_silent_for_long_is_dropped_and_found_again() {
     let mut cluster = Cluster::with(3, 26_881, group(26_880), Silence::USUAL);
     let mut number = 0;
