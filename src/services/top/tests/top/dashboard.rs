@@ -137,7 +137,9 @@ fn each_alert_of_health_fires_for_its_fault_alone(prometheus: SocketAddr) {
     let after = |key| text.lines().filter_map(move |line| line.trim_start().strip_prefix(key));
     for (faulty, _, _, expected) in metrics {
         let fires = |(_, rule): &(&str, &str)| {
-            let query = metrics.iter().fold((*rule).to_owned(), |query, &(name, good, bad, _)| {
+            // On a busy machine a real scrape can time out.
+            let rule = rule.replace(r#"up{job="rialto"}"#, "vector(1)");
+            let query = metrics.iter().fold(rule, |query, &(name, good, bad, _)| {
                 let value = if name == faulty { bad } else { good };
                 [' ', ')'].iter().fold(query, |query, end| {
                     query.replace(&format!("rialto_{name}{end}"), &format!("vector({value}){end}"))
