@@ -190,7 +190,8 @@ pub enum CliError {
     /// The program `rialto-archive` is missing.
     #[error(
         "{}: not found. Archiving is a separate program: run `make build`, or \
-         cargo build --release --package rialto-archive, and keep it beside this one", path.display()
+         cargo build --release --package rialto-archive, and keep it beside this one",
+        path.display()
     )]
     NoArchiver {
         /// Where the program is expected.
