@@ -57,7 +57,7 @@ struct Display {
     /// would draw over the shell.
     suspended: Arc<AtomicUsize>,
     size: (usize, usize),
-    /// What is on the alternate screen; empty while the normal one is shown.
+    /// The rows on the alternate screen; empty while the normal one is shown.
     rows: Vec<Row>,
 }
 

@@ -11,7 +11,7 @@ use rialto_manual::terminal::{self, BLUE, GOLD, GREEN, LINE, MICRO, ORANGE, cut,
 use super::report::{FeedResult, Totals};
 use super::{Args, BackendArg};
 
-/// What the display shows.
+/// The figures and texts of the display.
 pub(super) struct Status {
     pub(super) phase: Phase,
     pub(super) link: Option<String>,
@@ -212,7 +212,7 @@ impl Status {
         vec![Row::EMPTY, row(TOTALS.map(|name| self.style.dim(name))), row(values)]
     }
 
-    /// What stays on the terminal after the demo.
+    /// The summary, which stays on the terminal after the demo.
     pub(super) fn summary(
         &self,
         Totals { counts, latencies, .. }: &Totals,

@@ -1,4 +1,4 @@
-//! What the terminal can show, and the web page's colours on it.
+//! The terminal's size and capabilities, and the web page's colours on it.
 
 use std::env;
 use std::io::{self, IsTerminal as _};
