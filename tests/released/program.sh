@@ -16,6 +16,7 @@ if [[ ! -x $tree/rialto || ! -x $tree/${programs[0]} ]]; then
     git archive "$RELEASE" | tar -x -C "$tree/source"
     more=()
     [[ $RELEASE == 86137802 ]] || more=(--workspace --features aeron)
+    export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
     (cd "$tree/source" && CARGO_TARGET_DIR=$tree/target cargo build --locked "${programs[@]/#/--bin=}" "${more[@]}") >&2
     mv "${programs[@]/#/$tree/target/debug/}" "$tree"
     rm -rf "$tree/source" "$tree/target"

@@ -224,7 +224,7 @@ def unpack(release: str, changed: float) -> None:
         (folder / "Cargo.toml").write_text(manifest(packages[folder], harness))
     (WORKSPACE / "Cargo.toml").write_text(
         f'[workspace]\nresolver = "3"\nmembers = {list(map(str, members))}\n'
-        '[profile.dev]\ndebug = false\nstrip = "debuginfo"\n'
+        '[profile.dev]\ndebug = false\nincremental = false\nstrip = "debuginfo"\n'
     )
     for ours in INSTALLED:
         for place in tree / ours, tree / ours.removeprefix("src/services/"):
