@@ -50,6 +50,8 @@ LEFT_OUT = [
     "test(=site::a_node) | test(=onboarding::a_desk) | test(=process::child)",
     # It checks the release's own page, and nothing of this tree.
     "test(the_page_passes_its_own_checks)",
+    # The part `tests` runs the same seeds in the same simulator, which is this tree's.
+    "test(three_hundred_clusters_keep) | test(clusters_with_new_seeds_keep)",
     # It clones the release's own tree, which is unpacked without git.
     "test(the_package_installs_from_a_wheel_and_from_git_and_trades)",
     # These compare the release's pages with lists that have grown.
