@@ -60,7 +60,7 @@ part() {
                 --config "target.'cfg(unix)'.runner = '$PWD/hwconfig/lab.sh'"
             ;;
         disks)
-            cargo build "${ALL[@]}" --bins
+            cargo test "${ALL[@]}" --no-run --quiet
             local runs=0
             check_disks ext4 1 disk 11 hang-leader-disk
             check_disks xfs 4 disk 11 hang-leader-disk,slow-all-disks
@@ -70,7 +70,7 @@ part() {
             check_disks xfs 1 memory 3 hang-follower-disk
             ;;
         alerts)
-            cargo build "${ALL[@]}" --bins
+            cargo test "${ALL[@]}" --no-run --quiet
             # The bursts come last, because a restarted or restored host would read them again.
             check_alerts --faults destroy-leader,outage,power-cut,restore,pause-leader,lose-quorum \
                 --faults cut-hosts,cut-brokers,fill-disk,wrong-clock,clock-forward,clock-back \
