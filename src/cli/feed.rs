@@ -17,6 +17,7 @@ use rialto_client::{BookBuilder, FeedItem, FeedOrder};
 use rialto_control_plane::signals;
 use rialto_protocol::types::BookDumpHeader;
 use rialto_protocol::wire::itch::{AddOrder, Message};
+use rialto_protocol::wire::mold;
 use rialto_runtime::agent::StopFlag;
 use serde_json::json;
 
@@ -80,7 +81,7 @@ pub struct Args {
     /// Stop after the message with this sequence.
     #[arg(long, value_name = "SEQUENCE")]
     until: Option<u64>,
-    /// Discard the N-th datagram, to simulate a loss.
+    /// Discard the N-th datagram with messages, to simulate a loss.
     #[arg(long, value_name = "N")]
     drop: Option<u64>,
     /// Discard every N-th datagram.
@@ -119,6 +120,7 @@ pub fn run(args: &Args) -> Result<(), CliError> {
         books: BookBuilder::new(),
         recorder: Recorder::create(args.write.as_deref(), args.group)?,
         datagrams: 0,
+        with_messages: 0,
         applied: 0,
         over: false,
         out,
@@ -141,6 +143,8 @@ struct Subscriber<'a, W> {
     books: BookBuilder,
     recorder: Recorder,
     datagrams: u64,
+    /// The datagrams that `--drop` counts: a lost heartbeat leaves no gap.
+    with_messages: u64,
     /// Sequence of the last message in the books.
     applied: u64,
     /// Whether the session has ended, or the books have reached `--until`.
@@ -184,7 +188,9 @@ impl<W: Write> Subscriber<'_, W> {
 
     fn take(&mut self, datagram: &[u8]) -> io::Result<()> {
         self.datagrams += 1;
-        let is_dropped = self.args.drop == Some(self.datagrams)
+        let has_messages = datagram.len() > mold::HEADER_BYTES;
+        self.with_messages += u64::from(has_messages);
+        let is_dropped = (has_messages && self.args.drop == Some(self.with_messages))
             || self.args.drop_every.is_some_and(|every| self.datagrams.is_multiple_of(every));
         if is_dropped {
             return Ok(());
@@ -418,6 +424,7 @@ mod tests {
             books: BookBuilder::new(),
             recorder: Recorder::default(),
             datagrams: 0,
+            with_messages: 0,
             applied: 0,
             over: false,
             out: Vec::new(),
@@ -506,6 +513,17 @@ mod tests {
             "session 2611220001\ngap: 1 messages from 3 on are missing\n"
         );
         assert_eq!((subscriber.books.orders(), subscriber.order.is_complete()), (2, false));
+    }
+
+    #[test]
+    fn the_dropped_datagram_is_no_heartbeat() {
+        let args = Args { drop: Some(2), quiet: true, ..args() };
+        let mut subscriber = subscriber(&args);
+        for (next, datagram) in (2..).zip(datagrams()) {
+            subscriber.take(&datagram).unwrap();
+            subscriber.take(&mold::heartbeat(day(), next)).unwrap();
+        }
+        assert!(told(&subscriber).ends_with("gap: 1 messages from 2 on are missing\n"));
     }
 
     #[test]

@@ -67,7 +67,7 @@ pub struct Args {
     #[arg(long, value_name = "MINUTES", conflicts_with = "drop")]
     #[arg(value_parser = clap::value_parser!(u64).range(..=600))]
     history: Option<u64>,
-    /// The subscriber discards the N-th datagram, to show the effect of a gap in the feed.
+    /// The subscriber discards the N-th datagram with messages, to show the effect of a gap.
     #[arg(long, value_name = "N")]
     drop: Option<u64>,
     /// Afterwards load all events into the database `report.db` in the directory;
