@@ -21,6 +21,7 @@ ROOT = Path(__file__).resolve().parents[2]
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
 WORKSPACE = TARGET / "released"
 HARNESS = "rialto-site"
+SETTINGS = ".config/nextest.toml"
 # What set-up has installed.
 INSTALLED = [
     ".python",
@@ -242,8 +243,10 @@ def main(arguments: list[str]) -> None:
         unpack(release, max(changed, Path(__file__).stat().st_mtime))
         kept = f"not ({' | '.join(LEFT_OUT + RELEASES[release])})"
         command = ["cargo", "nextest", "run", "--workspace", "--filterset", kept]
-        if (settings := WORKSPACE / release / ".config/nextest.toml").exists():
-            command += ["--config-file", str(settings), "--profile", "long"]
+        # This tree's settings say which tests need the host for themselves. They name packages
+        # that a release without such a file lacks.
+        if (WORKSPACE / release / SETTINGS).exists():
+            command += ["--config-file", str(ROOT / SETTINGS), "--profile", "long"]
         if "--no-run" not in arguments:
             command.append("--no-fail-fast")
         if subprocess.call([*command, *arguments], cwd=WORKSPACE, env=os.environ | environment):
