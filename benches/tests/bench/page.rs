@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use crate::{figures, output};
+use crate::output;
 
 const PAGE: &str = include_str!("../../../docs/reference/performance.md");
 
@@ -37,6 +37,7 @@ pub(crate) fn assert_fills(run: &str, result: &Value) {
 #[cfg(feature = "dpdk")]
 mod long {
     use super::*;
+    use crate::figures;
 
     #[test]
     fn a_result_is_written_only_under_the_name_of_its_run() {
