@@ -42,4 +42,5 @@ else
     ALL=(--workspace --locked)
 fi
 lint
+step "clippy" cargo clippy "${ALL[@]}" --all-targets -- -D warnings
 step "tests: $tests" cargo nextest run "${ALL[@]}" "${targets[@]}" --filterset "$tests"

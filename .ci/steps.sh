@@ -53,5 +53,4 @@ lint_scripts() {
 lint() {
     step "format" cargo fmt --all --check
     step "lints of scripts" lint_scripts
-    step "clippy" cargo clippy "${ALL[@]}" --all-targets -- -D warnings
 }

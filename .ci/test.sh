@@ -12,13 +12,20 @@ step "set-up of the tools" hwconfig/setup.sh check aeron lab
 # It waits for downloads and compiles QuickFIX on one core, so it runs beside the compiler.
 hwconfig/setup.sh test &
 third_parties=$!
-trap 'kill "$third_parties" 2>/dev/null || true; print_times' EXIT
+trap 'jobs -pr | xargs -r kill; print_times' EXIT
 
 lint
 step "build" cargo nextest run "${ALL[@]}" --no-run
 step "set-up of third-party programs" wait "$third_parties"
-trap print_times EXIT
 step "types of the ccxt example" ty check --python .python examples/ccxt
 step "examples in the documentation" cargo test "${ALL[@]}" --doc --quiet
 step "public surface" tests/surface/check.py
-step "tests" cargo nextest run "${ALL[@]}"
+
+# The tests often wait, and clippy gets the CPU time that they leave. It holds cargo's lock, so
+# nextest takes the test programs from a list.
+programs=${CARGO_TARGET_DIR:-target}/test-programs.json
+cargo nextest list "${ALL[@]}" --list-type binaries-only --message-format json >"$programs"
+chrt --idle 0 cargo clippy --quiet "${ALL[@]}" --all-targets -- -D warnings &
+clippy=$!
+step "tests" cargo nextest run --binaries-metadata "$programs"
+step "clippy, begun beside the tests" wait "$clippy"
