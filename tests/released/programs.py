@@ -40,7 +40,7 @@ MOVED = {
     "prune(2, &copies,": "prune(2, 1..=u64::MAX,",
     # A test that makes an old schema from the newest overlooked this index.
     "DROP INDEX balances_of_day;": "DROP INDEX balances_of_day; DROP INDEX candles_of_day;",
-    # As since e9d1af8c: under load a day grew without bound while the archiver gave way.
+    # The wait that e9d1af8c added: on a busy host the second day grows until the first is archived.
     'eventually("the first day leaves the logs"': """eventually("the first day is archived", || {
         [1, 2].iter().all(|host| venue.log_text(*host).contains("and verified"))
     });

@@ -29,8 +29,8 @@ pub(crate) const SETTINGS: &str = "metrics = { listen = '0.0.0.0:9464', allow = 
 /// In the checker's network namespace.
 const PROMETHEUS: &str = "127.0.0.1:9090";
 const CALM_MS: Time = 30_000;
-/// An alert that has not fired this long after its fault began is missing. The reporter's needs
-/// 45 s if it stands still, and a multiple if it is only slow.
+/// An alert that has not fired this long after its fault began is missing. `ReporterLags` needs
+/// 45 s if the reporter has stopped, and longer if it is only slow.
 const FIRES_MS: Time = 180_000;
 
 /// The alerts of which one must fire, without their prefix. None for a fault that does not last.
