@@ -6,28 +6,31 @@ use serde_json::Value;
 
 use crate::output;
 
-const PAGE: &str = include_str!("../../../docs/reference/performance.md");
+/// The page with padded cells, so that a written cell differs even if its figure is the same.
+fn padded() -> String {
+    include_str!("../../../docs/reference/performance.md").replace(" |", "  |")
+}
 
 /// Writes a result into a copy of the page. Returns the copy, or the error if it stayed as it was.
 fn write(run: &str, result: &Value) -> Result<String, String> {
     let directory = tempfile::tempdir().unwrap();
     let [json, page] = ["run.json", "page.md"].map(|name| directory.path().join(name));
     fs::write(&json, result.to_string()).unwrap();
-    fs::write(&page, PAGE).unwrap();
+    fs::write(&page, padded()).unwrap();
     let (done, _) = output(&["page", json.to_str().unwrap(), page.to_str().unwrap(), "--run", run]);
     let page = fs::read_to_string(page).unwrap();
     if done.status.success() {
         return Ok(page);
     }
-    assert_eq!(page, PAGE);
+    assert_eq!(page, padded());
     Err(String::from_utf8(done.stderr).unwrap())
 }
 
 /// Checks that `result` has every figure that the page takes from `run`, and changes no other row.
 pub(crate) fn assert_fills(run: &str, result: &Value) {
-    let page = write(run, result).unwrap();
-    assert!(page != PAGE && page.lines().count() == PAGE.lines().count(), "{page}");
-    for (row, _) in page.lines().zip(PAGE.lines()).filter(|(now, before)| now != before) {
+    let (page, old) = (write(run, result).unwrap(), padded());
+    assert!(page != old && page.lines().count() == old.lines().count(), "{page}");
+    for (row, _) in page.lines().zip(old.lines()).filter(|(now, before)| now != before) {
         assert!(['.', '`'].iter().any(|end| row.contains(&format!("| `{run}{end}"))), "{row}");
         assert!(!row.contains("not measured"), "{row}");
     }
