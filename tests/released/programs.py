@@ -40,11 +40,11 @@ MOVED = {
     "prune(2, &copies,": "prune(2, 1..=u64::MAX,",
     # A test that makes an old schema from the newest overlooked this index.
     "DROP INDEX balances_of_day;": "DROP INDEX balances_of_day; DROP INDEX candles_of_day;",
-    # The wait that e9d1af8c added: on a busy host the second day grows until the first is archived.
-    'eventually("the first day leaves the logs"': """eventually("the first day is archived", || {
+    # On a busy host, archiving takes longer than the broker who logs in next may stay silent.
+    "// The newest snapshot then lies": """eventually("the first day is archived", || {
         [1, 2].iter().all(|host| venue.log_text(*host).contains("and verified"))
     });
-    eventually("the first day leaves the logs\"""",
+    // The newest snapshot then lies""",
     '#[path = "../src/main.rs"]': f'#[path = "{ROOT}/src/main.rs"]',
 }
 # Files without tests whose helpers use inner items that are gone. Those of a later release, which

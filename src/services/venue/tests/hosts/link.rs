@@ -263,12 +263,12 @@ mod long {
         }
         done(&venue, 2, "market day-end");
         done(&venue, 2, "market day-start");
-        // The newest snapshot then lies several segments after the beginning of the day.
-        let mut broker = venue.broker("BETA01");
         // The archiver gives way, so under load this day would grow without bound meanwhile.
         eventually("the first day is archived", || {
             [1, 2].iter().all(|host| venue.log_text(*host).contains("and verified"))
         });
+        // The newest snapshot then lies several segments after the beginning of the day.
+        let mut broker = venue.broker("BETA01");
         eventually("the first day leaves the logs", || {
             burst(&mut broker);
             !segments(1, 0) && !segments(2, 0) && segments(1, 6)
