@@ -73,8 +73,26 @@ fn a_closing_auction_takes_over_the_crossed_book_of_a_volatility_auction() {
     play(false, (0, 0), vec![pause, enter(false), enter(true), close]);
 }
 
+#[test]
+fn a_closing_auction_that_was_extended_twice_trades_only_within_its_collar() {
+    let enter = |buys, price| Step::Enter {
+        port: "A1",
+        buys,
+        shares: 1,
+        price: Some(price),
+        kind: "N",
+        option: "",
+    };
+    let mut steps = Vec::from(["band ACME 20 for=1s", "phase ACME closing"].map(Step::Other));
+    steps.extend([enter(false, 990), enter(false, 990), enter(true, 990), enter(true, 1_000)]);
+    steps.extend(["phase ACME closed", "wait 1s", "wait 1s"].map(Step::Other));
+    let world = play(true, (0, 0), steps);
+    let acme = world.engine.order_manager().instruments.get(1).unwrap();
+    assert_eq!(acme.trading.last_price, Price(99_400));
+}
+
 /// Checks the outcome of each step. The fees are in hundredths of a basis point.
-fn play(first_trade: bool, (maker, taker): (i64, i64), steps: Vec<Step>) {
+fn play(first_trade: bool, (maker, taker): (i64, i64), steps: Vec<Step>) -> World {
     let mut world = World::open();
     script::run(&mut world, "account 9 BETA");
     let (maker, taker) = (decimal(maker, 2), decimal(taker, 2));
@@ -87,13 +105,16 @@ fn play(first_trade: bool, (maker, taker): (i64, i64), steps: Vec<Step>) {
     }
     for (number, step) in (901..).zip(steps) {
         let waiting = waiting(&world);
+        let acme = world.engine.order_manager().instruments.get(1).unwrap();
+        let collar = acme.auction_collar().filter(|_| acme.controls.extensions >= 2);
         let line = line(&step, number);
         let said = script::run(&mut world, &line);
-        check(&waiting, &said, &line);
+        check(&waiting, collar, &said, &line);
         invariants::hold(&world);
     }
     feed::leads_to_the_same_books(&world);
     assert_eq!(&replay::replay(&world.command_log).0, &world.events);
+    world
 }
 
 proptest! {
@@ -238,8 +259,9 @@ fn waiting(world: &World) -> Vec<Waiting> {
     waiting
 }
 
-/// Compares an auction, if one took place, with the orders that were waiting for it.
-fn check(waiting: &[Waiting], said: &[String], line: &str) {
+/// Compares an auction, if one took place, with the orders that were waiting for it. A closing
+/// auction that cannot be extended again keeps to its `collar`.
+fn check(waiting: &[Waiting], collar: Option<(Price, Price)>, said: &[String], line: &str) {
     let Some(crossed) = said.iter().find_map(|event| event.strip_prefix("crossed ")) else {
         return;
     };
@@ -276,7 +298,9 @@ fn check(waiting: &[Waiting], said: &[String], line: &str) {
         orders.iter().filter(takes).map(|order| order.shares).sum()
     };
     let volume = |price| sum(true, price).min(sum(false, price));
-    let most = (98_000..=103_000).step_by(100).map(volume).max().unwrap();
+    let collar = collar.filter(|_| section == Section::Closing);
+    let prices = collar.map_or(98_000..=103_000, |(lowest, highest)| lowest.0..=highest.0);
+    let most = prices.step_by(100).map(volume).max().unwrap();
     let priceless = orders.iter().all(|order| order.limit.is_none());
     assert!(shares == most || (priceless && shares == 0), "{shares} of {most} after {line}");
     assert!(shares == 0 || volume(price) == shares, "{price} after {line}");

@@ -30,8 +30,9 @@ struct Shown {
 struct Subscriber {
     orders: Vec<Shown>,
     /// Instruments that collect orders, from the first indication of an auction until its print.
-    /// The books of all others must never be crossed.
     collected: BTreeSet<u16>,
+    /// Those that a close at the collar's edge has left crossed. No other book may be.
+    left_crossed: BTreeSet<u16>,
 }
 
 /// A case that the random test once found.
@@ -137,7 +138,13 @@ impl Subscriber {
                 self.collected.insert(m.header.locate.get());
             }
             Message::CrossTrade(m) => {
-                self.collected.remove(&m.header.locate.get());
+                let locate = m.header.locate.get();
+                self.collected.remove(&locate);
+                if m.cross == b'C' {
+                    self.left_crossed.insert(locate);
+                } else {
+                    self.left_crossed.remove(&locate);
+                }
             }
             Message::OrderExecutedWithPrice(m) => self.reduce(m.order_ref.get(), m.shares.get()),
             Message::OrderExecuted(m) => self.reduce(m.order_ref.get(), m.shares.get()),
@@ -152,12 +159,15 @@ impl Subscriber {
             }
             _ => {}
         }
-        let bids = self.orders.iter().filter(|order| order.buys);
-        for bid in bids.filter(|order| !self.collected.contains(&order.locate)) {
-            let crossed =
-                |ask: &&Shown| !ask.buys && ask.locate == bid.locate && ask.price <= bid.price;
-            assert_eq!(self.orders.iter().find(crossed), None, "crosses {bid:?} at {message:?}");
-        }
+        let crosses = |bid: &&Shown| {
+            let is_met =
+                |ask: &Shown| !ask.buys && ask.locate == bid.locate && ask.price <= bid.price;
+            bid.buys && !self.collected.contains(&bid.locate) && self.orders.iter().any(is_met)
+        };
+        let crossed: BTreeSet<_> =
+            self.orders.iter().filter(crosses).map(|bid| bid.locate).collect();
+        assert!(crossed.is_subset(&self.left_crossed), "{crossed:?} crossed at {message:?}");
+        self.left_crossed = crossed;
     }
 
     fn place(&self, order: u64) -> usize {
