@@ -159,13 +159,13 @@ impl Subscriber {
             }
             _ => {}
         }
-        let crosses = |bid: &&Shown| {
+        let meets_an_ask = |bid: &&Shown| {
             let is_met =
                 |ask: &Shown| !ask.buys && ask.locate == bid.locate && ask.price <= bid.price;
             bid.buys && !self.collected.contains(&bid.locate) && self.orders.iter().any(is_met)
         };
         let crossed: BTreeSet<_> =
-            self.orders.iter().filter(crosses).map(|bid| bid.locate).collect();
+            self.orders.iter().filter(meets_an_ask).map(|bid| bid.locate).collect();
         assert!(crossed.is_subset(&self.left_crossed), "{crossed:?} crossed at {message:?}");
         self.left_crossed = crossed;
     }
