@@ -31,7 +31,7 @@ struct Subscriber {
     orders: Vec<Shown>,
     /// Instruments that collect orders, from the first indication of an auction until its print.
     collected: BTreeSet<u16>,
-    /// Those that a close at the collar's edge has left crossed. No other book may be.
+    /// Instruments whose closing auction left a crossed book, as it may at its collar's edge.
     left_crossed: BTreeSet<u16>,
 }
 
