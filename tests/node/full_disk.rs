@@ -10,6 +10,7 @@ use rialto::types::SessionId;
 use rialto_site::{Broker, FAILOVER_MS, Logs, Node, Setup, Small, eventually};
 
 use crate::cluster::Cluster;
+use crate::retention::{self, Flood};
 
 const MIB: u32 = 128;
 
@@ -56,6 +57,29 @@ fn a_node_with_a_nearly_full_disk_rejects_orders_but_not_cancels() {
     alfa.cancels(number, 0);
     alfa.must_hear(&[&format!("canceled #{number} 100 U")]);
     node.stop_in_order();
+}
+
+#[test]
+fn a_filling_disk_warns_of_the_reporter_only_when_unread_segments_are_released() {
+    let retention = "keep = \"needed\"\nreporter = true";
+    let node = Node::start_with(&Setup { retention, small: setup().small, ..retention::setup() });
+    fill(&node, 81);
+    let behind = || rialto_site::counter(&node.sees(&node.site.logs), "reporter.behind_bytes");
+    let mut alfa = Broker::greeted(&node, "ALFA01");
+    for _ in 0..3 {
+        let before = behind();
+        enters_until(&mut alfa, "accepted");
+        eventually("a look at the logs", || behind() != before);
+    }
+    let warning = "too full to keep segments";
+    assert!(!node.site.log_text().contains(warning), "{}", node.site.log_text());
+
+    let mut flood = Flood::login(&node, 0);
+    for _ in 0..12 {
+        flood.burst();
+    }
+    node.site.await_log(warning);
+    node.site.await_log("released the segments");
 }
 
 #[test]

@@ -102,7 +102,6 @@ impl Retention {
             durable_events: events.beginning().end,
             commands,
             events,
-            waits_for_reporter: true,
             let_go: None,
             said: None,
         };
@@ -165,8 +164,6 @@ struct Keeper {
     durable_events: Position,
     commands: Reader,
     events: Reader,
-    /// Whether segments are kept that the reporter has not read.
-    waits_for_reporter: bool,
     /// The positions below which segments were released last.
     let_go: Option<Below>,
     /// The last logged reason why nothing can be released.
@@ -212,7 +209,8 @@ impl Keeper {
     /// Releases the segments that are not needed.
     fn look(&mut self, stop: &StopFlag) -> Result<(), NotNow> {
         self.follow_days(stop)?;
-        let Some(below) = self.unneeded()? else { return Ok(()) };
+        let reported = self.kept.reporter.then(|| self.reported()).transpose()?;
+        let Some(below) = self.unneeded(reported)? else { return Ok(()) };
         let begins = [self.commands.beginning().end, self.events.beginning().end];
         if below.commands <= begins[0] && below.events <= begins[1] {
             return Ok(());
@@ -226,6 +224,13 @@ impl Keeper {
         if let Some(path) = &self.kept.archive {
             // The archiver may have named a day just now, or died before it synced the name.
             sync_directory(path).map_err(|source| NotNow::Sync { path: path.clone(), source })?;
+        }
+        if reported.is_some_and(|reported| below.min(reported) != below) {
+            warn!(
+                percent = WAITING_DISK_PERCENT,
+                "the disk is too full to keep segments until the reporter has read them, so it \
+                 will need the archive: free space, and check that the reporter runs"
+            );
         }
         self.held.commands.below(below.commands);
         self.held.events.below(below.events);
@@ -255,8 +260,7 @@ impl Keeper {
     }
 
     /// The positions below which the logs are not needed; `None` as long as everything is needed.
-    fn unneeded(&mut self) -> Result<Option<Below>, NotNow> {
-        let reported = if self.kept.reporter { self.reported()? } else { None };
+    fn unneeded(&mut self, reported: Option<Below>) -> Result<Option<Below>, NotNow> {
         let Some(day_began) = self.days.last() else { return Ok(None) };
         let day_began = if self.is_load_test { self.day.position() } else { day_began };
         let Some(oldest) = self.oldest_snapshot()? else { return Ok(None) };
@@ -272,12 +276,11 @@ impl Keeper {
             };
             below = below.min(sealed);
         }
-        if let Some(reported) = reported {
+        let has_room = self.used_percent()? < WAITING_DISK_PERCENT;
+        if has_room && let Some(reported) = reported {
             below = below.min(reported);
         }
-        if let Some(path) = &self.fix_status
-            && self.used_percent()? < WAITING_DISK_PERCENT
-        {
+        if has_room && let Some(path) = &self.fix_status {
             let reported = read_status(path).and_then(|it| it.get("reported_event").copied());
             let needed = self.days.needed(reported.unwrap_or(u64::MAX));
             below.events = below.events.min(needed.unwrap_or(day_began));
@@ -321,9 +324,8 @@ impl Keeper {
         Ok(marks.min_by_key(|mark| mark.commands.end).filter(|_| is_enough))
     }
 
-    /// The positions below which the reporter has read the logs; `None` if the disk is too full to
-    /// wait for the reporter.
-    fn reported(&mut self) -> Result<Option<Below>, NotNow> {
+    /// The positions below which the reporter has read the logs.
+    fn reported(&mut self) -> Result<Below, NotNow> {
         let nothing = Below { commands: Position(0), events: Position(0) };
         let reported = reported(&self.reported_in, &mut self.commands, &mut self.events)?;
         let reported = reported.unwrap_or(nothing);
@@ -334,22 +336,7 @@ impl Keeper {
         if self.published.is_due(Nanos::MAX) {
             self.published.put(behind);
         }
-        let is_waited_for = self.used_percent()? < WAITING_DISK_PERCENT;
-        if self.waits_for_reporter != is_waited_for {
-            self.waits_for_reporter = is_waited_for;
-            if is_waited_for {
-                info!("segments are kept again until the reporter has read them");
-            } else {
-                let percent = WAITING_DISK_PERCENT;
-                warn!(
-                    behind,
-                    percent,
-                    "the disk is too full to keep segments until the reporter has read them: start \
-                     `rialto report run`, or it will need the archive"
-                );
-            }
-        }
-        Ok(is_waited_for.then_some(reported))
+        Ok(reported)
     }
 
     /// Whether the disk is full enough for segments to be released.
