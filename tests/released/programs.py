@@ -45,6 +45,9 @@ MOVED = {
         [1, 2].iter().all(|host| venue.log_text(*host).contains("and verified"))
     });
     // The newest snapshot then lies""",
+    # A node syncs the key file before its gateways get the keys.
+    'eventually("the leader has retired it", || ': """eventually("the leader has retired it", ||
+        venue.log_text(leader).contains(" keys=1") && """,
     '#[path = "../src/main.rs"]': f'#[path = "{ROOT}/src/main.rs"]',
 }
 # Files without tests whose helpers use inner items that are gone. Those of a later release, which

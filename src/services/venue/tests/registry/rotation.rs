@@ -155,6 +155,8 @@ fn rotate_by_file(venue: &mut Venue) {
     });
     eventually("the leader has retired it", || key_file(venue, leader).ids().len() == 1);
 
+    // A node syncs the file before its gateways get the keys.
+    eventually("it is out of force", || venue.log_text(leader).contains(" keys=1"));
     let refusal = log_in(venue, "BETA01", &venue.secret("BETA01")).unwrap_err();
     assert!(refusal.to_string().contains("wrong secret"), "{refusal}");
     assert!(ports_of(venue, other, &key_file(venue, other).in_use().to_string()).is_empty());
