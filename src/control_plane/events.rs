@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use rialto_event_store::freshness::LAG_MAX;
 use rialto_event_store::{LogTail, Reader, StoreError, TailState};
 use rialto_protocol::types::Nanos;
 use rialto_protocol::types::event::LogEvent;
+use rialto_runtime::deadlines::READER_LAG;
 
 use crate::registry::{Change, Registry, RegistryError, Write, Writer, seek_last_day};
 use crate::wait::within;
@@ -65,7 +65,7 @@ impl<P: Projection> Events<P> {
                     read?;
                     self.open = Some((tail, events));
                     // Otherwise the end that it has reached is out of date already.
-                    if began.elapsed() <= LAG_MAX {
+                    if began.elapsed() <= READER_LAG.duration() {
                         return Ok(state);
                     }
                 }

@@ -13,8 +13,9 @@ use std::thread;
 use std::time::Duration;
 
 use rialto_config::venue::{Program, Venue};
-use rialto_event_store::freshness::{Freshness, LAG_MAX, Lag};
+use rialto_event_store::freshness::{Freshness, Lag};
 use rialto_protocol::types::Nanos;
+use rialto_runtime::deadlines::READER_LAG;
 use rialto_runtime::sync::lock;
 use rialto_runtime::sys::clock::since_boot;
 
@@ -100,7 +101,8 @@ pub fn read(directory: &Path, reader: &str, now: Nanos) -> Option<Lag> {
     let &(lag, still, is_stalled) = readers.get(reader)?;
     // After a reboot the file may seem to be of the future.
     let age = Duration::from_nanos(now.0.abs_diff(written.0));
-    let since = |ms| Duration::from_millis(ms) + if age > LAG_MAX { age } else { Duration::ZERO };
+    let overdue = if age > READER_LAG.duration() { age } else { Duration::ZERO };
+    let since = |ms| Duration::from_millis(ms) + overdue;
     Some(Lag { lag: since(lag), still: since(still), is_stalled })
 }
 

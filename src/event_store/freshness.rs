@@ -9,16 +9,14 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use rialto_protocol::types::Position;
+use rialto_runtime::deadlines::READER_LAG;
 use rialto_runtime::sync::lock;
 
 use super::{Stall, TailState};
 
-/// A reader with more lag is behind, and an order that has waited longer in a gateway is refused.
-pub const LAG_MAX: Duration = Duration::from_secs(1);
-/// It is current again when its lag has stayed below this for [`HOLD_DOWN`], so that it does not
-/// flap. That also refuses the orders that have waited in the sockets of a paused process.
-const LAG_LOW: Duration = Duration::from_millis(500);
-const HOLD_DOWN: Duration = Duration::from_secs(1);
+/// A reader is current again when its lag has stayed low for this long, so that it does not flap.
+/// That also refuses the orders that have waited in the sockets of a paused process.
+pub(super) const HOLD_DOWN: Duration = Duration::from_secs(1);
 /// Samples are this share of the lag apart, which bounds their number and the error.
 const RESOLUTION: u32 = 64;
 
@@ -130,7 +128,7 @@ struct State {
     as_of: Instant,
     /// When it last advanced or had everything, and its position.
     advanced: (Instant, u64),
-    /// When its lag was last above [`LAG_LOW`].
+    /// When its lag was last above half of [`READER_LAG`].
     was_high: Instant,
     stall: Option<Stall>,
     /// When the log was first found live after a stall.
@@ -162,12 +160,13 @@ impl State {
         if read != self.advanced.1 || read >= committed {
             self.advanced = (now, read);
         }
-        if lag > LAG_LOW {
+        let low = READER_LAG.duration() / 2;
+        if lag > low {
             self.was_high = now;
         }
         self.phase = match self.phase {
-            Phase::Replaying if reached.is_some_and(|at| now - at <= LAG_LOW) => Phase::Current,
-            Phase::Current if lag > LAG_MAX => Phase::Behind,
+            Phase::Replaying if reached.is_some_and(|at| now - at <= low) => Phase::Current,
+            Phase::Current if lag > READER_LAG.duration() => Phase::Behind,
             Phase::Behind if now - self.was_high >= HOLD_DOWN => Phase::Current,
             phase => phase,
         };
@@ -185,7 +184,7 @@ impl State {
     }
 
     fn is_behind(&self, now: Instant) -> bool {
-        self.phase != Phase::Current || now - self.as_of > LAG_MAX
+        self.phase != Phase::Current || now - self.as_of > READER_LAG.duration()
     }
 }
 

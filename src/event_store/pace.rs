@@ -3,11 +3,11 @@
 
 use std::time::{Duration, Instant};
 
-use super::freshness::{Backlog, LAG_MAX};
+use rialto_runtime::deadlines::{LOG_SILENCE, READER_LAG};
+
+use super::freshness::{Backlog, HOLD_DOWN};
 use super::{NodeCounters, Stall};
 
-/// Three missed ticks.
-const SILENCE_MAX: Duration = Duration::from_secs(3);
 /// Log time may lose this share of steady time. It loses a tenth while it is slewed.
 const SLACK: u32 = 8;
 /// When late commands have arrived, the engine needs this long to show whether it lags.
@@ -92,7 +92,7 @@ impl Pace {
     ) -> Option<Stall> {
         // Commands without events are normal, so only a new event can show that the engine lags.
         if let Some((event, known)) = event.zip(self.log_time()) {
-            self.engine_lagged = (event.time + LAG_MAX < known).then_some(now);
+            self.engine_lagged = (event.time + READER_LAG.duration() < known).then_some(now);
         }
         self.unapplied.take_if(|(applied, _)| Some(*applied) != node.applied);
         if let Some(command) = command {
@@ -108,12 +108,12 @@ impl Pace {
             _ => CatchUp::Done,
         };
         let Some((newest, seen, _)) = self.newest else { return Some(Stall::Silent) };
-        if now - seen > SILENCE_MAX {
+        if now - seen > LOG_SILENCE.duration() {
             (self.was_late, self.unapplied) = (Some((now, Stall::Silent)), None);
             self.catch_up = CatchUp::StandsAt(node.committed);
         } else if node.is_follower && matches!(self.catch_up, CatchUp::StandsAt(_)) {
             return Some(Stall::Silent);
-        } else if self.age(newest, now).max(self.backlog.age(now)) > SILENCE_MAX
+        } else if self.age(newest, now).max(self.backlog.age(now)) > LOG_SILENCE.duration()
             || self.catch_up == CatchUp::Running
         {
             self.was_late = Some((now, Stall::NodeLags));
@@ -121,8 +121,8 @@ impl Pace {
         if let Some((_, stall)) = self.was_late.filter(|(at, _)| now - *at < SETTLING) {
             return Some(stall);
         }
-        let is_slow = self.engine_lagged.is_some_and(|at| now - at < LAG_MAX);
-        let hangs = self.unapplied.is_some_and(|(_, since)| now - since > SILENCE_MAX);
+        let is_slow = self.engine_lagged.is_some_and(|at| now - at < HOLD_DOWN);
+        let hangs = self.unapplied.is_some_and(|(_, since)| now - since > LOG_SILENCE.duration());
         (is_slow || hangs).then_some(Stall::EngineLags)
     }
 

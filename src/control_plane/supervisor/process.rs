@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::deadlines::{COMPANION_RESTART, COMPANION_SILENCE};
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::logging::{pass_on, queued_stderr};
 use rialto_runtime::sys::process::{hang_up, terminate};
@@ -35,10 +36,6 @@ const STEADY_AFTER: Duration = Duration::from_mins(1);
 /// has run for [`RECOVERED_AFTER`]. So a single crash does not make its node unfit.
 const FAILING_AFTER: u32 = 3;
 const RECOVERED_AFTER: Duration = Duration::from_secs(3);
-/// A process that is paused for this long counts as failing too.
-const PAUSED_SECONDS: u32 = 10;
-/// A process that has hung for this long is killed. By then a cluster has moved the lead.
-const HUNG_SECONDS: u32 = 30;
 /// SIGHUP waits until the process has run this long.
 const HANG_UP_AFTER: Duration = Duration::from_secs(1);
 /// How long the process may take to stop in order. It loses nothing if it is killed instead.
@@ -217,14 +214,15 @@ fn watch(
             check_at = begun.elapsed() + Duration::from_secs(1);
             activity.look(child.id());
             let paused = if signs.hangs.is_some() { 0 } else { activity.paused };
-            if paused == PAUSED_SECONDS {
+            if paused == COMPANION_SILENCE.seconds() {
                 warn!(companion = name, "a companion hangs, and is restarted if that lasts");
             }
-            tell(paused >= PAUSED_SECONDS, activity.still);
+            let is_paused = paused >= COMPANION_SILENCE.seconds();
+            tell(is_paused, activity.still);
             let is_mute = signs.hangs.as_ref().is_some_and(|it| it.load(Ordering::Relaxed));
-            let hangs = (is_mute || paused >= PAUSED_SECONDS) && !activity.is_busy;
+            let hangs = (is_mute || is_paused) && !activity.is_busy;
             hung = if hangs { hung + 1 } else { 0 };
-            if hung >= HUNG_SECONDS {
+            if hung >= COMPANION_RESTART.seconds() {
                 why = Some("it hangs".to_owned());
             } else if activity.has_ended {
                 why = Some("its main thread has ended".to_owned());
@@ -271,7 +269,7 @@ fn ends_in_time(child: &mut Child) -> io::Result<bool> {
 struct Activity {
     switches: String,
     /// Looks in a row since which a signal or a debugger has stopped it.
-    paused: u32,
+    paused: u64,
     /// Looks in a row since which it has slept. Waiting for a core does not count.
     still: u64,
     /// Whether it computes or reads, as a server does that replays the log, or is being debugged.

@@ -9,6 +9,7 @@ use rialto_consensus::Troubles;
 use rialto_control_plane::Role;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::CounterReader;
+use rialto_runtime::deadlines::{FITNESS_LEASE, doctor};
 use serde::Serialize;
 
 use self::companions::{companions, copies, readers, reporter};
@@ -50,24 +51,16 @@ type Check = fn(&Facts) -> Option<Outcome>;
 const DAY_S: u64 = 86_400;
 /// A thread that waits for a core for this share of its time shares it.
 const SHARED_CORE_PERCENT: u64 = 10;
-/// A node checks itself twice a second. After this time its counters say nothing about the present.
-const CHECKED_AGE_MAX_S: u64 = 5;
-/// A leader commits at least one command a second.
-const COMMIT_AGE_MAX_MS: u64 = 5_000;
 /// By default new orders are refused at 90 %.
 const DISK_WARNING_PERCENT: u64 = 80;
 const CERTIFICATE_WARNING_S: u64 = 30 * DAY_S;
-/// A snapshot may be late by this many intervals, and by this time, while the node is busy.
+/// A snapshot may be late by this many intervals while the node is busy.
 const SNAPSHOTS_MISSED_MAX: u64 = 2;
-const SNAPSHOT_PATIENCE_S: u64 = 600;
 /// Signed requests and FIX messages are refused a few seconds beyond this.
 const CLOCK_OFFSET_MAX_MS: u64 = 1_000;
+const LOG_TIME_AHEAD_MAX_S: u64 = 5;
 /// Without a calendar, the longest time without a trading day: a weekend between two holidays.
 const CLOSURE_MAX_S: u64 = 5 * DAY_S;
-/// The calendar may be late by a failover.
-const CALENDAR_PATIENCE_S: u64 = 15;
-/// A host that has joined cannot archive until the link has brought it the earlier days.
-const ARCHIVE_PATIENCE_S: u64 = 600;
 
 /// The counters of a running node at one time.
 #[derive(Clone, Debug)]
@@ -192,7 +185,7 @@ impl Diagnosis {
             Some((0, _)) => {
                 return Self::without_node("the node is still starting", "wait; see its log");
             }
-            Some((_, seconds)) if seconds > CHECKED_AGE_MAX_S => {
+            Some((_, seconds)) if seconds > FITNESS_LEASE.seconds() => {
                 let text = format!("the node has not checked itself for {}", span(seconds));
                 let remedy = "it is paused or hangs: check its disk, then continue or restart it";
                 return Self::without_node(&text, remedy);
@@ -306,7 +299,7 @@ fn link(facts: &Facts) -> Option<Outcome> {
 
 fn commits(facts: &Facts) -> Option<Outcome> {
     let age = facts.find("health.commit_age_ms")?;
-    Some(if age > COMMIT_AGE_MAX_MS {
+    Some(if age > doctor::COMMIT_AGE.millis() {
         let remedy = "restore the leader and its quorum; if it has both, see the log of this node";
         failed(format!("nothing was committed here for {}", span(age / 1_000)), remedy)
     } else if facts.serving_troubles().has(Troubles::LAG) {
@@ -332,7 +325,7 @@ fn day(facts: &Facts) -> Option<Outcome> {
     Some(match facts.get("health.calendar_due_s") {
         0 if facts.is("health.day_open") => ok(text),
         0 => failed(text, "when it is time, run `rialto market day-start`"),
-        due if facts.since(due) <= CALENDAR_PATIENCE_S => ok(format!(
+        due if facts.since(due) <= doctor::CALENDAR_DELAY.seconds() => ok(format!(
             "{text}; the calendar will {step} in {}",
             span(due.saturating_sub(facts.now))
         )),
@@ -409,7 +402,7 @@ fn election(facts: &Facts) -> Option<Outcome> {
 
 fn clock(facts: &Facts) -> Option<Outcome> {
     let ahead = Nanos(facts.get("sequencer.log_time_ns")).second().saturating_sub(facts.now);
-    if ahead > CHECKED_AGE_MAX_S {
+    if ahead > LOG_TIME_AHEAD_MAX_S {
         let text = format!("this host's clock is {} behind log time", span(ahead));
         return Some(warning(text, "correct the clock; until they agree, log time runs slower"));
     }
@@ -519,7 +512,7 @@ fn snapshot(facts: &Facts) -> Option<Outcome> {
     let (age, missed) =
         (facts.find("health.snapshot_age_s")?, facts.get("health.snapshots_missed"));
     let text = format!("the log has grown for {} without a new snapshot", span(age));
-    Some(if missed > SNAPSHOTS_MISSED_MAX && age > SNAPSHOT_PATIENCE_S {
+    Some(if missed > SNAPSHOTS_MISSED_MAX && age > doctor::SNAPSHOT_DELAY.seconds() {
         let remedy = "see the node's log for errors of the shadow engine, and the space in \
                       snapshots.directory";
         failed(format!("{text}, and {missed} are overdue: a restart takes longer"), remedy)
@@ -535,7 +528,11 @@ fn archive(facts: &Facts) -> Option<Outcome> {
     Some(if let Some(seconds) = failing.map(|since| facts.since(since)) {
         let text = format!("archiving has failed for {}", span(seconds));
         let remedy = "the node's log has the cause; retention keeps these days in the logs";
-        if seconds > ARCHIVE_PATIENCE_S { failed(text, remedy) } else { warning(text, remedy) }
+        if seconds > doctor::ARCHIVE_DELAY.seconds() {
+            failed(text, remedy)
+        } else {
+            warning(text, remedy)
+        }
     } else if facts.is_overdue(age) {
         failed(text, "run `rialto archive eod DIR --logs LOGS`; retention keeps these days")
     } else {

@@ -26,6 +26,7 @@ use rialto_event_store::Reader;
 use rialto_protocol::types::{Nanos, Position};
 use rialto_runtime::agent::{real_time, steady_time};
 use rialto_runtime::counters::{CounterBlock, CounterReader, CounterSet as _, counter_set};
+use rialto_runtime::deadlines::{FITNESS_LEASE, NODE_STALL};
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::sync::lock;
 use rialto_runtime::sys::interface;
@@ -42,11 +43,6 @@ use crate::{NodeError, time_jump};
 const INTERVAL: Duration = Duration::from_millis(500);
 /// Interval between two reports of the main thread.
 const REPORT_INTERVAL: Duration = Duration::from_millis(100);
-/// How long the result of a check holds.
-const LEASE: Nanos = Nanos::from_secs(5);
-/// A thread without a duty cycle in this many checks hangs. Checks are counted instead of time, so
-/// that a pause of the whole process does not count.
-const HUNG_CHECKS: u32 = 10;
 /// A node lags if it lacks more committed frames, or its engine more bytes of commands.
 const BEHIND_FRAMES_MAX: u64 = 1_024;
 const BEHIND_BYTES_MAX: u64 = 64 << 20;
@@ -233,7 +229,8 @@ impl Watchdog {
             .with(Troubles::CERTIFICATE, facts.certificate_seconds() == Some(0))
             .with(Troubles::COMPANION, failing > 0);
         let companions = u32::try_from(companions.len() - failing).expect("few");
-        self.fitness.renew(Fitness { troubles, companions }, steady_time().after(LEASE));
+        let expiry = steady_time().after(Nanos::from_secs(FITNESS_LEASE.seconds()));
+        self.fitness.renew(Fitness { troubles, companions }, expiry);
         self.fitness.reconciled.store(facts.get("health.reconciled_event"), Ordering::Relaxed);
         lock(&self.inputs).refuses_jump = facts.get("replica.refuses_jump") != 0;
         // Consensus knows this one first, and adds it by itself.
@@ -286,7 +283,8 @@ impl Watchdog {
             let (last, checks) = self.progress.entry(name.to_owned()).or_default();
             *checks = if *last == reached { checks.saturating_add(is_due.into()) } else { 0 };
             *last = reached;
-            hanging.extend((*checks >= HUNG_CHECKS).then_some(name));
+            // Checks are counted, not time, so that a pause of the whole process does not count.
+            hanging.extend((INTERVAL * *checks >= NODE_STALL.duration()).then_some(name));
         }
         (!hanging.is_empty()).then(|| hanging.join(", "))
     }

@@ -11,9 +11,10 @@ use std::time::{Duration, Instant};
 
 use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_control_plane::lags::{self, READERS, millis};
-use rialto_event_store::freshness::{LAG_MAX, Lag};
+use rialto_event_store::freshness::Lag;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterBlock, CounterFile};
+use rialto_runtime::deadlines::{COMPANION_PROGRESS, COMPANION_SILENCE, READER_LAG};
 use rialto_runtime::log::warn;
 use rialto_runtime::sys::clock::since_boot;
 
@@ -21,12 +22,7 @@ use crate::NodeError;
 use crate::ticker::Ticker;
 
 /// A server is probed in one of this many rounds.
-const PROBE_EVERY: u32 = 5;
-/// A server that leaves a probe unanswered for this many rounds hangs. Rounds are counted instead
-/// of time, so that a pause of the whole host does not count.
-const HUNG_ROUNDS: u32 = 10;
-/// A reader that is behind, and has advanced within this time, is catching up.
-const ADVANCED_WITHIN: Duration = Duration::from_secs(5);
+const PROBE_EVERY: u64 = 5;
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(100);
 /// A companion is not trusted to keep its file short.
 const STATUS_BYTES_MAX: u64 = 4_096;
@@ -55,7 +51,8 @@ impl Watched {
     fn look(&mut self) {
         let Lag { lag, still, is_stalled } =
             lags::read(&self.directory, self.name, since_boot()).unwrap_or_default();
-        self.catches_up.fetch_or(lag > LAG_MAX && still < ADVANCED_WITHIN, Ordering::Relaxed);
+        let catches_up = lag > READER_LAG.duration() && still < COMPANION_PROGRESS.duration();
+        self.catches_up.fetch_or(catches_up, Ordering::Relaxed);
         let [lag, still] = [lag, still].map(|time| time.min(self.since.elapsed()));
         self.published.is_due(Nanos::MAX);
         for value in [millis(lag), still.as_secs(), is_stalled.into()] {
@@ -144,8 +141,8 @@ struct Probe {
     program: Program,
     address: SocketAddr,
     waiting: Option<TcpStream>,
-    /// Rounds since the last answer.
-    rounds: u32,
+    /// Rounds of a second since the last answer. Unlike time, they leave out a pause of the host.
+    rounds: u64,
     hangs: Arc<AtomicBool>,
     /// Set each round while the server replays the log or is behind it, and advances. A restart or
     /// a failover would only add to its work.
@@ -161,7 +158,7 @@ impl Probe {
     fn look(&mut self) {
         let lives = self.catches_up.swap(false, Ordering::Relaxed) || self.is_answered();
         self.rounds = if lives { 0 } else { self.rounds.saturating_add(1) };
-        let hangs = self.rounds >= PROBE_EVERY + HUNG_ROUNDS;
+        let hangs = self.rounds >= PROBE_EVERY + COMPANION_SILENCE.seconds();
         if hangs && !self.hangs.load(Ordering::Relaxed) {
             warn!(
                 companion = self.program.name(),
@@ -206,12 +203,12 @@ mod tests {
             (0..rounds).for_each(|_| probe.look());
             probe.hangs.load(Ordering::Relaxed)
         };
-        assert!(!hangs_after(PROBE_EVERY + HUNG_ROUNDS - 1));
+        assert!(!hangs_after(PROBE_EVERY + COMPANION_SILENCE.seconds() - 1));
         assert!(hangs_after(1));
         drop(server.accept().unwrap());
         while hangs_after(1) {}
         drop(server);
-        assert!(!hangs_after(10 * HUNG_ROUNDS));
+        assert!(!hangs_after(10 * COMPANION_SILENCE.seconds()));
     }
 
     #[test]
@@ -221,7 +218,7 @@ mod tests {
         for round in 0..100 {
             probe.catches_up.fetch_or(round <= 50, Ordering::Relaxed);
             probe.look();
-            let is_overdue = round >= 50 + PROBE_EVERY + HUNG_ROUNDS;
+            let is_overdue = round >= 50 + PROBE_EVERY + COMPANION_SILENCE.seconds();
             assert_eq!(probe.hangs.load(Ordering::Relaxed), is_overdue, "{round}");
         }
     }

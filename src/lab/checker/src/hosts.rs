@@ -132,6 +132,7 @@ impl Site {
         command.current_dir(&self.directory).env_remove("RIALTO_CONFIG").process_group(0);
         // Days are short here, and restarts must meet checkpoints too.
         command.env("RIALTO_CHECKPOINT_EVENTS", "2000");
+        command.env_remove(rialto_runtime::deadlines::FACTOR_VARIABLE);
         command
     }
 

@@ -2,19 +2,10 @@
 
 use rialto_config::venue::Program;
 use rialto_control_plane::copies::State;
-use rialto_control_plane::lags::{READERS, millis};
-use rialto_event_store::freshness::LAG_MAX;
+use rialto_control_plane::lags::READERS;
+use rialto_runtime::deadlines::{READER_LAG, doctor};
 
 use super::{Facts, Outcome, failed, ok, span, warning};
-
-/// Three times the longest sleep of a companion between two attempts.
-const STILL_MAX_S: u64 = 30;
-/// A gateway that starts, or has met a burst, is behind for a shorter time.
-const GATEWAY_PATIENCE_MS: u64 = 10_000;
-/// The reporter commits up to a second of events at once, and no broker waits for it.
-const REPORTER_LAG_MAX_MS: u64 = 30_000;
-/// Without progress it is stuck after the first time, unless it builds an index.
-const REPORTER_STILL_MAX_S: (u64, u64) = (15, 600);
 
 pub(super) fn companions(facts: &Facts) -> Option<Outcome> {
     let get = |program: Program, name| facts.get(&format!("companion.{}.{name}", program.name()));
@@ -27,7 +18,8 @@ pub(super) fn companions(facts: &Facts) -> Option<Outcome> {
     }
     // These poll the log. The servers wait for clients, and are probed.
     let still = [Program::Days, Program::Reporter].map(|it| (get(it, "still_s"), it.name()));
-    let (seconds, name) = still.into_iter().find(|(seconds, _)| *seconds > STILL_MAX_S)?;
+    let (seconds, name) =
+        still.into_iter().find(|(seconds, _)| *seconds > doctor::COMPANION_STILL.seconds())?;
     let remedy = "check its disk or database; if those work, kill it, and it restarts";
     Some(failed(format!("the companion `{name}` has stood still for {}", span(seconds)), remedy))
 }
@@ -38,13 +30,17 @@ pub(super) fn readers(facts: &Facts) -> Option<Outcome> {
         .filter_map(|(name, _)| Some((facts.find(&format!("reader.{name}.lag_ms"))?, name)))
         .collect();
     let (worst, _) = *lags.iter().max()?;
-    let behind = lags.iter().filter(|(lag, _)| *lag > millis(LAG_MAX));
+    let behind = lags.iter().filter(|(lag, _)| *lag > READER_LAG.millis());
     let behind: Vec<_> = behind.map(|(lag, it)| format!("{it} {}", span(lag / 1_000))).collect();
     Some(if !behind.is_empty() {
         let text = format!("behind the log, and refusing requests: {}", behind.join(", "));
         let remedy = "wait if the lag falls; otherwise give the program more CPU time, or check \
                       whether it is paused or its disk hangs";
-        if worst > GATEWAY_PATIENCE_MS { failed(text, remedy) } else { warning(text, remedy) }
+        if worst > doctor::GATEWAY_LAG.millis() {
+            failed(text, remedy)
+        } else {
+            warning(text, remedy)
+        }
     } else if lags.iter().any(|(_, name)| facts.is(&format!("reader.{name}.stalled"))) {
         let remedy = "the node's log has the cause; on a follower, check the line to the leader";
         warning("this host's log is stalled, so its gateways take only cancels", remedy)
@@ -56,11 +52,15 @@ pub(super) fn readers(facts: &Facts) -> Option<Outcome> {
 pub(super) fn reporter(facts: &Facts) -> Option<Outcome> {
     let (lag, still) =
         (facts.find("reader.reporter.lag_ms")?, facts.get("reader.reporter.still_s"));
-    Some(if still > REPORTER_STILL_MAX_S.0 {
+    Some(if still > doctor::REPORTER_STILL.seconds() {
         let text = format!("the reporter is stuck: it has stored nothing for {}", span(still));
         let remedy = "the node's log has its error; without one, see what its database waits for";
-        if still > REPORTER_STILL_MAX_S.1 { failed(text, remedy) } else { warning(text, remedy) }
-    } else if lag > REPORTER_LAG_MAX_MS {
+        if still > doctor::REPORTER_STUCK.seconds() {
+            failed(text, remedy)
+        } else {
+            warning(text, remedy)
+        }
+    } else if lag > doctor::REPORTER_LAG.millis() {
         let remedy =
             "wait if the lag falls; otherwise give it more CPU time, or set reporter.firms";
         warning(format!("the reporter's database is {} behind", span(lag / 1_000)), remedy)

@@ -13,9 +13,9 @@ use axum::http::StatusCode;
 use rialto_broker::ledger::Answer;
 use rialto_broker::session::{ANSWER_MAX, ReconnectingSession, SessionHandler};
 use rialto_client::{ClientError, Credentials, SessionClient};
-use rialto_event_store::freshness::LAG_MAX;
 use rialto_protocol::types::{AccountId, Conditions, OrderRef, Quantity, SessionId, UserRefNum};
 use rialto_protocol::wire::ouch::{Cancel, Enter, Options, Replace};
+use rialto_runtime::deadlines::READER_LAG;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
@@ -286,7 +286,7 @@ impl SessionHandler for Dispatcher {
             }),
             _ => None,
         };
-        if unread.is_some() && queued.elapsed() > LAG_MAX {
+        if unread.is_some() && queued.elapsed() > READER_LAG.duration() {
             return Ok(());
         }
         let original = original.map_or(UserRefNum::NONE, |order| order.number);

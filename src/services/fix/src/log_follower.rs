@@ -16,6 +16,7 @@ use rialto_event_store::freshness::{Freshness, Stale};
 use rialto_event_store::{Cursor, LogTail, Reader, StoreError, TailState};
 use rialto_market_data::views::{Follower, MarketView, ViewError};
 use rialto_protocol::types::Nanos;
+use rialto_runtime::deadlines::FIX_LOG_STALL;
 use tokio::task::yield_now;
 
 use crate::execution_reports::ReportBuilder;
@@ -34,8 +35,6 @@ const POLL_IDLE: Duration = Duration::from_millis(10);
 const POLL_STANDBY: Duration = Duration::from_millis(50);
 /// Polling interval while a request is pending.
 const POLL_PENDING: Duration = Duration::from_millis(1);
-/// Brokers are logged out when the log has been stalled for this long.
-const STALL_MAX: Duration = Duration::from_secs(10);
 
 /// Why a request is rejected while the log does not show the present.
 const STALLED: &str =
@@ -256,7 +255,7 @@ impl LogFollower {
     /// Whether the log has been stalled for so long that brokers should look elsewhere. The
     /// gateway's own lag does not count: they need it for their cancels.
     pub(crate) fn is_stalled_long(&self) -> bool {
-        self.stalled_since.lock().is_some_and(|since| since.elapsed() >= STALL_MAX)
+        self.stalled_since.lock().is_some_and(|since| since.elapsed() >= FIX_LOG_STALL.duration())
     }
 
     /// Makes sure that the cursor file covers an event that has been applied.

@@ -7,9 +7,9 @@ use std::time::Duration;
 use rialto_broker::ledger::Answer;
 use rialto_broker::session::SessionHandler;
 use rialto_client::{ClientError, SessionClient};
-use rialto_event_store::freshness::LAG_MAX;
 use rialto_protocol::types::{Nanos, Quantity, SessionId, UserRefNum};
 use rialto_protocol::wire::ouch::{Cancel, Enter, MassCancel, Options, REQUEST_BYTES_MAX, Replace};
+use rialto_runtime::deadlines::READER_LAG;
 use rialto_runtime::sync::lock;
 use tokio::sync::{mpsc, oneshot};
 
@@ -159,7 +159,7 @@ impl OuchLink {
     /// may wait for its own earlier orders, and the wait for an OUCH session has its own limit.
     fn is_late(&self, pending: &PendingRequest) -> bool {
         matches!(pending.request, Request::Enter(..) | Request::Replace(..))
-            && pending.received.elapsed() > LAG_MAX
+            && pending.received.elapsed() > READER_LAG.duration()
             && self.0.log_follower().freshness.is_behind()
     }
 

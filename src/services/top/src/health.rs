@@ -2,16 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use rialto_control_plane::Role;
+use rialto_runtime::deadlines::NODE_STALL;
 
 use crate::format::{bytes, count};
 use crate::reading::{Reading, Span};
 
-/// A thread without a new duty cycle for this long is hung, and a log without a new command is
-/// stalled: the leader writes at least one command per second.
-const STALL_MAX: Duration = Duration::from_secs(5);
 /// A follower that lags by more frames than this is not ready.
 const BEHIND_FRAMES_MAX: u64 = 1_024;
 /// An engine that lags by more bytes than this is not ready.
@@ -91,7 +89,7 @@ impl Watcher {
         let stalled = |name: &str| {
             let (_, since) = self.progress.get(name)?;
             let stalled = since.elapsed();
-            (stalled >= STALL_MAX).then_some(stalled.as_secs())
+            (stalled >= NODE_STALL.duration()).then_some(stalled.as_secs())
         };
         let threads = self.progress.keys().filter(|name| *name != LOG);
         let hung = threads.filter_map(|name| {

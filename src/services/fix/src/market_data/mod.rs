@@ -15,6 +15,7 @@ use ironfix_core::message::{MsgType, RawMessage};
 use rialto_event_store::freshness::Freshness;
 use rialto_market_data::views::MarketView;
 use rialto_protocol::types::{InstrumentId, Symbol};
+use rialto_runtime::deadlines::FIX_SUBSCRIPTION_PAUSE;
 use rialto_runtime::sync::lock;
 use tokio::task::AbortHandle;
 use tokio::time::{Interval, MissedTickBehavior, interval, sleep};
@@ -29,9 +30,6 @@ const CONFLATION: Duration = Duration::from_millis(100);
 const SUBSCRIPTIONS_MAX: usize = 100;
 /// Limit on the books of all subscriptions of a session. Each keeps the levels last published.
 const BOOKS_MAX: usize = 20_000;
-/// A subscription ends when its reader has been behind for this long: silence would pass for a
-/// market that does not move.
-const PAUSE_MAX: Duration = Duration::from_secs(2);
 const FELL_BEHIND: &str = "the gateway is behind the exchange's events, and the subscription has \
     ended; subscribe again";
 
@@ -105,7 +103,7 @@ fn renamed(view: &MarketView, instrument: InstrumentId, symbol: Symbol) -> Optio
 async fn await_reader(freshness: &Freshness) -> bool {
     let since = Instant::now();
     while freshness.is_behind() {
-        if since.elapsed() > PAUSE_MAX {
+        if since.elapsed() > FIX_SUBSCRIPTION_PAUSE.duration() {
             return false;
         }
         sleep(CONFLATION).await;

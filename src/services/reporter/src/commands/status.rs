@@ -10,14 +10,12 @@ use rialto_config::venue::Program;
 use rialto_control_plane::{ControlPlane, lags};
 use rialto_event_store::{Cursor, LogTail, Place, Stall, TailState};
 use rialto_reporter::{Location, ReportError, Reports};
+use rialto_runtime::deadlines::REPORTER_LAG;
 use rialto_runtime::sys::clock::since_boot;
 use serde_json::json;
 
 use super::output::write_value;
 use super::{DATABASE, become_owner_of};
-
-/// A database may lag by this much: the reporter commits up to a second of events at once.
-const LAG_MAX: Duration = Duration::from_secs(5);
 
 /// Arguments of `rialto report status`.
 #[derive(Debug, clap::Args)]
@@ -82,7 +80,7 @@ pub(super) fn is_behind(database: &Location) -> bool {
         Location::Server(_) => None,
     };
     let lag = of_venue().or(beside).and_then(|it| lags::read(&it, "reporter", since_boot()));
-    lag.is_some_and(|it| it.lag > LAG_MAX || it.is_stalled)
+    lag.is_some_and(|it| it.lag > REPORTER_LAG.duration() || it.is_stalled)
 }
 
 /// The state after the node's next commit. Without one the logs are stalled within seconds.

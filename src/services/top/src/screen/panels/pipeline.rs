@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use rialto_event_store::freshness::LAG_MAX;
 use rialto_runtime::agent::STAGES;
+use rialto_runtime::deadlines::{READER_LAG, REPORTER_LAG};
 
 use super::Names;
 use crate::format::{bytes, count, percent, time};
@@ -13,8 +13,6 @@ use crate::screen::table::{Align, Table};
 
 /// Capacity of a ring between two agents, in lines.
 const RING_LINES: u64 = 16_384;
-/// The reporter stores in batches, so it is behind later than a gateway.
-const REPORTER_LAG_MAX: Duration = Duration::from_secs(5);
 const SECOND_NS: u64 = 1_000_000_000;
 
 /// The node's throughput.
@@ -202,7 +200,7 @@ pub(in crate::screen) fn readers(model: &Model) -> Table {
             0..1_000 => format!("{millis} ms"),
             _ => time(millis.saturating_mul(1_000_000)),
         };
-        let limit = if name == "reporter" { REPORTER_LAG_MAX } else { LAG_MAX };
+        let limit = if name == "reporter" { REPORTER_LAG } else { READER_LAG }.duration();
         let is_alarm = is_stalled || Duration::from_millis(millis) > limit;
         table.row_or_alarm(is_alarm, [name.to_owned(), lag]);
     }
