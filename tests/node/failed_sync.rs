@@ -254,6 +254,7 @@ fn both_logs_are_synced_before_a_snapshot_replaces_an_older_one() {
 
 #[test]
 fn a_node_whose_disk_hangs_says_so_until_the_disk_recovers() {
+    rialto_site::keep_users_deadlines();
     let mut site = Site::new(&Setup { logs: Logs::BehindOnDisk, ..Setup::default() });
     let [_, stalls] = give_bad_disk(&mut site);
     let node = Node::start_at(site);
@@ -266,6 +267,7 @@ fn a_node_whose_disk_hangs_says_so_until_the_disk_recovers() {
 
 #[test]
 fn a_node_notices_that_its_main_thread_waits_for_a_file() {
+    rialto_site::keep_users_deadlines();
     let node = Node::start();
     // The list of errors is written under this name, and a pipe without a reader does not open.
     let pipe = node.site.logs.join("errors.new");

@@ -9,12 +9,12 @@ use rialto::types::{
     AccountId, AccountStatus, AssetKind, Date, LINE_BYTES, Line, Nanos, RECORD_LINES_MAX, Record,
     Refusal, SessionId, Symbol,
 };
-use rialto_site::{Node, SOON};
+use rialto_site::{Node, SOON, Session};
 use zerocopy::FromZeros as _;
 
 /// An operator's session. Each request has a number.
 pub(crate) struct Operator {
-    client: SessionClient,
+    client: Session,
     pub(crate) next_request: u64,
 }
 
@@ -29,7 +29,7 @@ impl Operator {
         let (address, credentials) = (node.site.admin, node.site.credentials("OPER01"));
         let session = SessionId::BLANK;
         let client = SessionClient::login(address, credentials, session, sequence, SOON).unwrap();
-        Self { client, next_request: 1 }
+        Self { client: client.into(), next_request: 1 }
     }
 
     /// Ends the trading day.

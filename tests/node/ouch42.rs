@@ -1,10 +1,10 @@
 //! OUCH 4.2: ports whose orders have tokens trade with ports of OUCH 5.0.
 
-use rialto::client::{Incoming, SessionClient};
+use rialto::client::Incoming;
 use rialto::types::{Quantity, Side, Symbol};
 use rialto::wire::ouch::{self, Options};
 use rialto::wire::ouch42::{Cancel, Enter, Modify, Outbound, Replace, Token};
-use rialto_site::{Broker, Node, SOON, Setup, eventually, price};
+use rialto_site::{Broker, Node, SOON, Session, Setup, eventually, price};
 use zerocopy::IntoBytes as _;
 
 use crate::raw::{Raw, unsequenced};
@@ -12,7 +12,7 @@ use crate::replay::{port_stream, read_log};
 
 /// A broker that speaks OUCH 4.2.
 struct Older {
-    client: SessionClient,
+    client: Session,
 }
 
 impl Older {

@@ -357,16 +357,19 @@ mod long {
     #[test]
     fn the_default_timeouts_end_silent_connections_but_not_a_client_that_sends_heartbeats() {
         let node = Node::start();
-        let mut alive = Broker::greeted(&node, "ALFA02");
+        let mut alive = Broker::greeted(&node, "ALFA02").client.into_client();
+        let mut idle = Broker::greeted(&node, "BETA01");
         let mut never_logs_in = Raw::connect(node.site.order_entry);
         let mut logs_in = Raw::login(&node, "ALFA01", 0);
         eventually("both connections time out", || {
             // The client sends heartbeats by itself while it receives.
-            assert!(alive.client.receive(Duration::from_millis(100)).unwrap().is_none());
+            assert!(alive.receive(Duration::from_millis(100)).unwrap().is_none());
             node.stat("order_entry.silent") == 2
         });
         never_logs_in.must_be_closed();
         logs_in.must_be_closed();
-        alive.must_hear_nothing();
+        Broker { client: alive.into(), next_ref: 1 }.must_hear_nothing();
+        // The harness has sent its heartbeats.
+        idle.must_hear_nothing();
     }
 }

@@ -472,18 +472,23 @@ mod long {
         let mut alive = Broker::login_over_ufo(&node, "BETA02", 1);
         alive.buys(1, "ACME", "20.00");
         alive.must_hear(&["system S", "accepted #1 B 1 ACME 20.00"]);
+        let mut alive = alive.client.into_client();
+        let mut idle = Broker::login_over_ufo(&node, "ALFA01", 1);
+        idle.must_hear(&["system S"]);
         let silent = Peer::login(&node, "BETA01");
         silent.sends(&[Upstream::Unsequenced(&buy(1))]);
         silent.must_hear(&["2: accepted #1 B 1 ACME 20.00"]);
         eventually("the silent port's order is canceled", || {
             // The client sends heartbeats by itself while it receives.
-            assert!(alive.client.receive(MOMENT).unwrap().is_none());
+            assert!(alive.receive(MOMENT).unwrap().is_none());
             port_stream(&read_log(&node.site.events()), "BETA01").len() > 2
         });
         silent.must_hear(&["login rejected SessionNotAvailable"]);
         let mut back = Broker::login_over_ufo(&node, "BETA01", 3);
         back.must_hear(&["canceled #1 1 S"]);
-        alive.must_hear_nothing();
+        Broker { client: alive.into(), next_ref: 2 }.must_hear_nothing();
+        // The harness has sent its heartbeats.
+        idle.must_hear_nothing();
     }
 
     #[test]

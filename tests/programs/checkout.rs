@@ -46,7 +46,7 @@ impl Checkout {
 
     fn start_with(&self, name: &str, command: &str, input: Stdio) -> Terminal {
         let mut words = self.enter.split_whitespace();
-        let mut shell = Command::new(words.next().unwrap());
+        let mut shell = rialto_site::command(words.next().unwrap());
         let inside = format!("cd '{}' && exec {command}", self.directory.display());
         shell.args(words).args(["sh", "-c", &inside]).stdin(input);
         Terminal::start(&mut shell, self.directory.join(name))

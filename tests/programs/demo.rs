@@ -134,7 +134,7 @@ impl Demo {
 }
 
 fn command(directory: &Path, seconds: &str) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rialto"));
+    let mut command = rialto_site::rialto();
     command.args(["demo", "--symbols", "20", "--brokers", "4", "--rate", "400"]);
     command.args(["--duration", seconds, "--dir"]).arg(directory);
     command

@@ -10,7 +10,7 @@ use rialto_protocol::wire::ouch::{
     Replace,
 };
 
-use crate::{Node, SOON};
+use crate::{Node, SOON, Session};
 
 /// Logs in over TCP, and over UDP.
 pub const WAYS: [fn(&Node, &str) -> Broker; 2] =
@@ -19,7 +19,7 @@ pub const WAYS: [fn(&Node, &str) -> Broker; 2] =
 /// A broker's session.
 #[derive(Debug)]
 pub struct Broker {
-    pub client: SessionClient,
+    pub client: Session,
     pub next_ref: u32,
 }
 
@@ -61,7 +61,7 @@ impl Broker {
         let (credentials, blank) = (node.site.credentials(port), SessionId::BLANK);
         let client =
             SessionClient::login_by(Protocol::Ufo, address, credentials, blank, sequence, SOON);
-        Self { client: client.unwrap(), next_ref: 1 }
+        Self { client: client.unwrap().into(), next_ref: 1 }
     }
 
     /// Logs in to the session with this id.
@@ -72,7 +72,7 @@ impl Broker {
         sequence: u64,
     ) -> Result<Self, ClientError> {
         let client = SessionClient::login(address, credentials, session, sequence, SOON)?;
-        Ok(Self { client, next_ref: 1 })
+        Ok(Self { client: client.into(), next_ref: 1 })
     }
 
     /// Buys with a day order, and returns the order's number.

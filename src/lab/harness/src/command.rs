@@ -1,15 +1,24 @@
 //! Commands that end by themselves.
 
+use std::ffi::OsStr;
 use std::io;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
+use crate::deadlines::with_deadlines;
 use crate::scratch::profile_directory;
 use crate::wait::poll;
 
 /// The program `rialto` of this build. Cargo builds it for the tests of its own package only.
 pub fn rialto() -> Command {
-    Command::new(profile_directory().join("rialto"))
+    command(profile_directory().join("rialto"))
+}
+
+/// A program that has the test's deadlines, and passes them on to those that it starts.
+pub fn command(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(program);
+    with_deadlines(&mut command);
+    command
 }
 
 /// A program that gets SIGTERM when the calling thread ends, however it ends. Outside a lab nothing
@@ -26,7 +35,7 @@ pub fn installed(program: &str, package: &str) -> Command {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let is_there = std::env::split_paths(&path).any(|folder| folder.join(program).is_file());
     assert!(is_there, "{program} is missing: run `make setup-test`, or install {package}");
-    Command::new(program)
+    command(program)
 }
 
 /// The Python interpreter that has the third-party packages. Panics if it is not installed.
@@ -34,7 +43,7 @@ pub fn installed(program: &str, package: &str) -> Command {
 pub fn python() -> Command {
     let program = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/bin/python");
     assert!(Path::new(program).exists(), ".python is missing: run `make setup-test`");
-    Command::new(program)
+    command(program)
 }
 
 /// Runs a command. Returns whether it succeeded, and its output followed by its error output.

@@ -19,6 +19,7 @@ mod broker;
 mod cluster;
 mod command;
 mod config;
+mod deadlines;
 pub mod fix;
 pub mod history;
 pub mod http;
@@ -30,6 +31,7 @@ pub mod process;
 mod random;
 mod running;
 mod scratch;
+mod session;
 mod site;
 mod venue;
 mod wait;
@@ -48,10 +50,11 @@ pub use {
     broker::{Broker, WAYS, immediate, order, price, said},
     cluster::{FAILOVER_MS, QUICK_MS, STEADY_MS, counter},
     command::{
-        Outcome, fails, installed, must_say, output, prints, python, rialto, run, signal, succeeds,
-        tied,
+        Outcome, command, fails, installed, must_say, output, prints, python, rialto, run, signal,
+        succeeds, tied,
     },
     config::NodeConfig,
+    deadlines::keep_users_deadlines,
     http::Caller,
     node::Node,
     plan::{Backend, Transport, VenuePlan},
@@ -59,6 +62,7 @@ pub use {
     random::Random,
     running::Running,
     scratch::Scratch,
+    session::Session,
     site::{COMPOSITE, CONNECTIONS_MAX, Logs, PLACEMENTS, Setup, Site, Small},
     venue::Venue,
     wait::{SOON, eventually, poll, wait_for},

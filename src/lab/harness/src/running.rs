@@ -10,6 +10,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::deadlines::with_deadlines;
 use crate::{SOON, signal, wait_for};
 
 /// A process, which is killed when this is dropped. A failing test then prints its log.
@@ -51,7 +52,7 @@ impl Running {
     pub fn spawn(command: &mut Command, log: &Path) -> io::Result<Self> {
         let program = command.get_program().display().to_string();
         let errors = File::options().create(true).append(true).open(log)?;
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(errors);
+        with_deadlines(command).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(errors);
         let mut process = command.spawn().map_err(|error| {
             let why = format!("{program} cannot be run: {error}; build it, too");
             io::Error::new(error.kind(), why)

@@ -48,9 +48,14 @@ impl AsRef<Path> for Scratch {
     }
 }
 
-/// Where Cargo puts the programs of this build, such as `target/debug`. Tests are in its `deps`.
+/// Whether this program is a test, which Cargo keeps in the directory `deps`.
+pub(crate) fn is_test() -> bool {
+    env::current_exe().unwrap().parent().unwrap().ends_with("deps")
+}
+
+/// Where Cargo puts the programs of this build, such as `target/debug`.
 pub(crate) fn profile_directory() -> PathBuf {
     let program = env::current_exe().unwrap();
     let directory = program.parent().unwrap();
-    if directory.ends_with("deps") { directory.parent().unwrap() } else { directory }.to_owned()
+    if is_test() { directory.parent().unwrap() } else { directory }.to_owned()
 }

@@ -73,7 +73,7 @@ impl Venue {
     pub fn try_start(plan: &VenuePlan) -> io::Result<Self> {
         let mut venue = Self::try_prepare(plan)?;
         if plan.program.as_ref().is_some_and(|it| it.ends_with("cd49a822-program/rialto")) {
-            // Its `init` wrote none, and its hosts cannot share one on a machine.
+            // The `init` of 0.1.3 wrote none, and its hosts cannot share one on a machine.
             let file = venue.config_file(1);
             NodeConfig::read(&file).without("recovery").write(&file)?;
         }
@@ -456,7 +456,7 @@ impl Venue {
     pub fn broker(&self, port: &str) -> Broker {
         let address = self.public(Endpoint::OrderEntry);
         let client = wait_for("the broker logs in", || self.log_in(address, port, 0).ok());
-        Broker { client, next_ref: 1 }
+        Broker { client: client.into(), next_ref: 1 }
     }
 
     /// Tries once to log in over OUCH, for the messages from `sequence` on, 0 = from the next one.
@@ -498,6 +498,7 @@ impl Venue {
     }
 
     /// Pauses a companion of host 1 during `meanwhile`, and until its node has seen its lag.
+    /// It needs [`keep_users_deadlines`](crate::keep_users_deadlines).
     pub fn hold_back<T>(&self, program: Program, meanwhile: impl FnOnce() -> T) -> T {
         let (id, name) = (self.companion(1, program), program.name());
         let lag = || self.counter(1, &format!("reader.{name}.lag_ms"));

@@ -37,6 +37,7 @@ fn begin(caller: &Caller, method: &str, path: &str, body: &str) -> TcpStream {
 
 #[test]
 fn a_server_that_is_behind_takes_a_cancel_and_shows_nothing() {
+    rialto_site::keep_users_deadlines();
     let venue = start(1, "");
     let caller = customer(&venue);
     assert_eq!(caller.send("POST", "/v1/order", &bid("bid")).status, 201);
@@ -60,7 +61,19 @@ fn a_server_that_is_behind_takes_a_cancel_and_shows_nothing() {
 }
 
 #[test]
+fn with_the_deadlines_of_other_tests_a_pause_refuses_no_order() {
+    let venue = start(1, "");
+    let (caller, server) = (customer(&venue), venue.companion(1, Program::Api));
+    rialto_site::process::suspend(server);
+    let sent = begin(&caller, "POST", "/v1/order", &bid("bid"));
+    std::thread::sleep(2 * rialto_runtime::deadlines::READER_LAG.duration());
+    rialto_site::signal(server, "CONT");
+    assert_eq!(Answer::read(&sent).unwrap().status, 201);
+}
+
+#[test]
 fn a_cancel_counts_although_its_sender_has_stopped_waiting() {
+    rialto_site::keep_users_deadlines();
     let venue = start(1, "");
     let (caller, path) = (customer(&venue), "/v1/order/client:bid");
     assert_eq!(caller.send("POST", "/v1/order", &bid("bid")).status, 201);
@@ -70,6 +83,7 @@ fn a_cancel_counts_although_its_sender_has_stopped_waiting() {
 
 #[test]
 fn an_order_is_canceled_before_the_server_has_read_it_back() {
+    rialto_site::keep_users_deadlines();
     let venue = start(1, "");
     let caller = customer(&venue);
     rialto_site::process::suspend(venue.id(1));

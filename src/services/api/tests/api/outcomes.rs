@@ -106,6 +106,7 @@ fn a_replace_that_the_engine_refuses_has_its_reason_and_leaves_the_order() {
 
 #[test]
 fn beside_a_node_that_stands_still_only_cancels_are_sent() {
+    rialto_site::keep_users_deadlines();
     let mut site = Site::new();
     let path = site.enter(&order("BUY", "10", "24.00"));
     site.venue.node(1).suspend();

@@ -33,6 +33,7 @@ fn a_close_frame_is_answered_and_bad_frames_and_the_shutdown_get_one() {
 
 #[test]
 fn while_the_log_is_stalled_streams_are_closed_and_refused() {
+    rialto_site::keep_users_deadlines();
     let mut site = Site::new();
     let mut socket = subscribed(&site.anybody(), "book");
     site.venue.node(1).suspend();

@@ -146,6 +146,7 @@ fn after_the_loss_of_the_leaders_host_keys_and_orders_stay_and_no_signature_coun
 /// The answer to a `DELETE` of `path` by the server of a leader that hangs. It is `usual` before
 /// and afterwards.
 fn while_the_leader_hangs(is_night: bool, path: &str, usual: u16) -> Answer {
+    rialto_site::keep_users_deadlines();
     let venue = start(3, "cluster.election_ms = 3000");
     let key = make_key(&venue, 1, "");
     let leader = venue.leader();

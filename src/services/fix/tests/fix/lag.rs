@@ -11,6 +11,7 @@ use crate::venue::{Dealer, plan};
 
 #[test]
 fn a_gateway_that_is_behind_forwards_a_cancel_and_refuses_the_rest() {
+    rialto_site::keep_users_deadlines();
     let venue = Venue::start(&plan(1));
     let mut dealer = Dealer::new(&venue);
     dealer.enter(&buy("bid", 100, "24.00"));
@@ -33,6 +34,7 @@ fn a_gateway_that_is_behind_forwards_a_cancel_and_refuses_the_rest() {
 
 #[test]
 fn cancels_count_although_their_sender_has_closed_the_connection() {
+    rialto_site::keep_users_deadlines();
     const QUOTES: u64 = 300;
     let market = SMALL_MARKET.replace("disconnect = \"cancel\"", "disconnect = \"keep\"");
     let venue = Venue::start(&plan(1).market(market));

@@ -131,6 +131,7 @@ fn a_rejected_request_stays_rejected_when_it_is_resent_after_a_restart() {
 
 #[test]
 fn while_the_log_stands_still_cancels_are_forwarded_and_orders_rejected() {
+    rialto_site::keep_users_deadlines();
     let mut site = Site::beside_cluster(2);
     let mut broker = site.alfa();
     assert_eq!(broker.ask(buy("rests", 1, "24")).get(39), "0");

@@ -278,6 +278,7 @@ mod long {
 
     #[test]
     fn brokers_are_logged_out_while_the_log_stands_still() {
+        rialto_site::keep_users_deadlines();
         let mut site = Site::separate();
         let mut broker = site.alfa();
         site.venue.stop(1);

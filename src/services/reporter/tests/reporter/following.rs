@@ -51,6 +51,7 @@ fn after_an_image_it_goes_on_where_the_database_ends() {
 
 #[test]
 fn it_goes_on_after_sighup() {
+    rialto_site::keep_users_deadlines();
     let (scratch, exchange, reporter) = followed();
     signal(reporter.id(), "HUP");
     drop(exchange);

@@ -14,7 +14,7 @@ use crate::server::Server;
 use crate::{Scratch, ask, catch_up, reconciled, said, until};
 
 pub(crate) fn program() -> Command {
-    Command::new(env!("CARGO_BIN_EXE_rialto-reporter"))
+    rialto_site::command(env!("CARGO_BIN_EXE_rialto-reporter"))
 }
 
 pub(crate) fn run(scratch: &Scratch, database: &str) -> Command {

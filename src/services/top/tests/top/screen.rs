@@ -109,6 +109,7 @@ fn orders_make_bars_of_rate_and_latency_and_stages_have_the_names_of_the_page() 
 
 #[test]
 fn a_reader_that_falls_behind_is_marked_in_the_overview() {
+    rialto_site::keep_users_deadlines();
     let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Api]));
     let mut picture = picture_without_trade(&venue);
     let mut shows = |readers: &str| {

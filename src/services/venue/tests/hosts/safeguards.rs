@@ -75,6 +75,7 @@ fn init_takes_the_durability_and_config_check_refuses_a_url_without_repeating_it
 
 #[test]
 fn the_doctor_notices_the_paused_api_server_of_a_lone_host() {
+    rialto_site::keep_users_deadlines();
     let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Api]));
     eventually("it serves", || venue.log_text(1).contains("ready http"));
     let api = venue.companion(1, Program::Api);
@@ -85,6 +86,7 @@ fn the_doctor_notices_the_paused_api_server_of_a_lone_host() {
 
 #[test]
 fn the_doctor_logs_in_without_a_trace_and_notices_a_paused_calendar() {
+    rialto_site::keep_users_deadlines();
     let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Days]));
     let says = |words: &str| eventually(words, || venue.run(1, &["doctor"]).1.contains(words));
     says("ok       connection");
@@ -117,6 +119,7 @@ mod long {
 
     #[test]
     fn a_companion_that_hangs_is_restarted() {
+        rialto_site::keep_users_deadlines();
         let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Api]));
         eventually("it serves", || venue.log_text(1).contains("ready http"));
         signal(venue.companion(1, Program::Api), "STOP");
