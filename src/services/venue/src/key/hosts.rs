@@ -16,9 +16,21 @@ use rialto_protocol::types::KeyId;
 use crate::Failure;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// How long a forced step waits for the other hosts, after this one and the leader have confirmed.
+const FORCE_GRACE: Duration = Duration::from_secs(2);
+
+/// The hosts without whose confirmation a step fails.
+#[derive(Clone, Copy)]
+pub(super) enum Required {
+    All,
+    /// The leader checks the logins, so a step is not in force before it has confirmed.
+    ThisAndLeader,
+    This,
+}
 
 pub(super) struct Hosts<'a> {
     pub(super) config: &'a Config,
+    plane: ControlPlane,
     events: Events,
     writer: Writer,
     patience: Duration,
@@ -36,7 +48,7 @@ impl<'a> Hosts<'a> {
             return Err("a key ring needs version 3 of the rules: rialto cluster activate 3".into());
         }
         let writer = plane.writer().patience(patience);
-        Ok(Self { config, events, writer, patience })
+        Ok(Self { config, plane, events, writer, patience })
     }
 
     pub(super) const fn registry(&self) -> &Registry {
@@ -93,21 +105,52 @@ impl<'a> Hosts<'a> {
         self.holdings().into_iter().filter(|(_, held)| uses(held)).map(|host| host.0).collect()
     }
 
-    /// Waits until all hosts, or only this one, have confirmed a step. Returns those that have not.
+    /// Waits until all hosts have confirmed a step. With `force`, this host and the leader are
+    /// enough, and a warning names the others.
+    pub(super) fn confirm_or_warn(
+        &mut self,
+        step: &str,
+        force: bool,
+        right: impl Fn(&Holding) -> bool,
+    ) -> Result<(), Failure> {
+        let required = if force { Required::ThisAndLeader } else { Required::All };
+        let lacking = self.confirm(step, required, right)?;
+        if !lacking.is_empty() {
+            eprintln!(
+                "warning: {} did not confirm {step}; see `rialto cluster status`. Before you start \
+                 a host that is down, copy {} to it",
+                listed(&lacking),
+                self.config.control().cluster_key_file.display()
+            );
+        }
+        Ok(())
+    }
+
+    /// Waits until the required hosts have confirmed a step. Returns the others that have not.
     pub(super) fn confirm(
         &mut self,
         step: &str,
-        only_here: bool,
+        required: Required,
         right: impl Fn(&Holding) -> bool,
     ) -> Result<Vec<u32>, Failure> {
-        let deadline = Instant::now() + self.patience;
+        let (deadline, mut grace_end) = (Instant::now() + self.patience, None);
         loop {
             self.events.poll()?;
             let lacking = self.lacking(&right);
-            if lacking.is_empty() || only_here && !lacking.contains(&self.config.node().id) {
+            let has_confirmed = |host| !lacking.contains(&host);
+            let (here, now) = (has_confirmed(self.config.node().id), Instant::now());
+            let is_done = match required {
+                Required::All => false,
+                Required::ThisAndLeader => {
+                    here && self.plane.role().leader().is_some_and(has_confirmed)
+                        && now >= deadline.min(*grace_end.get_or_insert(now + FORCE_GRACE))
+                }
+                Required::This => here,
+            };
+            if lacking.is_empty() || is_done {
                 return Ok(lacking);
             }
-            if Instant::now() >= deadline {
+            if now >= deadline {
                 return Err(format!(
                     "{} did not confirm {step} within {} s; see `rialto cluster status` and the \
                      node's log there, and repeat this command",

@@ -16,7 +16,7 @@ use rialto_control_plane::registry::rotation::{Plan, inbox};
 use rialto_control_plane::registry::{Expect, RegistryError, Table, Write};
 use rialto_protocol::types::{ClusterKey, KeyId};
 
-use self::hosts::{Hosts, listed};
+use self::hosts::{Hosts, Required, listed};
 use self::needs::Needs;
 use crate::Failure;
 
@@ -109,7 +109,7 @@ fn add(hosts: &mut Hosts<'_>) -> Result<(), Failure> {
         hosts.write(&Write::store(Table::NEW_KEYS, &id.to_string(), Expect::Absent, &key))?;
         id
     };
-    hosts.confirm(&format!("the key {id}"), false, |holding| holding.keys.contains(&id))?;
+    hosts.confirm(&format!("the key {id}"), Required::All, |held| held.keys.contains(&id))?;
     println!("key {id} is accepted on all hosts; next: rialto key use {id}");
     Ok(())
 }
@@ -146,7 +146,8 @@ fn add_from_file(hosts: &mut Hosts<'_>, path: &Path, is_new: bool) -> Result<(),
         write_private(path, &text)?;
     }
     write_private(&inbox(&hosts.config.control().cluster_key_file), &text)?;
-    let lacking = hosts.confirm(&format!("the key {id}"), true, |held| held.keys.contains(&id))?;
+    let lacking =
+        hosts.confirm(&format!("the key {id}"), Required::This, |held| held.keys.contains(&id))?;
     if lacking.is_empty() {
         println!("key {id} is accepted on all hosts; delete {name}; next: rialto key use {id}");
     } else {
@@ -175,7 +176,8 @@ fn choose(hosts: &mut Hosts<'_>, id: Option<KeyId>, force: bool) -> Result<(), F
     }
     let (plan, expect) = hosts.plan()?;
     hosts.write(&Write::store(Table::KEY_RING, Plan::KEY, expect, &Plan { in_use: id, ..plan }))?;
-    hosts.confirm(&format!("the use of the key {id}"), force, |holding| holding.in_use == id)?;
+    let step = format!("the use of the key {id}");
+    hosts.confirm_or_warn(&step, force, |holding| holding.in_use == id)?;
     hosts.write(&Write::delete(Table::NEW_KEYS, &id.to_string(), Expect::Any))?;
     let rows = seal_again(hosts, id)?;
     println!("key {id} is in use; {rows} rows were encrypted again");
@@ -235,7 +237,7 @@ fn retire(hosts: &mut Hosts<'_>, id: KeyId, force: bool) -> Result<(), Failure> 
     // An offer that was never used would otherwise be taken up by the next `add`.
     hosts.write(&Write::delete(Table::NEW_KEYS, &id.to_string(), Expect::Any))?;
     let step = format!("the retirement of the key {id}");
-    hosts.confirm(&step, force, |holding| !holding.keys.contains(&id))?;
+    hosts.confirm_or_warn(&step, force, |holding| !holding.keys.contains(&id))?;
     println!("key {id} is retired; make a new backup, because older ones need their own key file");
     Ok(())
 }

@@ -12,7 +12,7 @@ use rialto_config::secrets::{KeyFile, PortSecrets};
 use rialto_config::venue::Endpoint;
 use rialto_control_plane::registry::{Expect, Grant, Role, Table, Write, write_grant};
 use rialto_protocol::types::SessionId;
-use rialto_site::{SOON, Venue, eventually};
+use rialto_site::{SOON, Venue, must_say, wait_for};
 
 use super::{done, follower, operator, refused, start, writer};
 
@@ -150,13 +150,14 @@ fn rotate_by_file(venue: &mut Venue) {
     refused(venue, other, &["key", "use"], &format!("host {away} would lose contact"));
     assert_eq!(key_file(venue, other).in_use().to_string(), old);
     done(venue, other, &["key", "use", "--force"]);
-    eventually("the leader has followed", || {
-        venue.run(other, &["key", "retire", &old, "--force"]).0
+    let said = wait_for("the venue's own ports have new secrets", || {
+        let (is_done, said) = venue.run(other, &["key", "retire", &old, "--force"]);
+        assert!(is_done || said.contains("the venue's own ports"), "{said}");
+        is_done.then_some(said)
     });
-    eventually("the leader has retired it", || key_file(venue, leader).ids().len() == 1);
+    must_say(&said, &[&format!("host {away} did not confirm the retirement")]);
+    assert_eq!(key_file(venue, leader).ids().len(), 1);
 
-    // A node syncs the file before its gateways get the keys.
-    eventually("it is out of force", || venue.log_text(leader).contains(" keys=1"));
     let refusal = log_in(venue, "BETA01", &venue.secret("BETA01")).unwrap_err();
     assert!(refusal.to_string().contains("wrong secret"), "{refusal}");
     assert!(ports_of(venue, other, &key_file(venue, other).in_use().to_string()).is_empty());
