@@ -100,6 +100,7 @@ pub(crate) fn run(Args { address, token, place }: &Args) -> Result<(), Failure> 
     let votes = config.cluster().is_none_or(|cluster| cluster.votes(host));
     let commands = if votes { place.next_commands() } else { place.observer_command() };
     commands.lines().for_each(|line| println!("    {line}"));
+    crate::init::warn_of_memory(&config);
     Ok(())
 }
 

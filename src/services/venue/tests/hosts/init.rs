@@ -209,6 +209,27 @@ fn each_host_of_a_new_venue_sends_lost_messages_of_the_feed_again() {
 }
 
 #[test]
+fn init_warns_of_each_directory_in_memory_that_the_node_refuses() {
+    let (folder, memory) = (with_market(SMALL_MARKET), Scratch::in_memory());
+    let settings = format!("logs.directory = '{}'", memory.file("logs"));
+    fs::write(folder.join("more.toml"), settings).unwrap();
+    let said = succeeds(&mut init(&folder, "--directory fine --settings more.toml"));
+    assert!(!said.contains("will not start"), "{said}");
+
+    // As /tmp on Debian 13: its name does not say that it is in memory.
+    std::os::unix::fs::symlink(&*memory, folder.join("tmp")).unwrap();
+    for (name, more, remedy) in [
+        ("tmp/venue", "", "--directory on a disk"),
+        ("durable", " --settings more.toml --durability disk", "logs.directory must be on a disk"),
+    ] {
+        let said = succeeds(&mut init(&folder, &format!("--directory {name}{more}")));
+        must_say(&said, &["warning: the node will not start", remedy]);
+        let file = folder.join(name).join("node.toml");
+        must_say(&rialto_site::fails(rialto().args(["run", "--config"]).arg(file)), &["tmpfs"]);
+    }
+}
+
+#[test]
 fn init_recommends_xfs_only_for_logs_on_ext4() {
     let (folder, memory) = (with_market(SMALL_MARKET), Scratch::in_memory());
     for (name, logs) in [("disk", &folder), ("memory", &memory)] {
