@@ -56,6 +56,7 @@ diff <(ls "$root/bin") <(ls made/bin)
 for programs in "$root/bin" "$scratch/made/bin"; do
     cd "$(mktemp -d -p "$scratch")"
     PATH=$programs:$PATH
+    if rialto --version | grep 'trial build'; then exit 1; fi
     rialto demo --duration 5 --rate 200 --history 1 --dir demo | tee demo.txt
     grep -F http:// demo.txt
     cp "$checkout/hwconfig/market-small.toml" .

@@ -9,6 +9,7 @@ use std::process::ExitCode;
 
 use rialto_admin::CliError;
 use rialto_control_plane::operator;
+use rialto_manual::version::{IS_TRIAL, TRIAL, TRIAL_REMEDY};
 use rialto_node::checks::{Diagnosis, Facts, Finding, Level, Question};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::{CounterReader, CountersError};
@@ -58,6 +59,13 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
     if !is_silent {
         diagnosis.findings.extend(rialto_node::check_file_system(&config));
         diagnosis.findings.extend(market::findings(&config, &file));
+        diagnosis.findings.extend(IS_TRIAL.then(|| Finding {
+            check: "build",
+            question: Question::Host,
+            level: Level::Warning,
+            text: TRIAL.to_owned(),
+            remedy: Some(TRIAL_REMEDY),
+        }));
     }
     if args.json {
         println!("{}", json!(diagnosis));

@@ -14,6 +14,8 @@ pub mod graph;
 pub mod help;
 #[doc(hidden)]
 pub mod terminal;
+#[doc(hidden)]
+pub mod version;
 
 use std::env;
 use std::ffi::OsStr;
