@@ -15,7 +15,8 @@ PATH=$PWD/.cmake/bin:$PWD/target/tools/bin:$PATH
 export PATH
 if ! command -v cargo-deb >/dev/null; then
     say "installing cargo-deb $CARGO_DEB in target/tools"
-    cargo install --locked --version "$CARGO_DEB" --no-default-features --root target/tools cargo-deb
+    CARGO_PROFILE_DEV_DEBUG=false cargo install --debug --locked --version "$CARGO_DEB" \
+        --no-default-features --root target/tools cargo-deb
 fi
 cargo build --locked --workspace --features aeron --bins --profile "$PROFILE"
 rm -rf target/share

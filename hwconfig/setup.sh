@@ -2,7 +2,7 @@
 # Makes this machine able to build and run Rialto: system packages and the Rust tool chain; with the
 # argument `aeron`, able to build it with Aeron; with `bench`, able to run every benchmark; with `check`,
 # able to lint it and run unit tests; with `test`, able to test it too: programs of others that speak the
-# same protocols; with `long`, able to run `make test-long`.
+# same protocols; with `long`, able to run `make test-long`; with `deb`, able to make the package.
 # With `lab` it also tries the private network of the demo and the tests. With `preflight` it installs
 # nothing, and only fails if packages are missing that it may not install.
 # Several arguments add up. `install PACKAGE...` is the part that needs root.
@@ -16,6 +16,7 @@ DNF_PACKAGES="git make gcc pkgconf-pkg-config clang-devel dpdk-devel iproute eth
 # A command and the package that brings it. Node.js and npm often come from elsewhere than Debian.
 RUN_COMMANDS="ip:iproute2 ethtool:ethtool"
 BENCH_COMMANDS="wrk:wrk"
+DEB_COMMANDS="dpkg-shlibdeps:dpkg-dev xz:xz-utils systemd-sysusers:systemd-standalone-sysusers"
 CHECK_COMMANDS="git:git shellcheck:shellcheck"
 TEST_COMMANDS="tshark:tshark node:nodejs npm:npm chromium-headless-shell:chromium-headless-shell
 systemd-analyze:systemd valgrind:valgrind openssl:openssl curl:curl strace:strace xz:xz-utils pgrep:procps"
@@ -60,6 +61,7 @@ missing_commands() {
 missing_other_packages() {
     ! wants run || PATH=$PATH:/usr/sbin missing_commands "$RUN_COMMANDS"
     ! wants bench || missing_commands "$BENCH_COMMANDS"
+    ! wants deb || missing_commands "$DEB_COMMANDS"
     ! wants check || missing_commands "$CHECK_COMMANDS"
     if wants check || { wants aeron && ! has_cmake; }; then
         python3 -c 'import ensurepip, venv' 2>/dev/null || printf 'python3-venv '
@@ -271,8 +273,9 @@ for purpose in "${@:-run}"; do
     case $purpose in
         run | check | preflight) purposes="$purposes $purpose" ;;
         aeron | bench | lab) purposes="$purposes run $purpose" ;;
+        deb) purposes="$purposes run aeron deb" ;;
         test | long) purposes="$purposes run aeron check test $purpose" ;;
-        *) stop "usage: setup.sh [run|aeron|bench|check|test|long|lab|preflight]..." ;;
+        *) stop "usage: setup.sh [run|aeron|bench|deb|check|test|long|lab|preflight]..." ;;
     esac
 done
 ! wants aeron || PACKAGES="$PACKAGES $AERON_PACKAGES"

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Boots a Debian system with systemd in a container, and does with a Debian package what operators
 # do: installs it, starts the services, trades, kills the node, reboots, upgrades, removes. Services
-# and settings of this machine stay as they are. Takes a few minutes and 1 GB of TMPDIR.
+# and settings of this machine stay as they are. Takes a few minutes and 1 GB of /var/tmp.
 # usage: boot.sh PACKAGE   as root, with Debian's packages debootstrap and systemd-container
 set -eu
 
@@ -17,7 +17,7 @@ for need in debootstrap:debootstrap systemd-nspawn:systemd-container; do
     say "${need%:*} is missing: apt-get install ${need#*:}"
     exit 69
 done
-directory=$(mktemp -d)
+directory=$(mktemp -d -p /var/tmp)
 root=$directory/root
 log=$directory/log
 container=

@@ -44,7 +44,8 @@ fi
 say() { echo "try: $*" >&2; }
 
 package=$1
-root=$(mktemp -d)
+# A node refuses a control file in memory, where /tmp may be.
+root=$(mktemp -d -p /var/tmp)
 trap 'rm -rf "$root"' EXIT
 mkdir -p "$root/var/lib/dpkg/info" "$root/var/lib/dpkg/updates" "$root/etc"
 touch "$root/var/lib/dpkg/status"
@@ -58,6 +59,14 @@ for program in rialto rialto-api rialto-archive rialto-bench rialto-desk rialto-
     rialto-metrics rialto-reporter rialto-top rialto-venue; do
     "$root/usr/bin/$program" --version
     test -s "$root/usr/share/bash-completion/completions/$program"
+done
+# Without dpkg-shlibdeps, cargo-deb only warns, and leaves these dependencies out.
+depends=$(dpkg-deb --field "$package" Depends | tr -s ', ' '\n')
+libraries=$(objdump --private-headers "$root"/usr/bin/* | awk '$1 == "NEEDED" { print $2 }' | sort -u)
+test -n "$libraries"
+for library in $libraries; do
+    dpkg-query --search "*/$library" | cut -d: -f1 | grep -qxF "$depends" ||
+        { say "the package does not depend on that of $library: install dpkg-dev"; exit 1; }
 done
 test -s "$root/usr/share/man/man1/rialto-hw-check.1.gz"
 # The commands of the services, with --help: they do nothing.

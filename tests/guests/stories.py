@@ -274,7 +274,7 @@ def main(deb: str, *names: str) -> None:
     stories = {story.__name__: story for story in (one_card, new_server, cluster)}
     chosen = [stories[name] for name in names or stories]
     switch, feed = brokers_switch(), Feed()
-    with tempfile.TemporaryDirectory(prefix="rialto-guests-") as directory:
+    with tempfile.TemporaryDirectory(prefix="rialto-guests-", dir="/var/tmp") as directory:
         package = Path(directory, "package")
         subprocess.run(["dpkg-deb", "--raw-extract", deb, package], check=True, timeout=PATIENCE_S)
         for story in chosen:
