@@ -71,6 +71,11 @@ fn logs_of_format_5_are_valid_and_give_the_same_events_byte_for_byte() {
     logs_replay("format-5", 5, "2612310004");
 }
 
+#[test]
+fn logs_of_format_6_are_valid_and_give_the_same_events_byte_for_byte() {
+    logs_replay("format-6", 6, "2701020004");
+}
+
 fn logs_replay(format: &str, version: u32, session: &str) {
     let site = site_of(format);
     for log in [site.commands(), site.events()] {
@@ -89,7 +94,7 @@ fn logs_replay(format: &str, version: u32, session: &str) {
 
 #[test]
 fn a_node_starts_from_each_released_snapshot_and_trades() {
-    let formats = ["format-1", "format-2", "format-3", "format-4", "format-5"];
+    let formats = ["format-1", "format-2", "format-3", "format-4", "format-5", "format-6"];
     for (format, place) in formats.into_iter().flat_map(|format| [(format, 0), (format, 1)]) {
         let site = site_of(format);
         // Under version 4, trading would resume with an auction after so long a pause.
@@ -119,19 +124,30 @@ fn a_node_starts_from_each_released_snapshot_and_trades() {
 }
 
 #[test]
+fn a_released_venue_with_a_break_and_a_stop_market_order_gives_the_same_events() {
+    replayed_logs("venue-6");
+}
+
+#[test]
 fn a_released_venue_gives_the_same_events_and_its_digest_stands_for_its_segment() {
     venue_replays("venue-4");
     venue_replays("venue-5");
 }
 
-fn venue_replays(venue: &str) {
+/// Unpacks the logs of host 1, and checks that its commands give its events.
+fn replayed_logs(venue: &str) -> Scratch {
     let folder = Scratch::on_disk();
     let mut tar = Command::new("tar");
     tar.current_dir(&*folder).args(["--no-same-owner", "-xf"]);
     succeeds(tar.arg(released(venue).join("files.tar.xz")).arg("1/logs"));
     let events = folder.join("1/logs/events");
     assert!(replay(&read_log(&folder.join("1/logs/commands"))).events == read_log(&events));
+    folder
+}
 
+fn venue_replays(venue: &str) {
+    let folder = replayed_logs(venue);
+    let events = folder.join("1/logs/events");
     let (mut reader, mut in_log) = (Reader::open(&events).unwrap(), Vec::new());
     let mut by_digest = reader.clone();
     while let Some(frame) = reader.next_frame().unwrap() {

@@ -113,7 +113,8 @@ with socket.create_connection(("127.0.1.100", 9878), 30) as gateway:
         body = f"35={message[0]}|49=BETA|56=RIALTO|34={number}|52=NOW{message[1:]}|".replace("=NOW|", f"={now}|")
         text = f"8=FIX.4.4|9={len(body)}|{body}".replace("|", "\1").encode()
         gateway.sendall(text + b"10=%03d\1" % (sum(text) % 256))
-        while (b"35=A" if message[0] == "A" else wanted.encode()) not in heard:
+        awaited = "35=A" if message[0] == "A" else wanted if message == messages[-1] else ""
+        while awaited.encode() not in heard:
             heard += gateway.recv(65536) or sys.exit(f"the gateway has closed after {heard}")
     print(heard.decode().replace("\1", "|"))
 END
@@ -276,6 +277,59 @@ open-5() {
     stop
 }
 
+# start_at TIME: starts both hosts at this time, where a calendar keeps the days.
+start_at() {
+    set_clock "$1"
+    start 1
+    start 2
+}
+
+findings() { on "$1" doctor || true; }
+
+make-6() {
+    set_clock "2027-01-04 10:00"
+    mkdir days
+    printf '%s\n' 'archive = { keep_days = 2, copies = "/mnt/days" }' 'reporter.firms = ["ALFA"]' \
+        'node.outage_s = 4000000000' >settings.toml
+    sed -e '/_bps\|^cut_\|^random_/d' -e '/^symbol/a auction_ms = 500' "$here/venue-4/market.toml" >lunch.toml
+    printf '%s\n' '[calendar]' 'hours = ["07:00:00-17:30:00"]' 'breaks = ["12:00:00-13:00:00"]' >>lunch.toml
+    found /mnt/lunch.toml
+    order ALFA01 'sell 7 ACME market stop=24.90 gtc' 'sell 3 GLOBX 112.00'
+    says executed order BETA01 buy 3 GLOBX 112.00
+    stop
+    start_at "2027-01-05 12:10"
+    says BRK web /v1/products
+    for host in 1 2; do says closing ls $host/archive/2701040001; done
+    on 1 backup backup --days days
+    for host in 1 2; do says "the days up to 2701040001" findings $host; done
+    stop
+    XZ_OPT=-9 tar --create --xz --file "$packed" 1 2 api.key days backup backup.keys
+}
+
+open-6() {
+    tar --extract --no-same-owner --file "$packed"
+    # Only the record in the log knows that the storage had this day.
+    mv days/2701040001 .
+    start_at "2027-01-05 12:30"
+    says "lacks earlier days" findings 1
+    says BRK web /v1/products
+    stop
+    mv 2701040001 days
+    start_at "2027-01-05 13:01"
+    says CONTINUOUS web /v1/products
+    order BETA01 buy 1 ACME 24.90
+    order ALFA01 sell 1 ACME 24.90
+    # The stop order rests at the limit of its entry, 10 % below its stop price.
+    says "7 at 22.41" order BETA01 buy 9 ACME 24.00 ioc
+    # The cost of these shares is in a lot of a firm that the reporter omits.
+    order ALFA01 buy 3 GLOBX 113.00
+    order BETA01 sell 3 GLOBX 113.00
+    says 336 "$rialto" report tax --account 2001 --database 1/reporter/report.db --from 2027-01-05
+    has_all 2
+    stop
+    "$rialto" restore backup --drill
+}
+
 # The release founds the venue, so its rules stay active whichever newer ones RIALTO knows.
 back() {
     local new=$rialto rialto=$packed day
@@ -298,7 +352,10 @@ back() {
             if ((day == 22)); then rialto=$new; else rialto=$packed; fi
             start 1
             start 2
-            ((day == 22)) || says 35=A fix 35=A 3
+            # The takeover leaves a gap, which a broker must request.
+            ((day == 22)) || says "|11=old|" fix 11=old 3 '2|7=3|16=0' \
+                'D|11=old|55=ACME|54=2|60=NOW|38=4|40=2|44=25.90'
+            ((day == 22)) || says "4 at 25.90" order ALFA01 buy 4 ACME 25.90 ioc
         fi
         says "1 at 24.50" order BETA01 sell 1 ACME 24.50 ioc
         for host in 1 2; do
@@ -317,7 +374,7 @@ back() {
     on 1 api link --account 1001 | grep -o '/sign-in.*' >used-link
     web "$(<used-link)" --include | sed -n 's/^set-cookie: \([^;]*\).*/\1/p' >cookie
     says '"clientOrderId":"kept/1"' browser '/v1/orders?open=true'
-    says '"costQuantity":"18"' browser /v1/account/holdings
+    says '"costQuantity":"22"' browser /v1/account/holdings
     stop
     [[ -z $(find . -name 'report.db.lost*') ]]
     # The release reads the archive, the closing files and the backup that RIALTO has written.

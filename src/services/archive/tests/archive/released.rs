@@ -15,6 +15,7 @@ fn archives_of_all_releases_are_valid() {
         ("format-3", 3, "2612270003"),
         ("format-4", 3, "2612290003"),
         ("format-5", 3, "2612310003"),
+        ("format-6", 3, "2701020003"),
     ] {
         let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/released");
         let found = archives(&released.join(format).join("archive")).unwrap();
