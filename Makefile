@@ -38,7 +38,7 @@ TRIAL := $(BUILD) --config .config/demo.toml
 VENUE := rialto $(addprefix rialto-,api archive desk fix hw metrics reporter top venue)
 RIALTO := $${CARGO_TARGET_DIR:-target}/release/rialto
 .DEFAULT_GOAL := help
-.PHONY: help run build install cluster soak bench check test test-long surface dist deb setup setup-aeron setup-bench setup-lab setup-test
+.PHONY: help run build install cluster soak bench check test test-all test-long surface dist deb setup setup-aeron setup-bench setup-deb setup-lab setup-test
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-9s %s\n", $$1, $$2 }' Makefile
@@ -75,8 +75,11 @@ bench: setup-bench ## build, then the benchmarks for a short time, in some ten m
 check: ## in minutes: format, lints, unit tests of what changed, golden tests, structure
 	@.ci/check.sh
 
-test: ## everything that a change must pass
+test: ## the exchange itself: core crates, a trade over DPDK, failovers
 	@.ci/test.sh
+
+test-all: test ## and all else that a change must pass; installs Chromium, PostgreSQL, QuickFIX and more
+	@.ci/test-all.sh
 
 test-long: ## slow tests, new seeds, fuzzing, released programs, the package; PARTS="fuzz seeds"
 	@.ci/test-long.sh $(PARTS)
@@ -88,7 +91,7 @@ surface: setup-aeron setup-test ## rewrite the lists of public items and options
 dist: setup-aeron ## the programs rialto and rialto-bench, optimised for what they do most often
 	@hwconfig/dist.sh
 
-deb: setup-aeron ## a Debian package with all programs, in target/debian, tried in a tree of its own
+deb: setup-deb ## a Debian package with all programs, in target/debian, tried in a tree of its own
 	@hwconfig/deb.sh
 
 setup: ## system packages and tool chain, where missing
@@ -101,6 +104,10 @@ setup-lab:
 # And CMake, which builds Aeron's media driver.
 setup-aeron:
 	@hwconfig/setup.sh aeron
+
+# And the tools that pack the Debian package and find its dependencies.
+setup-deb:
+	@hwconfig/setup.sh deb
 
 # And wrk, with which `rialto bench api` asks the web server for books.
 setup-bench:

@@ -1,11 +1,14 @@
 # shellcheck shell=bash
-# What the three tiers of tests share. Sourced by them.
+# What the tiers of tests share. Sourced by them.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# The same packages and features everywhere, so that the tiers share what they compile.
+# The same packages and features wherever Aeron is built, so that the tiers share what they compile.
 # shellcheck disable=SC2034 # used by the tiers
 ALL=(--workspace --features aeron --locked)
+
+# A rare input takes minutes, so new ones are for `make test-long`.
+export PROPTEST_RNG_SEED=1
 
 times=()
 

@@ -1,31 +1,40 @@
 #!/usr/bin/env bash
-# `make test`: everything that a change must pass.
+# `make test`: the exchange itself, with no more tools than `make run` needs.
 # shellcheck source=.ci/steps.sh
 source "$(dirname "$0")/steps.sh"
 
-# A rare input takes minutes, so new ones are for `make test-long`.
-export PROPTEST_RNG_SEED=1
+# The workspace less the libraries around the core. Unlike a list of the core's packages, this gives
+# dependencies the features that they have in `make test-all`, which then reuses them.
+CORE=(--workspace --locked)
+CORE+=(--exclude=rialto-{admin,archive,broker,cli,desk,manual,replay,reporter,sandbox,site,top})
 
-# Otherwise the set-up in the background would fail only after the build.
-hwconfig/setup.sh test preflight
-step "set-up of the tools" hwconfig/setup.sh check aeron lab
-# It waits for downloads and compiles QuickFIX on one core, so it runs beside the compiler.
-hwconfig/setup.sh test &
-third_parties=$!
-trap 'jobs -pr | xargs -r kill; print_times' EXIT
+output=${CARGO_TARGET_DIR:-target}/test-output.txt
+passed=0
 
-lint
-step "build" cargo nextest run "${ALL[@]}" --no-run
-step "set-up of third-party programs" wait "$third_parties"
-step "types of the ccxt example" ty check --python .python examples/ccxt
-step "examples in the documentation" cargo test "${ALL[@]}" --doc --quiet
-step "public surface" tests/surface/check.py
+# run ARGUMENT...: `cargo test`, which fails here if it finds no test. One runs at a time:
+# they share a process, and the child of one would briefly inherit the file locks of another.
+run() {
+    local count
+    cargo test --quiet --no-fail-fast "${CORE[@]}" "$@" \
+        --test-threads 1 --skip long:: --skip process::child | tee "$output"
+    count=$(awk '/^test result: ok/ { sum += $4 } END { print sum + 0 }' "$output")
+    ((count > 0)) || { echo "no test matches: $*" >&2 && return 1; }
+    passed=$((passed + count))
+}
 
-# The tests often wait, and clippy gets the CPU time that they leave. It holds cargo's lock, so
-# nextest takes the test programs from a list.
-programs=${CARGO_TARGET_DIR:-target}/test-programs.json
-cargo nextest list "${ALL[@]}" --list-type binaries-only --message-format json >"$programs"
-chrt --idle 0 cargo clippy --quiet "${ALL[@]}" --all-targets -- -D warnings &
-clippy=$!
-step "tests" cargo nextest run --binaries-metadata "$programs"
-step "clippy, begun beside the tests" wait "$clippy"
+step "set-up" hwconfig/setup.sh lab
+step "build" cargo test "${CORE[@]}" --no-run --lib --test event_store --test dpdk
+step "core crates, with goldens, oracle and simulator" run --lib --
+step "logs under damage and killed writers" run --test event_store --
+step "a trade over DPDK" run --test dpdk -- node::hosts_trade_over_two_queues_of_af_packet
+step "failovers over DPDK" run --test dpdk -- drill::over_dpdk_a_failed_leader_is_replaced
+
+trap - EXIT
+print_times
+cat <<END
+
+$passed tests passed.
+\`make test-all\` adds the linters and the other tests: nodes and venues, Aeron,
+FIX, REST, the web page and reports. It installs Chromium, PostgreSQL, QuickFIX
+and more.
+END

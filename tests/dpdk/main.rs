@@ -3,6 +3,7 @@
 
 #[cfg(feature = "dpdk")]
 mod cluster;
+mod drill;
 #[cfg(feature = "dpdk")]
 mod lab;
 #[cfg(feature = "dpdk")]

@@ -42,7 +42,6 @@ mod cluster;
 mod commands;
 mod companions;
 mod day;
-mod drill;
 mod drop_copy;
 mod failed_sync;
 mod feed;

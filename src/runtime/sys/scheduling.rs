@@ -158,7 +158,8 @@ mod tests {
         let rival = std::thread::spawn(|| {
             while crate::sys::cpu_time::thread_cpu_time() < Nanos::from_millis(30) {}
         });
-        drop(std::hint::black_box(vec![1_u8; 1 << 22]));
+        // Too large for the allocator to reuse the pages of an earlier test.
+        drop(std::hint::black_box(vec![1_u8; 1 << 26]));
         while !rival.is_finished() {}
         times.update(std::process::id(), thread_id()).unwrap();
         assert_eq!(Some(times.core), all.cores().next_back());
