@@ -44,15 +44,17 @@ check_alerts() {
     rm -r target/alerts
 }
 
+# Before the tests of mixed clusters, so that the compiler does not starve the others.
+build_releases() {
+    for release in 0.1.{1,3,4,5}; do tests/released/program.sh "$release"; done
+}
+
 part() {
     case $1 in
         features) cargo clippy --workspace --no-default-features --locked --all-targets -- -D warnings ;;
         rustdoc) RUSTDOCFLAGS="-D warnings" cargo doc "${ALL[@]}" --no-deps ;;
         tests)
-            # Built first, so that the tests of mixed clusters do not time out waiting for it.
-            tests/released/program.sh
-            tests/released/program.sh cd49a822
-            tests/released/program.sh e9d1af8c
+            build_releases
             cargo nextest run "${ALL[@]}" --profile long --filterset 'test(long::)'
             ;;
         dpdk-aeron | drawing)
@@ -87,11 +89,11 @@ part() {
             cargo nextest run "${ALL[@]}" --features rialto-bench/test-hugepages --test bench huge
             ;;
         fuzz) tests/fuzz/guided.sh ;;
-        released)
-            tests/released/program.sh
-            tests/released/program.sh cd49a822
-            # Their tests put control files there, which are refused if /tmp is in memory.
-            TMPDIR=${TMPDIR:-/var/tmp} tests/released/programs.py
+        released) tests/released/programs.py ;;
+        # Not among PARTS, for its hours.
+        released-all)
+            build_releases
+            tests/released/programs.py --all
             ;;
         install) tests/install.sh ;;
         package) PROFILE=dev hwconfig/deb.sh ;;
@@ -106,7 +108,7 @@ part() {
     esac
 }
 
-step "set-up" hwconfig/setup.sh long lab
+step "set-up" hwconfig/setup.sh long deb lab
 [[ $# -gt 0 ]] || set -- "${PARTS[@]}"
 for name in "$@"; do
     step "$name" part "$name"

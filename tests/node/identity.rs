@@ -130,7 +130,7 @@ pub(crate) mod long {
     use super::*;
 
     pub(crate) fn release() -> PathBuf {
-        program_of("86137802")
+        program_of("0.1.1")
     }
 
     pub(crate) fn program_of(release: &str) -> PathBuf {
@@ -217,12 +217,17 @@ pub(crate) mod long {
 
     #[test]
     fn an_upgrade_from_the_newest_release_rolls_is_taken_back_and_rolls_again() {
-        roll_back_and_forth(|| program_of("e9d1af8c"));
+        roll_back_and_forth(|| program_of("0.1.5"));
+    }
+
+    #[test]
+    fn an_upgrade_from_version_5_rolls_is_taken_back_and_rolls_again() {
+        roll_back_and_forth(|| program_of("0.1.4"));
     }
 
     #[test]
     fn an_upgrade_from_version_4_rolls_is_taken_back_and_rolls_again() {
-        roll_back_and_forth(|| program_of("cd49a822"));
+        roll_back_and_forth(|| program_of("0.1.3"));
     }
 
     fn roll_back_and_forth(release: fn() -> PathBuf) {

@@ -2,20 +2,25 @@
 # Prints the path of a release's program `rialto`, which is built at the first call.
 # usage: program.sh [RELEASE]     by default the last one without identities and multicast groups
 set -euo pipefail
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$(realpath "$0")")/../.."
 
-RELEASE=${1:-86137802}
-tree=$(realpath -m "${CARGO_TARGET_DIR:-target}/released/$RELEASE-program")
+RELEASE=${1:-0.1.1}
+commit=$(tests/released/commit.sh "$RELEASE")
+tree=$(realpath -m "${CARGO_TARGET_DIR:-target}/released/$commit-program")
 case $RELEASE in
-    86137802) programs=(rialto) ;;
-    cd49a822) programs=(rialto-venue rialto) ;;
+    0.1.1) programs=(rialto) ;;
+    0.1.3) programs=(rialto-venue rialto) ;;
     *) programs=(rialto-{reporter,api,desk,fix,metrics,archive,venue} rialto) ;;
 esac
+# Several tests may ask at once.
+mkdir -p "$tree"
+exec {lock}<"$tree"
+flock "$lock"
 if [[ ! -x $tree/rialto || ! -x $tree/${programs[0]} ]]; then
     mkdir -p "$tree/source"
-    git archive "$RELEASE" | tar -x -C "$tree/source"
+    git archive "$commit" | tar -x -C "$tree/source"
     more=()
-    [[ $RELEASE == 86137802 ]] || more=(--workspace --features aeron)
+    [[ $RELEASE == 0.1.1 ]] || more=(--workspace --features aeron)
     export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
     (cd "$tree/source" && CARGO_TARGET_DIR=$tree/target cargo build --locked "${programs[@]/#/--bin=}" "${more[@]}") >&2
     mv "${programs[@]/#/$tree/target/debug/}" "$tree"

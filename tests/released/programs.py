@@ -1,11 +1,14 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S python3 -B
 """Compiles the tests and examples of releases against this tree, and runs the tests.
 
-usage: programs.py [RELEASE] [ARGUMENTS OF NEXTEST]
+usage: programs.py [--all] [RELEASE] [ARGUMENTS OF NEXTEST]
 
 They are programs written against a release, so they show that what it promised still holds.
 Each release is unpacked in target/released. Its packages keep only their tests and examples, and
 the harness. They link the libraries and run the programs of this tree's build of the tests.
+
+Every test is compiled. One runs only if neither this tree nor a later release of this run has its
+text. With --all each runs, which also tries their old set-up code, and takes hours.
 """
 
 import json
@@ -17,10 +20,13 @@ import sys
 import tomllib
 from pathlib import Path
 
+from texts import Test, known_names, tests_of
+
 ROOT = Path(__file__).resolve().parents[2]
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
 WORKSPACE = TARGET / "released"
 HARNESS = "rialto-site"
+PROGRAM = "tests/released/program.sh"
 SETTINGS = ".config/nextest.toml"
 # What set-up has installed.
 INSTALLED = [
@@ -45,14 +51,11 @@ MOVED = {
         [1, 2].iter().all(|host| venue.log_text(*host).contains("and verified"))
     });
     // The newest snapshot then lies""",
-    # A node syncs the key file before its gateways get the keys.
-    'eventually("the leader has retired it", || ': """eventually("the leader has retired it", ||
-        venue.log_text(leader).contains(" keys=1") && """,
     '#[path = "../src/main.rs"]': f'#[path = "{ROOT}/src/main.rs"]',
 }
 # Files without tests whose helpers use inner items that are gone. Those of a later release, which
 # fit the earlier harness, take their place.
-REPLACED = {"src/services/venue/tests/registry/main.rs": "cd49a822"}
+REPLACED = {"src/services/venue/tests/registry/main.rs": "0.1.3"}
 # The tests that are left out of every release.
 LEFT_OUT = [
     # Entry points of child processes.
@@ -101,22 +104,23 @@ BEFORE_VERSION_4 = [
 ]
 # These test programs read only the layout of the sources, and are not compiled.
 OF_LAYOUT = ["tests/architecture.rs"]
-# The releases, and the further tests that are left out of each.
+# The releases, newest first, and the further tests that are left out of each.
 RELEASES: dict[str, list[str]] = {}
-RELEASES["e9d1af8c"] = [
+RELEASES["0.1.5"] = []
+RELEASES["0.1.4"] = [
     # It expects the reporter to verify a copy, which the log now records.
     "test(a_day_stays_without_a_sound_copy_and_an_interrupted_removal_ends_beside_a_reader)",
     # It expects no tax lots of an omitted firm.
     "test(other_firms_keep_their_trades_and_supervision_and_the_error_loads_their_orders)",
 ]
-RELEASES["cd49a822"] = [
+RELEASES["0.1.3"] = [
     *BEFORE_VERSION_5,
     # It expects a replay to lose the volume of an execution out of turn.
     "test(a_user_gains_nothing_by_a_skipped_order_or_a_midpoint_trade)",
     # It expects a close to be measured against the trade before, and not over twenty minutes.
     "test(each_report_finds_its_account_in_a_date_of_two_sessions)",
 ]
-RELEASES["836a6f34"] = [
+RELEASES["0.1.2"] = [
     *BEFORE_VERSION_4,
     # It expects a port's new secret without the second person of `four_eyes_keys`.
     "test(the_log_has_no_usable_secret_and_nothing_about_an_applicant)",
@@ -127,7 +131,7 @@ RELEASES["836a6f34"] = [
     # It expects a follower to write the archive instead of fetching it.
     "test(a_host_that_begins_with_an_image_archives_the_open_day_itself)",
 ]
-RELEASES["86137802"] = [
+RELEASES["0.1.1"] = [
     *BEFORE_VERSION_4,
     # These expect no heartbeat of the feed within a second of its last message.
     "test(a_silent_feed_sends_heartbeats) | test(a_subscriber_detects_a_lost_datagram)",
@@ -164,11 +168,22 @@ RELEASES["86137802"] = [
 ]
 
 
+def commit(release: str) -> str:
+    return subprocess.check_output([ROOT / "tests/released/commit.sh", release], text=True).strip()
+
+
+def todays_tests() -> set[Test]:
+    names = subprocess.check_output(["git", "ls-files", "*.rs"], cwd=ROOT, text=True)
+    return tests_of(file.read_text() for name in names.split() if (file := ROOT / name).exists())
+
+
 def build() -> tuple[dict[str, str], float]:
     """Builds this tree. Returns the environment that links with it, and when it last changed."""
     command = ["cargo", "test", "--workspace", "--features", "aeron", "--locked", "--no-run"]
     said = subprocess.check_output([*command, "--message-format=json-render-diagnostics"], cwd=ROOT)
     environment = {"CARGO_TARGET_DIR": str(TARGET), "RIALTO_BUILD": "released"}
+    # Their tests put control files there, which are refused if /tmp is in memory.
+    environment["TMPDIR"] = os.environ.get("TMPDIR", "/var/tmp")
     # The releases look only for the whole browser, which set-up does not install.
     if "CHROMIUM" not in os.environ and (shell := shutil.which("chromium-headless-shell")):
         environment["CHROMIUM"] = shell
@@ -209,20 +224,23 @@ def manifest(text: str, harness: Path) -> str:
     return "\n".join(lines) + "\n"
 
 
-def unpack(release: str, changed: float) -> None:
-    """Makes the release the workspace. Cargo compiles it again if `changed` is a later time."""
+def unpack(release: str, changed: float) -> set[Test]:
+    """Makes the release the workspace, and returns its tests. Cargo compiles it again if `changed`
+    is a later time."""
     tree = WORKSPACE / release
-    archive = subprocess.check_output(["git", "archive", release], cwd=ROOT)
+    archive = subprocess.check_output(["git", "archive", commit(release)], cwd=ROOT)
     tree.mkdir(parents=True, exist_ok=True)
     names = subprocess.check_output(["tar", "-xv", "-C", tree], input=archive).decode()
     files = [tree / name for name in names.splitlines()]
-    for file in (file for file in files if file.suffix == ".rs"):
+    sources = [file for file in files if file.suffix == ".rs"]
+    numbers = {f'"{commit(each)}"': f'"{each}"' for each in RELEASES}
+    for file in sources:
         name = str(file.relative_to(tree))
         text = "" if name in OF_LAYOUT else file.read_text()
         if name in REPLACED:
-            show = ["git", "show", f"{REPLACED[name]}:{name}"]
+            show = ["git", "show", f"{commit(REPLACED[name])}:{name}"]
             text = subprocess.check_output(show, cwd=ROOT, text=True)
-        for old, new in MOVED.items():
+        for old, new in (MOVED | numbers).items():
             text = text.replace(old, new)
         file.write_text(text)
     for file in files:
@@ -241,16 +259,35 @@ def unpack(release: str, changed: float) -> None:
         for place in tree / ours, tree / ours.removeprefix("src/services/"):
             if place.parent.exists() and not place.is_symlink():
                 place.symlink_to(ROOT / ours)
+    # Its own script would need git.
+    (tree / PROGRAM).unlink(missing_ok=True)
+    (tree / PROGRAM).symlink_to(ROOT / PROGRAM)
+    compiled = (it for it in sources if any(it.is_relative_to(at / "tests") for at in members))
+    own = (it for it in sources if it.is_relative_to(harness))
+    return tests_of(file.read_text() for file in (*compiled, *own))
 
 
 def main(arguments: list[str]) -> None:
+    if {"-h", "--help"} & {*arguments}:
+        print(__doc__)
+        return
+    runs_all = "--all" in arguments
+    arguments = [each for each in arguments if each != "--all"]
+    if arguments and re.fullmatch(r"[\d.]+", arguments[0]) and arguments[0] not in RELEASES:
+        sys.exit(f"there are no tests of release {arguments[0]}, only of {', '.join(RELEASES)}")
     releases = [arguments.pop(0)] if arguments and arguments[0] in RELEASES else RELEASES
     environment, changed = build()
-    failed = []
+    known, failed = {body for _, body in todays_tests()}, []
     for release in releases:
-        unpack(release, max(changed, Path(__file__).stat().st_mtime))
+        print(f"-- release {release}", flush=True)
+        tests = unpack(release, max(changed, Path(__file__).stat().st_mtime))
         kept = f"not ({' | '.join(LEFT_OUT + RELEASES[release])})"
-        command = ["cargo", "nextest", "run", "--workspace", "--filterset", kept]
+        command = ["cargo", "nextest", "run", "--workspace"]
+        if not runs_all:
+            kept += f" - test(/(^|::)({'|'.join(sorted(known_names(tests, known)))})$/)"
+            known |= {body for _, body in tests}
+            command.append("--no-tests=warn")
+        command += ["--filterset", kept]
         # This tree's settings say which tests need the host for themselves. They name packages
         # that a release without such a file lacks.
         if (WORKSPACE / release / SETTINGS).exists():

@@ -98,7 +98,7 @@ mod long {
     #[test]
     fn a_venue_of_version_4_is_upgraded_under_load_and_keeps_its_stops_and_its_split() {
         let plan = VenuePlan::new(3).only(&[]).transport(Transport::Aeron);
-        let mut venue = Venue::start(&plan.program(crate::identity::long::program_of("cd49a822")));
+        let mut venue = Venue::start(&plan.program(crate::identity::long::program_of("0.1.3")));
         orders(&venue, "BETA01", &["sell 10 ACME market stop=24.00 gtc", "sell 5 ACME 24.50 gtc"]);
         let date = Date::of(rialto::agent::real_time().after(Nanos::from_secs(7 * 86_400)));
         venue.operate(&["split", "GLOBX", "2:1", "--date", &date.to_string()]);

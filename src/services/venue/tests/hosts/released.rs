@@ -26,14 +26,25 @@ mod long {
     }
 
     #[test]
+    fn a_venue_of_version_6_keeps_its_break_its_stops_limit_and_the_record_of_its_copies() {
+        open("open-6", "tests/released/venue-6/files.tar.xz");
+    }
+
+    #[test]
     fn a_venue_goes_back_to_the_last_release_until_newer_rules_are_activated() {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/released/program.sh");
-        open("back", output(Command::new(script).arg("e9d1af8c")).unwrap().trim());
+        open("back", output(Command::new(script).arg("0.1.5")).unwrap().trim());
+    }
+
+    #[test]
+    fn a_venue_of_version_5_goes_back_to_its_release() {
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/released/program.sh");
+        open("back", output(Command::new(script).arg("0.1.4")).unwrap().trim());
     }
 
     fn open(story: &str, files: &str) {
         let folder = Scratch::on_disk();
-        let mut lab = Command::new("sh");
+        let mut lab = rialto_site::command("sh");
         lab.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../.."));
         lab.args(["hwconfig/lab.sh", "tests/released/venue.sh", story]);
         lab.arg(rialto().get_program()).arg(files);
