@@ -89,6 +89,20 @@ fn the_readme_is_short_and_has_the_figures_of_the_performance_page() {
 }
 
 #[test]
+fn every_package_has_the_number_of_this_release() {
+    let number = env!("CARGO_PKG_VERSION");
+    let files = [
+        ("docs/reference/compatibility.md", format!("| {number} | this tree |")),
+        ("dpdk/Cargo.toml", format!("version = \"{number}\"")),
+        ("src/client/python/pyproject.toml", format!("version = \"{number}\"")),
+        ("benches/peers/Cargo.lock", format!("\"rialto\"\nversion = \"{number}\"")),
+    ];
+    for (file, line) in files {
+        assert!(Page::read(file).text.contains(&line), "{file} must have: {line}");
+    }
+}
+
+#[test]
 fn the_manual_is_short() {
     let parts = ["docs/concepts/", "docs/connecting/", "docs/operating/"];
     let mut total = 0;

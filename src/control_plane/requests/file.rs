@@ -1,5 +1,5 @@
 //! Requests as files in the control directory, one at a time. Nodes and clients of the releases up
-//! to 836a6f34 use them in place of the socket.
+//! to 0.1.2 use them in place of the socket.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};

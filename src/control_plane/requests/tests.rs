@@ -124,7 +124,7 @@ fn a_node_of_an_earlier_release_gets_simultaneous_requests_in_turn_as_files() {
     });
 }
 
-/// Writes a request as the clients up to 836a6f34 do.
+/// Writes a request as the clients up to 0.1.2 do.
 fn write_request(control: &Path, token: &str, request: &str) {
     let unfinished = control.join("request.new");
     fs::write(&unfinished, format!(r#"{{"token":"{token}","request":{request}}}"#)).unwrap();

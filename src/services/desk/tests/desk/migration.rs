@@ -1,4 +1,4 @@
-//! The files that the desk of release 8613780 wrote go into the log of a venue.
+//! The files that the desk of release 0.1.1 wrote go into the log of a venue.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;

@@ -70,7 +70,7 @@ fn a_reopened_journal_resumes_its_sequence_numbers() {
     assert_eq!(numbers(&journal, 1), [1]);
 }
 
-/// Release 8613780 wrote the file: a Logon, a report, market data, a report and a Logout.
+/// Release 0.1.1 wrote the file: a Logon, a report, market data, a report and a Logout.
 #[test]
 fn the_journal_of_a_release_is_continued() {
     let directory = TempDir::new().unwrap();

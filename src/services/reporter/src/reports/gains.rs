@@ -208,7 +208,7 @@ impl Reports {
     }
 }
 
-/// Selects the firms that have no lots after this day. Release e9d1af8c stores none for a firm that
+/// Selects the firms that have no lots after this day. Release 0.1.4 stores none for a firm that
 /// it has ever omitted, so a row of the account 0 marks each such firm that has them.
 fn without_lots(day: i64) -> String {
     format!(

@@ -298,7 +298,7 @@ fn other_firms_keep_their_trades_and_supervision_and_the_error_loads_their_order
         assert_eq!(file.query_row(&sql, [], |row| row.get(0)), Ok(0), "{table}");
     }
 
-    // As release e9d1af8c leaves it.
+    // As release 0.1.4 leaves it.
     execute(database, WITHOUT_OTHERS_LOTS);
     let from = format!("--from={}", history.last_date());
     let tax = |database| {
