@@ -65,6 +65,8 @@ depends=$(dpkg-deb --field "$package" Depends | tr -s ', ' '\n')
 libraries=$(objdump --private-headers "$root"/usr/bin/* | awk '$1 == "NEEDED" { print $2 }' | sort -u)
 test -n "$libraries"
 for library in $libraries; do
+    # cargo-deb omits this one on purpose, and libc6 depends on it.
+    [ "$library" != libgcc_s.so.1 ] || continue
     dpkg-query --search "*/$library" | cut -d: -f1 | grep -qxF "$depends" ||
         { say "the package does not depend on that of $library: install dpkg-dev"; exit 1; }
 done
