@@ -34,8 +34,8 @@ fn a_gateway_that_is_behind_forwards_a_cancel_and_refuses_the_rest() {
 
 #[test]
 fn cancels_count_although_their_sender_has_closed_the_connection() {
-    rialto_site::keep_users_deadlines();
     const QUOTES: u64 = 300;
+    rialto_site::keep_users_deadlines();
     let market = SMALL_MARKET.replace("disconnect = \"cancel\"", "disconnect = \"keep\"");
     let venue = Venue::start(&plan(1).market(market));
     let mut dealer = Dealer::new(&venue);

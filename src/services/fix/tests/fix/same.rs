@@ -60,7 +60,10 @@ impl Way {
             "OUCH" => {
                 let to = venue.public(Endpoint::OrderEntry);
                 let client = wait_for("it logs in", || venue.log_in(to, "ALFA01", 1).ok());
-                Self::Ouch(Box::new(Ouch { client, next_ref: 1_000 }), BTreeMap::new())
+                Self::Ouch(
+                    Box::new(Ouch { client: client.into(), next_ref: 1_000 }),
+                    BTreeMap::new(),
+                )
             }
             "REST" => {
                 let caller = venue.caller(&["--account=1001", "--scope=trade"]).unwrap();

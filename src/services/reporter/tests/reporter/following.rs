@@ -60,6 +60,7 @@ fn it_goes_on_after_sighup() {
 
 /// Restores a backup that lacks some events, and then has these transfers instead.
 fn a_restore_stops_it_and_the_database_stays(transfers: i64) {
+    rialto_site::keep_users_deadlines();
     let (scratch, _exchange, mut reporter) = followed();
     let before = stored(&scratch);
     let (backup, mut restored) = open_day(10);
