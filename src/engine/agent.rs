@@ -21,6 +21,9 @@ use super::{ApplyError, CommandError, Engine, StateSample};
 
 /// The most command frames that one duty cycle applies.
 const FRAMES_PER_CYCLE_MAX: usize = 8;
+/// A duty cycle takes no further frame after so many events, so that the stages on its thread run
+/// between large commands. Full frames of ordinary orders stay below it.
+const EVENTS_PER_CYCLE: u64 = 2_048;
 
 thread_local! {
     /// Whether this thread is applying commands.
@@ -329,8 +332,8 @@ impl Agent for EngineAgent {
     }
 
     fn do_work(&mut self, now: Nanos) -> WorkResult {
-        let mut work = 0;
-        for _ in 0..FRAMES_PER_CYCLE_MAX {
+        let (mut work, budget_end) = (0, self.engine.chain().next_sequence + EVENTS_PER_CYCLE);
+        while work < FRAMES_PER_CYCLE_MAX && self.engine.chain().next_sequence < budget_end {
             let Some(frame) = self.commands.next_frame()? else { break };
             if self.tracer.is_in(Step::Sequenced, frame.header.index) {
                 self.tracer.reach(Step::Committed);

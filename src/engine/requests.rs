@@ -4,7 +4,7 @@
 //! A mass cancel or a switch of order entry concerns the port that sends it, or all ports of its
 //! firm if the firm is named as [`FirmCode::ALL_PORTS`]. Both have user reference numbers like
 //! orders: a request with a used number gets no answer, an invalid one is rejected. A mass cancel
-//! counts towards its port's message rate, because it looks at all open orders. A switch does not,
+//! counts towards its port's message rate, because it can look at many orders. A switch does not,
 //! because it has to work in an emergency. A mass cancel is one step: first its response, then the
 //! cancel of each order, port by port and the oldest of each port first; final orders stay. A
 //! switch lasts until the end of the day. The node itself can refuse the new orders of all firms
@@ -17,8 +17,8 @@ use rialto_protocol::types::event::{
     AccountAnswered, EntrySwitched, EventHeader, MassCanceled, Rejected,
 };
 use rialto_protocol::types::{
-    CancelReason, ClOrdId, FirmCode, FirmId, InstrumentId, Phase, RejectReason, Side, Symbol,
-    UserRefNum,
+    CancelReason, ClOrdId, FirmCode, FirmId, InstrumentId, Phase, PortId, RejectReason, Side,
+    Symbol, UserRefNum,
 };
 
 use super::events::{Outlet, Route};
@@ -72,11 +72,38 @@ impl Engine {
                 && (mass.group_id == 0 || order.group_id == mass.group_id)
                 && (channel == 0 || (order.port, order.user_ref_idx) == (header.port, channel))
         };
-        if asked.all_ports {
-            self.cancel_orders_of_firm(asked.firm, CancelReason::User, matches, out);
-        } else {
-            self.cancel_orders_of_port(header.port, CancelReason::User, matches, out);
+        let own = header.port.0;
+        for number in if asked.all_ports { 1..=self.manager.ports.len() } else { own..=own } {
+            let port = self.manager.ports.get(number).expect("numbers are dense");
+            if port.firm != asked.firm {
+                continue;
+            }
+            if instrument.is_none() {
+                self.cancel_orders_of_port(port.id, CancelReason::User, matches, out);
+            } else {
+                self.cancel_in_instrument((port.id, instrument), &matches, out);
+            }
         }
+    }
+
+    /// As [`Engine::cancel_orders_of_port`], without looking at those in other instruments' books.
+    fn cancel_in_instrument(
+        &mut self,
+        (id, instrument): (PortId, InstrumentId),
+        matches: &dyn Fn(&OpenOrder, Phase) -> bool,
+        out: &mut dyn Outlet,
+    ) {
+        let mut found = std::mem::take(&mut self.to_cancel);
+        found.clear();
+        let port = self.manager.ports.get(id.0).expect("it exists");
+        self.manager.orders.list_in((port, instrument), &mut found);
+        for &(_, handle) in &found {
+            if matches(self.manager.orders.get(handle), self.trading_of(instrument).phase) {
+                self.cancel_rest(handle, CancelReason::User, out);
+            }
+        }
+        self.to_cancel = found;
+        self.cancel_parked_of_port(id, CancelReason::User, matches, out);
     }
 
     /// Refuses new orders of a port or its firm from now on, or those of all firms if the node

@@ -5,6 +5,7 @@
 
 mod actions;
 mod busts;
+mod by_instrument;
 mod capacity;
 mod changes;
 mod checks;

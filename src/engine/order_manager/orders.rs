@@ -11,6 +11,7 @@ use rialto_protocol::types::{
 use rialto_runtime::sys::memory::prefetch_in;
 use rialto_runtime::sys::prefault::prefaulted_room;
 
+use super::by_instrument::ByInstrument;
 use super::numbers::{Key, OrderNumbers};
 use super::table::index;
 use super::{BalanceId, FeeMeter, IndexSeed, OrderManager, Port};
@@ -137,6 +138,7 @@ pub struct OpenOrders {
     /// meaning: it is none.
     orders: Vec<OpenOrder>,
     numbers: OrderNumbers,
+    by_instrument: ByInstrument,
 }
 
 impl OpenOrders {
@@ -146,6 +148,7 @@ impl OpenOrders {
         Self {
             orders: prefaulted_room(OpenOrder::none(), max as usize),
             numbers: OrderNumbers::new(max, ports, seed),
+            by_instrument: ByInstrument::new(max, ports, seed),
         }
     }
 
@@ -180,6 +183,7 @@ impl OpenOrders {
         let order = *self.get(handle);
         let was_open = self.numbers.remove(order.key(), handle.0);
         assert!(was_open, "order {} is not open", order.order);
+        self.by_instrument.note_removal(handle, &order);
         if order.older.is_none() {
             port.oldest = order.younger;
         } else {
@@ -193,6 +197,17 @@ impl OpenOrders {
         port.open_orders -= 1;
         // Without a port, the free handle matches no key.
         self.get_mut(handle).port = PortId::NONE;
+    }
+
+    /// Appends the open orders of a port in one instrument to `found`, the oldest first. Returns
+    /// the number of orders that it has looked at.
+    pub(crate) fn list_in(
+        &mut self,
+        of: (&Port, InstrumentId),
+        found: &mut Vec<(OrderRef, OrderHandle)>,
+    ) -> usize {
+        let Self { orders, by_instrument, .. } = self;
+        by_instrument.visit(orders, of, |it| found.push((orders[index(it.0)].order, it)))
     }
 
     pub(super) fn prefault(&mut self) {

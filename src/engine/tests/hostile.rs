@@ -1,12 +1,16 @@
 //! Input with which a broker could try to slow the exchange down. The tests count steps instead of
 //! measuring time, so that they do not fail on a slow machine.
 
+use rialto_event_store::{LogKind, Options, Writer};
 use rialto_protocol::types::command::NewOrder;
 use rialto_protocol::types::{Price, Quantity, Symbol, UserRefNum};
+use rialto_runtime::agent::Agent as _;
+use rialto_runtime::counters::CounterBlock;
 use zerocopy::FromZeros;
 
 use super::script;
-use super::world::World;
+use super::world::{SEED, SEGMENT_BYTES, World};
+use crate::{Capacity, Engine, EngineAgent};
 
 /// An index position computed without a secret key, as in common hash maps.
 fn unkeyed_home(key: u64, bits: u32) -> u64 {
@@ -50,4 +54,95 @@ fn chosen_user_reference_numbers_do_not_slow_down_lookups() {
         script::run(&mut world, "wait 10s");
         assert_eq!(world.engine.books().order_count(), 0);
     }
+}
+
+/// How many orders the index looks at for a port's mass cancel of a symbol. It must find those
+/// that a walk over all orders of the port finds, in the same order.
+fn steps_to_list(world: &mut World, port: &str, symbol: &str) -> usize {
+    let id = world.port(port);
+    let manager = &mut world.engine.manager;
+    let instrument = manager.instrument(Symbol::new(symbol).unwrap()).unwrap();
+    let port = manager.ports.get(id.0).unwrap();
+    let (mut listed, mut walked, mut next) = (Vec::new(), Vec::new(), port.oldest);
+    let steps = manager.orders.list_in((port, instrument), &mut listed);
+    while !next.is_none() {
+        let order = manager.orders.get(next);
+        walked.extend((order.instrument == instrument).then_some((order.order, next)));
+        next = order.younger;
+    }
+    assert_eq!(listed, walked);
+    steps
+}
+
+#[test]
+fn mass_cancels_by_symbol_look_only_once_at_the_orders_in_other_symbols() {
+    let mut world = World::open();
+    for number in 1..=1_000 {
+        script::run(&mut world, &format!("A1 buy {number} 1 ACME @0.01"));
+    }
+    script::run(&mut world, "A1 masscancel 1001 symbol=BOLT");
+    script::run(&mut world, "A1 buy 1002 100 BOLT @1.00");
+    assert_eq!(world.engine.books().order_count(), 1_001);
+    assert_eq!(steps_to_list(&mut world, "A1", "BOLT"), 2);
+    script::run(&mut world, "A1 masscancel 1003 symbol=ACME");
+    assert_eq!([(); 2].map(|()| steps_to_list(&mut world, "A1", "ACME")), [1_000, 0]);
+}
+
+proptest::proptest! {
+    #![proptest_config(super::cases(32))]
+
+    #[test]
+    fn the_index_by_instrument_survives_the_reuse_of_handles(
+        steps in proptest::collection::vec((0..3_usize, 0..2_usize, 0..8_u8, 1..12_u32), 300),
+    ) {
+        let mut world = World::open();
+        script::run(&mut world, "port A3 ALFA orders account=1");
+        script::run(&mut world, "up A3");
+        for (number, (port, symbol, kind, back)) in (12..).zip(steps) {
+            let (port, symbol) = (["A1", "A3", "B1"][port], ["ACME", "BOLT"][symbol]);
+            let line = match kind {
+                0..3 => format!("{port} buy {number} 100 {symbol} @1.00"),
+                3 => format!("{port} sell {number} 100 {symbol} @1.00"),
+                4 | 5 => format!("{port} cancel {}", number - back),
+                6 => format!("{port} masscancel {number} symbol={symbol}"),
+                _ => {
+                    steps_to_list(&mut world, port, symbol);
+                    continue;
+                }
+            };
+            script::run(&mut world, &line);
+        }
+    }
+}
+
+#[test]
+fn a_duty_cycle_ends_after_a_frame_with_thousands_of_events() {
+    let mut world = World::open();
+    for (number, symbol) in (1..=2_200).zip(["ACME", "CHIP"].iter().cycle()) {
+        script::run(&mut world, &format!("A1 buy {number} 1 {symbol} @0.01"));
+    }
+    assert_eq!(world.engine.books().order_count(), 2_200);
+    let lines =
+        ["A1 masscancel 3000 symbol=ACME", "A1 masscancel 3001", "A1 buy 3002 1 ACME @0.01"];
+    for line in lines {
+        script::run(&mut world, line);
+    }
+
+    let scratch = tempfile::tempdir_in("/dev/shm").unwrap();
+    let open = |name, kind, bytes| {
+        Writer::open(&scratch.path().join(name), Options::new(kind, bytes)).unwrap().0
+    };
+    let mut commands = open("commands", LogKind::Commands, crate::memory::MEMORY_SEGMENT_BYTES);
+    let events = open("events", LogKind::Events, SEGMENT_BYTES);
+    let frames = &world.command_log.0;
+    for (header, payload) in frames {
+        commands.append(header, payload).unwrap();
+    }
+    commands.commit(frames[frames.len() - lines.len()].0.start);
+    let engine = Engine::new(&Capacity::SMALL.limits(SEGMENT_BYTES), SEED);
+    let (all, existing, blank) = (commands.reader(), events.reader(), CounterBlock::none());
+    let (mut agent, _) =
+        EngineAgent::recover(engine, all, existing, events, blank, &mut |_| {}).unwrap();
+    commands.commit(commands.chain().end);
+    assert_eq!([(); 3].map(|()| agent.do_work(world.now).unwrap()), [2, 1, 0]);
 }
