@@ -79,10 +79,6 @@ impl<T: Transport> Gateway<T> {
     #[must_use]
     pub fn merged(mut self, index: usize, shards: usize) -> Self {
         self.core.merge = Merge::new(index, shards, Arc::clone(&self.progress));
-        let beside = self.core.merge.own().filter(|_| index >= shards);
-        if let Some((marks, sockets)) = beside.zip(self.transport.sockets()) {
-            marks.sockets.get_or_init(|| sockets);
-        }
         self
     }
 

@@ -69,12 +69,13 @@ impl Merge {
         now: Nanos,
     ) {
         let Some(own) = self.own() else { return };
-        let dating = dating.filter(|_| self.index < Some(self.holds.len()));
-        let unpolled = (dating == Some(Dating::Timestamp)).then(|| watermark.after(Nanos(1)));
-        let unread = arrivals.oldest().or(unpolled);
-        own.unread.update(unread.unwrap_or(Nanos::ZERO).0);
-        if dating == Some(Dating::Poll) {
-            own.drained.set(watermark.0);
+        if self.index < Some(self.holds.len()) {
+            let unpolled = (dating == Some(Dating::Timestamp)).then(|| watermark.after(Nanos(1)));
+            let unread = arrivals.oldest().or(unpolled);
+            own.unread.update(unread.unwrap_or(Nanos::ZERO).0);
+            if dating == Some(Dating::Poll) {
+                own.drained.set(watermark.0);
+            }
         }
         own.polled.set(watermark.min(now).0);
         let is_empty = arrivals.is_empty() && arrivals.oldest_held().is_none();

@@ -32,7 +32,6 @@ mod wheel;
 
 use std::io;
 use std::net::SocketAddrV4;
-use std::os::fd::OwnedFd;
 use std::time::Instant;
 
 #[doc(hidden)]
@@ -170,12 +169,6 @@ pub trait Transport: Send {
     #[doc(hidden)]
     fn watermark(&self) -> Nanos {
         Nanos::MAX
-    }
-
-    /// A file that is readable while the next poll has work in the kernel's sockets.
-    #[doc(hidden)]
-    fn sockets(&self) -> Option<OwnedFd> {
-        None
     }
 
     /// Received bytes that were not consumed, in one piece from the oldest on: all of them, or at

@@ -23,7 +23,6 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpListener};
-use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
 use rialto_protocol::types::Nanos;
@@ -489,10 +488,6 @@ impl Transport for KernelTransport {
             *count = self.connection(*id).map_or(0, |open| open.report(*count));
         }
         Some((arrival, time))
-    }
-
-    fn sockets(&self) -> Option<OwnedFd> {
-        self.epoll.file().try_clone().ok()
     }
 
     #[inline]

@@ -23,7 +23,6 @@ mod tests;
 use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddrV4;
-use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -495,10 +494,6 @@ impl<T: Transport> Transport for Tls<T> {
 
     fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {
         self.arrivals.as_mut()?.pop_front()
-    }
-
-    fn sockets(&self) -> Option<OwnedFd> {
-        self.transport.sockets()
     }
 
     fn watermark(&self) -> Nanos {

@@ -21,8 +21,8 @@ pub struct Intake {
     ahead: i64,
     now: Nanos,
     progress: Arc<Progress>,
-    /// For each of the brokers' gateways: the wait for it, and the last limit of its sockets.
-    holds: Vec<(Hold, Nanos)>,
+    /// For each of the brokers' gateways: the wait for it.
+    holds: Vec<Hold>,
     /// For each: the time before which no other had anything unread, as far as this batch knows.
     limits: Vec<Nanos>,
 }
@@ -39,7 +39,7 @@ impl Intake {
 
     /// Makes the commands of each gateway in `progress` wait for the others' older arrivals.
     pub(crate) fn share(&mut self, progress: &Arc<Progress>) {
-        self.holds = vec![Default::default(); progress.gateways.len()];
+        self.holds = vec![Hold::default(); progress.gateways.len()];
         self.limits = vec![Nanos::ZERO; progress.gateways.len()];
         self.progress = Arc::clone(progress);
     }
@@ -146,17 +146,14 @@ impl Intake {
     /// The time before which the commands of `ring` precede all that other gateways have unread.
     fn limit(&mut self, ring: usize, wanted: Nanos) -> Nanos {
         let gateways = self.progress.gateways.iter().zip(&mut self.holds).enumerate();
-        let limits = gateways.filter(|(other, _)| *other != ring).filter_map(
-            |(other, (marks, (hold, sockets)))| {
-                if wanted >= *sockets {
-                    *sockets = marks.sockets_limit(wanted, self.now);
-                }
-                let unread = Some(marks.unread.get()).filter(|time| *time != 0);
-                let limit = unread.map_or(*sockets, |time| Nanos(time + u64::from(ring < other)));
+        let limits =
+            gateways.filter(|(other, _)| *other != ring).filter_map(|(other, (marks, hold))| {
+                let unread = Some(marks.unread.get()).filter(|time| *time != 0)?;
+                let limit = Nanos(unread + u64::from(ring < other));
                 (wanted < limit || hold.lasts(marks.heartbeat.get(), self.now)).then_some(limit)
-            },
-        );
-        limits.min().unwrap_or(Nanos::MAX)
+            });
+        // A shard that has nothing unread now may get something.
+        limits.fold(self.now.max(wanted).after(Nanos(1)), Nanos::min)
     }
 
     fn take_next(&mut self) -> bool {

@@ -232,38 +232,3 @@ fn log_time_continues_after_the_log_if_the_clock_was_set_back() {
         std::iter::from_fn(|| next_frame(&mut log)).map(|(_, time)| time.0).collect();
     assert_eq!(times, [9_000, 9_001]);
 }
-
-#[test]
-fn a_command_waits_for_the_sockets_of_a_sleeping_gateway_only_if_they_have_news() {
-    let [(mut trading, first), (mut tls, second)] = [(); 2].map(|()| ring(256, RECORD_LINES_MAX));
-    let (progress, mut intake) =
-        (Arc::new(Progress::of_gateways(2)), Intake::new(vec![first, second]));
-    intake.share(&progress);
-    let (broker, socket) = std::os::unix::net::UnixDatagram::pair().unwrap();
-    let marks = &progress.gateways[1];
-    marks.sockets.set(socket.try_clone().unwrap().into()).unwrap();
-    let at = |millis| Nanos::from_millis(millis).0;
-    let polls =
-        |millis| [&marks.heartbeat, &marks.polled, &marks.caught_up].map(|it| it.set(at(millis)));
-    let mut taken_at = |millis| {
-        intake.set_time(Nanos(at(millis)), Nanos(at(millis)));
-        intake.gather()
-    };
-    polls(1);
-    push(&mut trading, 1, at(10));
-    assert_eq!(taken_at(10), 1);
-
-    broker.send(b"cancel").unwrap();
-    push(&mut trading, 2, at(20));
-    assert_eq!(taken_at(20), 0);
-    marks.heartbeat.set(at(21));
-    socket.recv(&mut [0; 8]).unwrap();
-    assert_eq!(taken_at(21), 0, "the cancel has left the socket, and is not in the ring yet");
-    push(&mut tls, 3, at(19));
-    polls(21);
-    assert_eq!(taken_at(22), 2);
-
-    broker.send(b"to a gateway that hangs").unwrap();
-    push(&mut trading, 4, at(30));
-    assert_eq!([30, 81].map(taken_at), [0, 1]);
-}

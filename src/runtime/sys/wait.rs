@@ -35,12 +35,6 @@ pub fn writable(socket: impl AsFd, timeout: Duration) -> io::Result<()> {
     ready([socket.as_fd()], libc::POLLOUT, timeout)
 }
 
-/// Whether `file` can be read now.
-pub(crate) fn is_readable(file: impl AsFd) -> bool {
-    let mut files = Files::default();
-    files.add(file.as_fd().as_raw_fd()) && files.wait(Duration::ZERO)
-}
-
 fn ready<const N: usize>(
     sockets: [BorrowedFd<'_>; N],
     events: libc::c_short,

@@ -80,6 +80,22 @@ fn an_order_at_a_socket_passes_no_frame_that_waits_in_the_device() {
 }
 
 #[test]
+fn the_trading_port_does_not_wait_for_a_gateway_beside_it_that_gets_no_core() {
+    let (mut beside, [mut earlier, _other]) = Beside::new(1);
+    earlier.write_all(&(1..=250).flat_map(bid).collect::<Vec<_>>()).unwrap();
+    // First the orders are in its socket, and then most are in its queue.
+    for answered in 1..=2 {
+        beside.world.steps(20);
+        beside.world.brokers[0].enters(Side::Buy);
+        beside.world.sends(0, usize::MAX);
+        beside.world.steps(20);
+        assert_eq!(beside.world.brokers[0].answered, answered);
+        beside.steps(2);
+    }
+    assert_eq!(beside.logged(252).len(), 252);
+}
+
+#[test]
 fn all_that_came_before_a_reset_is_sequenced_before_the_sessions_end() {
     let (mut beside, [mut leaving, _other]) = Beside::new(1);
     leaving.write_all(&(1..=250).flat_map(bid).collect::<Vec<_>>()).unwrap();
