@@ -1,9 +1,12 @@
 //! Members join and leave while brokers trade, a quorum is lost, and all nodes are upgraded.
 
+use std::thread;
+use std::time::Duration;
+
 use rialto::types::SessionId;
 use rialto_site::{
-    FAILOVER_MS, Logs, Node, Outcome as _, QUICK_MS, Setup, counter, eventually, rialto, run,
-    wait_for,
+    Broker, FAILOVER_MS, Logs, Node, Outcome as _, QUICK_MS, Setup, counter, eventually, rialto,
+    run, wait_for,
 };
 
 use crate::cluster::Cluster;
@@ -64,6 +67,17 @@ fn hosts_that_all_have_the_market_file_become_one_cluster() {
 #[test]
 fn any_host_founds_the_cluster_if_it_alone_has_the_market_file() {
     assert_eq!(start_with_market_files(&[2]), [2]);
+}
+
+#[test]
+fn a_pause_of_the_only_voter_ends_no_session() {
+    let cluster = Cluster::unstarted("");
+    let node = Node::start_at(cluster.site(&Setup::default(), QUICK_MS, [&[1], &[]]));
+    let mut alfa = Broker::with_a_bid(&node);
+    node.suspend();
+    thread::sleep(Duration::from_millis(QUICK_MS.into()) * 4);
+    node.signal("CONT");
+    alfa.bids(100, "ACME", "24.00");
 }
 
 #[test]

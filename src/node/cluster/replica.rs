@@ -345,7 +345,9 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             self.term = 0;
             role.set(0);
         }
-        let lacking = node.voters_needed().saturating_sub(node.members().voters.len());
+        let members = node.members();
+        role.set_sole_voter(!members.is_joint() && members.voters == [node.id()]);
+        let lacking = node.voters_needed().saturating_sub(members.voters.len());
         self.is_founding = lacking > 0 && (self.is_founding || self.term == 0);
         let may_lead =
             node.is_serving() && node.held_promotions() >= lacking && !node.has_wrong_clock();

@@ -20,6 +20,8 @@ struct Terms {
     until: AtomicU64,
     /// Whether the node has been part of a quorum since its start.
     joined: AtomicBool,
+    /// Whether no other node votes. Then none can have been elected during a stall.
+    is_sole_voter: AtomicBool,
     durable: AtomicU64,
 }
 
@@ -40,10 +42,23 @@ impl Role {
         self.0.until.store(until.0, Ordering::Relaxed);
     }
 
+    /// Records whether this node is the only voter.
+    pub(super) fn set_sole_voter(&self, is_sole: bool) {
+        // Every stage reads this cache line in each duty cycle.
+        if self.is_sole_voter() != is_sole {
+            self.0.is_sole_voter.store(is_sole, Ordering::Release);
+        }
+    }
+
+    fn is_sole_voter(&self) -> bool {
+        self.0.is_sole_voter.load(Ordering::Acquire)
+    }
+
     /// The term in which the node may serve now; 0 = none.
     pub(crate) fn serves(&self, now: Nanos) -> u32 {
         let term = self.term();
-        if !self.is_given_up(term) && now.0 > self.0.until.load(Ordering::Relaxed) {
+        let has_expired = now.0 > self.0.until.load(Ordering::Relaxed);
+        if has_expired && !self.is_given_up(term) && !self.is_sole_voter() {
             warn!(term, "consensus has stalled for an election timeout: no longer leads");
             self.give_up(term);
         }
@@ -84,7 +99,7 @@ impl Role {
 
 /// A stage that leads or follows with its node.
 ///
-/// After a stall as long as an election timeout, another node may lead. The stage then follows
+/// After a stall as long as an election timeout, another voter may lead. The stage then follows
 /// before it does anything else, and makes the node resign from the term.
 #[derive(Debug)]
 pub(crate) struct Led<A> {
@@ -110,7 +125,7 @@ impl<A: Leads> Agent for Led<A> {
     fn do_work(&mut self, now: Nanos) -> WorkResult {
         let stall = now.since(self.seen);
         self.seen = now;
-        if self.term != 0 && stall >= self.stall_max {
+        if self.term != 0 && stall >= self.stall_max && !self.role.is_sole_voter() {
             let (stage, term) = (self.name(), self.term);
             warn!(stage, term, ?stall, "stalled for an election timeout: no longer leads");
             self.role.give_up(term);
@@ -208,6 +223,19 @@ mod tests {
         assert_eq!(told(&mut led, 1_051), [Told::Follow, Told::Work]);
         role.renew(Nanos::MAX);
         assert_eq!(role.serves(Nanos::from_millis(1_052)), 0, "another node may have led since");
+    }
+
+    #[test]
+    fn a_stall_costs_the_lead_only_once_another_node_votes() {
+        let role = Role::default();
+        let mut led = Led::new(Front::default(), role.clone(), STALL_MAX);
+        role.set(3);
+        role.set_sole_voter(true);
+        role.renew(Nanos::from_millis(1_050));
+        assert_eq!(told(&mut led, 1_000), [Told::Lead(3), Told::Work]);
+        assert_eq!(told(&mut led, 5_000), [Told::Work]);
+        role.set_sole_voter(false);
+        assert_eq!(told(&mut led, 9_000), [Told::Follow, Told::Work]);
     }
 
     #[test]
