@@ -418,7 +418,9 @@ impl Node {
     pub fn supervise(&mut self, config: &Config, path: &Path, reload: Arc<AtomicBool>) {
         self.handler.iter().for_each(|handler| handler.admit_hosts(path));
         self.supervisor.start(config, path);
-        self.supervisor.companions().for_each(|companion| self.health.watch(companion.failing()));
+        for (program, companion) in self.supervisor.companions() {
+            self.health.watch_program(*program, companion.failing());
+        }
         self.reload.source = Some((reload, path.to_owned()));
     }
 

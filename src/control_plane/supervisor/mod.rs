@@ -131,8 +131,8 @@ impl Supervisor {
     }
 
     /// The companions that were started.
-    pub fn companions(&self) -> impl Iterator<Item = &Companion> {
-        self.running.iter().map(|(_, companion)| companion)
+    pub fn companions(&self) -> impl Iterator<Item = &(Program, Companion)> {
+        self.running.iter()
     }
 
     /// Renews the companions' files, and sends SIGHUP to each.
@@ -141,7 +141,7 @@ impl Supervisor {
     /// A file cannot be read or written. Nothing has changed then.
     pub fn reload(&self) -> io::Result<()> {
         self.starter.as_deref().map_or(Ok(()), Starter::reload)?;
-        self.companions().for_each(Companion::hang_up);
+        self.companions().for_each(|(_, companion)| companion.hang_up());
         Ok(())
     }
 

@@ -20,6 +20,7 @@ use std::time::{Duration, Instant};
 use checks::{Diagnosis, Facts};
 pub use file_system::check_file_system;
 pub(crate) use lease::SharedFitness;
+use rialto_config::venue::Program;
 use rialto_config::{Backend, Config, OrderEntry};
 use rialto_consensus::{Fitness, Troubles};
 use rialto_event_store::Reader;
@@ -107,8 +108,8 @@ struct Inputs {
     day_open: bool,
     /// How often the main thread has renewed `seen`.
     reports: u64,
-    /// For each companion, whether it keeps failing.
-    companions: Vec<Arc<AtomicBool>>,
+    /// For each companion, whether it keeps failing, and whether the node is then unfit.
+    companions: Vec<(Arc<AtomicBool>, bool)>,
     /// Whether the node waits for an operator to confirm the date.
     refuses_jump: bool,
 }
@@ -161,7 +162,13 @@ impl Health {
 
     /// Makes the node's fitness depend on a companion.
     pub(crate) fn watch(&self, is_failing: Arc<AtomicBool>) {
-        lock(&self.inputs).companions.push(is_failing);
+        lock(&self.inputs).companions.push((is_failing, true));
+    }
+
+    /// The same, unless brokers trade without the program: a hand-over would end their sessions.
+    pub(crate) fn watch_program(&self, program: Program, is_failing: Arc<AtomicBool>) {
+        let is_vital = !matches!(program, Program::Reporter | Program::Metrics);
+        lock(&self.inputs).companions.push((is_failing, is_vital));
     }
 
     pub(crate) fn is_due(&self) -> bool {
@@ -222,13 +229,15 @@ impl Watchdog {
             || facts.get("engine.behind_bytes") > BEHIND_BYTES_MAX;
         let hanging = self.hanging(&facts, reports, seen.syncs_behind);
         let lags = hanging.is_some() || is_behind || !seen.has_joined;
-        let failing = companions.iter().filter(|flag| flag.load(Ordering::Relaxed)).count();
+        let failing = companions.iter().filter(|(flag, _)| flag.load(Ordering::Relaxed));
+        let vital_failing = failing.clone().filter(|(_, is_vital)| *is_vital).count();
         let troubles = (seen.disk_troubles)
             .with(Troubles::NO_LINK, !link_up)
             .with(Troubles::LAG, lags)
             .with(Troubles::CERTIFICATE, facts.certificate_seconds() == Some(0))
-            .with(Troubles::COMPANION, failing > 0);
-        let companions = u32::try_from(companions.len() - failing).expect("few");
+            .with(Troubles::COMPANION, vital_failing > 0);
+        // The others count as working, or hosts of earlier releases would seem better off.
+        let companions = u32::try_from(companions.len() - vital_failing).expect("few");
         let expiry = steady_time().after(Nanos::from_secs(FITNESS_LEASE.seconds()));
         self.fitness.renew(Fitness { troubles, companions }, expiry);
         self.fitness.reconciled.store(facts.get("health.reconciled_event"), Ordering::Relaxed);
@@ -250,7 +259,7 @@ impl Watchdog {
             disk_percent: seen.disk_percent,
             disk_low: troubles.has(Troubles::DISK_LOW).into(),
             lags: lags.into(),
-            companions_failing: failing as u64,
+            companions_failing: failing.count() as u64,
             day_open: day_open.into(),
             entry_refused: seen.refuses_orders.into(),
             commit_age_ms: u64::try_from(self.commit.1.elapsed().as_millis()).unwrap_or(u64::MAX),

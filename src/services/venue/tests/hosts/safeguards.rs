@@ -100,6 +100,16 @@ fn the_doctor_logs_in_without_a_trace_and_notices_a_paused_calendar() {
 }
 
 #[test]
+fn a_damaged_database_of_the_reporter_alarms_the_operator_and_leaves_the_node_fit() {
+    let mut venue = Venue::prepare(&VenuePlan::new(1).only(&[Program::Reporter]));
+    fs::create_dir_all(venue.path("reporter")).unwrap();
+    fs::write(venue.path("reporter/report.db"), [b'x'; 4_096]).unwrap();
+    venue.open(1, &[]).unwrap();
+    eventually("it is noticed", || venue.run(1, &["doctor"]).1.contains("or hang: 1, reporter"));
+    assert_eq!(venue.counter(1, "health.troubles").unwrap() & 1, 0, "the trouble of a companion");
+}
+
+#[test]
 fn a_companion_starts_again_when_the_certificate_of_its_database_is_replaced() {
     let mut venue = Venue::prepare(&VenuePlan::new(1).only(&[Program::Api]));
     let [root, new] = ["root.pem", "new.pem"].map(|name| venue.folder.file(name));
