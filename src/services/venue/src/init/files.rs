@@ -118,13 +118,16 @@ pub(super) fn node(args: &Args, market: &MarketFile) -> Result<String, Failure> 
         writeln!(text, "applications = {}", Value::from(url))?;
     }
     if !hosts.is_empty() {
-        text.push_str("\n[cluster]\n# The first hosts. `rialto cluster status` has today's.\n");
-        text.push_str("members = [\n");
+        text.push_str("\n[cluster]\n");
+        text.push_str("members = [    # the first hosts; `rialto cluster status` has today's\n");
         for (host, address) in (1..).zip(hosts) {
             let port = Endpoint::Cluster.port(*port_base);
             writeln!(text, "    {{ host = {host}, address = \"{address}:{port}\" }},")?;
         }
         text.push_str("]\n");
+        text.push_str(
+            "election_ms = 500    # a leader that stalls for longer loses all sessions\n",
+        );
         args.write_transport(&mut text)?;
     }
     if let Some(durability) = &args.durability {

@@ -121,6 +121,7 @@ fn init_writes_short_files_keeps_secrets_private_and_says_what_comes_next() {
     let text = fs::read_to_string(first.join("node.toml")).unwrap();
     assert!(text.lines().count() < 40 && !text.contains(first.to_str().unwrap()), "{text}");
     let config = Config::load(&first.join("node.toml")).unwrap();
+    must_say(&text, &["election_ms = 500"]);
     let sessions = &config.venue().unwrap().fix.sessions;
     assert_eq!(sessions.iter().map(|s| &s.comp_id).collect::<Vec<_>>(), ["ALFA01", "BETA01"]);
     assert!(fs::read_to_string(first.join("market.toml")).unwrap().starts_with(SMALL_MARKET));
@@ -225,7 +226,7 @@ fn init_warns_of_each_directory_in_memory_that_the_node_refuses() {
         let said = succeeds(&mut init(&folder, &format!("--directory {name}{more}")));
         must_say(&said, &["warning: the node will not start", remedy]);
         let file = folder.join(name).join("node.toml");
-        must_say(&rialto_site::fails(rialto().args(["run", "--config"]).arg(file)), &["tmpfs"]);
+        must_say(&fails(rialto().args(["run", "--config"]).arg(file)), &["tmpfs"]);
     }
 }
 
