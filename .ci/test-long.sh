@@ -89,7 +89,10 @@ part() {
             cargo nextest run "${ALL[@]}" --features rialto-bench/test-hugepages --test bench huge
             ;;
         fuzz) tests/fuzz/guided.sh ;;
-        released) tests/released/programs.py ;;
+        released)
+            tests/released/program.sh 0.1.3
+            tests/released/programs.py
+            ;;
         # Not among PARTS, for its hours.
         released-all)
             build_releases
