@@ -117,8 +117,8 @@ impl<'a> Hosts<'a> {
         let lacking = self.confirm(step, required, right)?;
         if !lacking.is_empty() {
             eprintln!(
-                "warning: {} did not confirm {step}; see `rialto cluster status`. Before you start \
-                 a host that is down, copy {} to it",
+                "warning: {} did not confirm {step}. A host that lacks the key in use stays silent \
+                 in `rialto cluster status`: stop it, copy {} to it, and start it",
                 listed(&lacking),
                 self.config.control().cluster_key_file.display()
             );

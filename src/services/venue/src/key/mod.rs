@@ -166,13 +166,30 @@ fn choose(hosts: &mut Hosts<'_>, id: Option<KeyId>, force: bool) -> Result<(), F
         return Err(format!("{id} is the only key; make another with `rialto key add`").into());
     }
     let lacking = hosts.lacking(|holding| holding.keys.contains(&id));
+    let is_logged =
+        |id: KeyId| hosts.registry().version(Table::NEW_KEYS, &id.to_string()).is_some();
     if !lacking.is_empty() && !force {
+        // After a leak, a plain `add` would send another key through the log.
+        let remedy = if is_logged(id) {
+            "repeat `rialto key add` when all hosts run"
+        } else {
+            "if it came from --new-file, run `rialto key add --file FILE` there; if a host is down, \
+             start it"
+        };
         return Err(format!(
-            "{} would lose contact with the cluster without the key {id}; repeat `rialto key add` \
-             when all hosts run, or use --force",
+            "{} would lose contact with the cluster without the key {id}; {remedy}, or use --force",
             listed(&lacking)
         )
         .into());
+    }
+    let mut newer = file.ids().into_iter().skip_while(|it| *it != file.in_use()).skip(1);
+    if is_logged(id)
+        && let Some(other) = newer.find(|it| !is_logged(*it))
+    {
+        eprintln!(
+            "warning: the key {id} came through the log, where the old key can read it. After a \
+             leak, use the key of the file instead: rialto key use {other}"
+        );
     }
     let (plan, expect) = hosts.plan()?;
     hosts.write(&Write::store(Table::KEY_RING, Plan::KEY, expect, &Plan { in_use: id, ..plan }))?;

@@ -125,6 +125,16 @@ fn rotate_under_trading(venue: &mut Venue) {
 }
 
 #[test]
+fn using_a_key_from_the_log_in_place_of_one_from_a_file_warns() {
+    let venue = start(1);
+    done(&venue, 1, &["key", "add", "--new-file", &venue.path("new.key")]);
+    let of_file = key_file(&venue, 1).ids()[1].to_string();
+    done(&venue, 1, &["key", "add"]);
+    must_say(&done(&venue, 1, &["key", "use"]), &[&format!("instead: rialto key use {of_file}")]);
+    assert!(!done(&venue, 1, &["key", "use", &of_file]).contains("warning"));
+}
+
+#[test]
 fn after_a_leak_the_key_avoids_the_log_and_a_host_that_missed_it_needs_the_file() {
     without_election(rotate_by_file);
 }
@@ -148,6 +158,7 @@ fn rotate_by_file(venue: &mut Venue) {
     done(venue, other, &["key", "add", "--file", name]);
     assert_eq!(follower(venue, other, Grant::none()).registry().keys(Table::NEW_KEYS).count(), 0);
     refused(venue, other, &["key", "use"], &format!("host {away} would lose contact"));
+    refused(venue, other, &["key", "use"], "`rialto key add --file FILE` there");
     assert_eq!(key_file(venue, other).in_use().to_string(), old);
     done(venue, other, &["key", "use", "--force"]);
     let said = wait_for("the venue's own ports have new secrets", || {
