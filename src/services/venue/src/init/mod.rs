@@ -189,7 +189,7 @@ pub(crate) fn warn_of_memory(config: &Config) {
         |path: &Path| path.ancestors().find_map(|it| is_volatile(it).ok()) == Some(true);
     let (control, logs) = (&config.control().directory, config.logs());
     let (directory, remedy) = if is_in_memory(control) {
-        (control, "Set the host up again with a --directory on a disk, such as below /var/tmp.")
+        (control, "Set the host up again with a --directory on a disk; a join needs a new token.")
     } else if logs.durability == Durability::Disk && is_in_memory(&logs.directory) {
         (&logs.directory, "With durability \"disk\", logs.directory must be on a disk.")
     } else {
