@@ -16,7 +16,7 @@ DNF_PACKAGES="git make gcc pkgconf-pkg-config clang-devel dpdk-devel iproute eth
 # A command and the package that brings it. Node.js and npm often come from elsewhere than Debian.
 RUN_COMMANDS="ip:iproute2 ethtool:ethtool"
 BENCH_COMMANDS="wrk:wrk"
-DEB_COMMANDS="dpkg-shlibdeps:dpkg-dev xz:xz-utils systemd-sysusers:systemd-standalone-sysusers"
+DEB_COMMANDS="dpkg-shlibdeps:dpkg-dev xz:xz-utils"
 CHECK_COMMANDS="git:git shellcheck:shellcheck"
 TEST_COMMANDS="tshark:tshark node:nodejs npm:npm chromium-headless-shell:chromium-headless-shell
 systemd-analyze:systemd valgrind:valgrind openssl:openssl curl:curl strace:strace xz:xz-utils pgrep:procps"
@@ -62,6 +62,8 @@ missing_other_packages() {
     ! wants run || PATH=$PATH:/usr/sbin missing_commands "$RUN_COMMANDS"
     ! wants bench || missing_commands "$BENCH_COMMANDS"
     ! wants deb || missing_commands "$DEB_COMMANDS"
+    # The tests install systemd, which has this command and conflicts with this package.
+    ! wants deb || wants test || missing_commands systemd-sysusers:systemd-standalone-sysusers
     ! wants check || missing_commands "$CHECK_COMMANDS"
     if wants check || { wants aeron && ! has_cmake; }; then
         python3 -c 'import ensurepip, venv' 2>/dev/null || printf 'python3-venv '
