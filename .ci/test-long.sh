@@ -11,7 +11,7 @@ export RIALTO_SEED=${RIALTO_SEED:-$((RANDOM << 15 | RANDOM))}
 export PROPTEST_RNG_SEED=$RIALTO_SEED
 echo "RIALTO_SEED=$RIALTO_SEED"
 
-# The tests that make their inputs from RIALTO_SEED, which is always the same in `make test`.
+# The tests that make their inputs from RIALTO_SEED, which is always the same in the other tiers.
 SEEDED='binary(=fuzz) | binary(=event_store) | package(=rialto-net) | package(=rialto-lab)'
 SEEDED+=' | package(=rialto-site) | test(/^(lived_in|ends|fairness|regulators)::/)'
 SEEDED+=' | binary(=node) & test(/^(lossy|sessions|bad_input|recovery|upgrade)::/)'

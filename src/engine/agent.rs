@@ -22,7 +22,7 @@ use super::{ApplyError, CommandError, Engine, StateSample};
 /// The most command frames that one duty cycle applies.
 const FRAMES_PER_CYCLE_MAX: usize = 8;
 /// A duty cycle takes no further frame after so many events, so that the stages on its thread run
-/// between large commands. Full frames of ordinary orders stay below it.
+/// between large commands. It allows four events for each command of eight full frames.
 const EVENTS_PER_CYCLE: u64 = 2_048;
 
 thread_local! {

@@ -4,9 +4,9 @@ use clap::Command;
 
 /// Whether this program was built with `.config/demo.toml`.
 pub const IS_TRIAL: bool = option_env!("RIALTO_TRIAL_BUILD").is_some();
-/// What that means for an operator.
+/// The warning that `--version` and the doctor print in a trial build.
 pub const TRIAL: &str = "trial build: its companions need up to three times the CPU";
-/// How to get the other build.
+/// The remedy printed with it.
 pub const TRIAL_REMEDY: &str = "for production, use `make install` or `make deb`";
 
 /// Adds the mark to `--version`, below the line that scripts read.

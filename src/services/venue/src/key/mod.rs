@@ -173,8 +173,8 @@ fn choose(hosts: &mut Hosts<'_>, id: Option<KeyId>, force: bool) -> Result<(), F
         let remedy = if is_logged(id) {
             "repeat `rialto key add` when all hosts run"
         } else {
-            "if it came from --new-file, run `rialto key add --file FILE` there; if a host is down, \
-             start it"
+            "if it came from --new-file, run `rialto key add --file FILE` there; if a host is \
+             down, start it"
         };
         return Err(format!(
             "{} would lose contact with the cluster without the key {id}; {remedy}, or use --force",
