@@ -82,6 +82,16 @@ impl<T: Transport> Gateway<T> {
         self
     }
 
+    /// Leaves all but the log's last second to a thread of its own, so that no replay makes the
+    /// gateway wait for the disk.
+    ///
+    /// # Errors
+    /// No thread can be started.
+    #[doc(hidden)]
+    pub fn with_history_thread(mut self) -> std::io::Result<Self> {
+        self.core.history.start_thread().map(|()| self)
+    }
+
     /// Continues from a known state instead of reading the event log from its start. `standing`
     /// holds the state and the position in the log at which it is valid.
     ///
@@ -154,6 +164,7 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
     fn do_work(&mut self, now: Nanos) -> WorkResult {
         let (mut work, mut is_all) = (0, false);
         self.core.now = now;
+        self.core.history.advance(self.tail.position(), now);
         let serves = self.core.leadership.serves();
         let frames_max = if serves { FRAMES_PER_CYCLE_MAX } else { PAST_FRAMES_PER_CYCLE_MAX };
         // Other answers leave before the feed, so that they do not wait for its send.
@@ -194,7 +205,7 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
         if let Some(traces) = &mut self.core.traces {
             traces.flushed(now, |stamp| self.transport.arrival(stamp));
         }
-        work += self.core.catch_up(&mut self.transport, now);
+        work += self.core.catch_up(&mut self.transport);
         work += relayed + self.relay_feed();
         self.core.run_timers(&mut self.transport, now);
         self.core.send_datagrams(&mut self.transport);

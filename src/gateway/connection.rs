@@ -2,15 +2,13 @@
 
 use std::net::SocketAddrV4;
 
-use rialto_event_store::{Reader, StoreError};
 use rialto_protocol::types;
-use rialto_protocol::types::event::EventHeader;
-use rialto_protocol::types::{Epoch, Nanos, PortId, Position};
+use rialto_protocol::types::{Epoch, Nanos, PortId};
 use rialto_protocol::wire::soup::LoginRequest;
 
 use super::arrivals::Input;
 use super::link::Link;
-use super::ports::{CHECKPOINT_INTERVAL, Stream};
+use super::replay::Outbound;
 use super::session::Session;
 use super::throttle::Throttle;
 
@@ -67,37 +65,6 @@ pub(super) enum Turn {
     Parked,
 }
 
-/// A session's position in its port's stream.
-#[derive(Debug, Default)]
-pub(super) struct Outbound {
-    /// The number of the next message to send.
-    pub(super) next: u32,
-    /// Whether the next message is the next one that the log will get. Otherwise the session reads
-    /// up from `backlog`.
-    pub(super) live: bool,
-    /// Positions of the next messages, found by walking back from a known position, the next one
-    /// last. At most [`CHECKPOINT_INTERVAL`].
-    backlog: Vec<Position>,
-    /// The number and position of the message that an unfinished walk has reached.
-    walk: Option<(u32, Position)>,
-    /// How far the log was searched for the next step of that walk.
-    searched: Position,
-}
-
-/// Position of a session's next message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Next {
-    /// The message is at this position.
-    At(Position),
-    /// Not found yet. Ask again in the next turn.
-    Walking,
-    /// The message does not exist yet: the session has caught up.
-    Live,
-}
-
-/// Messages that a walk passes in one turn, which takes some hundred microseconds.
-const WALK_STEPS_PER_TURN_MAX: usize = 128;
-
 impl ClientConnection {
     pub(super) fn new(
         link: Link,
@@ -125,69 +92,5 @@ impl ClientConnection {
     /// Whether it has input in the queue, or waits for its rate limit.
     pub(super) fn has_backlog(&self) -> bool {
         self.input.places > 0 || self.throttle.left_unread()
-    }
-}
-
-impl Outbound {
-    /// Begins to send from message `next` of `stream`.
-    pub(super) fn start(&mut self, next: u32, stream: &Stream) {
-        self.backlog.clear();
-        (self.walk, self.searched) = (None, Position(0));
-        self.next = next;
-        self.live = next > stream.last_sequence();
-    }
-
-    /// Finds the position of the next message. A walk back to it may take several turns.
-    ///
-    /// # Errors
-    /// [`StoreError`] if a record on the way back cannot be read.
-    pub(super) fn next_position(
-        &mut self,
-        stream: &mut Stream,
-        history: &mut Reader,
-        day_start: Position,
-    ) -> Result<Next, StoreError> {
-        if let (None, Some(&position)) = (self.walk, self.backlog.last()) {
-            return Ok(Next::At(position));
-        }
-        let Some(mut at) = self.walk.or_else(|| stream.anchor(self.next)) else {
-            self.live = true;
-            return Ok(Next::Live);
-        };
-        if self.walk.is_none() {
-            // Reserved in one step: growing by doubling would allocate up to twice as much.
-            let kept = (at.0 - self.next + 1).min(CHECKPOINT_INTERVAL);
-            self.backlog.reserve(kept as usize);
-        }
-        for _ in 0..WALK_STEPS_PER_TURN_MAX {
-            let (sequence, position) = at;
-            stream.note_found(sequence, position);
-            // Positions too far ahead for the backlog are found again by a later walk.
-            if sequence - self.next < CHECKPOINT_INTERVAL {
-                self.backlog.push(position);
-            }
-            if sequence == self.next {
-                self.walk = None;
-                return Ok(Next::At(position));
-            }
-            let record = history.record_at(position)?.lines;
-            let header = *EventHeader::view(record).expect("a record begins with its header");
-            let Some(before) = stream.before(&header, position) else {
-                self.backlog.pop_if(|last| *last == position);
-                history.seek(self.searched.max(day_start))?;
-                stream.search((&header, position), history)?;
-                self.searched = history.position();
-                break;
-            };
-            (at, self.searched) = ((sequence - 1, before), Position(0));
-        }
-        self.walk = Some(at);
-        Ok(Next::Walking)
-    }
-
-    /// Moves on, after the message at [`Outbound::next_position`], or the live message, was sent.
-    pub(super) fn sent(&mut self) {
-        self.backlog.pop();
-        self.next += 1;
     }
 }

@@ -17,6 +17,7 @@ use rialto_runtime::ring;
 use super::admission::Admission;
 use super::arrivals::{Arrivals, Item};
 use super::connection::{ClientConnection, LoginState, Turn};
+use super::history::History;
 use super::inbound::Market;
 use super::intake::shard_and_slot;
 use super::leadership::Leadership;
@@ -43,7 +44,7 @@ const UNREAD_LOOK_INTERVAL: Nanos = Nanos::from_millis(50);
 pub(super) struct Core {
     pub(super) config: GatewayConfig,
     pub(super) commands: Window,
-    pub(super) history: Reader,
+    pub(super) history: History,
     pub(super) ports: Ports,
     pub(super) admission: Admission,
     pub(super) traces: Option<Traces>,
@@ -103,7 +104,7 @@ impl Core {
             leadership: Leadership::new(config.term, config.day),
             config,
             commands: Window::new(commands),
-            history,
+            history: History::new(history),
             ports: Ports::default(),
             day: None,
             day_before: None,

@@ -220,10 +220,7 @@ impl Core {
         }
         let count = u32::from(count).min(AGAIN_PER_REQUEST_MAX).min(next - sequence);
         again.limit.spend(count.into(), now);
-        // A request that continues the previous one continues where that one ended.
-        if again.cursor.next != sequence {
-            again.cursor.start(sequence, stream);
-        }
+        again.cursor.start(sequence, stream);
         again.end = sequence + count;
         self.lag(slot);
     }

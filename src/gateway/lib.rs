@@ -12,7 +12,7 @@
 //! |---|---|
 //! | TCP connection over DPDK | [`StackConfig::bytes_per_connection`][dpdk], by default 84 KiB |
 //! | TCP connection over kernel sockets | [`KernelConfig::bytes_per_connection`][kernel] |
-//! | session | [`SESSION_BYTES_MAX`], 42 KiB, of which 32 KiB only once it had to catch up |
+//! | session | [`SESSION_BYTES_MAX`], 74 KiB, of which 64 KiB only once it had to catch up |
 //! | session over UDP | 10 KiB more, in place of a connection |
 //! | gateway | 4 MiB for its queue of arrivals |
 //! | OUCH 4.2 port | [`TOKENS_BYTES_MAX`], 8 MiB, for its tokens |
@@ -20,7 +20,7 @@
 //! Connections and peers get their memory at the start, so connection attempts allocate nothing. An
 //! OUCH 4.2 port gets the memory for a whole day's tokens when its session starts, or with the
 //! day's first event about one of its orders. TLS needs more for each connection, which its module
-//! states. Ten thousand sessions of OUCH 5.0 take at most 1.3 GB.
+//! states. Ten thousand sessions of OUCH 5.0 take at most 1.7 GB.
 //!
 //! [dpdk]: rialto_net::StackConfig
 //! [kernel]: rialto_net::KernelConfig::bytes_per_connection
@@ -28,10 +28,12 @@
 mod admission;
 mod agent;
 mod arrivals;
+mod catch_up;
 mod connection;
 mod core;
 mod datagrams;
 mod feed;
+mod history;
 mod inbound;
 mod inquiries;
 mod intake;
@@ -45,6 +47,7 @@ mod outbound;
 mod peers;
 mod ports;
 mod refusal;
+mod replay;
 pub mod session;
 mod tail;
 mod throttle;
@@ -64,10 +67,12 @@ pub use traces::{Times, Traces};
 
 /// The most memory that a session takes besides its connection and the tokens of an OUCH 4.2 port:
 /// its state, its port's state, and positions of messages in the event log. Those are the
-/// checkpoints of a day and the messages that the session still has to get.
+/// checkpoints of a day and the messages that the session still has to get, the next of them as
+/// copies.
 pub const SESSION_BYTES_MAX: usize = size_of::<Option<connection::ClientConnection>>()
     + size_of::<ports::Port>()
     + size_of::<Position>() * (ports::CHECKPOINTS_PREPARED + ports::CHECKPOINT_INTERVAL as usize)
+    + size_of::<replay::Message>() * replay::COPIES_MAX
     + LISTED_BYTES;
 /// A session's entries in growing lists: slots, timers and queues.
 const LISTED_BYTES: usize = 1_024;

@@ -1,6 +1,5 @@
 //! Converts events to the packets that sessions get.
 
-use rialto_event_store::LogRecord;
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{LINE_BYTES, Line, Nanos, PortName, RECORD_LINES_MAX};
 use rialto_protocol::wire::{ouch, ouch42, soup, ufo};
@@ -54,14 +53,14 @@ impl Outgoing {
     pub(super) fn event(
         &mut self,
         form: Form<'_>,
-        record: &LogRecord<'_>,
+        (lines, (sequence, time)): (&[Line], (u64, Nanos)),
         event: &LogEvent<'_>,
         midnight: Nanos,
     ) -> Sequenced<'_> {
-        let (sequence, timestamp) = (record.sequence, record.header.time.since(midnight).0);
+        let timestamp = time.since(midnight).0;
         let copy_of = if let Form::CopyOf(port) = form { Some(port) } else { None };
         let message = match form {
-            Form::Record => Line::bytes(record.lines),
+            Form::Record => Line::bytes(lines),
             Form::Message | Form::CopyOf(_) => {
                 let stamp = ouch::Stamp { sequence, timestamp, copy_of };
                 let size = ouch::emit_logged(event, &stamp, &mut self.message);

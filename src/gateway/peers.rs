@@ -10,7 +10,8 @@ use rialto_protocol::types::Nanos;
 use rialto_protocol::wire::ufo::PacketBuilder;
 
 use super::arrivals::OWN_DATAGRAM_BYTES;
-use super::connection::{ClientConnection, Outbound};
+use super::connection::ClientConnection;
+use super::replay::Outbound;
 
 /// Logins of peers without a session that are checked, per second and at once. Each check costs a
 /// keyed hash.

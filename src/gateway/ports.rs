@@ -11,8 +11,8 @@ use rialto_protocol::types::{
     PortStanding, Position, Record as _, SessionId, Standing, StreamEnd,
 };
 
-use super::connection::{Next, Outbound};
 use super::outbound::Form;
+use super::replay::read_all;
 use super::tokens::Tokens;
 
 /// The position of every message whose number is a multiple of this is remembered. A session that
@@ -23,9 +23,6 @@ pub(super) const CHECKPOINT_INTERVAL: u32 = 4096;
 /// Checkpoints for which memory is reserved when a session starts: 8 KiB, enough for 4 million
 /// messages.
 pub(super) const CHECKPOINTS_PREPARED: usize = 1024;
-
-/// Frames that the search for a message reads in one turn.
-const SEARCHED_FRAMES_MAX: usize = 16;
 
 /// Marks an unknown position. No record is at position 0, where the first segment's header is.
 const UNKNOWN: Position = Position(0);
@@ -58,7 +55,7 @@ pub(super) struct Port {
     pub(super) id: PortId,
     pub(super) name: PortName,
     pub(super) kind: PortKind,
-    firm: FirmId,
+    pub(super) firm: FirmId,
     /// The tokens of its orders, if the port speaks OUCH 4.2.
     pub(super) tokens: Option<Box<Tokens>>,
     pub(super) verifier: [u8; 32],
@@ -84,20 +81,27 @@ const _: () = assert!(size_of::<Port>() <= 3 * 64);
 /// Positions of a stream's messages of this day in the event log.
 #[derive(Debug)]
 pub(super) struct Stream {
-    lane: Lane,
+    pub(super) links: Links,
     last_sequence: u32,
     last_position: Position,
     /// Positions of every [`CHECKPOINT_INTERVAL`]th message. Those from before the position at
     /// which the gateway started to read are [`UNKNOWN`] until a session walks past them.
     checkpoints: Vec<Position>,
+}
+
+/// Leads from a message of a stream to the one before.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Links {
+    lane: Lane,
     /// Messages whose record does not hold the distance to the previous message because it is too
     /// large, each with the previous message's position.
     jumps: Vec<(u32, Position)>,
 }
 
 /// Selects the sequence numbers and distances in an event's header that belong to a stream.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 enum Lane {
+    #[default]
     Port,
     Firm,
 }
@@ -171,16 +175,11 @@ impl Ports {
     pub(super) fn recall_tokens(&mut self, history: &mut Reader) -> Result<(), StoreError> {
         for Port { tokens, stream, .. } in &mut self.by_number {
             let Some(tokens) = tokens else { continue };
-            let mut cursor = Outbound::default();
-            cursor.start(1, stream);
-            while !cursor.live {
-                if let Next::At(position) = cursor.next_position(stream, history, self.day_start)? {
-                    if let Ok(event) = LogEvent::parse(history.record_at(position)?.lines) {
-                        tokens.learn(&event);
-                    }
-                    cursor.sent();
+            read_all((stream, self.day_start), history, |message| {
+                if let Ok(event) = LogEvent::parse(message.lines()) {
+                    tokens.learn(&event);
                 }
-            }
+            })?;
         }
         Ok(())
     }
@@ -338,11 +337,10 @@ impl Ports {
 impl Stream {
     fn of(lane: Lane) -> Self {
         Self {
-            lane,
+            links: Links { lane, jumps: Vec::new() },
             last_sequence: 0,
             last_position: Position::default(),
             checkpoints: Vec::new(),
-            jumps: Vec::new(),
         }
     }
 
@@ -367,7 +365,7 @@ impl Stream {
     fn note(&mut self, sequence: u32, position: Position, distance: u32) {
         debug_assert_eq!(sequence, self.last_sequence + 1, "the engine numbers without gaps");
         if distance == 0 && sequence > 1 {
-            self.jumps.push((sequence, self.last_position));
+            self.links.jumps.push((sequence, self.last_position));
         }
         self.last_sequence = sequence;
         self.last_position = position;
@@ -379,42 +377,6 @@ impl Stream {
     /// The number of the newest message, 0 = none yet.
     pub(super) fn last_sequence(&self) -> u32 {
         self.last_sequence
-    }
-
-    /// The position of the message before the one with this header and position. `None` if they are
-    /// more than 256 GiB apart, and both from before the gateway's start.
-    pub(super) fn before(&self, header: &EventHeader, position: Position) -> Option<Position> {
-        match self.lane.of(header) {
-            (_, sequence, 0) => self.jumps.iter().find(|it| it.0 == sequence).map(|it| it.1),
-            (.., lines) => Some(Position(position.0 - u64::from(lines) * LINE_BYTES as u64)),
-        }
-    }
-
-    /// Reads some frames of `log` in search of the message that [`Stream::before`] does not know.
-    pub(super) fn search(
-        &mut self,
-        (header, position): (&EventHeader, Position),
-        log: &mut Reader,
-    ) -> Result<(), StoreError> {
-        let (owner, sequence, _) = self.lane.of(header);
-        for _ in 0..SEARCHED_FRAMES_MAX {
-            let frame = log.next_frame()?.filter(|frame| frame.header.start < position);
-            let records = frame.ok_or(StoreError::NoRecord { position })?.records();
-            let mut found = None;
-            for record in records.map_while(Result::ok) {
-                // The day's first frame may begin with messages of the day before.
-                found.take_if(|_| record.lines[0].0[0] == DayStarted::KIND);
-                let place = EventHeader::view(record.lines).map(|other| self.lane.of(other));
-                if place.is_some_and(|it| (it.0, it.1) == (owner, sequence - 1)) {
-                    found = Some((sequence, record.position));
-                }
-            }
-            if let Some(jump) = found {
-                self.jumps.push(jump);
-                break;
-            }
-        }
-        Ok(())
     }
 
     /// Number and position of the first message at or after `sequence` whose position is known. A
@@ -429,12 +391,49 @@ impl Stream {
         Some(known.map_or((self.last_sequence, self.last_position), |(nth, &at)| (nth, at)))
     }
 
-    /// Remembers the position of a message found by walking back, if it is a checkpoint, so that
-    /// the next walk is shorter.
-    pub(super) fn note_found(&mut self, sequence: u32, position: Position) {
-        if sequence.is_multiple_of(CHECKPOINT_INTERVAL) {
+    /// Remembers the checkpoints and links that a walk has found, so that the next one is shorter.
+    pub(super) fn learn(&mut self, passed: impl IntoIterator<Item = (u32, Position)>, by: &Links) {
+        for (sequence, position) in passed {
             self.checkpoints[(sequence / CHECKPOINT_INTERVAL) as usize - 1] = position;
         }
+        for jump in &by.jumps {
+            if !self.links.jumps.contains(jump) {
+                self.links.jumps.push(*jump);
+            }
+        }
+    }
+}
+
+impl Links {
+    /// The position of the message before the one with this header and position. `None` if they are
+    /// more than 256 GiB apart, and both from before the gateway's start.
+    pub(super) fn before(&self, header: &EventHeader, position: Position) -> Option<Position> {
+        match self.lane.of(header) {
+            (_, sequence, 0) => self.jumps.iter().find(|it| it.0 == sequence).map(|it| it.1),
+            (.., lines) => Some(Position(position.0 - u64::from(lines) * LINE_BYTES as u64)),
+        }
+    }
+
+    /// Reads the next frame of `log` in search of the message that [`Links::before`] does not know.
+    pub(super) fn search(
+        &mut self,
+        (header, position): (&EventHeader, Position),
+        log: &mut Reader,
+    ) -> Result<(), StoreError> {
+        let (owner, sequence, _) = self.lane.of(header);
+        let frame = log.next_frame()?.filter(|frame| frame.header.start < position);
+        let records = frame.ok_or(StoreError::NoRecord { position })?.records();
+        let mut found = None;
+        for record in records.map_while(Result::ok) {
+            // The day's first frame may begin with messages of the day before.
+            found.take_if(|_| record.lines[0].0[0] == DayStarted::KIND);
+            let place = EventHeader::view(record.lines).map(|other| self.lane.of(other));
+            if place.is_some_and(|it| (it.0, it.1) == (owner, sequence - 1)) {
+                found = Some((sequence, record.position));
+            }
+        }
+        self.jumps.extend(found);
+        Ok(())
     }
 }
 
@@ -469,16 +468,10 @@ mod tests {
             own.extend((port == PortId(20)).then(|| frame.start.plus(64)));
         }
         let mut stream = Stream::resume(Lane::Port, StreamEnd { sequence: 4, position: own[3] });
-        let (mut cursor, mut found) = (Outbound::default(), Vec::new());
-        cursor.start(1, &stream);
-        while !cursor.live {
-            let next = cursor.next_position(&mut stream, &mut log.reader(), Position::FIRST);
-            if let Next::At(position) = next.unwrap() {
-                found.push(position);
-                cursor.sent();
-            }
-        }
-        assert_eq!(found, own);
+        let mut found = Vec::new();
+        read_all((&mut stream, Position::FIRST), &mut log.reader(), |it| found.push(it.stamp.0))
+            .unwrap();
+        assert_eq!(found, [20, 50, 80, 110]);
     }
 
     #[test]
@@ -506,10 +499,10 @@ mod tests {
             stream.note(sequence, at(sequence), 1);
         }
         assert_eq!(stream.anchor(1), Some((12_288, at(12_288))));
-        stream.note_found(8192, at(8192));
+        stream.learn([(8192, at(8192))], &Links::default());
         assert_eq!(stream.anchor(1), Some((8192, at(8192))));
         assert_eq!(stream.anchor(8193), Some((12_288, at(12_288))));
-        stream.note_found(4096, at(4096));
+        stream.learn([(4096, at(4096))], &Links::default());
         assert_eq!(stream.anchor(1), Some((4096, at(4096))));
     }
 }

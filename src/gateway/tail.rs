@@ -11,32 +11,17 @@ use rialto_protocol::types::event::{DayStarted, EventHeader, LogEvent, PortWentU
 use rialto_protocol::types::{
     DownReason, Epoch, Nanos, PortId, PortKind, PortName, Rules, SessionId,
 };
-use rialto_runtime::agent::{AgentError, WorkResult};
-use rialto_runtime::log::{debug, error, info};
+use rialto_runtime::log::{debug, info};
 
 use super::arrivals::Item;
-use super::connection::{ClientConnection, LoginState, Next, Outbound, Turn};
+use super::connection::{ClientConnection, LoginState};
 use super::core::{Core, Day};
 use super::intake::shard_and_slot;
 use super::link::Link;
 use super::refusal::Refusal;
 
-/// Sessions that read from the log in one duty cycle.
-const TURNS_PER_CYCLE_MAX: usize = 64;
-/// Messages that one session reads from the log in one turn.
-const CATCH_UP_PER_TURN_MAX: usize = 64;
 /// How long a peer over UDP hears that its stream is complete, before its session is closed.
 const END_TIME: Nanos = Nanos::from_secs(15);
-
-/// Result of sending a session messages from the log.
-#[derive(Clone, Copy, Debug, Default)]
-struct Read {
-    work: usize,
-    /// Number of messages sent.
-    sent: u64,
-    /// Whether the connection had no room for the next message.
-    refused: bool,
-}
 
 impl Core {
     pub(super) fn take_frame<T: Transport>(
@@ -228,160 +213,20 @@ impl Core {
         }
         let midnight = self.day.map_or(Nanos::ZERO, |day| day.midnight);
         let form = self.ports.form_for(reader, of);
-        let packet = self.out.event(form, record, event, midnight);
+        let packet = self.out.event(
+            form,
+            (record.lines, (record.sequence, record.header.time)),
+            event,
+            midnight,
+        );
         let next = connection.outbound.next;
         if connection.link.send(next, &packet, &mut self.peers, transport) {
-            connection.outbound.sent();
+            connection.outbound.next += 1;
             connection.session.note_sent(now);
             self.counters.messages_out += 1;
         } else {
             self.park(slot);
         }
-    }
-
-    pub(super) fn catch_up<T: Transport>(&mut self, transport: &mut T, now: Nanos) -> usize {
-        let mut work = 0;
-        for _ in 0..self.lagging.len().min(TURNS_PER_CYCLE_MAX) {
-            let Some(token) = self.lagging.pop_front() else { break };
-            let Some(slot) = self.slot_of_token(token) else { continue };
-            let Some(connection) = &mut self.connections[slot as usize] else { continue };
-            connection.turn = Turn::None;
-            let LoginState::Up { port, .. } = connection.login else { continue };
-            let read = self.catch_up_session(slot, port, transport, now).and_then(|sent| {
-                let again = self.send_again(slot, port, transport, now)?;
-                Ok(sent + again)
-            });
-            match read {
-                Ok(done) => work += done,
-                Err(error) => {
-                    // An unreadable part of the log only ends the session that needs it.
-                    if self.lines.alarms.has_room(now) {
-                        error!(
-                            %port, %error,
-                            "cannot read the port's events from the log: run `rialto log verify`"
-                        );
-                    }
-                    self.counters.unreadable += 1;
-                    self.disconnect(slot, DownReason::Lost, transport);
-                }
-            }
-            let again = self.peers.again(slot).is_some_and(|again| again.is_due());
-            let Some(connection) = &self.connections[slot as usize] else { continue };
-            let (live, parked) = (connection.outbound.live, connection.turn == Turn::Parked);
-            if live {
-                self.end_session(slot, transport);
-            }
-            if (again || !live) && !parked {
-                self.lag(slot);
-            }
-        }
-        work
-    }
-
-    fn catch_up_session<T: Transport>(
-        &mut self,
-        slot: u32,
-        port: PortId,
-        transport: &mut T,
-        now: Nanos,
-    ) -> WorkResult {
-        let Some(connection) = &mut self.connections[slot as usize] else { return Ok(0) };
-        let (link, mut cursor) = (connection.link, std::mem::take(&mut connection.outbound));
-        let reads_day_before = connection.reads_day_before;
-        let read = self.read_on(link, (port, reads_day_before), &mut cursor, u32::MAX, transport);
-        if reads_day_before && (read.is_err() || self.day_before.is_none()) {
-            // Retention has taken that day. Further logins to it are refused.
-            self.day_before = None;
-            self.disconnect(slot, DownReason::Lost, transport);
-        }
-        let Some(connection) = &mut self.connections[slot as usize] else { return Ok(0) };
-        connection.outbound = cursor;
-        let Read { work, sent, refused } = read?;
-        if sent > 0 {
-            connection.session.note_sent(now);
-            self.counters.messages_replayed += sent;
-        }
-        if refused {
-            self.park(slot);
-        }
-        Ok(work)
-    }
-
-    /// Sends a peer the messages that it asked to get again.
-    fn send_again<T: Transport>(
-        &mut self,
-        slot: u32,
-        port: PortId,
-        transport: &mut T,
-        now: Nanos,
-    ) -> WorkResult {
-        let Some(link) = self.connections[slot as usize].as_ref().map(|peer| peer.link) else {
-            return Ok(0);
-        };
-        let Some(again) = self.peers.again(slot).filter(|again| again.is_due()) else {
-            return Ok(0);
-        };
-        let (mut cursor, end) = (std::mem::take(&mut again.cursor), again.end);
-        let read = self.read_on(link, (port, false), &mut cursor, end, transport);
-        if let Some(again) = self.peers.again(slot) {
-            again.cursor = cursor;
-        }
-        let Read { work, sent, refused } = read?;
-        if let Some(connection) = &mut self.connections[slot as usize]
-            && sent > 0
-        {
-            connection.session.note_sent(now);
-            self.counters.messages_retransmitted += sent;
-        }
-        if refused {
-            self.park(slot);
-        }
-        Ok(work)
-    }
-
-    /// Sends messages of a port's stream from the log, from `cursor` on and below number `end`, as
-    /// many as one turn allows.
-    fn read_on<T: Transport>(
-        &mut self,
-        link: Link,
-        (port, reads_day_before): (PortId, bool),
-        cursor: &mut Outbound,
-        end: u32,
-        transport: &mut T,
-    ) -> Result<Read, AgentError> {
-        let mut read = Read::default();
-        let (midnight, ports) = match &mut self.day_before {
-            _ if !reads_day_before => {
-                (self.day.map_or(Nanos::ZERO, |day| day.midnight), &mut self.ports)
-            }
-            Some((day, ports)) => (day.midnight, ports),
-            None => return Ok(read),
-        };
-        let day_start = ports.day_start;
-        while read.work < CATCH_UP_PER_TURN_MAX && cursor.next < end {
-            let Some(stream) = ports.stream_mut(port) else { return Ok(read) };
-            let position = match cursor.next_position(stream, &mut self.history, day_start)? {
-                Next::At(position) => position,
-                Next::Walking => {
-                    read.work += 1;
-                    break;
-                }
-                Next::Live => break,
-            };
-            let record = self.history.record_at(position)?;
-            let event = LogEvent::parse(record.lines)?;
-            let of = EventHeader::view(record.lines).map_or(PortId::NONE, |header| header.port);
-            let form = ports.form_for(port, of);
-            let packet = self.out.event(form, &record, &event, midnight);
-            if !link.send(cursor.next, &packet, &mut self.peers, transport) {
-                read.refused = true;
-                break;
-            }
-            cursor.sent();
-            read.work += 1;
-            read.sent += 1;
-        }
-        Ok(read)
     }
 
     /// Begins to end a session because the trading day, or the port's part in it, has ended. The
@@ -408,7 +253,7 @@ impl Core {
     /// Sends the end of the session to a participant whose trading day has ended and that has
     /// received everything. TCP connections are closed. Peers over UDP hear it repeatedly for a
     /// while, so that they can ask for messages that were lost.
-    fn end_session<T: Transport>(&mut self, slot: u32, transport: &mut T) {
+    pub(super) fn end_session<T: Transport>(&mut self, slot: u32, transport: &mut T) {
         let Some(connection) = &self.connections[slot as usize] else { return };
         if !connection.ending {
             return;

@@ -285,7 +285,9 @@ impl Front<'_> {
         let mut gateway =
             Gateway::new(config, transport, commands, datagrams, events, history, published)
                 .following(Arc::clone(self.progress))
-                .with_day_before();
+                .with_day_before()
+                .with_history_thread()
+                .map_err(NodeError::Thread)?;
         if let Some((ring, shards)) = self.merged {
             gateway = gateway.merged(ring, shards);
         }

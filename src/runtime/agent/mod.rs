@@ -16,6 +16,7 @@ mod tracer;
 pub mod wake;
 mod watch;
 mod watermarks;
+mod worker;
 
 use std::error::Error;
 use std::fmt;
@@ -43,6 +44,8 @@ pub use tracer::{STAGES, Step, Tracer};
 pub use watch::{Publisher, Watch};
 #[doc(hidden)]
 pub use watermarks::{Hold, Watermarks};
+#[doc(hidden)]
+pub use worker::Worker;
 
 /// A stage of the pipeline.
 pub trait Agent: Send {
