@@ -2,14 +2,16 @@
 //! committed and cut. If commits need the disk, a separate thread makes frames durable, and the
 //! node does not wait for it.
 
+use std::ops::RangeInclusive;
 use std::path::Path;
 
 use rialto_event_store::{
     Durability, IndexedWriter, Options, Reader, Recovered, StoreError, Syncer, Writer,
 };
-use rialto_protocol::types::{FRAME_BYTES_MAX, FrameChain, FrameHeader, Line, Position};
+use rialto_protocol::types::{FRAME_BYTES_MAX, FrameChain, FrameHeader, Line, Nanos, Position};
 
 use super::log::{FrameLog, StoreFailure};
+use super::read_ahead::ReadAhead;
 
 /// Maximum number of bytes appended but not yet durable with [`Durability::Disk`]. At this limit an
 /// append waits for the disk. After a power loss this part of the log can have holes.
@@ -18,6 +20,7 @@ pub const UNSYNCED_BYTES_MAX: u64 = 16 << 20;
 /// A replicated command log.
 #[derive(Debug)]
 pub struct CommandLog {
+    old: ReadAhead,
     log: IndexedWriter,
     committed: u64,
     /// The syncer; `None` if an append counts as stored once it is in memory.
@@ -58,7 +61,9 @@ impl CommandLog {
             }
         };
         let committed = log.committed();
-        Ok((Self { log, committed, disk }, recovered))
+        let old = ReadAhead::start(log.reader());
+        let old = old.map_err(StoreError::io("start a thread to read", directory))?;
+        Ok((Self { old, log, committed, disk }, recovered))
     }
 
     /// A reader in this process, positioned before the first frame.
@@ -123,11 +128,21 @@ impl FrameLog for CommandLog {
     }
 
     fn header(&self, index: u64) -> Option<FrameHeader> {
-        self.log.header(index).copied()
+        let copy = self.old.frame(index, self.committed).map(|(header, _)| header);
+        copy.or_else(|| self.log.header(index)).copied()
     }
 
     fn payload(&self, index: u64) -> Option<&[Line]> {
-        Some(self.log.frame(index)?.payload)
+        let copy = self.old.frame(index, self.committed).map(|(_, payload)| payload);
+        copy.or_else(|| Some(self.log.frame(index)?.payload))
+    }
+
+    fn prefetch(&self, frames: RangeInclusive<u64>) -> bool {
+        self.old.want(frames, &self.log, self.committed)
+    }
+
+    fn collect(&mut self, now: Nanos) {
+        self.old.collect(now);
     }
 
     fn append(&mut self, header: &FrameHeader, payload: &[Line]) -> Result<(), StoreFailure> {
@@ -199,7 +214,7 @@ mod tests {
     use std::time::Duration;
 
     use rialto_event_store::LogKind;
-    use rialto_protocol::types::{Cause, FrameKind, Nanos};
+    use rialto_protocol::types::{Cause, FrameKind};
 
     use super::*;
 
@@ -270,6 +285,25 @@ mod tests {
         drop(log);
         let log = scratch.open(Durability::Disk);
         assert_eq!((log.synced(), log.header(3).unwrap().term), (3, 2));
+    }
+
+    #[test]
+    fn old_frames_are_read_in_the_background_and_dropped_when_nobody_wants_them() {
+        let scratch = Scratch::new();
+        let mut log = scratch.open(Durability::Memory);
+        (1..=30_000).for_each(|index| append(&mut log, 1, 1 + index % 7));
+        log.commit(30_000);
+        assert!(log.prefetch(26_000..=30_000) && !log.prefetch(0..=1));
+        for index in 1..25_000 {
+            while !log.prefetch(index..=index) {
+                thread::yield_now();
+                log.collect(Nanos::SECOND);
+            }
+            let stored = log.log.frame(index).unwrap();
+            assert_eq!(log.old.frame(index, 30_000), Some((stored.header, stored.payload)));
+        }
+        (0..200).for_each(|second| log.collect(Nanos::from_secs(second)));
+        assert!(!log.prefetch(24_000..=24_000));
     }
 
     #[test]

@@ -44,6 +44,7 @@ mod operating;
 mod pacer;
 mod path_mtu;
 mod raft_ext;
+mod read_ahead;
 mod ready;
 mod receiving;
 mod repair;

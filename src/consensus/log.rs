@@ -3,8 +3,9 @@
 //! log is lost.
 
 use std::error::Error;
+use std::ops::RangeInclusive;
 
-use rialto_protocol::types::{FrameChain, FrameHeader, Line};
+use rialto_protocol::types::{FrameChain, FrameHeader, Line, Nanos};
 
 use super::{Members, NodeId};
 
@@ -29,6 +30,17 @@ pub trait FrameLog {
 
     /// The payload of the frame with this index, if the log has it.
     fn payload(&self, index: u64) -> Option<&[Line]>;
+
+    /// Whether these frames can be read without waiting for the disk. If not, the log reads them in
+    /// the background, and the caller asks again later.
+    #[doc(hidden)]
+    fn prefetch(&self, _frames: RangeInclusive<u64>) -> bool {
+        true
+    }
+
+    /// Takes over the frames that were read in the background.
+    #[doc(hidden)]
+    fn collect(&mut self, _now: Nanos) {}
 
     /// Appends the next frame. It can be read at once, and is durable once [`FrameLog::synced`]
     /// includes it.

@@ -244,6 +244,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         now: Moment,
         transport: &mut impl Transport,
     ) -> Result<(), NodeFailure> {
+        self.log_mut().collect(now.monotonic);
         self.drive(now, transport)?;
         if now.monotonic >= self.next_tick {
             let tick = self.settings.timing.tick;
@@ -405,6 +406,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// the answer is limited, whatever was requested.
     pub(super) fn serve(&mut self, from: NodeId, fetch: Fetch, transport: &mut impl Transport) {
         let last = if self.is_leader() { self.log().chain().index } else { self.committed };
+        // The other node repeats its request.
+        if !self.log().prefetch(fetch.index..=fetch.index.saturating_add(u64::BITS.into())) {
+            return;
+        }
         let mut bytes = 0;
         for bit in (0..u64::from(u64::BITS)).filter(|bit| fetch.wanted >> bit & 1 == 1) {
             let Some(index) = fetch.index.checked_add(bit).filter(|index| *index <= last) else {

@@ -174,10 +174,12 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let own = self.settings.id;
         let NodeId { host, .. } = own;
         let Some(life) = to.filter(|to| to.host == host && *to != own) else { return Ok(()) };
-        let is_alone = self.saved.members.all().eq([own]);
+        if !self.saved.members.all().eq([own]) {
+            return Ok(());
+        }
         let founded = self.log().payload(self.saved.members_index).and_then(Change::read);
         let is_first = self.saved.members_index == 0 || founded == Some(vec![Change::Voter(own)]);
-        if is_alone && is_first { Err(NodeFailure::Founded { host, life }) } else { Ok(()) }
+        if is_first { Err(NodeFailure::Founded { host, life }) } else { Ok(()) }
     }
 
     /// Handles the messages that replicate no frame.
@@ -250,11 +252,27 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Passes a message to raft. Its errors mean that the sender or the receiver is not a member;
     /// the message is then ignored as if it were lost.
     pub(super) fn step_raft(&mut self, message: Message) {
+        if self.needs_the_disk(&message) {
+            return;
+        }
         drop(self.raft.step(message));
         #[cfg(feature = "sabotage")]
         if crate::sabotage::FLAW.get() == Some(crate::sabotage::Flaw::CommitEarlierTerms) {
             crate::raft_ext::RaftExt::commit_by_count(&mut self.raft);
         }
+    }
+
+    /// Raft would read the term of the follower's last frame, for which it cannot be made to wait.
+    /// So the response counts as lost until that frame is in memory.
+    fn needs_the_disk(&self, response: &Message) -> bool {
+        let last = match response.get_msg_type() {
+            MessageType::MsgAppendResponse if response.reject => Some(response.reject_hint),
+            MessageType::MsgHeartbeatResponse => self
+                .progress(NodeId::from_raft(response.from))
+                .map(|it| it.next_idx.saturating_sub(1)),
+            _ => None,
+        };
+        last.is_some_and(|last| !self.log().prefetch(last..=last))
     }
 
     /// Handles an append, whose entries are given apart from `message`.

@@ -94,7 +94,7 @@ impl<L: FrameLog> Storage for LogStorage<L> {
         low: u64,
         high: u64,
         max_size: impl Into<Option<u64>>,
-        _: GetEntriesContext,
+        context: GetEntriesContext,
     ) -> raft::Result<Vec<Entry>> {
         if low <= self.log.base().0 {
             return Err(StorageError::Compacted.into());
@@ -102,6 +102,10 @@ impl<L: FrameLog> Storage for LogStorage<L> {
         let size = max_size.into().unwrap_or(u64::MAX);
         let count = (size / ENTRY_BYTES).max(1);
         let high = high.min(low.saturating_add(count));
+        // Raft asks again at the follower's next response, or with the next frame.
+        if context.can_async() && !self.log.prefetch(low - 1..=high - 1) {
+            return Err(StorageError::LogTemporarilyUnavailable.into());
+        }
         let mut entries = Vec::new();
         for index in low..high {
             let header = self.log.header(index).ok_or_else(|| self.lacks(low))?;

@@ -153,7 +153,11 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         {
             self.strangers.found.remove(&from.host);
         }
-        if theirs.refusal.is_some() || !self.take_examined(from) {
+        // A node repeats its request to join.
+        if theirs.refusal.is_some()
+            || !self.take_examined(from)
+            || !self.log().prefetch(theirs.committed..=theirs.committed)
+        {
             return None;
         }
         let refusal = if is_foreign {

@@ -226,7 +226,8 @@ pub enum Damage {
 
 impl StoreError {
     /// For `map_err`: the operating system refused to `action` the file at `path`.
-    pub(super) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
+    #[doc(hidden)]
+    pub fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_owned();
         move |source| Self::Io { action, path, source }
     }

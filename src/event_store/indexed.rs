@@ -112,6 +112,13 @@ impl IndexedWriter {
         self.header_at(self.start_of(index)?)
     }
 
+    /// The index and the start of this frame or of one before it in its segment. Reads no frame.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn mark_before(&self, index: u64) -> Option<(u64, Position)> {
+        self.starts.near(index).map(|(start, steps)| (index - steps, start))
+    }
+
     /// The index of the last committed frame.
     #[must_use]
     pub fn committed(&self) -> u64 {
