@@ -24,6 +24,8 @@ const FRAMES_PER_CYCLE_MAX: usize = 8;
 /// A duty cycle takes no further frame after so many events, so that the stages on its thread run
 /// between large commands. It allows four events for each command of eight full frames.
 const EVENTS_PER_CYCLE: u64 = 2_048;
+/// A mass cancel counts as so many more: it may pass parked and final orders without an event.
+const MASS_CANCEL_EVENTS: u64 = EVENTS_PER_CYCLE / 8;
 
 thread_local! {
     /// Whether this thread is applying commands.
@@ -332,8 +334,9 @@ impl Agent for EngineAgent {
     }
 
     fn do_work(&mut self, now: Nanos) -> WorkResult {
-        let (mut work, budget_end) = (0, self.engine.chain().next_sequence + EVENTS_PER_CYCLE);
-        while work < FRAMES_PER_CYCLE_MAX && self.engine.chain().next_sequence < budget_end {
+        let spent = |it: &Engine| it.chain().next_sequence + MASS_CANCEL_EVENTS * it.mass_cancels;
+        let (mut work, budget_end) = (0, spent(&self.engine) + EVENTS_PER_CYCLE);
+        while work < FRAMES_PER_CYCLE_MAX && spent(&self.engine) < budget_end {
             let Some(frame) = self.commands.next_frame()? else { break };
             if self.tracer.is_in(Step::Sequenced, frame.header.index) {
                 self.tracer.reach(Step::Committed);

@@ -23,7 +23,7 @@ use rialto_protocol::types::{
 
 use super::events::{Outlet, Route};
 use super::{Engine, header_of};
-use crate::order_manager::{DISABLED_BY_FIRM, DISABLED_BY_VENUE, OpenOrder, Port};
+use crate::order_manager::{DISABLED_BY_FIRM, DISABLED_BY_VENUE, Filter, OpenOrder, Port};
 
 /// A request, identified by its channel and its user reference number.
 #[derive(Clone, Copy)]
@@ -72,33 +72,35 @@ impl Engine {
                 && (mass.group_id == 0 || order.group_id == mass.group_id)
                 && (channel == 0 || (order.port, order.user_ref_idx) == (header.port, channel))
         };
-        let own = header.port.0;
+        self.mass_cancels += 1;
+        let (own, filter) = (header.port.0, Filter::new(instrument, side, mass.group_id, channel));
         for number in if asked.all_ports { 1..=self.manager.ports.len() } else { own..=own } {
             let port = self.manager.ports.get(number).expect("numbers are dense");
-            if port.firm != asked.firm {
+            if port.firm != asked.firm || (channel != 0 && number != own) {
                 continue;
             }
-            if instrument.is_none() {
+            if filter == Filter::default() {
                 self.cancel_orders_of_port(port.id, CancelReason::User, matches, out);
             } else {
-                self.cancel_in_instrument((port.id, instrument), &matches, out);
+                self.cancel_filtered((port.id, filter), &matches, out);
             }
         }
     }
 
-    /// As [`Engine::cancel_orders_of_port`], without looking at those in other instruments' books.
-    fn cancel_in_instrument(
+    /// As [`Engine::cancel_orders_of_port`], without looking at those that the filter excludes.
+    fn cancel_filtered(
         &mut self,
-        (id, instrument): (PortId, InstrumentId),
+        (id, filter): (PortId, Filter),
         matches: &dyn Fn(&OpenOrder, Phase) -> bool,
         out: &mut dyn Outlet,
     ) {
         let mut found = std::mem::take(&mut self.to_cancel);
         found.clear();
         let port = self.manager.ports.get(id.0).expect("it exists");
-        self.manager.orders.list_in((port, instrument), &mut found);
+        self.manager.orders.list_in((port, filter), &mut found);
         for &(_, handle) in &found {
-            if matches(self.manager.orders.get(handle), self.trading_of(instrument).phase) {
+            let order = self.manager.orders.get(handle);
+            if matches(order, self.trading_of(order.instrument).phase) {
                 self.cancel_rest(handle, CancelReason::User, out);
             }
         }

@@ -5,7 +5,7 @@
 
 mod actions;
 mod busts;
-mod by_instrument;
+mod by_filter;
 mod capacity;
 mod changes;
 mod checks;
@@ -41,6 +41,7 @@ mod wallet;
 
 pub(crate) use actions::Issue;
 pub(crate) use busts::{BUSTS_MAX, Busts, Party, StandingTrade, TradeValue};
+pub(crate) use by_filter::Filter;
 pub use capacity::Capacity;
 pub(crate) use capacity::FILLS_MAX;
 pub(crate) use changes::Effects;

@@ -11,7 +11,7 @@ use rialto_protocol::types::{
 use rialto_runtime::sys::memory::prefetch_in;
 use rialto_runtime::sys::prefault::prefaulted_room;
 
-use super::by_instrument::ByInstrument;
+use super::by_filter::{ByFilter, Filter};
 use super::numbers::{Key, OrderNumbers};
 use super::table::index;
 use super::{BalanceId, FeeMeter, IndexSeed, OrderManager, Port};
@@ -138,7 +138,7 @@ pub struct OpenOrders {
     /// meaning: it is none.
     orders: Vec<OpenOrder>,
     numbers: OrderNumbers,
-    by_instrument: ByInstrument,
+    by_filter: ByFilter,
 }
 
 impl OpenOrders {
@@ -148,7 +148,7 @@ impl OpenOrders {
         Self {
             orders: prefaulted_room(OpenOrder::none(), max as usize),
             numbers: OrderNumbers::new(max, ports, seed),
-            by_instrument: ByInstrument::new(max, ports, seed),
+            by_filter: ByFilter::new(max, ports, seed),
         }
     }
 
@@ -183,7 +183,7 @@ impl OpenOrders {
         let order = *self.get(handle);
         let was_open = self.numbers.remove(order.key(), handle.0);
         assert!(was_open, "order {} is not open", order.order);
-        self.by_instrument.note_removal(handle, &order);
+        self.by_filter.note_removal(handle, &order);
         if order.older.is_none() {
             port.oldest = order.younger;
         } else {
@@ -199,15 +199,17 @@ impl OpenOrders {
         self.get_mut(handle).port = PortId::NONE;
     }
 
-    /// Appends the open orders of a port in one instrument to `found`, the oldest first. Returns
-    /// the number of orders that it has looked at.
+    /// Appends the open orders of a port that pass a filter to `found`, the oldest first.
+    /// Returns the number of orders that it has looked at.
     pub(crate) fn list_in(
         &mut self,
-        of: (&Port, InstrumentId),
+        of: (&Port, Filter),
         found: &mut Vec<(OrderRef, OrderHandle)>,
     ) -> usize {
-        let Self { orders, by_instrument, .. } = self;
-        by_instrument.visit(orders, of, |it| found.push((orders[index(it.0)].order, it)))
+        let Self { orders, by_filter, .. } = self;
+        by_filter
+            .index_for(of.1)
+            .visit(orders, of, |it| found.push((orders[index(it.0)].order, it)))
     }
 
     pub(super) fn prefault(&mut self) {

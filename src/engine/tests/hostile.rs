@@ -2,6 +2,7 @@
 //! measuring time, so that they do not fail on a slow machine.
 
 use rialto_event_store::{LogKind, Options, Writer};
+use rialto_protocol::types::Side;
 use rialto_protocol::types::command::NewOrder;
 use rialto_protocol::types::{Price, Quantity, Symbol, UserRefNum};
 use rialto_runtime::agent::Agent as _;
@@ -10,6 +11,7 @@ use zerocopy::FromZeros;
 
 use super::script;
 use super::world::{SEED, SEGMENT_BYTES, World};
+use crate::order_manager::Filter;
 use crate::{Capacity, Engine, EngineAgent};
 
 /// An index position computed without a secret key, as in common hash maps.
@@ -59,15 +61,27 @@ fn chosen_user_reference_numbers_do_not_slow_down_lookups() {
 /// How many orders the index looks at for a port's mass cancel of a symbol. It must find those
 /// that a walk over all orders of the port finds, in the same order.
 fn steps_to_list(world: &mut World, port: &str, symbol: &str) -> usize {
+    steps_with(world, port, (symbol, None, 0))
+}
+
+fn steps_with(
+    world: &mut World,
+    port: &str,
+    (symbol, side, group): (&str, Option<Side>, u16),
+) -> usize {
     let id = world.port(port);
     let manager = &mut world.engine.manager;
-    let instrument = manager.instrument(Symbol::new(symbol).unwrap()).unwrap();
+    let instrument = manager.instrument(Symbol::new(symbol).unwrap()).unwrap_or_default();
     let port = manager.ports.get(id.0).unwrap();
     let (mut listed, mut walked, mut next) = (Vec::new(), Vec::new(), port.oldest);
-    let steps = manager.orders.list_in((port, instrument), &mut listed);
+    let steps =
+        manager.orders.list_in((port, Filter::new(instrument, side, group, 0)), &mut listed);
     while !next.is_none() {
         let order = manager.orders.get(next);
-        walked.extend((order.instrument == instrument).then_some((order.order, next)));
+        let passes = (instrument.is_none() || order.instrument == instrument)
+            && side.is_none_or(|it| it == order.side)
+            && [0, order.group_id].contains(&group);
+        walked.extend(passes.then_some((order.order, next)));
         next = order.younger;
     }
     assert_eq!(listed, walked);
@@ -88,11 +102,22 @@ fn mass_cancels_by_symbol_look_only_once_at_the_orders_in_other_symbols() {
     assert_eq!([(); 2].map(|()| steps_to_list(&mut world, "A1", "ACME")), [1_000, 0]);
 }
 
+#[test]
+fn mass_cancels_by_side_or_group_look_only_once_at_the_other_orders() {
+    let mut world = World::open();
+    for number in 1..=1_000 {
+        script::run(&mut world, &format!("A1 buy {number} 1 ACME @0.01 group=1"));
+    }
+    for filter in [("", Some(Side::Sell), 0), ("", None, 2), ("ACME", Some(Side::Sell), 1)] {
+        assert_eq!([(); 2].map(|()| steps_with(&mut world, "A1", filter)), [1_000, 0]);
+    }
+}
+
 proptest::proptest! {
     #![proptest_config(super::cases(32))]
 
     #[test]
-    fn the_index_by_instrument_survives_the_reuse_of_handles(
+    fn the_indexes_survive_the_reuse_of_handles(
         steps in proptest::collection::vec((0..3_usize, 0..2_usize, 0..8_u8, 1..12_u32), 300),
     ) {
         let mut world = World::open();
@@ -101,12 +126,15 @@ proptest::proptest! {
         for (number, (port, symbol, kind, back)) in (12..).zip(steps) {
             let (port, symbol) = (["A1", "A3", "B1"][port], ["ACME", "BOLT"][symbol]);
             let line = match kind {
-                0..3 => format!("{port} buy {number} 100 {symbol} @1.00"),
+                0..3 => format!("{port} buy {number} 100 {symbol} @1.00 group={kind}"),
                 3 => format!("{port} sell {number} 100 {symbol} @1.00"),
                 4 | 5 => format!("{port} cancel {}", number - back),
                 6 => format!("{port} masscancel {number} symbol={symbol}"),
                 _ => {
                     steps_to_list(&mut world, port, symbol);
+                    let side = (back % 2 == 0).then_some(Side::Buy);
+                    let symbol = if back < 6 { symbol } else { "" };
+                    steps_with(&mut world, port, (symbol, side, u16::try_from(back % 3).unwrap()));
                     continue;
                 }
             };

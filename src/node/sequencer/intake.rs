@@ -3,12 +3,15 @@
 
 use std::sync::Arc;
 
-use rialto_protocol::types::command::{CommandHeader, Tick};
+use rialto_protocol::types::command::{CommandHeader, MassCancel, Tick};
 use rialto_protocol::types::{
     FRAME_COMMANDS_MAX, Line, Nanos, RECORD_LINES_MAX, Record, split_record,
 };
 use rialto_runtime::agent::{Hold, Progress, Step, Tracer};
 use rialto_runtime::ring::Consumer;
+
+/// The engine applies a frame without a pause, and a mass cancel can take milliseconds.
+const MASS_CANCELS_PER_FRAME_MAX: usize = 8;
 
 /// Commands to be sequenced: records that come first, then those in the rings.
 #[derive(Debug)]
@@ -65,9 +68,13 @@ impl Intake {
     pub fn gather(&mut self) -> usize {
         self.batch.clear();
         self.limits.fill(Nanos::ZERO);
-        let mut count = 0;
-        while count < FRAME_COMMANDS_MAX && self.take_next() {
-            count += 1;
+        let (mut count, mut mass_cancels, mut start) = (0, 0, 0);
+        while count < FRAME_COMMANDS_MAX
+            && mass_cancels < MASS_CANCELS_PER_FRAME_MAX
+            && self.take_next()
+        {
+            mass_cancels += usize::from(self.batch[start].0[0] == MassCancel::KIND);
+            (count, start) = (count + 1, self.batch.len());
         }
         count
     }
