@@ -116,6 +116,9 @@ impl Engine {
         }
         let wanted = Wanted { side, limit, quantity: order.quantity, least, fills_max: FILLS_MAX };
         let prevented = |resting| self.prevention(resting, order, admission);
+        if self.manager.rules.minimums_count_their_fills() {
+            return self.books.fills(instrument, &wanted, prevented);
+        }
         self.books.offers(instrument, &wanted, prevented)
     }
 

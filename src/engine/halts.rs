@@ -3,7 +3,7 @@
 //! Since version 4 a halt has a [`HaltCause`], and an instrument trades again when none is left.
 
 use rialto_protocol::types::command::{Halt, Resume, SetPhase};
-use rialto_protocol::types::{HaltCause, InstrumentId, Phase, Price, Refusal, Symbol};
+use rialto_protocol::types::{HaltCause, InstrumentId, Phase, Price, Refusal, Rules, Symbol};
 
 use super::Engine;
 use super::administration::Asker;
@@ -115,9 +115,17 @@ impl Engine {
         out: &mut dyn Outlet,
     ) -> Result<(), Refusal> {
         let halt = (to.phase == Phase::Halted).then_some(to.reason);
+        let knows_breaks = cause == HaltCause::Market && self.manager.rules.halts_replace_breaks();
+        // The calendar may not have seen yet that a halt has replaced its break.
+        let ends_break = knows_breaks && halt.is_none() && to.reason == Rules::BREAK;
+        let to = Move { reason: if ends_break { NO_REASON } else { to.reason }, ..to };
         let changes = |id| {
             let row = self.instrument_row(id);
-            !row.retired && row.controls.halts[cause as usize].is_some() != halt.is_some()
+            !row.retired
+                && match row.controls.halts[cause as usize] {
+                    Some(Rules::BREAK) if knows_breaks => halt != Some(Rules::BREAK),
+                    before => before.is_some() != halt.is_some() && !ends_break,
+                }
         };
         if !self.named(symbol)?.any(changes) {
             return Err(Refusal::Phase);

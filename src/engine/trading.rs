@@ -68,6 +68,12 @@ impl Engine {
         if let Some(reason) = refused {
             return self.reject(order, identity, reason.code(), out);
         }
+        let order = match instrument
+            .and_then(|id| self.manager.least_display(id, order.quantity, order.max_floor))
+        {
+            Some(max_floor) => &NewOrder { max_floor, ..*order },
+            None => order,
+        };
         if let Some(it) = identity
             && it.has_conditions()
             && self.manager.rules.has_conditions()
@@ -305,7 +311,7 @@ impl Engine {
     ) -> OpenOrder {
         let attributed = if self.attribution(order, admission).is_none() { 0 } else { ATTRIBUTED };
         let has_marks = self.manager.rules.replace_keeps_self_match();
-        OpenOrder {
+        let mut row = OpenOrder {
             order: reference,
             cash: admission.cash,
             shares: admission.shares,
@@ -326,7 +332,11 @@ impl Engine {
             cross_type: order.cross_type,
             expires: order.expire_time_s != 0,
             marks: if has_marks { order.self_match | attributed } else { 0 },
+        };
+        if self.manager.least_display(row.instrument, order.quantity, order.max_floor).is_some() {
+            row.note_least_display();
         }
+        row
     }
 
     /// Puts the remaining shares of an order into the section of the book where they belong.

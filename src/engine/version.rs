@@ -22,7 +22,7 @@ use super::events::{Outlet, Route};
 use super::{CommandError, Engine};
 
 /// The highest version that this program knows.
-pub const VERSION_MAX: u32 = 6;
+pub const VERSION_MAX: u32 = 7;
 
 impl Engine {
     /// The active version of the engine's rules.

@@ -13,7 +13,7 @@ use rialto_control_plane::registry::{
 };
 use rialto_protocol::types::command::{Calendar, CommandHeader, DayStart, Halt, Put, Resume};
 use rialto_protocol::types::event::{CalendarSet, Event};
-use rialto_protocol::types::{Date, Line, Nanos, Record as _, Refusal, SessionId};
+use rialto_protocol::types::{Date, Line, Nanos, Record as _, Refusal, Rules, SessionId};
 use rialto_runtime::sys::process;
 use zerocopy::{FromZeros as _, IntoBytes as _};
 
@@ -172,10 +172,11 @@ impl Clerk {
         self.requests.ask(&mut self.session, halt.lines()).map(drop)
     }
 
-    /// Ends the halt of the market with the usual auctions.
-    pub fn end_break(&mut self) -> Result<(), CliError> {
+    /// Ends a break with the usual auctions.
+    pub fn end_break(&mut self, rules: Rules) -> Result<(), CliError> {
         let header = CommandHeader::internal::<Resume>(Nanos::ZERO);
-        let resume = Resume { header, ..Resume::new_zeroed() };
+        let reason = if rules.halts_replace_breaks() { Rules::BREAK } else { [0; 4] };
+        let resume = Resume { header, reason, ..Resume::new_zeroed() };
         self.requests.ask(&mut self.session, resume.lines()).map(drop)
     }
 

@@ -25,6 +25,7 @@ impl Engine {
         let original = *self.manager.orders.get(handle);
         let conditions = identity.map_or(Conditions::NONE, Identity::conditions);
         let order = self.manager.successor_of(replace, &original).ok();
+        let order = order.map(|it| NewOrder { max_floor: self.floor_meant(handle, replace), ..it });
         let Some(order) = order.filter(|it| self.only_shrinks(handle, it, conditions)) else {
             return false;
         };
@@ -55,6 +56,17 @@ impl Engine {
         self.name_order(&order, &row, (identity.id, history.unwrap_or_default()), out);
         self.tell_reduced(&row, &cut, out);
         true
+    }
+
+    /// A program that does not know that its display was raised repeats the one it has asked for.
+    fn floor_meant(&self, handle: OrderHandle, &Replace { max_floor, .. }: &Replace) -> Quantity {
+        let row = self.manager.orders.get(handle);
+        let lot = self.instrument_row(row.instrument).lot_size;
+        if max_floor.is_zero() || !row.shows_least() || !max_floor.0.is_multiple_of(lot) {
+            return max_floor;
+        }
+        max_floor
+            .max(self.ticket(handle).map_or(self.books.order(handle).display, |it| it.max_floor))
     }
 
     fn only_shrinks(&self, handle: OrderHandle, order: &NewOrder, conditions: Conditions) -> bool {

@@ -224,6 +224,10 @@ impl Engine {
             None if !ticket.max_floor.0.is_multiple_of(lot) => Err(Lapse::Terms.byte()),
             None => self.manager.readmit(&mut row, open, (ticket.price, stop)),
         };
+        if let Some(least) = self.manager.least_display(id, open, ticket.max_floor) {
+            ticket.max_floor = least;
+            row.note_least_display();
+        }
         let rests = value.is_ok() && stop.is_none();
         if rests
             && !is_on_close

@@ -80,6 +80,83 @@ impl Books {
         }
         false
     }
+
+    /// As [`Books::offers`], but counts exactly the fills up to the minimum quantity.
+    pub(crate) fn fills(
+        &self,
+        instrument: InstrumentId,
+        &Wanted { side, limit, quantity, least, fills_max }: &Wanted,
+        prevented: impl Fn(OrderHandle) -> Option<SelfMatchStrategy>,
+    ) -> bool {
+        let all = || self.orders(instrument, side.opposite());
+        let mut orders = all().take_while(|order| side.reaches(limit, order.price)).peekable();
+        let (mut wanted, mut spare) = (u64::from(least.0), quantity.0 - least.0);
+        // The reserves at this price, and the fills that all of them take.
+        let (mut fills, mut reserve, mut refills) = (0, 0, 0);
+        let is_shown_at = |price, it: &OrderView| it.price == price && !it.shown.is_zero();
+        while let Some(order) = orders.next().filter(|_| fills < fills_max) {
+            fills += 1;
+            match prevented(order.handle) {
+                None if order.shown.is_zero() => {
+                    wanted = wanted.saturating_sub(order.open.0.into())
+                }
+                None => {
+                    wanted = wanted.saturating_sub(order.shown.0.into());
+                    reserve += u64::from(order.open.0 - order.shown.0);
+                    refills += fills_of(&order) - 1;
+                }
+                Some(SelfMatchStrategy::CancelOldest) => {}
+                Some(SelfMatchStrategy::DecrementBoth) if order.open.0 <= spare => {
+                    spare -= order.open.0
+                }
+                Some(_) => return false,
+            }
+            if wanted == 0 {
+                return true;
+            }
+            // Reserves trade after all that is shown at their price, and before hidden orders.
+            if orders.peek().is_some_and(|next| is_shown_at(order.price, next)) {
+                continue;
+            }
+            if reserve >= wanted {
+                let icebergs = || {
+                    all()
+                        .skip_while(|it| it.price != order.price)
+                        .take_while(|it| is_shown_at(order.price, it))
+                        .filter(|it| it.open > it.shown && prevented(it.handle).is_none())
+                        .map(|it| (u64::from(it.open.0 - it.shown.0), u64::from(it.display.0)))
+                };
+                return fills + refills <= fills_max
+                    || reserves_give(icebergs, wanted, (fills_max - fills) as u64);
+            }
+            (wanted, fills, reserve, refills) = (wanted - reserve, fills + refills, 0, 0);
+        }
+        false
+    }
+}
+
+/// Whether icebergs, each a reserve and a display, give `wanted` shares in `fills_max` fills. They
+/// take turns, so a binary search finds the number of whole rounds.
+fn reserves_give<I: Iterator<Item = (u64, u64)>>(
+    icebergs: impl Fn() -> I,
+    wanted: u64,
+    fills_max: u64,
+) -> bool {
+    let fills = |rounds| {
+        icebergs().map(|(reserve, display)| reserve.div_ceil(display).min(rounds)).sum::<u64>()
+    };
+    let (mut rounds, mut too_many) = (0, fills_max + 1);
+    while rounds + 1 < too_many {
+        let middle = u64::midpoint(rounds, too_many);
+        *(if fills(middle) <= fills_max { &mut rounds } else { &mut too_many }) = middle;
+    }
+    let mut left = fills_max - fills(rounds);
+    let shares = icebergs().map(|(reserve, display)| {
+        let more = u64::from(left > 0 && reserve > rounds * display);
+        left -= more;
+        reserve.min((rounds + more) * display)
+    });
+    shares.sum::<u64>() >= wanted
 }
 
 /// Number of fills until a resting order has no shares left.
@@ -128,6 +205,31 @@ mod tests {
         let offers = |least, fills| offers(&books, BookSide::Asks, 100, least, fills);
         assert!(offers(13, 2) && !offers(13, 1));
         assert!(offers(20, 5) && !offers(20, 4) && !offers(21, 99));
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn the_exact_check_foretells_what_matching_does(
+            resting in proptest::collection::vec((1..30_u32, 0..8_u32, 100..103_u64), 1..8),
+            (least, fills_max) in (1..90_u32, 1..30_usize),
+        ) {
+            let mut books = books();
+            for (number, (open, display, price)) in (1..).zip(resting) {
+                let order = order(number, BookSide::Asks, open, price);
+                enter(&mut books, Incoming { display: Quantity(display), ..order });
+            }
+            let mut buy = order(99, BookSide::Bids, least, 101);
+            let (side, limit, least) = (buy.side, buy.price, buy.open);
+            let wanted = Wanted { side, limit, quantity: least, least, fills_max };
+            let is_foretold = books.fills(ACME, &wanted, |_| None);
+            for shown_as in (100..).take(fills_max) {
+                let fill = books.next_fill(ACME, &mut buy);
+                if let Some(fill) = fill.filter(|it| !it.refresh.is_zero()) {
+                    books.refresh(fill.handle, OrderRef(shown_as));
+                }
+            }
+            assert_eq!(is_foretold, buy.open.is_zero());
+        }
     }
 
     fn is_own(books: &Books, handle: OrderHandle, own: u64) -> bool {

@@ -206,7 +206,13 @@ impl OrderManager {
         require(replace.quantity <= Quantity::MAX, RejectReason::InvalidQuantity).map_err(code)?;
         require(same_side, RejectReason::InvalidSide).map_err(code)?;
         let instrument = self.instruments.get(original.instrument.0.into()).expect("it trades");
-        Ok(successor(replace, original, instrument.symbol, self.rules))
+        let mut order = successor(replace, original, instrument.symbol, self.rules);
+        if let Some(least) =
+            self.least_display(original.instrument, order.quantity, order.max_floor)
+        {
+            order.max_floor = least;
+        }
+        Ok(order)
     }
 
     /// `now` is the log time, or `None` for an order that is never a duplicate. It takes the place

@@ -61,8 +61,8 @@ pub struct OpenOrder {
     pub cross_type: u8,
     /// Whether the order has a timer: it expires at a time, or has conditions.
     pub expires: bool,
-    /// The self-match strategy that the order named, combined with [`CANCEL_PENDING`] and
-    /// [`ATTRIBUTED`].
+    /// The self-match strategy that the order named, combined with [`CANCEL_PENDING`],
+    /// [`ATTRIBUTED`] and [`LETTER`].
     pub(crate) marks: u8,
 }
 
@@ -70,6 +70,9 @@ pub struct OpenOrder {
 const CANCEL_PENDING: u8 = 0x80;
 /// A bit of `marks`: the feed names the order's firm. No strategy's letter has this bit set.
 pub(crate) const ATTRIBUTED: u8 = 0x20;
+/// The bit of `marks` that every strategy's letter has. The other bits imply it, so it is inverted
+/// for an iceberg that began with the least display.
+const LETTER: u8 = 0x40;
 
 const _: () = assert!(size_of::<OpenOrder>() == 64);
 
@@ -81,7 +84,19 @@ impl OpenOrder {
 
     /// The self-match strategy that the order named, 0 = none.
     pub(crate) const fn self_match(&self) -> u8 {
-        self.marks & !(CANCEL_PENDING | ATTRIBUTED)
+        match self.marks & !(CANCEL_PENDING | ATTRIBUTED | LETTER) {
+            0 => 0,
+            rest => rest | LETTER,
+        }
+    }
+
+    /// Whether the exchange may have raised the order's display.
+    pub(crate) const fn shows_least(&self) -> bool {
+        (self.marks ^ self.self_match()) & LETTER != 0
+    }
+
+    pub(crate) const fn note_least_display(&mut self) {
+        self.marks = self.marks & !LETTER | !self.self_match() & LETTER;
     }
 
     /// The firm that the feed names with the order, none if the order is anonymous.

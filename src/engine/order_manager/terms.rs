@@ -4,11 +4,11 @@
 //! skips the checks of the rare terms: see [`is_ordinary`].
 
 use rialto_protocol::types::command::NewOrder;
-use rialto_protocol::types::{Price, RejectReason, Side, TimeInForce};
+use rialto_protocol::types::{InstrumentId, Price, Quantity, RejectReason, Side, TimeInForce};
 
-use super::Instrument;
 use super::checks::{is_short, require};
 use super::phase::{check_cross, check_held, cross_of};
+use super::{Instrument, OrderManager};
 
 /// Largest lifetime of a good-till-time order, in seconds: less than a day.
 pub(super) const EXPIRE_TIME_S_MAX: u32 = 86_399;
@@ -34,6 +34,25 @@ pub(super) fn is_ordinary(order: &NewOrder) -> bool {
         | u32::from_ne_bytes(order.route);
     let letters = order.price_type | order.discretion_price_type | order.handling | order.trade_now;
     usual && order.discretion_price.0 | u64::from(numbers) | u64::from(letters) == 0
+}
+
+impl OrderManager {
+    /// The least display of an iceberg of `quantity` shares, if `floor` is no more than that.
+    /// `None` also for a floor that the checks reject.
+    #[inline(always)]
+    pub(crate) fn least_display(
+        &self,
+        id: InstrumentId,
+        quantity: Quantity,
+        floor: Quantity,
+    ) -> Option<Quantity> {
+        if floor.is_zero() {
+            return None;
+        }
+        let lot = self.instruments.get(id.0.into())?.lot_size;
+        let least = self.rules.display_min(quantity.0, lot);
+        (floor.0 <= least && floor.0.is_multiple_of(lot)).then_some(Quantity(least))
+    }
 }
 
 /// The side, and whether the order is immediate or cancel. `is_fast` skips the rare terms.

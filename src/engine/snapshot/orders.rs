@@ -349,7 +349,9 @@ fn has_sound_marks(engine: &Engine, order: &OpenOrder) -> bool {
     let strategy = order.self_match();
     let is_known = strategy == 0 || SelfMatchStrategy::from_byte(strategy).is_some();
     let phase = engine.trading_of(order.instrument).phase;
-    is_known && (!order.is_cancel_pending() || order.is_final(phase))
+    is_known
+        && (!order.shows_least() || engine.manager.rules.icebergs_show_a_hundredth())
+        && (!order.is_cancel_pending() || order.is_final(phase))
 }
 
 /// Checks that no resting orders could trade with each other in continuous trading.

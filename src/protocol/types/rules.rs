@@ -21,6 +21,10 @@ impl Rules {
     #[doc(hidden)]
     pub const FIRST: Self = Self::of(1);
 
+    /// The reason of the halt that is a break, and of the resumption that ends only such a halt.
+    #[doc(hidden)]
+    pub const BREAK: [u8; 4] = *b"BRK ";
+
     /// The rules of `version`.
     #[doc(hidden)]
     #[must_use]
@@ -302,6 +306,39 @@ impl Rules {
     #[must_use]
     pub const fn auction_holds_are_told(self) -> bool {
         self.version >= 6
+    }
+
+    /// An iceberg shows at least a hundredth of its quantity. Before version 7 a lot was enough.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn icebergs_show_a_hundredth(self) -> bool {
+        self.version >= 7
+    }
+
+    /// The least display of an iceberg of `quantity` shares, in whole lots; 0 without such a rule.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn display_min(self, quantity: u32, lot: u32) -> u32 {
+        if self.icebergs_show_a_hundredth() {
+            quantity.div_ceil(100).next_multiple_of(lot)
+        } else {
+            0
+        }
+    }
+
+    /// A minimum quantity counts only the fills that it needs. Before version 7 it counted those of
+    /// all reserves at its last price.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn minimums_count_their_fills(self) -> bool {
+        self.version >= 7
+    }
+
+    /// A halt of the market replaces a break. Before version 7 it was refused during one.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn halts_replace_breaks(self) -> bool {
+        self.version >= 7
     }
 
     /// The number of decimals that an instrument's prices have on a feed configured for `feed`

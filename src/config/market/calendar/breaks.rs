@@ -14,7 +14,7 @@ const BREAKS_MAX: usize = 16;
 
 impl TradingCalendar {
     /// The reason code of a break's halt, which tells it from an operator's.
-    pub const BREAK: [u8; 4] = *b"BRK ";
+    pub const BREAK: [u8; 4] = rialto_protocol::types::Rules::BREAK;
 
     pub(super) fn add_breaks(
         &mut self,

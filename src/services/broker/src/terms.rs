@@ -111,12 +111,16 @@ impl Terms {
         }
     }
 
-    /// Whether an existing order was entered with these terms, whatever a band made of its price.
+    /// Whether an existing order was entered with these terms, whatever a band made of its price,
+    /// and also if its display was raised to `display_min`.
     #[must_use]
-    pub fn have_made(&self, order: &Order, details: &Details) -> bool {
+    pub fn have_made(&self, order: &Order, details: &Details, display_min: u32) -> bool {
+        let is_raised =
+            details.max_floor == display_min && (1..display_min).contains(&self.max_floor);
         let asked = Self {
             quantity: order.asked_quantity,
             price: details.asked_price,
+            max_floor: if is_raised { self.max_floor } else { details.max_floor },
             note: self.note,
             executed: 0,
             busted: 0,

@@ -61,7 +61,7 @@ pub(crate) async fn enter(
     Body(order): Body<NewOrder>,
 ) -> Result<(StatusCode, [(HeaderName, String); 1], Json<Placed>), ApiError> {
     let order_entry = app.order_entry(term)?;
-    let (terms, message, options) = {
+    let (terms, message, options, least) = {
         let state = app.market.live()?;
         let instrument = state.find(&order.symbol)?;
         let (terms, id) = order.terms(instrument)?;
@@ -69,11 +69,14 @@ pub(crate) async fn enter(
         let (message, mut options) =
             made.map_err(|why| refusal(why, terms.price, instrument, &state))?;
         (options.account, options.client_order_id) = (account, id);
-        (terms, message, options)
+        let lot = instrument.defined.event.lot_size;
+        (terms, message, options, state.ledger.rules().display_min(terms.quantity, lot))
     };
     let duplicate = || {
         let id = (account, options.client_order_id);
-        find_duplicate(&app.market.read(), id, |(order, details)| terms.have_made(order, details))
+        find_duplicate(&app.market.read(), id, |(order, details)| {
+            terms.have_made(order, details, least)
+        })
     };
     let (status, placed) = if let Some(placed) = duplicate()? {
         (StatusCode::OK, placed)

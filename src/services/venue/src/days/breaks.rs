@@ -33,8 +33,9 @@ impl MarketHalt {
             self.by.get_or_insert(Author::Operator);
         } else if action.reason == TradingCalendar::BREAK {
             (self.by, self.last_break) = (Some(Author::Calendar), time);
-        } else {
-            self.by = Some(Author::Operator);
+        } else if self.by.replace(Author::Operator) == Some(Author::Calendar) {
+            // The halt has replaced the break, which goes on if the halt ends first.
+            self.last_break = Nanos::ZERO;
         }
     }
 
@@ -78,6 +79,8 @@ mod tests {
             ("one share has news", vec![lunch, (120, own | market, news)], 125, resume(130)),
             ("ended by hand", vec![lunch, (122, 0, news)], 125, None),
             ("and halted again", vec![lunch, (122, 0, news), (123, market, news)], 135, None),
+            ("halted in it", vec![lunch, (122, market, news)], 135, None),
+            ("for a moment", vec![lunch, (122, market, news), (124, 0, news)], 125, halt),
             ("halted before", vec![(110, market, news)], 125, None),
             ("and resumed in it", vec![(110, market, news), (124, 0, news)], 125, halt),
         ] {

@@ -233,7 +233,7 @@ impl Market {
                 info!("the calendar has halted the market for a break");
             }
             Step::Resume(_) => {
-                clerk.end_break()?;
+                clerk.end_break(self.rules)?;
                 info!("the calendar has ended the break");
             }
             Step::End(_) => {
