@@ -3,6 +3,7 @@
 //! after they are committed.
 
 mod simulated;
+mod unwritten;
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -21,6 +22,7 @@ use rialto_runtime::log::{info, warn};
 use rialto_runtime::ring::Consumer;
 use zerocopy::FromZeros as _;
 
+use self::unwritten::Unwritten;
 use super::address_check::AddressCheck;
 use super::heap::HeapReserve;
 use super::peers::Peers;
@@ -85,6 +87,8 @@ pub struct Replica<L: FrameLog, C> {
     term: u32,
     /// Whether it leads only to write its first commands, after which the others get their votes.
     is_founding: bool,
+    /// `None` once the first commands are committed.
+    unwritten: Option<Unwritten>,
     message: Vec<u8>,
     tracer: Tracer,
     progress: Arc<Progress>,
@@ -181,6 +185,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             asked_versions: Nanos::ZERO,
             term: 0,
             is_founding: false,
+            unwritten: None,
             message: Vec::new(),
             tracer: Tracer::default(),
             progress: Arc::default(),
@@ -218,9 +223,12 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         let mut work = self.parts.link.do_work()?;
         work += self.listen(moment)?;
         // The market, and the session after a loss, are known to this process alone.
+        let log = self.parts.node.log();
+        self.unwritten.take_if(|it| !self.intake.has_first() && it.rest(log, committed).is_empty());
         let has_first = self.lacks_market()
             || !self.parts.again.is_empty()
-            || (self.is_founding && self.intake.has_first());
+            || (self.is_founding && self.intake.has_first())
+            || (self.term == 0 && self.unwritten.is_some());
         let ReplicaParts { node, link, .. } = &mut self.parts;
         node.hold_promotions(has_first);
         node.do_work(moment, link)?;
@@ -372,7 +380,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         }
     }
 
-    /// The first commands of a term: its start and, if the log is empty, the market.
+    /// The first commands of a term: its start, and what the log lacks of the market.
     fn beginning(&mut self, term: u32, now: Nanos) -> Vec<Line> {
         let again = std::mem::take(&mut self.parts.again);
         let ReplicaParts { node, market, grace_ms, outage, .. } = &self.parts;
@@ -400,7 +408,15 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             );
             market = lowered(&market, version);
         }
-        [start.lines(), &market, &again].concat()
+        let last = node.log().chain().index;
+        if let Some(earlier) = self.unwritten.take().filter(|_| market.is_empty()) {
+            market = earlier.rest(node.log(), last).to_vec();
+        }
+        let commands = [market, again].concat();
+        let first = [start.lines(), &commands].concat();
+        self.unwritten =
+            (!commands.is_empty()).then_some(Unwritten { commands, term, index: last + 1 });
+        first
     }
 
     /// Proposes waiting commands.
