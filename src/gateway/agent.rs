@@ -9,9 +9,9 @@ use std::sync::Arc;
 use rialto_event_store::{Frame, Reader, StoreError};
 use rialto_net::Transport;
 use rialto_protocol::types::event::DayStarted;
-use rialto_protocol::types::{Nanos, PortKind, Position, Standing};
+use rialto_protocol::types::{FirmId, Nanos, PortKind, Position, Standing};
 use rialto_runtime::agent::{Agent, AgentError, Leads, Progress, WorkResult};
-use rialto_runtime::counters::{CounterBlock, CounterSet as _};
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, Rejects};
 use rialto_runtime::log::info;
 use rialto_runtime::ring;
 
@@ -121,6 +121,24 @@ impl<T: Transport> Gateway<T> {
         self
     }
 
+    /// For a [`Standing`] at which these firms were stopped.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_stopped(mut self, firms: &[FirmId]) -> Self {
+        for firm in firms {
+            self.core.stopped.set(*firm, true);
+        }
+        self
+    }
+
+    /// Publishes [`Rejects`] in this block.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn counting_rejects(mut self, published: Option<CounterBlock>) -> Self {
+        self.core.rejects = published.map(|block| (Rejects::default(), block));
+        self
+    }
+
     /// For a [`Standing`] from after the end of its day.
     #[doc(hidden)]
     #[must_use]
@@ -136,6 +154,10 @@ impl<T: Transport> Gateway<T> {
         if self.published.is_due(now) {
             self.core.counters.ring_lines = self.core.commands.ring_lines() as u64;
             self.core.counters.publish(&mut self.published);
+            if let Some((rejects, block)) = &mut self.core.rejects {
+                block.is_due(Nanos::MAX);
+                rejects.counters(now).into_iter().for_each(|value| block.put(value));
+            }
         }
     }
 

@@ -11,6 +11,7 @@ use rialto_protocol::types;
 use rialto_protocol::types::{
     DownReason, Line, Nanos, RECORD_LINES_MAX, Rules, SessionId, Standing,
 };
+use rialto_runtime::counters::{CounterBlock, Rejects};
 use rialto_runtime::log::info;
 use rialto_runtime::ring;
 
@@ -29,6 +30,7 @@ use super::outbound::Outgoing;
 use super::peers::Peers;
 use super::ports::Ports;
 use super::session::Due;
+use super::stopped::StoppedFirms;
 use super::traces::Traces;
 use super::window::Window;
 use super::{GatewayConfig, GatewayCounters};
@@ -47,6 +49,9 @@ pub(super) struct Core {
     pub(super) history: History,
     pub(super) ports: Ports,
     pub(super) admission: Admission,
+    pub(super) stopped: StoppedFirms,
+    /// One gateway counts those of all, because each reads the whole log.
+    pub(super) rejects: Option<(Rejects, CounterBlock)>,
     pub(super) traces: Option<Traces>,
     /// Limits for lines about participants in the node's log.
     pub(super) lines: Lines,
@@ -99,6 +104,8 @@ impl Core {
         Self {
             admission: Admission::new(config.networks.take()),
             traces: config.traces.take(),
+            stopped: StoppedFirms::default(),
+            rejects: None,
             lines: Lines::new(),
             asked: Asked::default(),
             leadership: Leadership::new(config.term, config.day),

@@ -153,6 +153,10 @@ impl Core {
                 connection.session.note_received(now);
                 self.ask_again(slot, port, request, now);
             }
+            Upstream::Unsequenced(_) if !self.stopped.has_room(port, &self.ports, now) => {
+                self.counters.datagrams_throttled += 1;
+                return None;
+            }
             Upstream::Unsequenced(message) => {
                 connection.session.note_received(now);
                 let sender = self.ports.get_mut(port).filter(|_| !connection.ending);

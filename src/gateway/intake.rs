@@ -12,7 +12,7 @@ use rialto_protocol::types::{
     self as types, DownReason, FRAME_COMMANDS_MAX, Nanos, PortId, PortKind, Record as _,
 };
 use rialto_protocol::wire::inquiry::Question;
-use rialto_protocol::wire::soup::LoginRequest;
+use rialto_protocol::wire::soup::{CLIENT_HEARTBEAT, LoginRequest};
 use rialto_runtime::log::{debug, warn};
 
 use super::arrivals::{Item, Place, length};
@@ -228,8 +228,20 @@ impl Core {
             }
             _ => return Read::Left,
         };
+        // A stopped firm's quiet sessions stay up while another one uses up its limit.
+        let is_held = match connection.login {
+            LoginState::Up { port, .. } => !self.stopped.has_room(port, &self.ports, now),
+            _ => false,
+        };
+        let packet_max = if is_held { CLIENT_HEARTBEAT.len() } else { PACKET_BYTES_MAX };
+        let is_over = is_held
+            && transport.received(id).iter().zip(CLIENT_HEARTBEAT).any(|(is, beat)| *is != beat);
         // By the time of arrival, so that a wait in the queue makes no burst of a steady session.
-        match connection.throttle.verdict(time) {
+        match if is_over {
+            connection.throttle.over(time)
+        } else {
+            connection.throttle.verdict(time)
+        } {
             Verdict::Read => {}
             // The session's timer lets it join again.
             Verdict::Leave { first } => {
@@ -250,7 +262,7 @@ impl Core {
             }
         }
         let (bytes, placed) = (transport.received(id), connection.input.before(end) as usize);
-        let bytes = &bytes[..bytes.len().min(placed).min(PACKET_BYTES_MAX)];
+        let bytes = &bytes[..bytes.len().min(placed).min(packet_max)];
         let Received { consumed, packets, request } = match connection.session.receive(now, bytes) {
             Ok(Received { consumed: 0, .. }) => return Read::All,
             Ok(received) => received,
@@ -329,6 +341,7 @@ impl Core {
             self.asked.note(port, &self.command[..lines]);
         }
         self.commands.push(&self.command[..lines]);
+        self.stopped.spend(port, &self.ports, self.now);
         self.counters.messages_in += 1;
     }
 

@@ -49,6 +49,7 @@ mod ports;
 mod refusal;
 mod replay;
 pub mod session;
+mod stopped;
 mod tail;
 mod throttle;
 mod tokens;

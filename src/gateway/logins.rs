@@ -20,6 +20,8 @@ use super::refusal::Refusal;
 /// Shortest time between two takeovers of a port by other logins, so that two clients that compete
 /// for a port do not fill the log.
 const TAKEOVER_INTERVAL: Nanos = Nanos::from_millis(250);
+/// The same between any two logins, for a stopped firm that has used up its burst.
+const STOPPED_INTERVAL: Nanos = Nanos::SECOND;
 /// A takeover waits up to this long for the unread messages of the port's session. They may have
 /// arrived before the login, and still be behind it in the queue.
 const DRAIN_TIME_MAX: Nanos = Nanos::from_secs(2);
@@ -105,13 +107,15 @@ impl Core {
         let previous = port.slot.and_then(|slot| self.connections[slot as usize].as_ref());
         let is_unread = previous.is_some_and(ClientConnection::has_backlog);
         let Some(connection) = &mut self.connections[slot as usize] else { return };
-        let mut not_before = port.up_at.after(TAKEOVER_INTERVAL);
+        let is_slowed = !self.stopped.has_room(id, &self.ports, now);
+        let mut not_before =
+            port.up_at.after(if is_slowed { STOPPED_INTERVAL } else { TAKEOVER_INTERVAL });
         let since = connection.session.login_time();
         let is_unread = is_unread || (port.is_elsewhere && !self.merge.have_others_read(since));
         if is_unread && arrived < since.after(DRAIN_TIME_MAX) {
             not_before = not_before.max(now.after(DRAIN_INTERVAL));
         }
-        if !port.epoch.is_none() && now < not_before {
+        if (is_slowed || !port.epoch.is_none()) && now < not_before {
             connection.login = LoginState::Held { login: *login, not_before };
             if !connected && !is_unread {
                 // The peer repeats it.
@@ -131,6 +135,7 @@ impl Core {
             transport: connection.link.transport_code(),
             ..PortUp::new_zeroed()
         };
+        self.stopped.spend(id, &self.ports, now);
         self.commands.push(up.for_parked(is_for_parked).lines());
         connection.login = LoginState::Sequencing { port: port.id, sequence: login.sequence };
     }

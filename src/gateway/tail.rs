@@ -7,7 +7,9 @@
 use rialto_event_store::{Frame, LogRecord};
 use rialto_net::Transport;
 use rialto_protocol::events;
-use rialto_protocol::types::event::{DayStarted, EventHeader, LogEvent, PortWentUp};
+use rialto_protocol::types::event::{
+    CancelRejected, DayStarted, EventHeader, LogEvent, PortWentUp, Rejected,
+};
 use rialto_protocol::types::{
     DownReason, Epoch, Nanos, PortId, PortKind, PortName, Rules, SessionId,
 };
@@ -90,6 +92,16 @@ impl Core {
             LogEvent::VersionActivated(active) => {
                 self.market.rules = Rules::of(active.version);
             }
+            LogEvent::FirmDefined(firm) => self.stopped.set(firm.firm, firm.is_stopped()),
+            LogEvent::Rejected(Rejected { header, .. })
+            | LogEvent::CancelRejected(CancelRejected { header, .. }) => {
+                if let Some((rejects, _)) =
+                    self.rejects.as_mut().filter(|_| self.leadership.serves())
+                    && let Some(port) = self.ports.get(header.port)
+                {
+                    rejects.note(port.name, now);
+                }
+            }
             LogEvent::PortDefined(defined) => self.ports.define(defined),
             LogEvent::InstrumentDefined(defined) => {
                 self.market.price_decimals.insert(defined.symbol, defined.price_decimals);
@@ -118,11 +130,11 @@ impl Core {
             }
             events! {
                 TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed CurrencyDefined
-                FirmDefined AccountDefined BalanceChanged TradingAction FeeSet RiskLimitSet
+                AccountDefined BalanceChanged TradingAction FeeSet RiskLimitSet
                 CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet
-                EntrySwitched AccountAnswered Modified Accepted Rested Executed Canceled Rejected
+                EntrySwitched AccountAnswered Modified Accepted Rested Executed Canceled
                 Replaced Reduced Restated SelfMatchCanceled MassCanceled CrossTraded Indication
-                TradeBusted TradeCorrected CancelRejected FillBusted FillCorrected Reprinted
+                TradeBusted TradeCorrected FillBusted FillCorrected Reprinted
                 OrderIdentified RowPut TickTableDefined InstrumentNamed ActionNoted IssueDefined
             } => {}
         }

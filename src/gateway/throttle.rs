@@ -39,9 +39,11 @@ impl Throttle {
     }
 
     pub(super) fn verdict(&mut self, now: Nanos) -> Verdict {
-        if self.has_room(now) {
-            return Verdict::Read;
-        }
+        if self.has_room(now) { Verdict::Read } else { self.over(now) }
+    }
+
+    /// The verdict on a session that is over this or another limit.
+    pub(super) fn over(&mut self, now: Nanos) -> Verdict {
         let first = !self.left_unread();
         self.over_since = self.over_since.min(now);
         if now.since(self.over_since) >= OVER_TIME_MAX {

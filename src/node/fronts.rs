@@ -41,6 +41,7 @@ pub(super) struct Front<'a> {
     pub(super) datagrams: Option<Consumer>,
     pub(super) events: Reader,
     pub(super) entry_point: &'a EntryPoint,
+    pub(super) rejects: Option<CounterBlock>,
     pub(super) progress: &'a Arc<Progress>,
     pub(super) published: CounterBlock,
     /// In a cluster: the node's role, and the stall after which the stage gives it up.
@@ -286,6 +287,8 @@ impl Front<'_> {
             Gateway::new(config, transport, commands, datagrams, events, history, published)
                 .following(Arc::clone(self.progress))
                 .with_day_before()
+                .with_stopped(&entry_point.stopped)
+                .counting_rejects(self.rejects)
                 .with_history_thread()
                 .map_err(NodeError::Thread)?;
         if let Some((ring, shards)) = self.merged {

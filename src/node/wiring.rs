@@ -12,7 +12,7 @@ use rialto_net::{DATAGRAM_LINES_MAX, KernelConfig, KernelCounters, KernelTranspo
 use rialto_protocol::types::{Nanos, PortKind, Price, RECORD_LINES_MAX, Rules, SessionId};
 use rialto_protocol::wire::itch::Listing;
 use rialto_runtime::agent::{Agent, Alarm, Idle, Progress, ReadyFlag, SystemClock, Tracer};
-use rialto_runtime::counters::{CounterFile, CounterSet as _};
+use rialto_runtime::counters::{CounterFile, CounterSet as _, Rejects};
 use rialto_runtime::log::warn;
 use rialto_runtime::ring::{Consumer, Producer, ring};
 
@@ -180,6 +180,7 @@ pub(super) fn wire(
             commands,
             merged,
             datagrams: None,
+            rejects: None,
             events,
             entry_point,
             progress,
@@ -203,6 +204,7 @@ pub(super) fn wire(
         local_in.map(|to| front(brokers(LOCAL_SHARD), to, "order_entry_local", role.clone()));
     let operators = gateway(PortKind::Admin, ADMIN_SHARD);
     let back = front(operators, operators_in, Stage::Admin.name(), role.clone());
+    fronts[0].rejects = Some(counters.block("rejects.engine", Rejects::NAMES));
     let operators_transport =
         operators_transport((config, service), &mut counters, role.is_some())?;
     let feed = MarketDataConfig { group: service.feed.group, term, ready: feed_ready };

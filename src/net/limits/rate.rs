@@ -53,6 +53,10 @@ impl Rate {
 }
 
 impl RateLimit {
+    /// The requests of a firm that is stopped, at one gateway.
+    #[doc(hidden)]
+    pub const STOPPED_FIRM: Self = Self::new(10, 1_000);
+
     /// Grants `per_second` units per second, and up to `burst` at once.
     ///
     /// # Panics
