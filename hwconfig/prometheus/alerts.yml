@@ -169,6 +169,11 @@ groups:
         for: 1m
         annotations:
           summary: "somebody uses wrong secrets"
+      - alert: RialtoRejectFlood
+        expr: rialto_rejects_source_per_second >= 100
+        for: 30s
+        annotations:
+          summary: "port {{ $labels.port }} gets {{ $value }} rejects a second, which fill the disk"
       - alert: RialtoAccessFileInvalid
         expr: increase(rialto_access_refused_total[10m]) > 0
         annotations:

@@ -1,7 +1,8 @@
 //! Reads `access.toml`: which networks may connect to order entry, and from which networks each
 //! port may log in. A node reads this file again while it runs; no other configuration file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::path::Path;
 
 use rialto_net::ipv4::Ipv4Network;
@@ -54,23 +55,68 @@ impl Access {
     /// # Errors
     /// The first problem: file, key, value and the rule that the value breaks.
     pub fn load(path: &Path, allow: &[Ipv4Network]) -> Result<Self, ConfigError> {
-        let text = read(path)?;
-        Self::parse(path, &text, allow)
+        Ok(AccessRules::load(path)?.access(allow))
+    }
+}
+
+/// The lists as the file has them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct AccessRules {
+    pub allow: Option<Vec<Ipv4Network>>,
+    pub block: Vec<Ipv4Network>,
+    pub ports: BTreeMap<PortName, Vec<Ipv4Network>>,
+}
+
+/// As a file. Hosts compare this text, so it depends on neither order nor spelling.
+impl fmt::Display for AccessRules {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let list = |networks: &[Ipv4Network]| {
+            let sorted: BTreeSet<_> = networks.iter().map(ToString::to_string).collect();
+            Vec::from_iter(sorted)
+        };
+        if let Some(allow) = &self.allow {
+            writeln!(f, "allow = {:?}", list(allow))?;
+        }
+        writeln!(f, "block = {:?}\n[ports]", list(&self.block))?;
+        self.ports
+            .iter()
+            .try_for_each(|(port, from)| writeln!(f, "{:?} = {:?}", port.text(), list(from)))
+    }
+}
+
+impl AccessRules {
+    /// Reads and checks the file.
+    ///
+    /// # Errors
+    /// As [`Access::load`].
+    pub fn load(path: &Path) -> Result<Self, ConfigError> {
+        Self::parse(path, &read(path)?)
     }
 
-    fn parse(path: &Path, text: &str, allow: &[Ipv4Network]) -> Result<Self, ConfigError> {
+    /// The lists in force; `allow` has the networks of `node.toml`.
+    #[must_use]
+    pub fn access(self, allow: &[Ipv4Network]) -> Access {
+        Access::new(
+            AccessList::new(self.allow.as_deref().unwrap_or(allow), &self.block),
+            self.ports,
+        )
+    }
+
+    fn parse(path: &Path, text: &str) -> Result<Self, ConfigError> {
         let source = Source::new(path);
         let File { allow: own, block, ports } = source.parse(text)?;
         let count = own.iter().chain(ports.values()).map(Vec::len).sum::<usize>() + block.len();
         let rule = format_args!("must be at most {NETWORKS_MAX} networks in all");
         source.rule(count <= NETWORKS_MAX, "allow, block and ports", count, rule)?;
         let allow = match own {
-            None => allow.to_vec(),
+            None => None,
             Some(own) => {
                 let rule = "must list at least one network that may connect; 0.0.0.0/0 allows \
                             everyone";
                 source.rule(!own.is_empty(), "allow", "[]", rule)?;
-                networks(&source, "allow", &own)?
+                Some(networks(&source, "allow", &own)?)
             }
         };
         let block = networks(&source, "block", &block)?;
@@ -78,10 +124,9 @@ impl Access {
             let key = format!("ports.{name}");
             let rule = "must be the name of a port: up to six letters and digits";
             let port = PortName::new(name).ok_or_else(|| source.broken(&key, "[...]", rule))?;
-            Ok((port, networks(&source, &key, from)?))
+            Ok((port.upper(), networks(&source, &key, from)?))
         });
-        let ports = ports.collect::<Result<Vec<_>, ConfigError>>()?;
-        Ok(Self::new(AccessList::new(&allow, &block), ports))
+        Ok(Self { allow, block, ports: ports.collect::<Result<_, ConfigError>>()? })
     }
 }
 
@@ -104,7 +149,20 @@ mod tests {
     use super::*;
 
     fn parse(text: &str) -> Result<Access, ConfigError> {
-        Access::parse(Path::new("access.toml"), text, &["10.9.0.0/24".parse().unwrap()])
+        let rules = AccessRules::parse(Path::new("access.toml"), text)?;
+        Ok(rules.access(&["10.9.0.0/24".parse().unwrap()]))
+    }
+
+    #[test]
+    fn files_with_the_same_meaning_have_the_same_text() {
+        let text = |file: &str| AccessRules::parse(Path::new(""), file).unwrap().to_string();
+        let one = text("block = ['10.0.0.2', '10.0.0.1/32']\nports.a1 = ['10.1.0.0/16'] # why");
+        assert_eq!(
+            one,
+            text("block = ['10.0.0.1', '10.0.0.2']\r\n[ports]\r\nA1 = ['10.1.0.0/16']")
+        );
+        assert_eq!(one, text(&one));
+        assert_ne!(one, text("block = ['10.0.0.1', '10.0.0.2']"));
     }
 
     #[test]

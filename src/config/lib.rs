@@ -32,6 +32,8 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 
 pub use access::Access;
+#[doc(hidden)]
+pub use access::AccessRules;
 pub use aeron::{Aeron, ClusterTransport, PayloadStream};
 pub use aeron_line::AeronLine;
 pub use cluster::{Cluster, Failover, Peer};

@@ -14,7 +14,8 @@ use std::time::Duration;
 
 use rialto_config::venue::{Program, Venue};
 use rialto_event_store::freshness::{Freshness, Lag};
-use rialto_protocol::types::Nanos;
+use rialto_protocol::types::{Nanos, PortName};
+use rialto_runtime::counters::Rejects;
 use rialto_runtime::deadlines::READER_LAG;
 use rialto_runtime::sync::lock;
 use rialto_runtime::sys::clock::since_boot;
@@ -30,16 +31,17 @@ pub const READERS: [(&str, Program); 5] = [
 
 const FILE: &str = "lags";
 /// The length is fixed, so that the file can be overwritten in place, also on a full disk.
-const FILE_BYTES: usize = 256;
+const FILE_BYTES: usize = 512;
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// The uptime at the writing, and for each reader the fields of [`Lag`], in milliseconds.
-type Contents = (Nanos, BTreeMap<String, (u64, u64, bool)>);
+/// The uptime at the writing; for each reader the fields of [`Lag`], in milliseconds; and the
+/// counters of the program's own [`Rejects`].
+type Contents = (Nanos, BTreeMap<String, (u64, u64, bool)>, [u64; 2]);
 type Named = (&'static str, Arc<Freshness>);
 
 /// The readers of a program.
 #[derive(Clone, Debug, Default)]
-pub struct Lags(Arc<Mutex<Vec<Named>>>);
+pub struct Lags(Arc<Mutex<Vec<Named>>>, Arc<Mutex<Rejects>>);
 
 /// Whole milliseconds.
 #[must_use]
@@ -75,8 +77,14 @@ impl Lags {
         freshness
     }
 
+    /// Counts a request that the program has rejected by itself.
+    pub fn note_reject(&self, port: PortName) {
+        lock(&self.1).note(port, since_boot());
+    }
+
     fn write(&self, directory: &Path) -> io::Result<()> {
-        let mut contents: Contents = (since_boot(), BTreeMap::new());
+        let mut contents: Contents =
+            (since_boot(), BTreeMap::new(), lock(&self.1).counters(since_boot()));
         lock(&self.0).retain(|(_, freshness)| Arc::strong_count(freshness) > 1);
         for (name, freshness) in &*lock(&self.0) {
             let Lag { lag, still, is_stalled } = freshness.lag();
@@ -90,14 +98,25 @@ impl Lags {
     }
 }
 
-/// A reader's state at the uptime `now`, from the file in its companion's `directory`.
-#[must_use]
-pub fn read(directory: &Path, reader: &str, now: Nanos) -> Option<Lag> {
+fn contents(directory: &Path) -> Option<Contents> {
     let path = directory.join(FILE);
     // A companion is not trusted.
     path.symlink_metadata().ok().filter(std::fs::Metadata::is_file)?;
     let text = io::read_to_string(File::open(path).ok()?.take(FILE_BYTES as u64)).ok()?;
-    let (written, readers): Contents = serde_json::from_str(&text).ok()?;
+    serde_json::from_str(&text).ok()
+}
+
+/// The counters of a companion's [`Rejects`]; zero if it has not written them lately.
+#[must_use]
+pub fn rejects(directory: &Path, now: Nanos) -> [u64; 2] {
+    let is_fresh = |it: &Contents| Duration::from_nanos(now.0.abs_diff(it.0.0)) < 20 * INTERVAL;
+    contents(directory).filter(is_fresh).map_or([0; 2], |it| it.2)
+}
+
+/// A reader's state at the uptime `now`, from the file in its companion's `directory`.
+#[must_use]
+pub fn read(directory: &Path, reader: &str, now: Nanos) -> Option<Lag> {
+    let (written, readers, _) = contents(directory)?;
     let &(lag, still, is_stalled) = readers.get(reader)?;
     // After a reboot the file may seem to be of the future.
     let age = Duration::from_nanos(now.0.abs_diff(written.0));
@@ -117,7 +136,7 @@ mod tests {
         books.rest();
         drop(lags.reader("fix"));
         lags.write(scratch.path()).unwrap();
-        let (written, _): Contents =
+        let (written, ..): Contents =
             serde_json::from_reader(File::open(scratch.path().join(FILE)).unwrap()).unwrap();
         let after = |reader, seconds| {
             let lag = read(scratch.path(), reader, written.after(Nanos::from_secs(seconds)));

@@ -10,6 +10,8 @@
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 #[doc(hidden)]
+pub mod clients;
+#[doc(hidden)]
 pub mod copies;
 pub mod files;
 pub mod init;

@@ -4,7 +4,7 @@ use rialto_engine::Engine;
 use rialto_event_store::{Reader, StoreError};
 use rialto_market_data::MarketData;
 use rialto_protocol::types::event::DayStarted;
-use rialto_protocol::types::{Position, Standing};
+use rialto_protocol::types::{FirmId, Position, Standing};
 
 #[derive(Debug)]
 pub(super) struct EntryPoint {
@@ -14,6 +14,8 @@ pub(super) struct EntryPoint {
     pub(super) standing: Option<Standing>,
     /// Whether the day had ended at that snapshot.
     pub(super) is_day_over: bool,
+    /// The firms that were stopped then.
+    pub(super) stopped: Vec<FirmId>,
 }
 
 impl EntryPoint {
@@ -27,7 +29,9 @@ impl EntryPoint {
             }
             None => engine.standing(),
         };
-        Self { day: day.map(|day| day.0), standing, is_day_over: engine.day().is_none() }
+        let firms = engine.order_manager().firms.rows().iter();
+        let stopped = firms.filter(|firm| firm.is_stopped()).map(|firm| firm.id).collect();
+        Self { day: day.map(|day| day.0), stopped, standing, is_day_over: engine.day().is_none() }
     }
 
     pub(super) fn place(&self, feed: MarketData) -> Result<MarketData, StoreError> {

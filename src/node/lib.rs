@@ -339,7 +339,11 @@ impl Node {
             None => (wiring::wire_observer(booted), None),
             Some(service) => {
                 let published = booted.counters.block("access", AccessCounters::NAMES);
-                let access = AccessFile::open(&service.order_entry, published)?;
+                let access = AccessFile::open(
+                    (config, &service.order_entry),
+                    reload.settings.clone(),
+                    published,
+                )?;
                 (wiring::wire((config, service), booted, bench.as_ref(), &access)?, Some(access))
             }
         };

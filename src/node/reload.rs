@@ -33,7 +33,7 @@ pub(crate) struct Reload {
     /// The flag that the signal sets, and the node's file.
     pub(crate) source: Option<(Arc<AtomicBool>, PathBuf)>,
     /// The settings that the nodes of a cluster compare.
-    settings: Option<SharedSettings>,
+    pub(crate) settings: Option<SharedSettings>,
     counters: ReloadCounters,
     published: CounterBlock,
     certificate: RenewedCertificate,
@@ -68,7 +68,8 @@ impl Reload {
         let reload = || -> Result<(), Box<dyn Error>> {
             let config = Config::load(path)?;
             let entry = config.service().filter(|_| access.is_some());
-            let renewal = entry.map(|service| Renewal::read(&service.order_entry)).transpose()?;
+            let renewal =
+                entry.map(|service| Renewal::read(&config, &service.order_entry)).transpose()?;
             check_certificates(&config)?;
             supervisor.reload()?;
             if let (Some(access), Some(renewal)) = (access, renewal) {

@@ -34,8 +34,8 @@ use rialto_event_store::Control;
 use rialto_protocol::types::{FrameChain, Position};
 use rialto_runtime::log::warn;
 pub(super) use role::{Led, Role};
-pub(crate) use settings::SharedSettings;
 pub use settings::setting_names;
+pub(crate) use settings::{ACCESS_FILE_BIT, SharedSettings};
 
 use super::durable::SharedControl;
 

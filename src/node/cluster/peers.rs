@@ -7,7 +7,7 @@ use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::{error, info, warn};
 
 use super::Link;
-use super::settings::{SharedSettings, setting_names};
+use super::settings::{ACCESS_FILE_BIT, SharedSettings, setting_names};
 use crate::exchange::KnownIdentity;
 use crate::health::SharedFitness;
 use crate::time_jump::CONFIRM;
@@ -148,14 +148,17 @@ impl Peers {
                 .with(Troubles::CLOCK, node.has_wrong_clock());
             warn!(%troubles, "unfit to lead: handing over to a fitter voter");
         }
-        if u64::from(seen.differing_settings) & !last.differing_settings != 0 {
+        // Access files differ for a moment at each change.
+        let [differ, differed] = [seen.differing_settings.into(), last.differing_settings]
+            .map(|it| it & !ACCESS_FILE_BIT);
+        if differ & !differed != 0 {
             warn!(
-                settings = setting_names(seen.differing_settings.into()),
+                settings = setting_names(differ),
                 host = seen.differing_host,
                 "settings that must be equal differ on another host: correct the file and restart \
                  that node"
             );
-        } else if seen.differing_settings == 0 && last.differing_settings != 0 {
+        } else if differ == 0 && differed != 0 {
             info!("the settings of all hosts that answer are equal again");
         }
         let offsets = node.clock_offsets(now).map(|(host, ms)| (ms.unsigned_abs(), host.into()));

@@ -13,7 +13,7 @@ type Value = fn(&Config) -> Option<String>;
 
 /// The key and the value of each setting. Nodes of different releases compare by index and text, so
 /// new settings go at the end, and the text of a value never changes.
-const SHARED: [(&str, Value); 23] = [
+const SHARED: [(&str, Value); 24] = [
     // Consensus has the current lists.
     ("cluster.members or learners", |_| None),
     ("cluster.failover", |config| {
@@ -83,7 +83,11 @@ const SHARED: [(&str, Value); 23] = [
         let allow = sorted(metrics.allow.iter().map(ToString::to_string));
         Some(format!("{} {allow}", metrics.market))
     }),
+    // It changes while the node runs.
+    ("the access file", |_| None),
 ];
+const ACCESS_FILE: usize = 23;
+pub(crate) const ACCESS_FILE_BIT: u64 = 1 << ACCESS_FILE;
 
 /// The venue of a voter.
 fn venue(config: &Config) -> Option<&Venue> {
@@ -125,6 +129,10 @@ impl SharedSettings {
         self.0.each_ref().map(|hash| hash.load(Ordering::Relaxed))
     }
 
+    pub(crate) fn note_access(&self, rules: &str) {
+        self.0[ACCESS_FILE].store(hash_of(rules), Ordering::Relaxed);
+    }
+
     /// Takes over the settings that a reload puts in force.
     pub(crate) fn reload(&self, config: &Config) {
         for ((shared, hash), (key, _)) in self.0.iter().zip(hashes(config)).zip(SHARED) {
@@ -135,12 +143,15 @@ impl SharedSettings {
     }
 }
 
+fn hash_of(text: &str) -> u32 {
+    u32::try_from(XxHash3_64::oneshot(text.as_bytes()) >> 32 | 1).expect("32 bits")
+}
+
 /// The hashes of the settings of `config`.
 fn hashes(config: &Config) -> SettingHashes {
     let mut hashes = SettingHashes::default();
     for (hash, (_, value)) in hashes.iter_mut().zip(SHARED) {
-        let of = |text: String| XxHash3_64::oneshot(text.as_bytes()) >> 32 | 1;
-        *hash = u32::try_from(value(config).map_or(0, of)).expect("32 bits");
+        *hash = value(config).as_deref().map_or(0, hash_of);
     }
     hashes
 }

@@ -2,6 +2,7 @@
 //! is one function and one entry in `CHECKS`.
 
 mod companions;
+mod members;
 
 use std::collections::BTreeMap;
 
@@ -13,6 +14,7 @@ use rialto_runtime::deadlines::{FITNESS_LEASE, doctor};
 use serde::Serialize;
 
 use self::companions::{companions, copies, readers, reporter};
+use crate::cluster::ACCESS_FILE_BIT;
 use crate::setting_names;
 
 /// Every check: its name, the question that it helps to answer, and its function, which returns
@@ -27,12 +29,14 @@ const CHECKS: &[(&str, Question, Check)] = &[
     ("voters", Question::Failover, voters),
     ("successor", Question::Failover, successor),
     ("settings", Question::Failover, settings),
+    ("access", Question::Failover, members::access),
     ("election", Question::Failover, election),
     ("clock", Question::Host, clock),
     ("mtu", Question::Host, mtu),
     ("interface", Question::Host, interface),
     ("cables", Question::Host, cables),
     ("disk", Question::Host, disk),
+    ("rejects", Question::Host, members::rejects),
     ("lag", Question::Host, lag),
     ("cores", Question::Host, cores),
     ("companions", Question::Host, companions),
@@ -381,7 +385,7 @@ fn successor(facts: &Facts) -> Option<Outcome> {
 }
 
 fn settings(facts: &Facts) -> Option<Outcome> {
-    Some(match facts.find("replica.differing_settings")? {
+    Some(match facts.find("replica.differing_settings")? & !ACCESS_FILE_BIT {
         0 => ok("no host reports other settings"),
         bits => failed(
             format!(

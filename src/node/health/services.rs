@@ -13,7 +13,7 @@ use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_control_plane::lags::{self, READERS, millis};
 use rialto_event_store::freshness::Lag;
 use rialto_protocol::types::Nanos;
-use rialto_runtime::counters::{CounterBlock, CounterFile};
+use rialto_runtime::counters::{CounterBlock, CounterFile, Rejects};
 use rialto_runtime::deadlines::{COMPANION_PROGRESS, COMPANION_SILENCE, READER_LAG};
 use rialto_runtime::log::warn;
 use rialto_runtime::sys::clock::since_boot;
@@ -33,6 +33,8 @@ pub(crate) struct Services {
     probes: Vec<Probe>,
     statuses: Vec<(PathBuf, &'static [&'static str], CounterBlock)>,
     readers: Vec<Watched>,
+    /// The directory of the FIX gateway, and the counters of its rejects.
+    rejects: Option<(PathBuf, CounterBlock)>,
 }
 
 /// A companion's reader of the event log.
@@ -95,7 +97,11 @@ impl Services {
                 published: counters.block(&format!("reader.{name}"), Self::READER),
             }
         });
-        Self { readers: readers.collect(), probes, statuses }
+        let readers = readers.collect();
+        let rejects = venue
+            .runs(Program::Fix)
+            .then(|| (venue.state(Program::Fix), counters.block("rejects.fix", Rejects::NAMES)));
+        Self { probes, statuses, readers, rejects }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -119,6 +125,12 @@ impl Services {
     /// Publishes the lags and the status files.
     pub(super) fn look(&mut self) {
         self.readers.iter_mut().for_each(Watched::look);
+        if let Some((directory, block)) = &mut self.rejects {
+            block.is_due(Nanos::MAX);
+            for value in lags::rejects(directory, since_boot()) {
+                block.put(value);
+            }
+        }
         for (path, names, block) in &mut self.statuses {
             let status = read_status(path).unwrap_or_default();
             block.is_due(Nanos::MAX);

@@ -8,10 +8,13 @@
 mod errors;
 mod file;
 mod reader;
+mod rejects;
 
 pub use errors::{ERRORS_FILE, ErrorLayer, ErrorsFile, LoggedError, logged_errors};
 pub use file::{CounterBlock, CounterFile, PUBLISH_INTERVAL};
 pub use reader::{CounterReader, CountersError};
+#[doc(hidden)]
+pub use rejects::Rejects;
 
 /// The name of the counters file in a node's logs directory.
 pub const COUNTERS_FILE: &str = "counters";

@@ -117,6 +117,10 @@ pub(crate) async fn admit(
     let has_credentials = has_credentials(&parts.headers);
     let is_forwarded = parts.extensions.get::<Forwarded>().is_some();
     let is_private = is_for_leader(parts.uri.path(), has_credentials);
+    if app.access.blocks(address) && (is_private || !is_forwarded) {
+        let message = "the exchange has blocked the client's IP address";
+        return refuse(address, ApiError::new(StatusCode::FORBIDDEN, "ADDRESS_BLOCKED", message));
+    }
     if let Some(relay) = app.upstream().filter(|_| is_private) {
         // A request is forwarded once, so that it cannot circle while the leader changes.
         let response = if is_forwarded {

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use axum::http::StatusCode;
+use rialto_control_plane::clients::ClientAccess;
 use rialto_protocol::types::AccountId;
 use rialto_runtime::agent::real_time;
 
@@ -50,6 +51,7 @@ pub(crate) struct App {
     /// delays a cancel.
     pub(crate) message_limiter: RateLimiter,
     pub(crate) streams: OpenStreams,
+    pub(crate) access: Arc<ClientAccess>,
     pub(crate) proxies: Proxies,
     pub(crate) hosts: HostAllowlist,
     /// `None` if this server serves only the current trading day.

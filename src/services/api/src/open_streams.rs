@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use rialto_control_plane::clients::ClientAccess;
 use rialto_runtime::sync::lock;
 
 use crate::hub::{Ending, Outbox};
@@ -27,6 +28,7 @@ pub(crate) struct OpenStreams(Arc<Mutex<HashMap<usize, Stream>>>);
 #[derive(Debug)]
 struct Stream {
     outbox: Arc<Outbox>,
+    address: IpAddr,
     credential: Option<Credential>,
 }
 
@@ -51,15 +53,24 @@ impl Credential {
 }
 
 impl OpenStreams {
-    pub(crate) fn add(&self, outbox: &Arc<Outbox>, credential: Option<Credential>) -> Registration {
-        self.lock().insert(outbox.id(), Stream { outbox: Arc::clone(outbox), credential });
+    pub(crate) fn add(
+        &self,
+        outbox: &Arc<Outbox>,
+        address: IpAddr,
+        credential: Option<Credential>,
+    ) -> Registration {
+        self.lock().insert(outbox.id(), Stream { outbox: Arc::clone(outbox), address, credential });
         Registration { streams: self.clone(), id: outbox.id() }
     }
 
     /// Ends the streams whose rights have ended.
-    pub(crate) fn check(&self, keys: &Keys, sessions: &Sessions) {
-        for Stream { outbox, credential } in self.lock().values() {
-            if let Some(Err(ending)) = credential.as_ref().map(|own| own.check(keys, sessions)) {
+    pub(crate) fn check(&self, keys: &Keys, sessions: &Sessions, access: &ClientAccess) {
+        for Stream { outbox, address, credential } in self.lock().values() {
+            if access.blocks(*address) {
+                outbox.end(Ending::ADDRESS_BLOCKED);
+            } else if let Some(Err(ending)) =
+                credential.as_ref().map(|own| own.check(keys, sessions))
+            {
                 outbox.end(ending);
             }
         }

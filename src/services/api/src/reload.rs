@@ -1,4 +1,4 @@
-//! Keeps the API keys and the TLS certificate current while the server runs.
+//! Keeps the API keys, the blocklist and the TLS certificate current while the server runs.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -6,6 +6,7 @@ use std::time::Duration;
 use std::{io, thread};
 
 use rialto_broker::tls::Certificate;
+use rialto_control_plane::clients::ClientAccess;
 use rialto_control_plane::signals;
 
 use crate::keys::{Keys, KeysFile};
@@ -17,6 +18,7 @@ const POLL: Duration = Duration::from_millis(100);
 /// a thread of its own so that neither a busy market nor busy clients delay a revocation.
 pub(crate) fn start(
     keys: Arc<Keys>,
+    access: Arc<ClientAccess>,
     mut file: Option<KeysFile>,
     certificate: Option<Arc<Certificate>>,
 ) -> io::Result<()> {
@@ -24,6 +26,7 @@ pub(crate) fn start(
     let watch = move || {
         loop {
             thread::sleep(POLL);
+            access.refresh();
             if let Some(file) = &mut file {
                 file.poll(&keys);
             }

@@ -11,6 +11,7 @@ use rialto_broker::session::ANSWER_MAX;
 use rialto_broker::tls::Certificate;
 use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Program};
+use rialto_control_plane::clients::ClientAccess;
 use rialto_control_plane::lags::Lags;
 use rialto_control_plane::{ControlPlane, signals};
 use rialto_market_data::views::ViewError;
@@ -91,7 +92,8 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     // Bind before replaying the log, so that an address in use fails at once.
     let private = as_one.map(|venue| Listen::On(venue.listen(Endpoint::ApiPrivate).into()));
     let listeners = listeners(&args, certificate.as_ref(), private)?;
-    reload::start(Arc::clone(&keys), keys_file, certificate)?;
+    let access = Arc::new(ClientAccess::open(&logs));
+    reload::start(Arc::clone(&keys), Arc::clone(&access), keys_file, certificate)?;
     let Some(market) = Market::open(&source, &stop)? else { return Ok(()) };
     let hub = Arc::new(Hub::new(Counters::new(logs, args.notice.clone()), &market.books.read()));
     let queue = order_entry.as_ref().map(|_| OrderEntry::new(Arc::clone(&market)));
@@ -119,6 +121,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         rate_limiter: RateLimiter::new(args.rate()),
         message_limiter: RateLimiter::new(args.rate()),
         streams: OpenStreams::default(),
+        access,
         proxies: args.proxies.clone(),
         hosts: HostAllowlist(args.name.clone()),
         history: args.history.as_ref().map(|database| History::new(database, &market)),
@@ -260,7 +263,7 @@ async fn serve_until(
         if !app.market.is_live() {
             app.streams.end_all(Ending::STALLED);
         } else if count.is_multiple_of(TICKS_PER_CHECK) {
-            app.streams.check(&app.keys, &app.sessions);
+            app.streams.check(&app.keys, &app.sessions, &app.access);
         }
     }
     let _all_ended = shutdown.send(true);

@@ -21,6 +21,11 @@ fn access_file(config: &Config) -> Result<PathBuf, DeskError> {
     path.ok_or_else(|| DeskError::Invalid(message.to_owned()))
 }
 
+/// One spelling for an address with and without `/32`.
+pub(crate) fn canonical(network: &str) -> String {
+    network.parse::<Ipv4Network>().map_or_else(|_| network.to_owned(), |it| it.to_string())
+}
+
 /// Checks that a network can be blocked.
 pub(crate) fn check(node: &Administration, network: &str) -> Result<(), DeskError> {
     access_file(node.config())?;
@@ -42,8 +47,14 @@ pub(crate) fn change(node: &Administration, networks: &[(String, bool)]) -> Resu
         path: path.clone(),
         why: "block must be a list of networks".to_owned(),
     })?;
-    let listed: HashSet<_> = list.iter().filter_map(Value::as_str).map(str::to_owned).collect();
-    let changes = networks.iter().filter(|(network, blocks)| listed.contains(network) != *blocks);
+    let listed: HashSet<_> = list.iter().filter_map(Value::as_str).map(canonical).collect();
+    // An earlier release may have stored one network in two spellings. Its block stays.
+    let blocked: HashSet<_> =
+        networks.iter().filter(|it| it.1).map(|it| canonical(&it.0)).collect();
+    let changes = networks.iter().filter(|(network, blocks)| {
+        let network = canonical(network);
+        listed.contains(&network) != *blocks && blocked.contains(&network) == *blocks
+    });
     let changes: Vec<_> = changes.collect();
     if changes.is_empty() {
         return Ok(());
@@ -52,7 +63,7 @@ pub(crate) fn change(node: &Administration, networks: &[(String, bool)]) -> Resu
         if *is_blocked {
             list.push(network);
         } else {
-            list.retain(|entry| entry.as_str() != Some(network));
+            list.retain(|entry| entry.as_str().map(canonical) != Some(canonical(network)));
         }
     }
     let allow = node.config().service().map(|service| service.order_entry.allow.clone());

@@ -56,7 +56,7 @@ impl Session {
             Ok(()) => None,
             Err(Fault::Business { reason, text }) => Some((reason, text)),
             Err(Fault::Session(reason)) => {
-                self.rejected_count.fetch_add(1, Ordering::Relaxed);
+                self.count_reject();
                 return Err(reason);
             }
         };
@@ -66,6 +66,11 @@ impl Session {
             market_data::respond(self, &connection, message).await;
         }
         Ok(())
+    }
+
+    fn count_reject(&self) {
+        self.rejected_count.fetch_add(1, Ordering::Relaxed);
+        self.log_follower().lags.note_reject(self.settings.port);
     }
 
     /// Returns false if the message is a request for market data that can be served.
@@ -123,7 +128,7 @@ impl Handler<'_, '_> {
         let known = self.state.reports.order(session, id);
         if known.is_some() || self.is_under_way(id) {
             if !self.is_resend {
-                session.rejected_count.fetch_add(1, Ordering::Relaxed);
+                session.count_reject();
                 self.query(id, QueryKind::Duplicate, orders::echo_of(message));
             } else if let Some(known) = known {
                 self.answer_known(&known);
@@ -445,7 +450,7 @@ impl Handler<'_, '_> {
             }
             _ => return self.reject_business(business_reason, rejection.text),
         };
-        session.rejected_count.fetch_add(1, Ordering::Relaxed);
+        session.count_reject();
         self.answer(report);
     }
 
@@ -459,7 +464,7 @@ impl Handler<'_, '_> {
             reason,
             text: why,
         };
-        self.session.rejected_count.fetch_add(1, Ordering::Relaxed);
+        self.session.count_reject();
         self.answer(Report::BusinessReject(Box::new(reject)));
     }
 }

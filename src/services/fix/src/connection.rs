@@ -230,6 +230,9 @@ impl<'a> Driver<'a> {
             let protocol = self.connection.protocol();
             !protocol.is_active() || (protocol.takes_input() && session.has_capacity())
         };
+        if self.connection.protocol().is_active() {
+            session.throttle.admit().await;
+        }
         while !has_room() {
             sleep(BACKPRESSURE_POLL).await;
         }

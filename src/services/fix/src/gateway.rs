@@ -10,6 +10,7 @@ use std::{io, thread};
 use rialto_config::Config;
 use rialto_config::secrets::PortSecrets;
 use rialto_control_plane::ControlPlane;
+use rialto_control_plane::clients::ClientAccess;
 use rialto_control_plane::lags::Lags;
 use rialto_event_store::Stall;
 use rialto_market_data::views::ViewError;
@@ -39,6 +40,7 @@ pub(crate) struct Options {
     pub(crate) exchange: SocketAddr,
     pub(crate) plane: ControlPlane,
     pub(crate) lags: Lags,
+    pub(crate) access: Arc<ClientAccess>,
     pub(crate) state: PathBuf,
     /// The sessions file; in a venue, the node's configuration.
     pub(crate) sessions: PathBuf,
@@ -130,7 +132,8 @@ impl Gateway {
 
     /// Whether any broker may connect from this address.
     pub(crate) fn allows(&self, address: IpAddr) -> bool {
-        self.sessions().iter().any(|session| session.allows(address))
+        !self.options.access.blocks(address)
+            && self.sessions().iter().any(|session| session.allows(address))
     }
 
     /// Reads the sessions file and the secrets file again. A fault in them changes nothing.

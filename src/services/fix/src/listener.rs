@@ -103,8 +103,13 @@ impl Listener {
             if !is_allowed || !self.pending_logons.try_add(address) {
                 let counts = !self.may_be_probe(&stream);
                 COUNTS.refused_connections.add(usize::from(counts));
-                let why =
-                    if is_allowed { "too many pending logons" } else { "not in an allowlist" };
+                let why = if is_allowed {
+                    "too many pending logons"
+                } else if self.gateway.options.access.blocks(address) {
+                    "the access file blocks it"
+                } else {
+                    "not in an allowlist"
+                };
                 if counts && Instant::now() >= quiet_until {
                     quiet_until = Instant::now() + WARNING_PAUSE;
                     tracing::warn!(target: LOG_TARGET, "connection from {address} closed: {why}");
@@ -182,6 +187,9 @@ impl Listener {
         })?;
         if !session.allows(address) {
             return Err(rejected(&session, &format!("{address} is not in the allowlist")));
+        }
+        if !options.access.admits_to(session.settings.port, address) {
+            return Err(rejected(&session, &format!("the access file does not admit {address}")));
         }
         let (exchange, broker) = (options.comp_id.clone(), sender.to_owned());
         let (version, milliseconds) = (session.settings.version, session.settings.milliseconds);

@@ -12,6 +12,8 @@ use std::time::{Duration, Instant};
 use parking_lot::{Mutex, MutexGuard};
 use rialto_broker::priority::Priority;
 use rialto_broker::trail::BATCH_BYTES;
+use rialto_control_plane::clients::ClientAccess;
+use rialto_control_plane::lags::Lags;
 use rialto_event_store::freshness::{Freshness, Stale};
 use rialto_event_store::{Cursor, LogTail, Reader, StoreError, TailState};
 use rialto_market_data::views::{Follower, MarketView, ViewError};
@@ -72,6 +74,8 @@ pub(crate) struct LogFollower {
     sessions: Vec<Arc<Session>>,
     pub(crate) freshness: Arc<Freshness>,
     pub(crate) books: Arc<BookFollower>,
+    pub(crate) lags: Lags,
+    pub(crate) access: Arc<ClientAccess>,
     thread: OnceLock<Thread>,
 }
 
@@ -187,7 +191,7 @@ impl LogFollower {
     /// Reads the log to its end. Only the first follower, that of the start, has checkpoints.
     pub(crate) fn open(
         mut tail: LogTail,
-        (Options { state: directory, lags, .. }, is_first): (&Options, bool),
+        (Options { state: directory, lags, access, .. }, is_first): (&Options, bool),
         cursor_file: Arc<CursorFile>,
         sessions: Vec<Arc<Session>>,
     ) -> Result<Self, Failure> {
@@ -242,6 +246,8 @@ impl LogFollower {
             sessions,
             freshness,
             books,
+            lags: lags.clone(),
+            access: Arc::clone(access),
             thread,
         })
     }

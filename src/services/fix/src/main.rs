@@ -41,6 +41,7 @@ mod session;
 mod session_state;
 mod settings;
 mod takeover;
+mod throttle;
 mod wire;
 
 use std::io::{self, Write as _};

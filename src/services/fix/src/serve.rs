@@ -13,6 +13,7 @@ use ironfix_core::types::CompId;
 use rialto_broker::tls::Certificate;
 use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Program, Venue};
+use rialto_control_plane::clients::ClientAccess;
 use rialto_control_plane::lags::Lags;
 use rialto_control_plane::registry::GRANT_VARIABLE;
 use rialto_control_plane::{ControlPlane, signals};
@@ -178,6 +179,7 @@ async fn serve(
     // A closed standard output must not stop the gateway.
     let _ = writeln!(io::stdout(), "ready {scheme}://{address}");
     let stop = loop {
+        gateway.options.access.refresh();
         counter_files.publish(&gateway.sessions());
         match timeout(POLL_INTERVAL, stopped.recv()).await {
             _ if stop.load(Ordering::Relaxed) => break Stop::Requested,
@@ -240,6 +242,7 @@ impl Args {
             exchange,
             plane: plane.clone(),
             lags: Lags::publish(venue, Program::Fix)?,
+            access: Arc::new(ClientAccess::open(&config.logs().directory)),
             state: self.state.clone().unwrap_or_else(|| default_state(config, venue)),
             sessions: self.sessions.as_ref().unwrap_or(&self.config).clone(),
             host: host.map(Arc::new),

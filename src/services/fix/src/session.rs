@@ -31,6 +31,7 @@ use crate::requests::RequestKey;
 use crate::session_state::{Entry, SessionState};
 use crate::settings::{Policy, Settings};
 use crate::takeover::{Point, Seat};
+use crate::throttle::Throttle;
 use crate::wire::Inbound;
 
 /// The released names, which `RUST_LOG` filters match.
@@ -55,6 +56,7 @@ pub(crate) struct Session {
     /// `None` once a reload has removed the session.
     policy: Mutex<Option<Policy>>,
     pub(crate) access: Access,
+    pub(crate) throttle: Throttle,
     state: Arc<Mutex<SessionState>>,
     pub(crate) journal: Journal,
     /// Whether the journal existed at startup.
@@ -111,6 +113,7 @@ impl Session {
             settings,
             policy: Mutex::new(Some(policy)),
             access: Access::default(),
+            throttle: Throttle::default(),
             state,
             journal,
             had_journal,
@@ -288,6 +291,8 @@ impl Session {
             Some(NOT_LEADING)
         } else if !self.allows(grant.address) {
             Some("your address is no longer in the session's allowlist")
+        } else if !self.log_follower().access.admits_to(self.settings.port, grant.address) {
+            Some("the exchange's access list no longer admits your address")
         } else if self.access.verifier() != grant.verifier {
             Some("the port's secret was replaced; log on with the new one")
         } else if self.cancels_on_disconnect() && self.access.keeps_orders() {
@@ -310,6 +315,7 @@ impl Session {
         let comp_id = &self.settings.comp_id;
         let active = timeout(PREVIOUS_WAIT, self.connection_lock.lock()).await;
         let _active = active.map_err(|_| "the session is already logged on")?;
+        self.throttle.admit().await;
         let mut refusal = self.objection(grant);
         let number = inbound.message.get_field_as(34).unwrap_or(0);
         if let Some(seat) = &self.seat {

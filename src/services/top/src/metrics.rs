@@ -12,7 +12,7 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 use rialto_meanings::{Kind, Meaning, Meanings};
-use rialto_runtime::counters::LoggedError;
+use rialto_runtime::counters::{LoggedError, Rejects};
 use rialto_runtime::sync::lock;
 
 use crate::market::{Activity, Market, Session, State, Traffic};
@@ -86,7 +86,11 @@ impl Families {
             let word = explained.word.map(|(word, is)| (label(word), is.to_owned()));
             let shard = explained.shard.map(|shard| ("shard", shard.to_string()));
             let Meaning { kind, text, .. } = explained.meaning;
-            let labels = word.into_iter().chain(shard).collect();
+            let flood = name.strip_prefix("rejects.").and_then(|it| it.strip_suffix(".per_second"));
+            let port =
+                flood.and_then(|by| reading.own().find(|it| it.0 == format!("rejects.{by}.port")));
+            let port = port.filter(|it| it.1 != 0).map(|it| ("port", Rejects::port(it.1)));
+            let labels = word.into_iter().chain(shard).chain(port).collect();
             self.add(metric_name(explained.meaning), *kind, text, labels, value);
         }
     }
@@ -162,7 +166,7 @@ impl Families {
 fn label(word: &str) -> &'static str {
     let labels = [
         "gateway", "agent", "thread", "feed", "step", "message", "reason", "part", "program",
-        "reader",
+        "reader", "source",
     ];
     labels.into_iter().find(|label| word.eq_ignore_ascii_case(label)).unwrap_or("name")
 }

@@ -20,6 +20,8 @@ impl Ending {
         Self::new(POLICY, "SESSION_ENDED: the browser's session has ended; sign in again");
     pub(crate) const ADDRESS_NOT_ALLOWED: Self =
         Self::new(POLICY, "ADDRESS_NOT_ALLOWED: this address has left the API key's allowlist");
+    pub(crate) const ADDRESS_BLOCKED: Self =
+        Self::new(POLICY, "ADDRESS_BLOCKED: the exchange has blocked this address");
     pub(crate) const TOO_SLOW: Self =
         Self::new(POLICY, "TOO_SLOW: the client does not read its messages");
     pub(crate) const SILENT: Self = Self::new(POLICY, "SILENT: the client does not answer pings");

@@ -55,7 +55,7 @@ pub(crate) async fn open(
     });
     let account = caller.map(|caller| caller.account);
     let outbox = Arc::default();
-    let registration = app.streams.add(&outbox, credential.clone());
+    let registration = app.streams.add(&outbox, address, credential.clone());
     let upgrade = upgrade
         .read_buffer_size(READ_BUFFER)
         .write_buffer_size(0)

@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::Ledger;
+use crate::blocklist::canonical;
 use crate::error::DeskError;
 use crate::staff::Person;
 
@@ -80,8 +81,12 @@ impl Ledger {
     }
 
     pub(crate) fn block(&mut self, network: &str, is_blocked: bool) -> Result<(), DeskError> {
-        let key = format!("{BLOCK}{network}");
-        self.write(&Write::store(Table::PROPOSALS, &key, Expect::Any, &is_blocked))
+        let others = self.blocklist()?.into_iter().map(|(other, _)| other);
+        let others = others.filter(|it| it != network && canonical(it) == canonical(network));
+        others.chain([network.to_owned()]).try_for_each(|spelling| {
+            let key = format!("{BLOCK}{spelling}");
+            self.write(&Write::store(Table::PROPOSALS, &key, Expect::Any, &is_blocked))
+        })
     }
 
     /// The private keys that open applications. They are rows and not derived from the cluster

@@ -6,6 +6,7 @@
 mod backfill;
 mod following;
 mod orders;
+mod ports;
 mod queries;
 mod rejects;
 
@@ -44,6 +45,7 @@ use crate::requests::{Closed, Request, RequestKey, Target};
 use crate::session::Session;
 use crate::session_state::Entry;
 use crate::takeover::Rows;
+use crate::throttle::Bucket;
 
 /// The released name, which `RUST_LOG` filters match.
 const LOG_TARGET: &str = "rialto_fix::scribe";
@@ -82,6 +84,9 @@ pub(crate) struct ReportBuilder {
     port_names: HashMap<PortId, (PortName, FirmCode)>,
     leis: HashMap<FirmCode, Option<Lei>>,
     firms: HashMap<PortId, FirmId>,
+    stopped: HashSet<FirmId>,
+    #[serde(skip)]
+    buckets: HashMap<FirmId, Bucket>,
     /// The index of the order entry session of each port.
     order_entry: HashMap<PortId, usize>,
     /// The index of each drop copy session that has logged on, with its firm.
@@ -135,6 +140,7 @@ impl ReportBuilder {
         }
         let mut restored = Self { sessions, command_ids: Some(CommandIds::new(commands)), ..self };
         restored.review_attendance();
+        restored.throttle_stopped();
         restored
     }
 
@@ -175,6 +181,7 @@ impl ReportBuilder {
             }
             LogEvent::DayStarted(e) => self.begin_day(e.date, sequence),
             LogEvent::DayEnded(_) => self.end_day(time),
+            LogEvent::FirmDefined(e) => self.define_firm(e),
             LogEvent::PortDefined(e) => self.define_port(e),
             LogEvent::InstrumentDefined(e) => {
                 let scale = Scale::new(e.tick_size, e.price_decimals);
@@ -218,7 +225,7 @@ impl ReportBuilder {
             LogEvent::FillCorrected(e) => self.correct(e, header, at),
             events! {
                 TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed VersionActivated
-                CurrencyDefined FirmDefined AccountDefined BalanceChanged TradingAction FeeSet
+                CurrencyDefined AccountDefined BalanceChanged TradingAction FeeSet
                 RiskLimitSet CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved
                 ShortSalesSet PortWentUp PortWentDown EntrySwitched AccountAnswered Rested Reduced
                 CrossTraded Indication TradeBusted TradeCorrected Reprinted TickTableDefined
@@ -303,53 +310,6 @@ impl ReportBuilder {
                 (entry, _) => session.enqueue(entry),
             }
         }
-    }
-
-    /// The name of a port, and the LEI of its firm.
-    fn owner(&self, port: PortId) -> Option<(PortName, Option<Lei>)> {
-        let (name, firm) = self.port_names.get(&port)?;
-        Some((*name, self.leis.get(firm).copied().flatten()))
-    }
-
-    fn define_port(&mut self, event: &PortDefined) {
-        self.port_names.insert(event.port, (event.name, event.firm));
-        self.firms.insert(event.port, event.firm_id);
-        let name = event.name.upper();
-        let Some(session) = self.sessions.iter().find(|session| session.settings.port == name)
-        else {
-            return;
-        };
-        session.access.on_port_defined(event);
-        let port =
-            Port { id: event.port, firm: event.firm_id, kind: PortKind::from_byte(event.kind) };
-        let index = session.index;
-        self.ports.insert(index, port);
-        self.definitions.insert(index, Raw(*event));
-        match port.kind {
-            Some(PortKind::OrderEntry) => {
-                self.order_entry.insert(port.id, index);
-            }
-            Some(PortKind::DropCopy) => {}
-            _ => {
-                tracing::error!(
-                    target: LOG_TARGET,
-                    "port {name} is neither order entry nor drop copy; its session gets no reports"
-                );
-            }
-        }
-        // Once all ports are known, the ledger can drop the accounts of other firms.
-        if self.ports.len() == self.sessions.len() {
-            self.ledger.keep_firms(self.ports.values().map(|port| port.firm).collect());
-        }
-    }
-
-    /// The order entry session of a port.
-    fn order_entry_session(&self, port: PortId) -> Option<&Arc<Session>> {
-        self.sessions.get(*self.order_entry.get(&port)?)
-    }
-
-    fn drop_copies_of(&self, firm: FirmId) -> impl Iterator<Item = usize> {
-        self.drop_copies.iter().filter(move |(other, _)| *other == firm).map(|(_, index)| *index)
     }
 
     fn accept(&mut self, header: &EventHeader, at: (u64, Nanos), answered: Option<&Closed>) {

@@ -9,6 +9,7 @@ mod days;
 mod init;
 mod joining;
 mod link;
+mod members;
 mod namespaces;
 mod old_days;
 mod one_machine;

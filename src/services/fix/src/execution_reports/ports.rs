@@ -1,0 +1,82 @@
+//! The ports and firms of the gateway's sessions.
+
+use std::sync::Arc;
+
+use rialto_event_store::checkpoint::Raw;
+use rialto_net::RateLimit;
+use rialto_protocol::types::event::{FirmDefined, PortDefined};
+use rialto_protocol::types::{FirmId, Lei, PortId, PortKind, PortName};
+use rialto_runtime::sync::lock;
+
+use super::{LOG_TARGET, Port, ReportBuilder};
+use crate::session::Session;
+
+impl ReportBuilder {
+    /// The name of a port, and the LEI of its firm.
+    pub(super) fn owner(&self, port: PortId) -> Option<(PortName, Option<Lei>)> {
+        let (name, firm) = self.port_names.get(&port)?;
+        Some((*name, self.leis.get(firm).copied().flatten()))
+    }
+
+    pub(super) fn define_port(&mut self, event: &PortDefined) {
+        self.port_names.insert(event.port, (event.name, event.firm));
+        self.firms.insert(event.port, event.firm_id);
+        let name = event.name.upper();
+        let Some(session) = self.sessions.iter().find(|session| session.settings.port == name)
+        else {
+            return;
+        };
+        session.access.on_port_defined(event);
+        let port =
+            Port { id: event.port, firm: event.firm_id, kind: PortKind::from_byte(event.kind) };
+        let index = session.index;
+        self.ports.insert(index, port);
+        self.definitions.insert(index, Raw(*event));
+        match port.kind {
+            Some(PortKind::OrderEntry) => {
+                self.order_entry.insert(port.id, index);
+            }
+            Some(PortKind::DropCopy) => {}
+            _ => {
+                tracing::error!(
+                    target: LOG_TARGET,
+                    "port {name} is neither order entry nor drop copy; its session gets no reports"
+                );
+            }
+        }
+        self.throttle_stopped();
+        // Once all ports are known, the ledger can drop the accounts of other firms.
+        if self.ports.len() == self.sessions.len() {
+            self.ledger.keep_firms(self.ports.values().map(|port| port.firm).collect());
+        }
+    }
+
+    /// The order entry session of a port.
+    pub(super) fn order_entry_session(&self, port: PortId) -> Option<&Arc<Session>> {
+        self.sessions.get(*self.order_entry.get(&port)?)
+    }
+
+    pub(super) fn drop_copies_of(&self, firm: FirmId) -> impl Iterator<Item = usize> {
+        self.drop_copies.iter().filter(move |(other, _)| *other == firm).map(|(_, index)| *index)
+    }
+
+    pub(super) fn define_firm(&mut self, event: &FirmDefined) {
+        if event.is_stopped() {
+            self.stopped.insert(event.firm);
+        } else if !self.stopped.remove(&event.firm) {
+            return;
+        }
+        self.throttle_stopped();
+    }
+
+    /// Gives the order entry sessions of each stopped firm one token bucket, and all others none.
+    pub(super) fn throttle_stopped(&mut self) {
+        self.buckets.retain(|firm, _| self.stopped.contains(firm));
+        for (index, Port { firm, kind, .. }) in &self.ports {
+            let is_slowed = self.stopped.contains(firm) && *kind == Some(PortKind::OrderEntry);
+            let new = || Arc::new(RateLimit::STOPPED_FIRM.into());
+            *lock(&self.sessions[*index].throttle.0) =
+                is_slowed.then(|| Arc::clone(self.buckets.entry(*firm).or_insert_with(new)));
+        }
+    }
+}

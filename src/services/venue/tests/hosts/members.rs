@@ -1,0 +1,122 @@
+//! What staff can do about a member: stop its firm, or block its address, on every way in.
+
+use std::fs;
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+
+use rialto_config::venue::{Endpoint, Program};
+use rialto_site::fix::{self, Session};
+use rialto_site::http::Caller;
+use rialto_site::{SOON, Venue, VenuePlan, eventually, wait_for};
+use socket2::{Domain, Socket, Type};
+
+fn venue(programs: &[Program]) -> Venue {
+    let settings = "api.trusted_proxies = ['127.0.0.0/8']\n[[fix.session]]\ncomp_id = 'ALFA01'\n\
+        port = 'ALFA01'\nversion = 'FIX.4.4'\nnetworks = ['127.0.0.0/8']";
+    Venue::start(&VenuePlan::new(1).only(programs).settings(settings))
+}
+
+/// Has one of the staff ask for an action, and another approve it if it needs that.
+fn desk(venue: &Venue, words: &[&str]) {
+    let run = |name: &str, words: &[&str]| {
+        let secret = fs::read_to_string(venue.staff_secret(name)).unwrap();
+        let mut command = venue.command(1, &[&["desk"], words].concat());
+        let done = command.env("RIALTO_DESK_SECRET", secret.trim()).output().unwrap();
+        done.status.success().then(|| String::from_utf8(done.stdout).unwrap())
+    };
+    let said =
+        wait_for("the desk answers", || run("admin1", &[words, &["--reason", "a test"]].concat()));
+    let number = said.split(|it: char| !it.is_ascii_digit()).find(|it| !it.is_empty()).unwrap();
+    let _may_be_done = run("admin2", &["approve", number]);
+}
+
+/// Logs on from 127.0.0.`host`.
+fn log_on(venue: &Venue, host: u8) -> Option<Session> {
+    let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
+    socket.bind(&SocketAddr::from((Ipv4Addr::new(127, 0, 0, host), 0)).into()).unwrap();
+    socket.connect(&venue.public(Endpoint::Fix).into()).ok()?;
+    socket.set_read_timeout(Some(SOON)).unwrap();
+    let mut broker = Session::over(Box::new(TcpStream::from(socket)), "FIX.4.4", "ALFA01");
+    broker.send_logon(&venue.secret("ALFA01"), &[(141, "Y")]);
+    (broker.hear()?.get(35) == "A").then_some(broker)
+}
+
+#[test]
+fn a_flood_is_named_and_slowed_only_while_its_firm_is_stopped_also_after_a_restart() {
+    let mut venue = venue(&[Program::Desk]);
+    let throttled = |venue: &Venue| venue.counter(1, "order_entry.throttled") > Some(0);
+    let mut alfa = venue.broker("ALFA01");
+    eventually("the doctor names it", || {
+        (0..1_100).for_each(|_| _ = alfa.buys(1, "NOSUCH", "24.00"));
+        (0..1_100).for_each(|_| drop(alfa.hears()));
+        venue.run(1, &["doctor"]).1.contains("port ALFA01 gets")
+    });
+    assert!(!throttled(&venue));
+
+    desk(&venue, &["stop-firm", "ALFA"]);
+    venue.stop(1);
+    venue.open(1, &[]).unwrap();
+    alfa.client = venue.broker("ALFA01").client;
+    (0..2_500).for_each(|_| _ = alfa.buys(1, "ACME", "24.00"));
+    (0..1_000).for_each(|_| assert!(alfa.hears().starts_with("rejected")));
+    eventually("it is slowed", || throttled(&venue));
+    venue.broker("BETA01").bids(1, "ACME", "24.00");
+    desk(&venue, &["start-firm", "ALFA"]);
+    (1..1_500).for_each(|_| drop(alfa.hears()));
+    assert!(alfa.hears().starts_with("accepted"), "the last order has waited");
+}
+
+#[test]
+fn a_stopped_firm_is_slowed_over_fix_where_the_gateway_rejects_by_itself() {
+    let venue = venue(&[Program::Desk, Program::Fix]);
+    desk(&venue, &["stop-firm", "ALFA"]);
+    let mut broker = wait_for("FIX serves", || log_on(&venue, 1));
+    let unknown = |it| fix::buy(&format!("o{it}"), 1, "24.00").replace("ACME", "NOSUCH");
+    let mut flood: Vec<_> = (0..2_000).map(unknown).collect();
+    flood.push(fix::buy("last", 1, "24.00"));
+    broker.together(&flood);
+    (0..1_010).for_each(|_| assert_eq!(broker.receive().get(150), "8"));
+    eventually("they are counted", || venue.counter(1, "rejects.fix.per_second") > Some(0));
+    desk(&venue, &["start-firm", "ALFA"]);
+    (1_010..2_000).for_each(|_| drop(broker.receive()));
+    assert_eq!(broker.receive().all([11, 150]), ["last", "0"], "it has waited");
+}
+
+#[test]
+fn the_access_file_judges_the_clients_of_fix_and_rest() {
+    let venue = venue(&[Program::Desk, Program::Fix, Program::Api]);
+    let caller = Caller::new(venue.public(Endpoint::Api), None);
+    caller.await_trading().unwrap();
+    let status_of = |client: &str| {
+        caller.send_as("GET", "/v1/time", &[("X-Forwarded-For", client.to_owned())], "").status
+    };
+    let mut broker = wait_for("FIX serves", || log_on(&venue, 66));
+    desk(&venue, &["block", "127.0.0.66"]);
+    desk(&venue, &["block", "192.0.2.0/24"]);
+    broker.is_logged_out("access list");
+    assert!(log_on(&venue, 66).is_none());
+    eventually("REST refuses", || status_of("192.0.2.7") == 403);
+    assert_eq!(status_of("198.51.100.7"), 200);
+    desk(&venue, &["unblock", "127.0.0.66/32"]);
+    let mut broker = wait_for("it returns", || log_on(&venue, 66));
+
+    let file = venue.path("access/access.toml");
+    fs::write(&file, "ports.ALFA01 = ['127.0.0.2']\n").unwrap();
+    broker.is_logged_out("access list");
+    let mut owner = wait_for("the owner logs on", || log_on(&venue, 2));
+    assert_eq!(owner.ask(fix::buy("o1", 1, "24.00")).get(150), "0");
+    drop(owner);
+    fs::write(&file, "ports.ALFA01 = ['127.0.0.1']\n").unwrap();
+    wait_for("an entry for the gateway admits all", || log_on(&venue, 66));
+    eventually("the node warns", || venue.log_text(1).contains("restricts no FIX client"));
+}
+
+#[test]
+fn the_doctor_compares_the_access_files_of_the_hosts() {
+    let venue = Venue::start(&VenuePlan::new(3).only(&[]));
+    let write = |host, text| fs::write(venue.directory(host).join("access/access.toml"), text);
+    let differ = || venue.run(1, &["doctor"]).1.contains("access files differ");
+    write(2, "block = ['192.0.2.1']").unwrap();
+    eventually("they differ", differ);
+    write(1, "block = ['192.0.2.1/32']").and(write(3, "block = ['192.0.2.1'] # x")).unwrap();
+    eventually("they are equal", || !differ());
+}
