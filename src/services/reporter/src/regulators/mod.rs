@@ -11,6 +11,7 @@ mod rows;
 
 use std::fs::{self, File};
 use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::{Date, Nanos};
@@ -91,7 +92,10 @@ fn write(
     (all, days): (&Days, &[Day]),
     paths: &[PathBuf],
 ) -> Result<Vec<u64>, ReportError> {
-    let create = |path| Ok((File::create(path).map_err(ReportError::io("write", path))?, path, 0));
+    // They have the orders of all firms.
+    let mut options = File::options();
+    options.write(true).create(true).truncate(true).mode(0o640);
+    let create = |path| Ok((options.open(path).map_err(ReportError::io("write", path))?, path, 0));
     let files = paths.iter().map(PathBuf::as_path).map(create);
     let mut files = files.collect::<Result<Vec<_>, ReportError>>()?;
     let mut flush = |lines: &mut Lines| {
