@@ -4,7 +4,7 @@
 # shellcheck source=.ci/steps.sh
 source "$(dirname "$0")/steps.sh"
 
-PARTS=(features rustdoc tests dpdk-aeron disks alerts seeds fuzz released install package guests)
+PARTS=(features rustdoc tests dpdk-aeron disks alerts heavy seeds fuzz released install package guests)
 PARTS+=(dependencies advisories)
 
 export RIALTO_SEED=${RIALTO_SEED:-$((RANDOM << 15 | RANDOM))}
@@ -97,6 +97,12 @@ part() {
         released-all)
             build_releases
             tests/released/programs.py --all
+            ;;
+        heavy)
+            rm -rf target/heavy
+            cargo build --release --locked --workspace --bins
+            target/release/rialto-checker target/heavy --heavy-member
+            rm -r target/heavy
             ;;
         install) tests/install.sh ;;
         package) PROFILE=dev hwconfig/deb.sh ;;

@@ -191,6 +191,8 @@ pub(crate) struct Hosts {
     nodes: BTreeMap<u32, Child>,
     /// Size of the file system of a host's logs.
     disk_mib: u64,
+    /// Whether the logs are in the run's directory instead, from where they can be evicted.
+    is_on_disk: bool,
     /// The file system of the hosts' block devices. Without them the logs are on a tmpfs.
     pub(crate) file_system: Option<FileSystem>,
     pub(crate) durability: Durability,
@@ -207,7 +209,15 @@ impl Hosts {
         }
         let &Arguments { file_system, durability, .. } = arguments;
         let (nodes, disk_mib) = (BTreeMap::new(), market::disk_mib(arguments));
-        let hosts = Self { site, nodes, disk_mib, file_system, durability, hung: None };
+        let hosts = Self {
+            site,
+            nodes,
+            disk_mib,
+            is_on_disk: arguments.heavy_member,
+            file_system,
+            durability,
+            hung: None,
+        };
         if let Some(kind) = file_system {
             output(Command::new("sh").args(["-c", OWN_BOOT_ID]))?;
             HOSTS.into_iter().try_for_each(|host| hosts.site.format(host, kind))?;
@@ -230,6 +240,9 @@ impl Hosts {
         let logs = self.site.logs(host);
         fs::create_dir_all(self.site.etc(host))?;
         fs::create_dir_all(&logs)?;
+        if self.is_on_disk {
+            return Ok(());
+        }
         tool(&format!("mount -t tmpfs -o size={}m,mode=750 none", self.disk_mib), &[&logs])
     }
 

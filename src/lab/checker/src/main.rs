@@ -9,6 +9,7 @@ mod alerts;
 mod clients;
 mod disks;
 mod faults;
+mod heavy;
 mod hosts;
 mod log;
 mod market;
@@ -82,6 +83,10 @@ struct Arguments {
     /// each lasting fault must fire a fitting alert, and a calm venue none.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["released", "timed"])]
     alerts: Option<PathBuf>,
+    /// Instead of faults: one member tries each kind of request at its most expensive, also with
+    /// the logs out of the page cache, and the others must trade on.
+    #[arg(long, conflicts_with_all = ["released", "alerts", "faults", "file_system", "brokers", "python"])]
+    heavy_member: bool,
     /// A Python that has the package quickfix: adds a broker that trades with it.
     #[arg(long, value_name = "PROGRAM")]
     python: Option<PathBuf>,
@@ -135,7 +140,7 @@ struct Arguments {
 impl Arguments {
     /// Whether the run may cause one of these faults, of which `rialto cluster soak` has none.
     fn may_cause(&self, faults: &[Fault]) -> bool {
-        (self.faults.is_empty() && self.soak.is_none())
+        (self.faults.is_empty() && self.soak.is_none() && !self.heavy_member)
             || faults.iter().any(|fault| self.faults.contains(fault))
     }
 }
@@ -202,6 +207,9 @@ fn check(arguments: &mut Arguments) -> Result<(), Failure> {
     };
     if let Some(rules) = &arguments.alerts {
         return run.check_alerts(arguments, rules);
+    }
+    if arguments.heavy_member {
+        return run.check_heavy_member();
     }
     let ended =
         upgraded.and_then(|()| disturb(arguments, &mut run)).and_then(|()| run.stop_trading());

@@ -15,7 +15,7 @@ use crate::records::{Fix, Ouch, Time, now};
 use crate::rules::{self, Evidence, Finding, Rule};
 use crate::script::Random;
 use crate::witness::Witness;
-use crate::{Arguments, Failure, upkeep, views};
+use crate::{Arguments, Failure, heavy, upkeep, views};
 
 const LOOK: Duration = Duration::from_millis(100);
 /// After so many crashes of nodes the run has failed, and no wait goes on.
@@ -166,6 +166,9 @@ impl Run {
         if arguments.file_system.is_some() {
             fs::create_dir_all(file(upkeep::COPIES))?;
             settings += &market::disk_settings(arguments, &file(upkeep::COPIES));
+        } else if arguments.heavy_member {
+            market += &heavy::market();
+            settings = heavy::SETTINGS.into();
         } else {
             market += &market::calendar(arguments.day_seconds);
         }

@@ -132,15 +132,19 @@ impl Shared {
 pub(crate) fn start(shared: &Arc<Shared>, arguments: &Arguments) {
     type Client = Box<dyn FnOnce(&Shared) -> Result<(), Failure> + Send>;
     let mut clients: Vec<Client> = vec![
-        Box::new(|shared| ouch::run(shared, OUCH, None)),
-        Box::new(feed::run),
         Box::new(|shared| fix::run(shared, FIX)),
         Box::new(|shared| fix::run(shared, COPY)),
         Box::new(|shared| rest::run(shared)),
-        Box::new(|shared| stream::run(shared)),
-        Box::new(|shared| desk::run(shared)),
-        Box::new(desk::ask_doctors),
     ];
+    if !arguments.heavy_member {
+        clients.extend::<[Client; 5]>([
+            Box::new(|shared| ouch::run(shared, OUCH, None)),
+            Box::new(feed::run),
+            Box::new(|shared| stream::run(shared)),
+            Box::new(|shared| desk::run(shared)),
+            Box::new(desk::ask_doctors),
+        ]);
+    }
     if arguments.timed {
         for host in HOSTS {
             clients.push(Box::new(move |shared| rest::poll_market(shared, host)));
