@@ -39,6 +39,7 @@ mod client;
 mod client_order_ids;
 mod clock;
 mod cluster;
+mod cold_history;
 mod commands;
 mod companions;
 mod day;

@@ -98,7 +98,7 @@ impl Books {
             fills += 1;
             match prevented(order.handle) {
                 None if order.shown.is_zero() => {
-                    wanted = wanted.saturating_sub(order.open.0.into())
+                    wanted = wanted.saturating_sub(order.open.0.into());
                 }
                 None => {
                     wanted = wanted.saturating_sub(order.shown.0.into());
@@ -107,7 +107,7 @@ impl Books {
                 }
                 Some(SelfMatchStrategy::CancelOldest) => {}
                 Some(SelfMatchStrategy::DecrementBoth) if order.open.0 <= spare => {
-                    spare -= order.open.0
+                    spare -= order.open.0;
                 }
                 Some(_) => return false,
             }

@@ -174,3 +174,14 @@ fn a_duty_cycle_ends_after_a_frame_with_thousands_of_events() {
     commands.commit(commands.chain().end);
     assert_eq!([(); 3].map(|()| agent.do_work(world.now).unwrap()), [2, 1, 0]);
 }
+
+#[test]
+fn icebergs_do_not_kill_a_fill_or_kill_that_needs_few_of_their_parts() {
+    let mut world = World::open();
+    for number in 1..=101 {
+        script::run(&mut world, &format!("A1 buy {number} 100 ACME @0.01 floor=1"));
+    }
+    let before = world.engine.chain().next_sequence;
+    script::run(&mut world, "B1 sell 1 102 ACME @0.01 ioc min=102");
+    assert_eq!(world.engine.chain().next_sequence - before, 1 + 3 * 102, "each fill refreshes");
+}

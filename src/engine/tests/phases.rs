@@ -25,6 +25,7 @@ pub(super) fn command(header: CommandHeader, request: u64, words: &[&str]) -> Ve
                 header: of::<Resume>(header),
                 request,
                 symbol: all_or(symbol),
+                reason: if options.contains(&"BRK") { *b"BRK " } else { [0; 4] },
                 auction_ms: length(options),
                 ..FromZeros::new_zeroed()
             }

@@ -2,7 +2,9 @@
 //! frames, and a reliable control file. After a power loss the log is recovered as by the event
 //! store: frame by frame, up to the first invalid one.
 
+use std::cell::Cell;
 use std::collections::VecDeque;
+use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -10,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use crate::rng::Rng;
 use rialto_consensus::{Control, ControlState, FrameLog, Members, NodeId, StoreFailure};
 use rialto_node::ReplicaLog;
-use rialto_protocol::types::{FrameChain, FrameHeader, Line, chain_hash};
+use rialto_protocol::types::{FrameChain, FrameHeader, Line, Nanos, chain_hash};
 use zerocopy::IntoBytes;
 
 /// Segment size of the simulated log: small, so that frames often begin a new segment.
@@ -33,6 +35,8 @@ pub(super) struct SimLog {
     syncing: Option<usize>,
     chain: FrameChain,
     committed: u64,
+    /// The oldest frame that is in memory, and the oldest that was asked for.
+    warm: (u64, Cell<u64>),
     /// Whether the disk is full, so that no frame can be appended.
     pub(super) is_full: bool,
     pub(super) fuse: Fuse,
@@ -58,6 +62,7 @@ impl SimLog {
             syncing: None,
             chain: base,
             committed: base.index,
+            warm: (u64::MAX, Cell::new(u64::MAX)),
             is_full: false,
             fuse: Fuse::default(),
             wants_sync: false,
@@ -187,6 +192,19 @@ impl FrameLog for SimLog {
 
     fn payload(&self, index: u64) -> Option<&[Line]> {
         self.get(index).map(|frame| frame.1.as_slice())
+    }
+
+    /// All but the last hundred frames come one duty cycle after they were first wanted.
+    fn prefetch(&self, frames: RangeInclusive<u64>) -> bool {
+        let is_warm = *frames.start() >= self.warm.0.min(self.committed.saturating_sub(100));
+        if !is_warm {
+            self.warm.1.update(|oldest| oldest.min(*frames.start()));
+        }
+        is_warm
+    }
+
+    fn collect(&mut self, _: Nanos) {
+        self.warm.0 = self.warm.1.get();
     }
 
     fn append(&mut self, header: &FrameHeader, payload: &[Line]) -> Result<(), StoreFailure> {

@@ -37,6 +37,8 @@ pub(super) enum Loss {
 #[derive(Debug)]
 pub(super) struct Host {
     pub(super) id: NodeId,
+    /// Further commands of the market, if it founds the cluster.
+    pub(super) large_market: Vec<rialto_protocol::types::Line>,
     pub(super) process: Option<Process>,
     /// Log and control file while the node is stopped.
     pub(super) disk: Option<(SimLog, ControlFile)>,
@@ -77,6 +79,7 @@ impl Host {
         Self {
             id: NodeId::first(host),
             process: None,
+            large_market: Vec::new(),
             disk: Some((SimLog::new(), ControlFile::default())),
             loss: Loss::None,
             fuse: Fuse::default(),

@@ -6,10 +6,12 @@ use std::panic::catch_unwind;
 use rialto_consensus::sabotage::Flaw;
 use rialto_consensus::{FrameLog as _, Troubles};
 use rialto_event_store::Durability;
-use rialto_protocol::types::Nanos;
+use rialto_protocol::types::command::Put;
+use rialto_protocol::types::{Nanos, PutAction, Record as _, Table};
 
 use super::faults::YEAR;
 use super::host::{Host, Loss};
+use super::machine::records;
 use super::world::World;
 use super::{Plan, Sabotage};
 
@@ -46,6 +48,43 @@ fn hosts_that_join_an_unfit_founder_one_by_one_get_its_market() {
         assert_eq!(world.checks.acknowledged(), 0);
         world.start(3);
     });
+}
+
+#[test]
+fn a_founder_that_loses_its_lead_writes_the_rest_of_its_market_and_no_row_in_halves() {
+    let plan = Plan { voters: 3, learners: 0, durability: Durability::Disk, ..Plan::lags(1, 0) };
+    let mut world = World::new(plan);
+    world.calm = true;
+    let row = |key: u16| {
+        Put::parts(Table::FACTS, &key.to_le_bytes(), PutAction::Store, Put::ANY, &[0; 900])
+    };
+    world.stop(1);
+    world.host_mut(1).large_market =
+        (0..1_000).flat_map(row).flat_map(|it| it.lines().to_vec()).collect();
+    world.start(1);
+    let written =
+        |world: &World| world.host(1).node().map_or(0, |it| it.log().chain().next_sequence);
+    while written(&world) < 100 {
+        world.run_until(world.now.after(Nanos::from_micros(10)));
+    }
+    assert!(written(&world) < 7_000);
+    let (now, process) = (world.moment(1), world.host_mut(1).process.as_mut().unwrap());
+    process.replica.node_mut().resign(now, &mut process.link).unwrap();
+
+    let (mut read, mut parts, mut whole) = (0, 0, 0);
+    for _ in 0..5_000 {
+        while let Some(frame) = world.host(1).node().unwrap().log().payload(read + 1) {
+            read += 1;
+            for command in records(frame) {
+                parts =
+                    Put::view(command).map_or(0, |put| if put.offset == 0 { 1 } else { parts + 1 });
+                whole += usize::from(parts == row(0).len());
+            }
+        }
+        world.run_until(world.now.after(Nanos::from_millis(1)));
+    }
+    assert_eq!((whole, world.checks.terms()), (1_000, 2));
+    assert!(world.checks.acknowledged() > 0);
 }
 
 #[test]

@@ -126,7 +126,8 @@ impl World {
         let [(commands, input), (samples, hashes)] =
             [(); 2].map(|()| ring(RING_LINES, RECORD_LINES_MAX));
         let link = SimLink::default();
-        let market = if host == 1 { market() } else { Vec::new() };
+        let market =
+            if host == 1 { [market(), target.large_market.clone()].concat() } else { Vec::new() };
         let replica = Replica::simulated(node, Box::new(link.clone()), market, (input, hashes));
         Process { replica, link, commands, samples, login_term: 0 }
     }
