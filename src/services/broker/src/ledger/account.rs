@@ -82,8 +82,14 @@ impl Account {
         self.fills_by_order.insert((order, index));
     }
 
-    pub(super) fn forget_fills(&mut self) {
-        (self.fills, self.amended) = (Vec::new(), Vec::new());
+    /// Removes the oldest fills from memory.
+    pub(super) fn forget_fills(&mut self, count: usize) {
+        (self.fills, self.amended) =
+            (self.fills.get(count..).unwrap_or_default().to_vec(), Vec::new());
+    }
+
+    pub(super) fn has_forgotten(&self, fill: &Fill) -> bool {
+        self.fills.first().is_none_or(|first| fill.sequence < first.sequence)
     }
 
     /// The index of an order's side of a trade. An account that traded with itself has both sides.

@@ -8,6 +8,7 @@ mod account;
 mod continued;
 mod foreign;
 mod holds;
+mod lookups;
 mod order;
 mod spill;
 mod store;
@@ -31,7 +32,7 @@ use rialto_protocol::types::{
 use serde::{Deserialize, Serialize};
 use spill::Spill;
 #[doc(hidden)]
-pub use spill::{Scope, Selection};
+pub use {lookups::Selection, spill::Scope};
 
 /// The accounts and orders of the tracked firms on one trading day.
 #[derive(Debug, Default, Serialize, Deserialize)]

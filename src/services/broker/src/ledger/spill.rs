@@ -1,20 +1,24 @@
-//! Keeps a ledger's memory flat: closed orders and fills move to a [`Store`], and the lookups here
-//! find them in either place. The ledger's other lookups see only what is in memory.
+//! Keeps a ledger's memory flat: a thread copies closed orders and fills to a [`Store`], and then
+//! they leave the memory.
 
 use std::error::Error;
-use std::ops::Range;
 use std::path::PathBuf;
+use std::thread::{self, JoinHandle};
 
-use rialto_protocol::types::{
-    AccountId, ClientOrderId, InstrumentId, MatchNumber, Nanos, OrderRef, PortId, Side,
-};
+use foldhash::HashMap;
+use rialto_protocol::types::{AccountId, ClientOrderId, OrderRef, PortId};
 use serde::{Deserialize, Serialize};
 
-use super::store::{Row, Store};
-use super::{Details, Entry, Fill, Ledger, Order, Status};
+use super::store::{Store, Writer};
+use super::{Entry, Ledger, Order, Status};
 
-/// Closed orders and fills that are worth a transaction, during which requests wait.
-const BATCH: usize = 256;
+/// Closed orders and fills that are worth a transaction.
+const BATCH: usize = if cfg!(test) { 2 } else { 256 };
+/// The most of each in a transaction: requests wait while they are copied, and later removed.
+const BATCH_MAX: usize = if cfg!(test) { 4 } else { 8_192 };
+/// With more in memory, some 60 MB, the log's reader waits for the disk. A command on all orders
+/// that a firm may have by default stays below.
+const BACKLOG_MAX: usize = 1 << 18;
 
 /// Whose orders a gateway is asked for, and within what a client order id names an order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,52 +40,45 @@ impl Scope {
     }
 }
 
-/// A page of an account's orders or fills.
-#[derive(Clone, Debug)]
-pub struct Selection {
-    /// The account.
-    pub account: AccountId,
-    /// Only this instrument.
-    pub instrument: Option<InstrumentId>,
-    /// Only the fills of this order.
-    pub order: Option<OrderRef>,
-    /// The page begins after the event with this sequence.
-    pub after: u64,
-    /// Log times.
-    pub times: Range<Nanos>,
-    /// The most rows.
-    pub limit: usize,
-}
-
-impl Selection {
-    /// Everything of an account.
-    #[must_use]
-    pub const fn all(account: AccountId) -> Self {
-        let times = Nanos::ZERO..Nanos::MAX;
-        Self { account, instrument: None, order: None, after: 0, times, limit: usize::MAX }
-    }
-
-    fn has(&self, row: &impl Row, instrument: InstrumentId) -> bool {
-        let (sequence, time) = row.place();
-        sequence > self.after
-            && self.times.contains(&time)
-            && self.instrument.is_none_or(|wanted| wanted == instrument)
-    }
-}
-
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Spill {
     /// `None` keeps everything in memory.
     pub(super) directory: Option<PathBuf>,
     pub(super) scope: Scope,
     /// The first is written, and its rows are the newest.
-    stores: Vec<Store>,
+    pub(super) stores: Vec<Store>,
     /// The closed orders in memory.
-    closed: Vec<OrderRef>,
+    pub(super) closed: Vec<OrderRef>,
     /// The account of each fill in memory.
     traded: Vec<AccountId>,
     /// The number of rows that the last write has failed to store.
     failed: usize,
+    #[serde(skip)]
+    write: Option<Write>,
+}
+
+/// A transaction under way, with the oldest closed orders and fills.
+#[derive(Debug, Default)]
+struct Write {
+    /// Each order's [`Order::busted`] and [`Order::value`], which a bust or correction can change.
+    orders: Vec<Option<(u32, u128)>>,
+    /// The number of fills of each account.
+    fills: HashMap<AccountId, usize>,
+    /// `None` if no row is wanted.
+    thread: Option<JoinHandle<Result<(), String>>>,
+}
+
+impl Write {
+    fn join(&mut self) -> Result<(), String> {
+        let panicked = |_| Err("the thread that spills has panicked".to_owned());
+        self.thread.take().map_or(Ok(()), |thread| thread.join().unwrap_or_else(panicked))
+    }
+}
+
+impl Drop for Write {
+    fn drop(&mut self) {
+        let _not_needed = self.join();
+    }
 }
 
 impl Spill {
@@ -94,35 +91,38 @@ impl Spill {
     }
 
     pub(super) fn next_day(&mut self) -> Self {
-        let stores = std::mem::take(&mut self.stores);
+        let (stores, write) = (std::mem::take(&mut self.stores), self.write.take());
+        stores.iter().for_each(Store::remove);
         if !stores.is_empty() {
             // Freeing a file of gigabytes takes seconds.
-            drop(std::thread::Builder::new().spawn(|| stores.into_iter().for_each(Store::remove)));
+            drop(thread::Builder::new().spawn(|| drop((write, stores))));
         }
         Self { directory: self.directory.take(), scope: self.scope, ..Self::default() }
     }
 
-    fn write(
-        &mut self,
-        orders: &[&Entry],
-        fills: &[(AccountId, &Fill)],
-    ) -> Result<(), Box<dyn Error>> {
-        let has_rows = !orders.is_empty() || !fills.is_empty();
-        let Some(directory) = self.directory.as_ref().filter(|_| has_rows) else { return Ok(()) };
-        let named = |error| format!("{}: {error}", directory.display());
-        if self.stores.is_empty() {
-            self.stores.push(Store::create(directory, self.scope).map_err(named)?);
-        }
-        Ok(self.stores[0].write(self.scope, orders, fills).map_err(named)?)
+    const fn backlog(&self) -> usize {
+        self.closed.len() + self.traded.len()
     }
 
-    fn newest(&self, find: impl Fn(&Store) -> Option<Entry>) -> Option<OrderRef> {
+    fn writer(&mut self) -> Result<Writer, String> {
+        if let (Some(directory), []) = (&self.directory, &self.stores[..]) {
+            let named = |error| format!("{}: {error}", directory.display());
+            self.stores.push(Store::create(directory, self.scope).map_err(named)?);
+        }
+        Ok(self.stores[0].writer())
+    }
+
+    pub(super) fn newest(&self, find: impl Fn(&Store) -> Option<Entry>) -> Option<OrderRef> {
         self.stores.iter().filter_map(find).map(|entry| entry.order.reference).max()
     }
 
     pub(super) fn order(&self, order: OrderRef) -> Option<Entry> {
         self.stores.iter().find_map(|store| store.order(order))
     }
+}
+
+const fn amendable(entry: &Entry) -> (u32, u128) {
+    (entry.order.busted, entry.order.value)
 }
 
 /// A bust reaches an open order through the orders that it has replaced.
@@ -147,13 +147,20 @@ impl Ledger {
 
     /// Moves closed orders and fills out of memory, if there are enough. Those of ports that are
     /// not `wanted` are dropped. It invalidates the indexes of earlier [`Change`](super::Change)s.
-    pub fn spill(&mut self, wanted: impl FnMut(PortId) -> bool) {
-        let count = self.spill.closed.len() + self.spill.traded.len();
-        if self.is_within_command || count < BATCH + 2 * self.spill.failed {
+    /// Each call takes a step, and waits for the disk only if the backlog is large.
+    pub fn spill(&mut self, mut wanted: impl FnMut(PortId) -> bool) {
+        let thread = self.spill.write.as_ref().and_then(|write| write.thread.as_ref());
+        let is_busy = thread.is_some_and(|thread| !thread.is_finished());
+        if self.is_within_command || is_busy && self.spill.backlog() < BACKLOG_MAX {
             return;
         }
-        self.spill.failed = 0;
-        if let Err(error) = self.spill_now(wanted) {
+        let mut stepped = self.finish_write();
+        let count = self.spill.backlog();
+        if stepped.is_ok() && count >= BATCH + 2 * self.spill.failed {
+            self.spill.failed = 0;
+            stepped = self.begin_write(&mut wanted);
+        }
+        if let Err(error) = stepped {
             tracing::error!(
                 "{error}; {count} closed orders and fills stay in memory until it has room"
             );
@@ -161,7 +168,7 @@ impl Ledger {
         }
     }
 
-    /// As [`Ledger::spill`], however few there are.
+    /// As [`Ledger::spill`], until none is left.
     ///
     /// # Errors
     /// They cannot be written, and stay in memory.
@@ -169,27 +176,53 @@ impl Ledger {
         &mut self,
         mut wanted: impl FnMut(PortId) -> bool,
     ) -> Result<(), Box<dyn Error>> {
-        let Self { spill, accounts, orders, .. } = self;
-        let mut traded = spill.traded.clone();
-        traded.sort_unstable();
-        traded.dedup();
-        let fills = traded.iter().filter_map(|id| Some((*id, accounts.get(id)?)));
-        let mut fills: Vec<_> = fills
-            .flat_map(|(id, account)| account.fills.iter().map(move |fill| (id, fill)))
-            .filter(|(_, fill)| orders.get(&fill.order).is_none_or(|it| wanted(it.order.port)))
-            .collect();
-        fills.sort_unstable_by_key(|(_, fill)| fill.sequence);
-        let closed = spill.closed.iter().filter_map(|order| Some(&**orders.get(order)?));
-        let closed: Vec<_> =
-            closed.filter(|it| is_link(&it.order) || wanted(it.order.port)).collect();
-        spill.write(&closed, &fills)?;
-
-        spill.traded.clear();
-        for account in traded {
-            accounts.entry(account).and_modify(super::Account::forget_fills);
+        self.finish_write()?;
+        while self.spill.backlog() > 0 {
+            self.begin_write(&mut wanted)?;
+            self.finish_write()?;
         }
-        for order in std::mem::take(&mut spill.closed) {
-            self.forget(order);
+        Ok(())
+    }
+
+    fn begin_write(&mut self, wanted: &mut dyn FnMut(PortId) -> bool) -> Result<(), String> {
+        let Self { spill, accounts, orders, .. } = self;
+        let (mut write, mut closed, mut fills) = (Write::default(), Vec::new(), Vec::new());
+        for id in spill.traded.iter().take(BATCH_MAX) {
+            let count = write.fills.entry(*id).or_default();
+            let fill = accounts.get(id).and_then(|account| account.fills.get(*count));
+            let fill =
+                fill.filter(|it| orders.get(&it.order).is_none_or(|it| wanted(it.order.port)));
+            fills.extend(fill.map(|fill| (*id, *fill)));
+            *count += 1;
+        }
+        for order in spill.closed.iter().take(BATCH_MAX) {
+            let entry = orders.get(order).map(Box::as_ref);
+            write.orders.push(entry.map(amendable));
+            closed.extend(entry.filter(|it| is_link(&it.order) || wanted(it.order.port)).cloned());
+        }
+        if !closed.is_empty() || !fills.is_empty() {
+            let (writer, scope) = (spill.writer()?, spill.scope);
+            let thread = thread::Builder::new().name("spill".to_owned());
+            let thread = thread.spawn(move || writer.write(scope, &closed, &fills));
+            write.thread = Some(thread.map_err(|error| error.to_string())?);
+        }
+        spill.write = Some(write);
+        Ok(())
+    }
+
+    fn finish_write(&mut self) -> Result<(), String> {
+        let Some(mut write) = self.spill.write.take() else { return Ok(()) };
+        write.join()?;
+        self.spill.traded.drain(..write.fills.values().sum::<usize>());
+        for (account, count) in &write.fills {
+            self.accounts.entry(*account).and_modify(|account| account.forget_fills(*count));
+        }
+        let closed: Vec<_> = self.spill.closed.drain(..write.orders.len()).collect();
+        for (order, stored) in closed.into_iter().zip(&write.orders) {
+            match self.orders.get(&order) {
+                Some(entry) if Some(amendable(entry)) != *stored => self.spill.closed.push(order),
+                _ => self.forget(order),
+            }
         }
         Ok(())
     }
@@ -219,124 +252,5 @@ impl Ledger {
         self.amended.extend(other.amended);
         self.carried.adopt(other.carried);
         self.spill.stores.append(&mut other.spill.stores);
-    }
-
-    fn entry(&self, order: OrderRef) -> Option<Entry> {
-        self.orders.get(&order).map(|it| Entry::clone(it)).or_else(|| self.spill.order(order))
-    }
-
-    /// Any order of the day.
-    #[must_use]
-    pub fn find(&self, order: OrderRef) -> Option<(Order, Details)> {
-        self.entry(order).map(|entry| (entry.order, entry.details))
-    }
-
-    /// The last order with this client order id. `owner` is an account or a port, by the [`Scope`].
-    #[must_use]
-    pub fn find_by_id(&self, owner: u32, id: ClientOrderId) -> Option<Order> {
-        let spilled = || self.spill.newest(|store| store.last_with_id((owner, id)));
-        let order = self.by_client_id.get(&(owner, id)).copied().or_else(spilled);
-        self.entry(order?).filter(|entry| entry.latest.0 > self.day.0).map(|entry| entry.order)
-    }
-
-    /// The latest order in this order's replace chain.
-    #[must_use]
-    pub fn find_last(&self, order: OrderRef) -> Option<Order> {
-        let Entry { order, first, .. } = self.entry(order)?;
-        if order.successor.is_none() {
-            return Some(order);
-        }
-        let spilled = || self.spill.newest(|store| store.last_of_chain(first));
-        Some(self.find(self.chains.get(&first).copied().or_else(spilled)?)?.0)
-    }
-
-    /// An order's side of a trade.
-    #[must_use]
-    pub fn find_fill(
-        &self,
-        account: AccountId,
-        number: MatchNumber,
-        order: OrderRef,
-    ) -> Option<Fill> {
-        let account = self.account(account)?;
-        let in_memory = account.find_fill(number, order).map(|index| account.fills[index]);
-        // A match number is the sequence of the first of a trade's two fills.
-        let mut sides = self.spill.stores.iter().flat_map(|store| store.rows_from(number.0, 2));
-        let is_it = |fill: &Fill| (fill.match_number, fill.order) == (number, order);
-        in_memory.or_else(|| sides.find(is_it)).map(|fill| self.as_amended(fill))
-    }
-
-    /// The first reference of the order that a bust or correction names, with its side.
-    #[must_use]
-    pub fn order_of_fill(
-        &self,
-        account: AccountId,
-        number: MatchNumber,
-        (order, side): (OrderRef, u8),
-    ) -> OrderRef {
-        let in_memory = self.account(account).into_iter().flat_map(|it| it.fills.iter().copied());
-        let spilled = self.spill.stores.iter().flat_map(|store| store.rows_from(number.0, 2));
-        let is_it =
-            |fill: &Fill| fill.match_number == number && fill.is_buy == (side == Side::Buy.byte());
-        let traded = self.carried.traded.get(&order);
-        let first = traded.map_or_else(|| self.first_of(order), |it| it.order);
-        if traded.is_some() || self.entry(first).is_some() {
-            return first;
-        }
-        in_memory.chain(spilled).find(is_it).map_or(order, |fill| fill.order)
-    }
-
-    fn as_amended(&self, fill: Fill) -> Fill {
-        *self.amended.get(&fill.sequence).unwrap_or(&fill)
-    }
-
-    /// The selected orders, oldest first.
-    #[must_use]
-    pub fn select_orders(&self, selection: &Selection, only_open: bool) -> Vec<Order> {
-        let Some(account) = self.account(selection.account) else { return Vec::new() };
-        let is_selected = |it: &Entry| {
-            it.order.account == selection.account && selection.has(it, it.order.instrument)
-        };
-        let in_memory =
-            |order| self.orders.get(&order).map(Box::as_ref).filter(|it| is_selected(it)).cloned();
-        let open = account.open_after(OrderRef(selection.after)).filter_map(in_memory);
-        let mut found: Vec<_> = open.take(selection.limit).collect();
-        if !only_open {
-            found.extend(self.spill.closed.iter().copied().filter_map(in_memory));
-            let spilled = self.spill.stores.iter().flat_map(|store| store.select(selection));
-            found.extend(
-                spilled.filter(is_selected).map(|it| in_memory(it.order.reference).unwrap_or(it)),
-            );
-            found.sort_by_key(|it| it.order.reference);
-            found.dedup_by_key(|it| it.order.reference);
-        }
-        found.into_iter().take(selection.limit).map(|it| it.order).collect()
-    }
-
-    /// The selected fills, oldest first.
-    #[must_use]
-    pub fn select_fills(&self, selection: &Selection) -> Vec<Fill> {
-        let Some(account) = self.account(selection.account) else { return Vec::new() };
-        let spilled = self.spill.stores.iter().flat_map(|store| store.select(selection));
-        let fills = spilled.chain(account.fills.iter().copied()).filter(|fill: &Fill| {
-            selection.has(fill, fill.instrument)
-                && selection.order.is_none_or(|it| it == fill.order)
-        });
-        fills.take(selection.limit).map(|fill| self.as_amended(fill)).collect()
-    }
-
-    /// An account's last fills, oldest first.
-    #[must_use]
-    pub fn last_fills(&self, account: AccountId, count: usize) -> Vec<Fill> {
-        let in_memory = self.account(account).into_iter().flat_map(|it| it.fills.iter().rev());
-        let spilled = self.spill.stores.iter().flat_map(|store| store.last_fills(account, count));
-        let last: Vec<_> = in_memory.copied().chain(spilled).take(count).collect();
-        last.into_iter().rev().map(|fill| self.as_amended(fill)).collect()
-    }
-
-    /// The fills of an account's last busts and corrections, oldest first.
-    pub fn last_amended(&self, account: AccountId, count: usize) -> impl Iterator<Item = &Fill> {
-        let all = self.account(account).map_or(&[][..], |it| &it.amendments);
-        all[all.len().saturating_sub(count)..].iter().map(|sequence| &self.amended[sequence])
     }
 }

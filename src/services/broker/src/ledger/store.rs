@@ -6,12 +6,11 @@ use std::error::Error;
 use std::fmt::Display;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use rialto_protocol::types::{AccountId, ClientOrderId, Nanos, OrderRef};
-use rialto_runtime::sync::lock;
-use rusqlite::types::Null;
+use parking_lot::{Mutex, MutexGuard};
+use rialto_protocol::types::{AccountId, ClientOrderId, InstrumentId, Nanos, OrderRef};
 use rusqlite::{Connection, OpenFlags, Params};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize, Serializer};
@@ -24,6 +23,9 @@ const COLUMNS: &str = "(sequence INTEGER PRIMARY KEY, account, instrument, paren
 
 /// Begins the names of the files, and of their rollback journals.
 const PREFIX: &str = "closed-orders-";
+
+/// Rows after which a write lets lookups pass.
+const TURN_ROWS: usize = 32;
 
 /// A row of one of the tables.
 pub(super) trait Row: Serialize + DeserializeOwned {
@@ -52,7 +54,7 @@ impl Row for Fill {
 #[derive(Debug, Deserialize)]
 #[serde(try_from = "(PathBuf, [i64; 2])")]
 pub(super) struct Store {
-    database: Mutex<Connection>,
+    database: Arc<Mutex<Connection>>,
     path: PathBuf,
     is_kept: AtomicBool,
 }
@@ -63,7 +65,7 @@ impl Serialize for Store {
         self.is_kept.store(true, Relaxed);
         let last = [Entry::TABLE, Fill::TABLE].map(|table| {
             let query = format!("SELECT ifnull(max(sequence), 0) FROM {table}");
-            self.or_exit(lock(&self.database).query_row(&query, [], |row| row.get::<_, i64>(0)))
+            self.or_exit(self.database.lock().query_row(&query, [], |row| row.get::<_, i64>(0)))
         });
         (&self.path, last).serialize(output)
     }
@@ -76,7 +78,7 @@ impl TryFrom<(PathBuf, [i64; 2])> for Store {
 
     fn try_from((path, [order, fill]): (PathBuf, [i64; 2])) -> rusqlite::Result<Self> {
         let store = Self::open(path)?;
-        lock(&store.database).execute_batch(&format!(
+        store.database.lock().execute_batch(&format!(
             "DELETE FROM orders WHERE sequence > {order}; DELETE FROM fills WHERE sequence > {fill}"
         ))?;
         store.is_kept.store(true, Relaxed);
@@ -100,6 +102,62 @@ fn id_key((owner, id): (u32, ClientOrderId)) -> String {
     format!("{owner} {id}")
 }
 
+/// A store, for another thread.
+pub(super) struct Writer {
+    database: Arc<Mutex<Connection>>,
+    path: PathBuf,
+}
+
+impl Writer {
+    /// Stores all of these rows or none. Lookups meanwhile find some of them.
+    pub(super) fn write(
+        &self,
+        scope: Scope,
+        orders: &[Entry],
+        fills: &[(AccountId, Fill)],
+    ) -> Result<(), String> {
+        let mut database = self.database.lock();
+        let mut transaction = || {
+            database.execute_batch("BEGIN")?;
+            insert(&mut database, orders, |entry @ Entry { order, first, .. }| {
+                let id = (!order.client_id.is_none()).then(|| id_key(scope.id_of(order)));
+                let parent = (*first != order.reference).then_some(*first);
+                (entry, (order.account, order.instrument, parent, id))
+            })?;
+            insert(&mut database, fills, |(account, fill)| {
+                (fill, (*account, fill.instrument, Some(fill.order), None))
+            })?;
+            Ok::<_, Box<dyn Error>>(database.execute_batch("COMMIT")?)
+        };
+        transaction().map_err(|error| {
+            let _has_ended_by_itself = database.execute_batch("ROLLBACK");
+            format!("{}: {error}", self.path.display())
+        })
+    }
+}
+
+/// The [`COLUMNS`] between `sequence` and `value`.
+type Keys = (AccountId, InstrumentId, Option<OrderRef>, Option<String>);
+
+fn insert<T, R: Row>(
+    database: &mut MutexGuard<'_, Connection>,
+    rows: &[T],
+    split: impl Fn(&T) -> (&R, Keys),
+) -> Result<(), Box<dyn Error>> {
+    let (text, mut bytes) =
+        (format!("REPLACE INTO {} VALUES (?, ?, ?, ?, ?, ?)", R::TABLE), [0; 512]);
+    for turn in rows.chunks(TURN_ROWS) {
+        MutexGuard::bump(database);
+        let mut statement = database.prepare_cached(&text)?;
+        for (row, (account, instrument, parent, id)) in turn.iter().map(&split) {
+            let (sequence, parent) = (integer(row.place().0), parent.map(|it| integer(it.0)));
+            let value = &*postcard::to_slice(row, &mut bytes)?;
+            statement.execute((sequence, account.0, instrument.0, parent, id, value))?;
+        }
+    }
+    Ok(())
+}
+
 impl Store {
     fn open(path: PathBuf) -> rusqlite::Result<Self> {
         let flags = OpenFlags::default() - OpenFlags::SQLITE_OPEN_CREATE;
@@ -109,13 +167,13 @@ impl Store {
             "PRAGMA synchronous = OFF; PRAGMA locking_mode = EXCLUSIVE; PRAGMA temp_store = MEMORY;
              PRAGMA cache_size = -16384",
         )?;
-        Ok(Self { database: Mutex::new(database), path, is_kept: AtomicBool::new(false) })
+        Ok(Self { database: Arc::new(Mutex::new(database)), path, is_kept: AtomicBool::new(false) })
     }
 
     pub(super) fn create(directory: &Path, scope: Scope) -> Result<Self, Box<dyn Error>> {
         let file = tempfile::NamedTempFile::with_prefix_in(PREFIX, directory)?;
         let store = Self::open(file.into_temp_path().keep()?)?;
-        let database = lock(&store.database);
+        let database = store.database.lock();
         database.execute_batch(&format!(
             "CREATE TABLE orders {COLUMNS}; CREATE TABLE fills {COLUMNS};
              CREATE INDEX chains ON orders (parent) WHERE parent IS NOT NULL;
@@ -134,7 +192,7 @@ impl Store {
         Ok(store)
     }
 
-    pub(super) fn remove(self) {
+    pub(super) fn remove(&self) {
         self.is_kept.store(false, Relaxed);
     }
 
@@ -156,45 +214,12 @@ impl Store {
         })
     }
 
-    /// Stores all of these rows or none.
-    pub(super) fn write(
-        &self,
-        scope: Scope,
-        orders: &[&Entry],
-        fills: &[(AccountId, &Fill)],
-    ) -> Result<(), Box<dyn Error>> {
-        let mut database = lock(&self.database);
-        let batch = database.transaction()?;
-        let insert = |table| {
-            batch.prepare_cached(&format!("REPLACE INTO {table} VALUES (?, ?, ?, ?, ?, ?)"))
-        };
-        let (mut add_order, mut add_fill) = (insert(Entry::TABLE)?, insert(Fill::TABLE)?);
-        let mut bytes = [0; 512];
-        for entry @ Entry { order, first, .. } in orders {
-            let parent = (*first != order.reference).then(|| integer(first.0));
-            let id = (!order.client_id.is_none()).then(|| id_key(scope.id_of(order)));
-            let (sequence, value) =
-                (integer(order.reference.0), &*postcard::to_slice(entry, &mut bytes)?);
-            add_order.execute((
-                sequence,
-                order.account.0,
-                order.instrument.0,
-                parent,
-                id,
-                value,
-            ))?;
-        }
-        for (account, fill) in fills {
-            let [sequence, parent] = [fill.sequence, fill.order.0].map(integer);
-            let value = &*postcard::to_slice(fill, &mut bytes)?;
-            add_fill.execute((sequence, account.0, fill.instrument.0, parent, Null, value))?;
-        }
-        drop((add_order, add_fill));
-        Ok(batch.commit()?)
+    pub(super) fn writer(&self) -> Writer {
+        Writer { database: Arc::clone(&self.database), path: self.path.clone() }
     }
 
     fn read<T: Row>(&self, condition: &str, values: impl Params, limit: usize) -> Vec<T> {
-        let database = lock(&self.database);
+        let database = self.database.lock();
         let query = format!("SELECT value FROM {} WHERE {condition}", T::TABLE);
         let mut query = self.or_exit(database.prepare_cached(&query));
         let rows =

@@ -334,7 +334,9 @@ proptest::proptest! {
                 for (kind, order, fill) in &since {
                     flat.act(*kind, order.as_ref(), fill.as_ref());
                 }
-            } else if spills < 3 {
+            } else if spills > 6 {
+ flat.ledger.spill(|_| true);
+} else if spills < 2 {
                 flat.ledger.spill_now(|_| true).unwrap();
                 let Ledger { orders, by_client_id, chains, .. } = &flat.ledger;
                 let open = whole.ledger.open_orders(OWN).count();
