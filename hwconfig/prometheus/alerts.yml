@@ -75,13 +75,13 @@ groups:
         annotations:
           summary: "a program beside the node ends again and again, or hangs"
       - alert: RialtoReaderLags
-        expr: rialto_reader_lag_ms{reader!="reporter"} > 1000
+        expr: rialto_reader_verdict{reader!="reporter"} > 1
         for: 15s
         annotations:
-          summary: "{{ $labels.reader }} is {{ $value }} ms behind the log, and refuses requests"
+          summary: "{{ $labels.reader }} is behind the log: run rialto doctor"
       - alert: RialtoReporterLags
-        expr: rialto_reader_lag_ms{reader="reporter"} > 30000
-        for: 15s
+        expr: rialto_reader_verdict{reader="reporter"} > 1
+        for: 40s
         annotations:
           summary: "the reporter is stuck or slow, so reports lack the newest events: run rialto doctor"
       - alert: RialtoLogStalled

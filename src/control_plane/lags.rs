@@ -21,9 +21,10 @@ use rialto_runtime::sync::lock;
 use rialto_runtime::sys::clock::since_boot;
 
 /// The readers of the event log, by their names in counters, each with its companion.
-pub const READERS: [(&str, Program); 5] = [
+pub const READERS: [(&str, Program); 6] = [
     ("fix", Program::Fix),
     ("fix_books", Program::Fix),
+    ("fix_copies", Program::Fix),
     ("api", Program::Api),
     ("api_books", Program::Api),
     ("reporter", Program::Reporter),

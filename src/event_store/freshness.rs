@@ -8,7 +8,8 @@ use std::fmt;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use rialto_protocol::types::Position;
+use rialto_protocol::types::{Nanos, Position};
+use rialto_runtime::counters::{CounterBlock, Verdict};
 use rialto_runtime::deadlines::READER_LAG;
 use rialto_runtime::sync::lock;
 
@@ -48,6 +49,28 @@ pub struct Lag {
     pub still: Duration,
     /// Whether its log is stalled.
     pub is_stalled: bool,
+}
+
+impl Lag {
+    /// The counters of a reader.
+    pub const NAMES: &[&str] = &["lag_ms", "still_s", "stalled", "verdict"];
+
+    /// The verdict on the reader with this name.
+    #[must_use]
+    pub fn verdict(self, reader: &str) -> Verdict {
+        Verdict::of(reader, self.lag, self.still, self.is_stalled)
+    }
+
+    /// Writes its counters.
+    pub fn publish(self, reader: &str, block: &mut CounterBlock) {
+        let millis = self.lag.as_millis().try_into().unwrap_or(u64::MAX);
+        block.is_due(Nanos::MAX);
+        for value in
+            [millis, self.still.as_secs(), self.is_stalled.into(), self.verdict(reader) as u64]
+        {
+            block.put(value);
+        }
+    }
 }
 
 /// The freshness of one reader. The reader notes its progress, and any thread can ask.

@@ -40,7 +40,7 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         ("health", [HealthCounters::NAMES, AnswerCounters::NAMES].concat()),
         ("health", [UpkeepCounters::SNAPSHOTS, UpkeepCounters::ARCHIVE].concat()),
         ("health", [UpkeepCounters::CERTIFICATES, Services::DAYS, Services::REPORTER].concat()),
-        ("reader.api", Services::READER.to_vec()),
+        ("reader.api", rialto_event_store::freshness::Lag::NAMES.to_vec()),
         ("exchange", ExchangeCounters::NAMES.to_vec()),
         ("link", [LinkCounters::NAMES, BatchCounters::NAMES].concat()),
         ("durable", DurableCounters::NAMES.to_vec()),

@@ -302,7 +302,7 @@ impl Node {
             (start, published)
         });
         let services = config.recovery().map(|_| {
-            let published = ServiceCounters::new(&mut booted.counters);
+            let published = ServiceCounters::new(config, &mut booted.counters);
             (booted.events.clone(), published)
         });
         let follows_reporter =

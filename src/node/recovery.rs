@@ -12,6 +12,7 @@ use std::thread::{self, JoinHandle};
 
 use rialto_config::Config;
 use rialto_event_store::Reader;
+use rialto_event_store::freshness::Lag;
 use rialto_market_data::FeedCounters;
 use rialto_market_data::recovery::{
     Requests, RequestsConfig, RequestsCounters, SecondLine, Snapshots, SnapshotsConfig,
@@ -35,14 +36,18 @@ pub(super) struct Services {
 pub(super) struct ServiceCounters {
     requests: CounterBlock,
     snapshots: CounterBlock,
+    /// If there is a snapshot server.
+    lag: Option<CounterBlock>,
     second_line: CounterBlock,
     #[cfg(feature = "aeron")]
     aeron: aeron::Counters,
 }
 
 impl ServiceCounters {
-    pub(super) fn new(counters: &mut CounterFile) -> Self {
+    pub(super) fn new(config: &Config, counters: &mut CounterFile) -> Self {
+        let snapshots = config.recovery().and_then(|recovery| recovery.snapshots);
         Self {
+            lag: snapshots.map(|_| counters.block("reader.snapshots", Lag::NAMES)),
             requests: counters.block("recovery.requests", RequestsCounters::NAMES),
             snapshots: counters.block("recovery.snapshots", SnapshotsCounters::NAMES),
             second_line: counters.block("recovery.second_line", FeedCounters::NAMES),
@@ -97,7 +102,7 @@ impl Services {
             })?;
             info!(%listen, "serving requests for lost messages of the feed");
         }
-        if let Some(listen) = recovery.snapshots {
+        if let Some((listen, lag)) = recovery.snapshots.zip(counters.lag) {
             let listener =
                 open_snapshots(listen.into()).map_err(taken("recovery.snapshots", listen))?;
             let readers_max = recovery.readers_max as usize;
@@ -105,7 +110,9 @@ impl Services {
             let config = SnapshotsConfig { allow, readers_max, price_decimals };
             let (events, published) = (events.clone(), counters.snapshots);
             self.spawn("feed snapshots", move |stop| {
-                Ok(Snapshots::resume(listener, config, (events, file), published)?.run(stop)?)
+                Ok(Snapshots::resume(listener, config, (events, file), published)?
+                    .with_lag(lag)
+                    .run(stop)?)
             })?;
             info!(%listen, "serving snapshots of the market");
         }

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 /// A reader with more lag is behind, and an order that has waited longer in a gateway is refused.
 pub const READER_LAG: Deadline = Deadline(1);
-/// The reporter is behind later, because it commits up to a second of events at once.
-pub const REPORTER_LAG: Deadline = Deadline(5);
+/// A reader that refuses no requests is behind later: it works in large batches, or gives way.
+pub const BACKGROUND_LAG: Deadline = Deadline(5);
 /// A log without a commit is stalled: its leader has missed three ticks.
 pub const LOG_SILENCE: Deadline = Deadline(3);
 /// A FIX subscription ends when its reader has been behind for this long: silence would pass for a
@@ -42,12 +42,8 @@ pub mod doctor {
     pub const COMPANION_STILL: Deadline = Deadline(30);
     /// A gateway's lag fails the check. After a start or a burst it is behind for a shorter time.
     pub const GATEWAY_LAG: Deadline = Deadline(10);
-    /// The reporter's lag is a warning. No broker waits for it.
-    pub const REPORTER_LAG: Deadline = Deadline(30);
-    /// A reporter without progress is a warning, as it may be building an index.
-    pub const REPORTER_STILL: Deadline = Deadline(15);
-    /// A reporter without progress fails the check.
-    pub const REPORTER_STUCK: Deadline = Deadline(600);
+    /// A reader that refuses no requests fails without progress. The reporter may build an index.
+    pub const BACKGROUND_STUCK: Deadline = Deadline(600);
     /// A step of the calendar may be late by a failover.
     pub const CALENDAR_DELAY: Deadline = Deadline(15);
     /// A snapshot may be late while the node is busy.

@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 
 use rialto_event_store::Reader;
 use rialto_event_store::checkpoint::Checkpoint;
+use rialto_event_store::freshness::Freshness;
 use rialto_net::ipv4::Ipv4Network;
 use rialto_protocol::types::Nanos;
 use rialto_protocol::wire::soup::{
@@ -103,6 +104,8 @@ pub struct Snapshots {
     waiting: Vec<Waiting>,
     counters: SnapshotsCounters,
     published: CounterBlock,
+    freshness: Freshness,
+    lag: Option<CounterBlock>,
 }
 
 impl Snapshots {
@@ -141,8 +144,15 @@ impl Snapshots {
         follower: Follower,
         published: CounterBlock,
     ) -> Self {
-        let (images, waiting, counters) = Default::default();
-        Self { listener, config, follower, images, waiting, counters, published }
+        let (images, waiting, counters, freshness, lag) = Default::default();
+        Self { listener, config, follower, images, waiting, counters, published, freshness, lag }
+    }
+
+    /// Also publishes the counters of a reader of the log.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_lag(self, lag: CounterBlock) -> Self {
+        Self { lag: Some(lag), ..self }
     }
 
     /// Serves until `stop` is set.
@@ -179,6 +189,11 @@ impl Snapshots {
             let now = u64::try_from(started.elapsed().as_nanos()).unwrap_or(u64::MAX);
             if self.published.is_due(Nanos(now)) {
                 self.counters.publish(&mut self.published);
+                let log = self.follower.events();
+                self.freshness.note(log.position(), log.committed());
+                if let Some(block) = &mut self.lag {
+                    self.freshness.lag().publish("snapshots", block);
+                }
             }
         }
         Ok(())

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use rialto_config::venue::{Endpoint, Program, Venue};
-use rialto_control_plane::lags::{self, READERS, millis};
+use rialto_control_plane::lags::{self, READERS};
 use rialto_event_store::freshness::Lag;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterBlock, CounterFile, Rejects};
@@ -56,15 +56,11 @@ impl Watched {
         let catches_up = lag > READER_LAG.duration() && still < COMPANION_PROGRESS.duration();
         self.catches_up.fetch_or(catches_up, Ordering::Relaxed);
         let [lag, still] = [lag, still].map(|time| time.min(self.since.elapsed()));
-        self.published.is_due(Nanos::MAX);
-        for value in [millis(lag), still.as_secs(), is_stalled.into()] {
-            self.published.put(value);
-        }
+        Lag { lag, still, is_stalled }.publish(self.name, &mut self.published);
     }
 }
 
 impl Services {
-    pub(crate) const READER: &[&str] = &["lag_ms", "still_s", "stalled"];
     pub(crate) const DAYS: &[&str] =
         &["calendar_due_s", "calendar_break", "archive_failing_s", "copies_state", "copies_day"];
     pub(crate) const REPORTER: &[&str] =
@@ -94,7 +90,7 @@ impl Services {
                 directory: venue.state(program),
                 since: Instant::now(),
                 catches_up: probe.map(|probe| Arc::clone(&probe.catches_up)).unwrap_or_default(),
-                published: counters.block(&format!("reader.{name}"), Self::READER),
+                published: counters.block(&format!("reader.{name}"), Lag::NAMES),
             }
         });
         let readers = readers.collect();

@@ -9,12 +9,15 @@ mod errors;
 mod file;
 mod reader;
 mod rejects;
+mod verdict;
 
 pub use errors::{ERRORS_FILE, ErrorLayer, ErrorsFile, LoggedError, logged_errors};
 pub use file::{CounterBlock, CounterFile, PUBLISH_INTERVAL};
 pub use reader::{CounterReader, CountersError};
 #[doc(hidden)]
 pub use rejects::Rejects;
+#[doc(hidden)]
+pub use verdict::Verdict;
 
 /// The name of the counters file in a node's logs directory.
 pub const COUNTERS_FILE: &str = "counters";

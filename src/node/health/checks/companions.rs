@@ -3,7 +3,8 @@
 use rialto_config::venue::Program;
 use rialto_control_plane::copies::State;
 use rialto_control_plane::lags::READERS;
-use rialto_runtime::deadlines::{READER_LAG, doctor};
+use rialto_runtime::counters::Verdict;
+use rialto_runtime::deadlines::{BACKGROUND_LAG, doctor};
 
 use super::{Facts, Outcome, failed, ok, span, warning};
 
@@ -24,48 +25,54 @@ pub(super) fn companions(facts: &Facts) -> Option<Outcome> {
     Some(failed(format!("the companion `{name}` has stood still for {}", span(seconds)), remedy))
 }
 
+/// A reader's verdict, and its lag in words.
+fn reader(facts: &Facts, name: &str) -> Option<(Verdict, String)> {
+    let verdict = Verdict::from_number(facts.find(&format!("reader.{name}.verdict"))?);
+    Some((verdict, span(facts.get(&format!("reader.{name}.lag_ms")) / 1_000)))
+}
+
+fn behind(verdict: Verdict, text: String, remedy: &'static str) -> Outcome {
+    if verdict == Verdict::Failed { failed(text, remedy) } else { warning(text, remedy) }
+}
+
+const STALL_REMEDY: &str =
+    "the node's log has the cause; on a follower, check the line to the leader";
+
 pub(super) fn readers(facts: &Facts) -> Option<Outcome> {
-    let gateways = READERS.into_iter().filter(|(_, program)| *program != Program::Reporter);
-    let lags: Vec<_> = gateways
-        .filter_map(|(name, _)| Some((facts.find(&format!("reader.{name}.lag_ms"))?, name)))
-        .collect();
-    let (worst, _) = *lags.iter().max()?;
-    let behind = lags.iter().filter(|(lag, _)| *lag > READER_LAG.millis());
-    let behind: Vec<_> = behind.map(|(lag, it)| format!("{it} {}", span(lag / 1_000))).collect();
-    Some(if !behind.is_empty() {
-        let text = format!("behind the log, and refusing requests: {}", behind.join(", "));
-        let remedy = "wait if the lag falls; otherwise give the program more CPU time, or check \
-                      whether it is paused or its disk hangs";
-        if worst > doctor::GATEWAY_LAG.millis() {
-            failed(text, remedy)
-        } else {
-            warning(text, remedy)
+    let names = READERS.into_iter().map(|(name, _)| name).filter(|name| *name != "reporter");
+    let all = names.chain(["snapshots"]).filter_map(|name| Some((reader(facts, name)?, name)));
+    let late = all.clone().filter(|((verdict, _), _)| *verdict >= Verdict::Behind);
+    let late: Vec<_> = late.map(|((_, lag), name)| format!("{name} {lag}")).collect();
+    Some(match all.map(|((verdict, _), _)| verdict).max()? {
+        Verdict::Current => ok("the gateways keep up with the log"),
+        Verdict::Stalled => {
+            warning("this host's log is stalled, so its gateways take only cancels", STALL_REMEDY)
         }
-    } else if lags.iter().any(|(_, name)| facts.is(&format!("reader.{name}.stalled"))) {
-        let remedy = "the node's log has the cause; on a follower, check the line to the leader";
-        warning("this host's log is stalled, so its gateways take only cancels", remedy)
-    } else {
-        ok("the gateways keep up with the log")
+        worst => {
+            let remedy = "wait if the lag falls; otherwise give the program more CPU time, or \
+                          check whether it is paused or its disk hangs";
+            behind(worst, format!("behind the log: {}", late.join(", ")), remedy)
+        }
     })
 }
 
 pub(super) fn reporter(facts: &Facts) -> Option<Outcome> {
-    let (lag, still) =
-        (facts.find("reader.reporter.lag_ms")?, facts.get("reader.reporter.still_s"));
-    Some(if still > doctor::REPORTER_STILL.seconds() {
-        let text = format!("the reporter is stuck: it has stored nothing for {}", span(still));
-        let remedy = "the node's log has its error; without one, see what its database waits for";
-        if still > doctor::REPORTER_STUCK.seconds() {
-            failed(text, remedy)
-        } else {
-            warning(text, remedy)
+    Some(match (reader(facts, "reporter")?, facts.get("reader.reporter.still_s")) {
+        ((Verdict::Current, _), _) => ok("the reporter keeps up with the log"),
+        ((Verdict::Stalled, _), _) => {
+            warning("reports are not live: the log is stalled", STALL_REMEDY)
         }
-    } else if lag > doctor::REPORTER_LAG.millis() {
-        let remedy =
-            "wait if the lag falls; otherwise give it more CPU time, or set reporter.firms";
-        warning(format!("the reporter's database is {} behind", span(lag / 1_000)), remedy)
-    } else {
-        ok("the reporter keeps up with the log")
+        ((verdict, _), still) if still >= BACKGROUND_LAG.seconds() => {
+            let text = format!("the reporter is stuck: it has stored nothing for {}", span(still));
+            let remedy =
+                "the node's log has its error; without one, see what its database waits for";
+            behind(verdict, text, remedy)
+        }
+        ((verdict, lag), _) => {
+            let remedy =
+                "wait if the lag falls; otherwise give it more CPU time, or set reporter.firms";
+            behind(verdict, format!("the reporter's database is {lag} behind"), remedy)
+        }
     })
 }
 

@@ -10,7 +10,7 @@ use rialto_config::venue::Program;
 use rialto_control_plane::{ControlPlane, lags};
 use rialto_event_store::{Cursor, LogTail, Place, Stall, TailState};
 use rialto_reporter::{Location, ReportError, Reports};
-use rialto_runtime::deadlines::REPORTER_LAG;
+use rialto_runtime::counters::Verdict;
 use rialto_runtime::sys::clock::since_boot;
 use serde_json::json;
 
@@ -54,7 +54,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ReportError> {
              fill a new one"
                 .to_owned(),
         ),
-        TailState::Live if behind > Some(0) && is_behind(&args.database) => {
+        TailState::Live if behind.is_some() && is_behind(&args.database) => {
             Some("the reporter is more than 5 s behind the logs".to_owned())
         }
         TailState::Live => behind.is_none().then(|| "the logs end before the database".to_owned()),
@@ -80,7 +80,7 @@ pub(super) fn is_behind(database: &Location) -> bool {
         Location::Server(_) => None,
     };
     let lag = of_venue().or(beside).and_then(|it| lags::read(&it, "reporter", since_boot()));
-    lag.is_some_and(|it| it.lag > REPORTER_LAG.duration() || it.is_stalled)
+    lag.is_some_and(|it| it.verdict("reporter") != Verdict::Current)
 }
 
 /// The state after the node's next commit. Without one the logs are stalled within seconds.

@@ -119,8 +119,8 @@ fn a_reader_that_falls_behind_is_marked_in_the_overview() {
             row(&screen, "Readers").join(" ").ends_with(readers)
         });
     };
-    shows("api api_books");
-    venue.hold_back(Program::Api, || shows("api ! api_books !"));
+    shows("api api_books snapshots");
+    venue.hold_back(Program::Api, || shows("api ! api_books ! snapshots"));
 }
 
 #[test]

@@ -1,9 +1,7 @@
 //! The panels of the pipeline: throughput, latency, duty cycles and queue depths.
 
-use std::time::Duration;
-
 use rialto_runtime::agent::STAGES;
-use rialto_runtime::deadlines::{READER_LAG, REPORTER_LAG};
+use rialto_runtime::counters::Verdict;
 
 use super::Names;
 use crate::format::{bytes, count, percent, time};
@@ -194,15 +192,13 @@ pub(in crate::screen) fn readers(model: &Model) -> Table {
     }
     for (name, millis) in now.below("reader.") {
         let Some(name) = name.strip_suffix(".lag_ms") else { continue };
-        let is_stalled = now.get(&format!("reader.{name}.stalled")) > 0;
+        let verdict = Verdict::from_number(now.get(&format!("reader.{name}.verdict")));
         let lag = match millis {
-            _ if is_stalled => "stalled".to_owned(),
+            _ if verdict == Verdict::Stalled => "stalled".to_owned(),
             0..1_000 => format!("{millis} ms"),
             _ => time(millis.saturating_mul(1_000_000)),
         };
-        let limit = if name == "reporter" { REPORTER_LAG } else { READER_LAG }.duration();
-        let is_alarm = is_stalled || Duration::from_millis(millis) > limit;
-        table.row_or_alarm(is_alarm, [name.to_owned(), lag]);
+        table.row_or_alarm(verdict != Verdict::Current, [name.to_owned(), lag]);
     }
     table
 }
