@@ -20,9 +20,6 @@ use crate::phases::{Move, NO_REASON};
 use crate::replacing::replaced;
 use crate::trading::Arrival;
 
-/// Orders that one command carries.
-const BATCH_MAX: usize = 4_096;
-
 #[derive(Debug)]
 pub(crate) struct Parked {
     pub(crate) row: OpenOrder,
@@ -40,6 +37,10 @@ impl Parked {
 }
 
 impl Engine {
+    /// Orders that one command carries.
+    #[doc(hidden)]
+    pub const CARRIED_MAX: usize = 4_096;
+
     pub(crate) fn is_carrying(&self) -> bool {
         self.day.is_some() && !self.conditional.parked.is_empty()
     }
@@ -189,7 +190,7 @@ impl Engine {
     }
 
     pub(super) fn carry_batch(&mut self, out: &mut dyn Outlet) {
-        for _ in 0..BATCH_MAX {
+        for _ in 0..Self::CARRIED_MAX {
             let Some((&rank, _)) = self.day.and(self.conditional.parked.first_key_value()) else {
                 break;
             };

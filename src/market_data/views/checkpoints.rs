@@ -96,7 +96,9 @@ impl Follower {
         let saved: Option<(Cursor, MarketView, Option<Saved>, T)> = file.read();
         let mut checkpoints = Checkpoints::new(file);
         if let Some((cursor, view, saved, state)) = saved {
-            match (cursor.find(&past)?, objection(&state)) {
+            let place = cursor.find(&past)?;
+            let why = matches!(place, Place::Found(_)).then(|| objection(&state)).flatten();
+            match (place, why) {
                 (Place::Found(events), None) => {
                     info!(event = cursor.sequence, "continuing from a checkpoint");
                     if let Some((trades, saved)) = trades.as_mut().zip(saved) {

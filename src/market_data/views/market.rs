@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 
+use rialto_engine::Engine;
 use rialto_engine::matching::BookSide;
 use rialto_event_store::checkpoint::{Raw, raw};
 use rialto_protocol::events;
@@ -47,6 +48,8 @@ pub struct MarketView {
     collars: HashMap<InstrumentId, Raw<Indication>>,
     firms: Firms,
     rules: Rules,
+    /// While a day starts, the orders that the current command has carried.
+    carried: Option<usize>,
     sequence: u64,
     time: Nanos,
 }
@@ -138,6 +141,7 @@ impl MarketView {
             collars: HashMap::new(),
             firms: Firms::new(),
             rules: Rules::FIRST,
+            carried: None,
             sequence: 0,
             time: Nanos::ZERO,
         }
@@ -219,6 +223,10 @@ impl MarketView {
     ) -> Result<(), Contradiction> {
         if let LogEvent::DayStarted(event) = event {
             self.start_day(Told { sequence, time, event: **event });
+            self.carried = Some(0);
+        }
+        if self.is_starting() {
+            self.follow_start(event, header);
         }
         if self.day.is_none() {
             return Ok(());
@@ -242,6 +250,24 @@ impl MarketView {
         }
         (self.sequence, self.time) = (sequence, time);
         Ok(())
+    }
+
+    /// Whether balances or carried orders of a new day may still be missing.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_starting(&self) -> bool {
+        self.carried.is_some()
+    }
+
+    /// A start ends with the first command that has not carried a full batch.
+    #[cold]
+    pub(super) fn follow_start(&mut self, event: &LogEvent<'_>, header: &EventHeader) {
+        let is_carried = matches!(event, LogEvent::Replaced(it) if it.is_carried());
+        self.carried = match self.carried.map(|count| count + usize::from(is_carried)) {
+            count if header.flags & EventHeader::LAST == 0 => count,
+            Some(Engine::CARRIED_MAX) => Some(0),
+            _ => None,
+        };
     }
 
     /// Passes an event that changes nothing which this view maintains.

@@ -86,6 +86,11 @@ impl Follower {
                 let header = EventHeader::view(record.lines).filter(|it| is_of_one_order(it));
                 if header.is_some_and(|header| side.skips(header, &record)) {
                     self.view.pass(record.sequence, time);
+                    if self.view.is_starting()
+                        && let Some(taken) = read(record)?
+                    {
+                        self.view.follow_start(&taken.event, taken.header);
+                    }
                 } else if let Some(Taken { event, header, change, .. }) = read(record)? {
                     self.view.change(&event, header, (record.sequence, time), change)?;
                     side.apply(&event, header, &record);

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::{ConnectInfo, FromRequestParts, Request, State};
-use axum::http::header::{HOST, ORIGIN};
+use axum::http::header::{CONNECTION, HOST, ORIGIN};
 use axum::http::request::Parts;
 use axum::http::{Extensions, HeaderMap, HeaderValue, Method, StatusCode};
 use axum::middleware::Next;
@@ -121,6 +121,10 @@ pub(crate) async fn admit(
         let message = "the exchange has blocked the client's IP address";
         return refuse(address, ApiError::new(StatusCode::FORBIDDEN, "ADDRESS_BLOCKED", message));
     }
+    let permit = parts.extensions.get::<Arc<Permit>>();
+    if parts.uri.path() == "/v1/stream" && permit.is_some_and(|permit| permit.is_reserved()) {
+        return ([(CONNECTION, "close")], refuse(address, too_many())).into_response();
+    }
     if let Some(relay) = app.upstream().filter(|_| is_private) {
         // A request is forwarded once, so that it cannot circle while the leader changes.
         let response = if is_forwarded {
@@ -148,7 +152,7 @@ pub(crate) async fn admit(
     }
     // Last, so that requests above the rate cannot fill the cache of signatures.
     let response = match admitted.and_then(|request| check_replay(&app, request)) {
-        Ok(request) => next.run(request).await,
+        Ok(request) => app.market.day_start.run(request, next).await.into_response(),
         Err(error) => refuse(address, error),
     };
     with_quota(response, quota)

@@ -8,6 +8,7 @@ use axum::http::StatusCode;
 use rialto_control_plane::clients::ClientAccess;
 use rialto_protocol::types::AccountId;
 use rialto_runtime::agent::real_time;
+use tokio::runtime::Handle;
 
 use crate::error::ApiError;
 use crate::history::History;
@@ -51,6 +52,8 @@ pub(crate) struct App {
     /// delays a cancel.
     pub(crate) message_limiter: RateLimiter,
     pub(crate) streams: OpenStreams,
+    /// Runs the streams.
+    pub(crate) viewers: Handle,
     pub(crate) access: Arc<ClientAccess>,
     pub(crate) proxies: Proxies,
     pub(crate) hosts: HostAllowlist,

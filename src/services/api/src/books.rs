@@ -10,14 +10,14 @@ use axum::http::StatusCode;
 use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use rialto_broker::ledger::Ledger;
 use rialto_broker::trail::{BATCH_BYTES, Trail};
-use rialto_event_store::Reader;
 use rialto_event_store::checkpoint::Checkpoint;
 use rialto_event_store::freshness::Freshness;
+use rialto_event_store::{LogRecord, Reader};
 use rialto_market_data::views::{
     Candle, CandleError, Follower, Instrument, MarketView, Resolution, TradeSettings, Trades,
     ViewError,
 };
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{InstrumentId, Nanos, Position, Symbol};
 
 use crate::error::ApiError;
@@ -102,15 +102,20 @@ impl Books {
         Ok(found)
     }
 
-    fn follow(&mut self, end: Position, trail: &Trail) -> Result<(), ViewError> {
+    /// Applies a batch: up to `end`, or else behind the orders.
+    fn follow(&mut self, end: Option<Position>, trail: &Trail) -> Result<(), ViewError> {
         let Self { follower, ledger, tape, time_zone } = self;
-        follower.follow_until(end, |event, header, record, time| {
+        let apply = |event: &LogEvent<'_>, header: &EventHeader, record: &LogRecord<'_>, time| {
             if let LogEvent::TimeZoneSet(zone) = event {
                 *time_zone = String::from_utf8_lossy(zone.name.trim_ascii()).into();
             }
             ledger.apply_logged(event, header, record.sequence, time);
             tape.apply(event, header, record.sequence, time);
-        })?;
+        };
+        match end {
+            Some(end) => follower.follow_until(end, apply)?,
+            None => trail.follow(follower, apply)?,
+        }
         if follower.is_checkpoint_due() {
             follower.checkpoint(&(&*ledger, tape.shortened(), &*time_zone))?;
         }
@@ -138,7 +143,7 @@ impl BookFollower {
         loop {
             let (end, committed) =
                 (books.follower.events().position().plus(BATCH_BYTES), log.committed());
-            books.follow(end, &trail)?;
+            books.follow(Some(end), &trail)?;
             if end >= committed {
                 break;
             }
@@ -160,8 +165,7 @@ impl BookFollower {
         let mut was_behind = false;
         while !stop.load(Ordering::Relaxed) {
             let mut books = self.books.write();
-            let end = self.trail.batch_end(books.follower.events());
-            if let Err(error) = books.follow(end, &self.trail) {
+            if let Err(error) = books.follow(None, &self.trail) {
                 return self.trail.fail(error);
             }
             RwLockWriteGuard::unlock_fair(books);

@@ -11,6 +11,18 @@ use rialto_runtime::sync::lock;
 use crate::error::ApiError;
 use crate::rate_limit::client_of;
 
+/// Each limit has a reserve of this fraction on top, which streams cannot use. So viewers cannot
+/// take the connections of orders.
+const RESERVE: usize = 16;
+/// Files that the server needs besides connections.
+const OTHER_FILES: u64 = 192;
+
+/// The highest total limit that so many open files allow.
+pub(crate) fn total_for(files: u64) -> usize {
+    let free = files - OTHER_FILES.min(files / 2);
+    usize::try_from(free).unwrap_or(usize::MAX) / (RESERVE + 1) * RESERVE
+}
+
 /// The limits on concurrent connections, and their use.
 #[derive(Debug)]
 pub(crate) struct Connections {
@@ -54,7 +66,9 @@ impl Connections {
         let mut counts = self.lock();
         let own = address.map(|address| counts.by_address.get(&address).copied().unwrap_or(0));
         let total = counts.total + usize::from(carrier.is_none());
-        if total > self.total_max || own.is_some_and(|own| own >= self.per_address_max) {
+        let [total_max, own_max] =
+            [self.total_max, self.per_address_max].map(|max| max.saturating_add(max / RESERVE));
+        if total > total_max || own.is_some_and(|own| own >= own_max) {
             // Dropping `carrier` may need the lock.
             drop(counts);
             return None;
@@ -70,6 +84,13 @@ impl Connections {
 }
 
 impl Permit {
+    /// Whether only the reserve has room for this connection.
+    pub(crate) fn is_reserved(&self) -> bool {
+        let (limits, counts) = (&self.connections, self.connections.lock());
+        let own = self.address.and_then(|address| counts.by_address.get(&address));
+        counts.total > limits.total_max || own.is_some_and(|own| *own > limits.per_address_max)
+    }
+
     /// Counts a request or a WebSocket on a proxy's connection as a connection of its client.
     pub(crate) fn carry(self: Arc<Self>, client: IpAddr) -> Option<Arc<Self>> {
         Arc::clone(&self.connections).acquire(Some(client), Some(self))

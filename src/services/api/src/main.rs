@@ -13,6 +13,7 @@ mod app;
 mod bench;
 mod books;
 mod connections;
+mod day_start;
 mod error;
 mod history;
 mod host_allowlist;
@@ -50,6 +51,7 @@ mod shares;
 mod stream;
 mod tape;
 mod term;
+mod viewers;
 mod views;
 
 use std::process::ExitCode;

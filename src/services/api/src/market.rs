@@ -26,6 +26,7 @@ use rialto_runtime::sync::lock;
 use tokio::time::{sleep, timeout};
 
 use crate::books::{BookFollower, Books, find};
+use crate::day_start::DayStart;
 use crate::error::ApiError;
 use crate::pending::Pending;
 use crate::shares::Limits;
@@ -63,6 +64,7 @@ pub(crate) struct Market {
     /// Only the follower thread uses it.
     tail: Mutex<LogTail>,
     pub(crate) books: Arc<BookFollower>,
+    pub(crate) day_start: DayStart,
     freshness: Arc<Freshness>,
     /// See [`State::lacks_day`].
     lacks_day: AtomicBool,
@@ -218,7 +220,8 @@ impl State {
     fn follow(&mut self, freshness: &Freshness) -> Result<Batch, ViewError> {
         let Self { follower, ledger, books, limits, term, logged_term, spill_due } = self;
         let (start, end) = (follower.events().position(), follower.events().committed());
-        if Instant::now() >= spill_due.0 || start >= spill_due.1 {
+        if (Instant::now() >= spill_due.0 || start >= spill_due.1) && !follower.view().is_starting()
+        {
             // The changes of the last batch are published by now.
             ledger.spill(|_| true);
             *spill_due = (Instant::now() + SPILL_EVERY.0, start.plus(SPILL_EVERY.1));
@@ -230,7 +233,7 @@ impl State {
         // Each batch of a backlog is full, and a cancel waits for its end.
         follower.follow_orders(start.plus(BATCH_BYTES / 4), &mut step)?;
         let log = follower.events();
-        books.trail.lead(log.position());
+        books.trail.lead(follower);
         freshness.note(log.position(), log.committed());
         Ok(Batch { has_backlog: log.position() < end, ..step.batch })
     }
@@ -246,7 +249,10 @@ impl Market {
         freshness.note_log(tail.state_now());
         let mut pending = Pending::default();
         pending.begin_term(state.term().count);
+        let day_start = DayStart::default();
+        day_start.note(state.view().is_starting());
         Ok(Some(Arc::new(Self {
+            day_start,
             priority: Priority::default(),
             pending: Mutex::new(pending),
             books: Arc::clone(&state.books),
@@ -275,7 +281,8 @@ impl Market {
 
     /// Like [`Market::read`], but fails while the state may be out of date.
     pub(crate) fn live(&self) -> Result<RwLockReadGuard<'_, State>, ApiError> {
-        self.check_live().map(|()| self.read())
+        let state = self.check_live().map(|()| self.read())?;
+        (!state.view().is_starting()).then_some(state).ok_or_else(not_live)
     }
 
     /// Fails while the state may be out of date.
@@ -285,7 +292,14 @@ impl Market {
 
     /// Whether the state shows the present.
     pub(crate) fn is_live(&self) -> bool {
-        self.freshness.stale().is_none() && !self.lacks_day.load(Ordering::Relaxed)
+        self.freshness.stale().is_none()
+            && !self.lacks_day.load(Ordering::Relaxed)
+            && !self.day_start.is_under_way()
+    }
+
+    /// Whether streams wait for a server that is not live, instead of closing.
+    pub(crate) fn is_settling(&self) -> bool {
+        self.day_start.is_recent() && self.is_log_live()
     }
 
     /// Whether the node's log shows the present, even if this server is behind it.
@@ -405,7 +419,9 @@ impl Market {
     fn step(&self, publish: &impl Fn(&[Change], &State)) -> Result<bool, ViewError> {
         let mut state = self.state.write();
         let Batch { has_backlog, barriers, of_last_term } = state.follow(&self.freshness)?;
-        let (answers, changes) = (state.ledger.take_answers(), state.ledger.take_changes());
+        let (answers, is_starting) = (state.ledger.take_answers(), state.view().is_starting());
+        let changes = if is_starting { Vec::new() } else { state.ledger.take_changes() };
+        self.day_start.note(is_starting);
         self.lacks_day.store(state.lacks_day(), Ordering::Relaxed);
         RwLockWriteGuard::unlock_fair(state);
         if let Some(earlier) = of_last_term {

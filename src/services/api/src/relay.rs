@@ -23,6 +23,7 @@ use rialto_text::hex;
 use sha2::Sha256;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, copy, split};
 use tokio::net::TcpStream;
+use tokio::runtime::Handle;
 use tokio::time::timeout;
 
 use crate::connections::Permit;
@@ -54,6 +55,7 @@ pub(crate) struct Relay {
     /// The link's loopback address that leads to the leader's private listener.
     link: SocketAddr,
     grant: Grant,
+    viewers: Handle,
     /// Idle connections, the latest last.
     idle: Arc<Mutex<Vec<Idle>>>,
     /// Whether the leader's server took orders when it was last asked.
@@ -78,8 +80,8 @@ pub(crate) fn no_leader() -> ApiError {
 }
 
 impl Relay {
-    pub(crate) fn new(link: SocketAddr, grant: Grant) -> Self {
-        Self { link, grant, idle: Arc::default(), status: tokio::sync::Mutex::default() }
+    pub(crate) fn new(link: SocketAddr, grant: Grant, viewers: Handle) -> Self {
+        Self { link, grant, viewers, idle: Arc::default(), status: tokio::sync::Mutex::default() }
     }
 
     /// The client of a forwarded request, if a server of this venue vouches for it.
@@ -118,7 +120,7 @@ impl Relay {
             && response.status() == StatusCode::SWITCHING_PROTOCOLS
         {
             let inner = hyper::upgrade::on(&mut response);
-            tokio::spawn(async move {
+            self.viewers.spawn(async move {
                 if let (Ok(outer), Ok(inner)) = (outer.await, inner.await) {
                     splice(TokioIo::new(outer), TokioIo::new(inner)).await;
                 }

@@ -14,6 +14,8 @@ use rialto_control_plane::registry::{Change, ChangeKind, Registry, Table};
 use rialto_control_plane::{ControlPlane, Events, Projection};
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{Nanos, OwnPort};
+use tokio::sync::Notify;
+use tokio::time::timeout;
 
 use crate::app::App;
 
@@ -23,6 +25,18 @@ const RETRY: Duration = Duration::from_secs(1);
 /// While this row of [`Table::FACTS`] exists, no API key counts.
 const KEYS_BLOCKED: &str = "keys-blocked";
 const APPLICATIONS_KEY: &str = "applications-key";
+
+static HAS_POLLED: Notify = Notify::const_new();
+
+/// Waits until the server has the rows that the log has now, but at most a second.
+pub(crate) async fn catch_up() {
+    let polls = async {
+        // The first may have begun already.
+        HAS_POLLED.notified().await;
+        HAS_POLLED.notified().await;
+    };
+    let _has_no_rows = timeout(RETRY, polls).await;
+}
 
 /// The ids of the keys whose rows are still to be read.
 #[derive(Default)]
@@ -81,6 +95,7 @@ pub(crate) fn start(
         loop {
             thread::sleep(pause);
             pause = rows.poll();
+            HAS_POLLED.notify_waiters();
         }
     };
     thread::Builder::new().name("registry".to_owned()).spawn(follow).map(drop)

@@ -15,14 +15,13 @@ use rialto_control_plane::clients::ClientAccess;
 use rialto_control_plane::lags::Lags;
 use rialto_control_plane::{ControlPlane, signals};
 use rialto_market_data::views::ViewError;
-use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sys::owner::become_owner;
 use rialto_runtime::sys::process::{execute_again, raise_file_limit};
 use rialto_runtime::sys::scheduling::prefer_short_slices;
 use tokio::runtime::Builder;
 use tokio::sync::watch;
-use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 use crate::app::App;
 use crate::connections::Connections;
@@ -45,13 +44,11 @@ use crate::sessions::Sessions;
 use crate::settings::{Args, Listen, Login};
 use crate::shares::Shares;
 use crate::term::Leadership;
-use crate::{reload, rows};
+use crate::viewers::TICK;
+use crate::{connections, reload, rows, viewers};
 
-/// Conflation interval of the WebSocket topics.
-const TICK: Duration = Duration::from_millis(100);
-const TICKS_PER_SECOND: u32 = 10;
 /// Ticks between two checks of the rights of all streams.
-const TICKS_PER_CHECK: u32 = 2;
+const TICKS_PER_CHECK: u32 = 5;
 /// Interval between two checks of the host.
 const CHECK_INTERVAL: Duration = Duration::from_mins(1);
 /// Time for streams to close at shutdown, and then for other tasks to finish.
@@ -104,12 +101,13 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let has_horizon = has_keys && may_have_predecessor && !shares_port;
     let horizon = if has_horizon { millis(real_time()) + SKEW_MAX + 1 } else { 0 };
     let link = as_one.map(|venue| venue.leader(Endpoint::ApiPrivate).into());
+    let viewers = viewers::runtime()?;
     let app = Arc::new(App {
         market: Arc::clone(&market),
         hub: Arc::clone(&hub),
         order_entry: queue,
         leads: AtomicBool::new(!is_cluster),
-        relay: link.map(|link| Relay::new(link, plane.grant().clone())),
+        relay: link.map(|link| Relay::new(link, plane.grant().clone(), viewers.handle().clone())),
         applications,
         keys,
         sessions: Sessions::new(
@@ -121,6 +119,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         rate_limiter: RateLimiter::new(args.rate()),
         message_limiter: RateLimiter::new(args.rate()),
         streams: OpenStreams::default(),
+        viewers: viewers.handle().clone(),
         access,
         proxies: args.proxies.clone(),
         hosts: HostAllowlist(args.name.clone()),
@@ -135,8 +134,11 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     if args.host_checks {
         check_host(&hub, &stop)?;
     }
-    let runtime =
-        Builder::new_multi_thread().on_thread_start(prefer_short_slices).enable_all().build()?;
+    let runtime = Builder::new_multi_thread()
+        .thread_name("requests")
+        .on_thread_start(prefer_short_slices)
+        .enable_all()
+        .build()?;
     if let Some((port, (address, login))) = port.zip(order_entry) {
         let app = Arc::clone(&app);
         runtime.spawn(port.hold(address, move || login.credentials(app.leads())));
@@ -152,6 +154,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let leadership = Leadership::new(plane);
     let served = runtime.block_on(serve_until(&stop, listeners, &app, leadership));
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
+    viewers.shutdown_timeout(SHUTDOWN_TIMEOUT);
     market.stop();
     let panicked = "the event log follower panicked; its message is above";
     follower.join().map_err(|_| Failure::Other(panicked.to_owned()))??;
@@ -168,10 +171,14 @@ fn listeners(
     private: Option<Listen>,
 ) -> Result<Vec<Listener>, Failure> {
     let (files, (total, each)) = (raise_file_limit()?, args.connections());
-    if files < u64::try_from(total).unwrap_or(u64::MAX) {
-        tracing::warn!("the open file limit, {files}, is below --connections-max; raise ulimit -n");
+    let possible = connections::total_for(files);
+    if possible < total {
+        tracing::info!(
+            "the open file limit, {files}, allows only {possible} of {total} connections; \
+             raise ulimit -n for more"
+        );
     }
-    let connections = Connections::new(total, each);
+    let connections = Connections::new(total.min(possible), each);
     let mut listeners = vec![Listener {
         socket: args.listen().open()?,
         tls: certificate.map(|own| own.acceptor(&[b"http/1.1"])).transpose()?,
@@ -191,7 +198,7 @@ fn follow(app: &App, stop: &Arc<AtomicBool>) -> io::Result<JoinHandle<Result<(),
     thread::Builder::new().name("books".to_owned()).spawn(move || books.follow_books())?;
     thread::Builder::new().name("follower".to_owned()).spawn(move || {
         prefer_short_slices();
-        let followed = market.follow(|changes, state| hub.publish_accounts(changes, state));
+        let followed = market.follow(|changes, state| hub.accounts.publish(changes, state));
         // Without the market there is nothing to serve.
         stop.store(true, Ordering::Relaxed);
         followed
@@ -227,6 +234,23 @@ fn check_host(hub: &Arc<Hub>, stop: &Arc<AtomicBool>) -> io::Result<()> {
     thread::Builder::new().name("host checks".to_owned()).spawn(check).map(drop)
 }
 
+/// Until `stop` is set, follows the lead, and ends the streams that may not go on.
+async fn watch_over(app: &App, leadership: &Leadership, stop: &AtomicBool) {
+    let App { market, streams, .. } = app;
+    for count in (0..TICKS_PER_CHECK).cycle().take_while(|_| !stop.load(Ordering::Relaxed)) {
+        sleep(TICK).await;
+        check_lead(app, leadership);
+        if !market.is_live() && !market.is_settling() {
+            streams.end_all(Ending::STALLED);
+        } else if !market.are_books_live() && !market.is_settling() {
+            app.hub.end_public(Ending::STALLED);
+        }
+        if count == 0 {
+            streams.check(&app.keys, &app.sessions, &app.access);
+        }
+    }
+}
+
 async fn serve_until(
     stop: &AtomicBool,
     listeners: Vec<Listener>,
@@ -245,26 +269,9 @@ async fn serve_until(
     let path = app.sessions.operators_link().unwrap_or_else(|| "/".to_owned());
     // A closed standard output must not stop the server.
     let _ = writeln!(io::stdout(), "ready {scheme}://{address}{path}");
-    let mut ticks = interval(TICK);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut count = 0_u32;
-    while !stop.load(Ordering::Relaxed) {
-        let late = ticks.tick().await.elapsed();
-        count = (count + 1) % TICKS_PER_SECOND;
-        let due = real_time().0.saturating_sub(u64::try_from(late.as_nanos()).unwrap_or(0));
-        if app.hub.has_public() {
-            let _checked_below = timeout(TICK / 2, app.market.await_books()).await;
-        }
-        app.hub.tick(&app.market.books.read(), Nanos(due), count == 0);
-        check_lead(app, &leadership);
-        if !app.market.are_books_live() {
-            app.hub.end_public(Ending::STALLED);
-        }
-        if !app.market.is_live() {
-            app.streams.end_all(Ending::STALLED);
-        } else if count.is_multiple_of(TICKS_PER_CHECK) {
-            app.streams.check(&app.keys, &app.sessions, &app.access);
-        }
+    tokio::select! {
+        () = watch_over(app, &leadership, stop) => {}
+        never = viewers::publish(app) => never,
     }
     let _all_ended = shutdown.send(true);
     for server in servers {

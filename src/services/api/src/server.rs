@@ -17,6 +17,7 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, watch};
@@ -39,6 +40,8 @@ const HEADERS_MAX: usize = 64;
 const OVERFLOW_MAX: usize = 64;
 /// Header timeout of those connections.
 const OVERFLOW_TIMEOUT: Duration = Duration::from_secs(1);
+/// The kernel would keep megabytes for a client that does not read, and hide their age.
+const UNSENT_BYTES_MAX: u32 = 64 << 10;
 /// Backoff after `accept` fails, usually for lack of file descriptors.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
@@ -123,6 +126,7 @@ async fn connection(
     stop: watch::Receiver<bool>,
 ) -> io::Result<()> {
     stream.set_nodelay(true)?;
+    SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX)?;
     match tls {
         None => serve_http(stream, peer, handler, stop).await,
         Some(tls) => {

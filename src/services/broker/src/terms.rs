@@ -129,6 +129,12 @@ impl Terms {
         asked == Self { time_in_force: self.wire_time(), ..*self }
     }
 
+    /// Whether they differ from `original` only in a lower quantity.
+    #[must_use]
+    pub fn reduce(&self, original: &Self) -> bool {
+        self.quantity < original.quantity && *self == Self { quantity: self.quantity, ..*original }
+    }
+
     #[must_use]
     pub const fn is_immediate(&self) -> bool {
         self.time_in_force == TimeInForce::ImmediateOrCancel.byte()

@@ -9,10 +9,11 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
-use rialto_event_store::Reader;
 use rialto_event_store::freshness::Freshness;
-use rialto_market_data::views::ViewError;
-use rialto_protocol::types::Position;
+use rialto_event_store::{LogRecord, Reader};
+use rialto_market_data::views::{Follower, ViewError};
+use rialto_protocol::types::event::{EventHeader, LogEvent};
+use rialto_protocol::types::{Nanos, Position};
 use rialto_runtime::sync::lock;
 use tokio::sync::Notify;
 use tokio::time::timeout;
@@ -43,15 +44,35 @@ impl Trail {
         Self { freshness, orders, books, has_advanced, thread, failure }
     }
 
-    /// The order side has read up to here. Call it before any client can see the events.
-    pub fn lead(&self, Position(position): Position) {
-        self.orders.store(position, Ordering::Release);
+    /// The order side has read this far. Call it before any client can see the events.
+    pub fn lead(&self, orders: &Follower) {
+        if !orders.view().is_starting() {
+            self.orders.store(orders.events().position().0, Ordering::Release);
+        }
     }
 
-    /// The end of the next batch of the books, which `log` reads.
+    /// The place of the order side, which is never within a day's start.
     #[must_use]
-    pub fn batch_end(&self, log: &Reader) -> Position {
-        log.position().plus(BATCH_BYTES).min(Position(self.orders.load(Ordering::Acquire)))
+    pub fn end(&self) -> Position {
+        Position(self.orders.load(Ordering::Acquire))
+    }
+
+    /// Applies the next batch to the books. A day's start is one batch, however long it is.
+    ///
+    /// # Errors
+    /// As [`Follower::follow`].
+    pub fn follow(
+        &self,
+        books: &mut Follower,
+        mut hand_on: impl FnMut(&LogEvent<'_>, &EventHeader, &LogRecord<'_>, Nanos),
+    ) -> Result<(), ViewError> {
+        loop {
+            let start = books.events().position();
+            books.follow_until(start.plus(BATCH_BYTES).min(self.end()), &mut hand_on)?;
+            if !books.view().is_starting() || books.events().position() == start {
+                return Ok(());
+            }
+        }
     }
 
     /// The books have applied a batch.

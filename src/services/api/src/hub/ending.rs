@@ -1,7 +1,8 @@
 //! The reasons for which the server closes a WebSocket.
 
 use axum::extract::ws::close_code::{AGAIN, AWAY, INVALID, POLICY, PROTOCOL, SIZE};
-use axum::extract::ws::{CloseFrame, Message};
+use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 
 /// The content of a Close frame: a code of RFC 6455, and a reason that begins with a stable word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,6 +15,8 @@ impl Ending {
     pub(crate) const SHUTDOWN: Self = Self::new(AWAY, "SHUTDOWN: the server stops; reconnect");
     pub(crate) const STALLED: Self =
         Self::new(AGAIN, "STALLED: this server's view is not current; reconnect later");
+    pub(crate) const BEHIND: Self =
+        Self::new(AGAIN, "STALLED: market data stays late on this stream; subscribe to less");
     pub(crate) const KEY_ENDED: Self =
         Self::new(POLICY, "KEY_ENDED: the API key was revoked, suspended or replaced");
     pub(crate) const SESSION_ENDED: Self =
@@ -36,6 +39,6 @@ impl Ending {
     }
 
     pub(crate) fn frame(self) -> Message {
-        Message::Close(Some(CloseFrame { code: self.code, reason: self.reason.into() }))
+        Message::Close(Some(CloseFrame { code: self.code.into(), reason: self.reason.into() }))
     }
 }

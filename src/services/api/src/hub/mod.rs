@@ -1,8 +1,6 @@
 //! Publish-subscribe for the WebSocket. A new subscriber gets a snapshot of its topic. After that
 //! all subscribers get the same updates, which are computed once and conflated to at most ten per
 //! second.
-//!
-//! Account updates are not conflated: the log follower publishes them at once.
 
 mod accounts;
 mod book;
@@ -16,16 +14,16 @@ mod tickers;
 mod topic;
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::sync::{Arc, Mutex};
 
-use axum::extract::ws::Utf8Bytes;
+use accounts::Accounts;
+pub(crate) use accounts::Private;
 use book::Levels;
 pub(crate) use ending::Ending;
 pub(crate) use host::Checks;
 use instruments::Rows;
-pub(crate) use outbox::{Next, Outbox};
-use rialto_broker::ledger::Change;
+use outbox::Idle;
+pub(crate) use outbox::{Message, Next, Outbox};
 use rialto_market_data::views::Instrument;
 use rialto_protocol::types::{InstrumentId, Nanos, SessionId, Symbol};
 use rialto_runtime::sync::lock;
@@ -33,10 +31,10 @@ use serde_json::{Value, json};
 pub(crate) use stats::Counters;
 use tape::{Candles, Tape};
 use tickers::Tickers;
+use tokio_tungstenite::tungstenite::Utf8Bytes;
 pub(crate) use topic::{Channel, Topic};
 
 use crate::books::Books;
-use crate::market::State;
 use crate::views::ticker_of;
 
 /// Maximum trades, orders or fills in one `change`. Some clients refuse messages above 1 MiB.
@@ -72,27 +70,17 @@ struct Subscription {
     content: Content,
     /// The instrument that had the topic's symbol at first.
     instrument: Option<InstrumentId>,
-    /// The encoded snapshot of `content`, if that needs nothing else, until its next update.
+    /// The encoded snapshot of `content`, until its next update.
     snapshot: Option<Utf8Bytes>,
-    subscribers: Subscribers,
-}
-
-/// By [`Outbox::id`].
-type Subscribers = BTreeMap<usize, Subscriber>;
-
-#[derive(Debug)]
-struct Subscriber {
-    outbox: Arc<Outbox>,
-    /// Sequence number of the last event in the subscriber's snapshot.
-    since: u64,
+    /// By [`Outbox::id`].
+    subscribers: BTreeMap<usize, Arc<Outbox>>,
 }
 
 /// All topics that have subscribers.
 #[derive(Debug)]
 pub(crate) struct Hub {
     subscriptions: Mutex<Subscriptions>,
-    /// The topics of accounts. Their lock is apart, so that they never wait for market data.
-    private: Mutex<BTreeMap<Topic, Subscribers>>,
+    pub(crate) accounts: Accounts,
     counters: Counters,
     pub(crate) checks: Checks,
 }
@@ -113,7 +101,7 @@ impl Hub {
             session: state.view().day().map(|day| day.session),
             trades: state.ledger.totals().trades,
         });
-        Self { subscriptions, private: Mutex::default(), counters, checks: Checks::default() }
+        Self { subscriptions, accounts: Accounts::default(), counters, checks: Checks::default() }
     }
 
     /// Subscribes the outbox to the updates of a public topic. Returns the snapshot, which must be
@@ -135,34 +123,14 @@ impl Hub {
             let instrument = instrument.map(Instrument::id);
             Subscription { content, instrument, snapshot: None, subscribers: BTreeMap::new() }
         });
-        let since = state.view().sequence();
-        let subscriber = Subscriber { outbox: Arc::clone(outbox), since };
-        subscription.subscribers.insert(outbox.id(), subscriber);
+        subscription.subscribers.insert(outbox.id(), Arc::clone(outbox));
         outbox.resume(topic);
         let Subscription { content, snapshot, .. } = subscription;
         let body = || content.snapshot(state, &self.counters);
-        match content {
-            Content::Instruments(_) | Content::Book(_) | Content::Tickers(_) => {
-                snapshot.get_or_insert_with(|| encode(topic, Update::Snapshot(body()))).clone()
-            }
-            _ if is_lost => encode(topic, Update::Lost(body())),
-            _ => encode(topic, Update::Snapshot(body())),
+        if is_lost && topic.channel().has_events() {
+            return encode(topic, Update::Lost(body()));
         }
-    }
-
-    /// As [`Hub::subscribe`], for a topic of an account.
-    pub(crate) fn subscribe_private(
-        &self,
-        topic: Topic,
-        is_lost: bool,
-        outbox: &Arc<Outbox>,
-        state: &State,
-    ) -> Utf8Bytes {
-        let subscriber = Subscriber { outbox: Arc::clone(outbox), since: state.view().sequence() };
-        lock(&self.private).entry(topic).or_default().insert(outbox.id(), subscriber);
-        outbox.resume(topic);
-        let kind = if is_lost { Update::Lost } else { Update::Snapshot };
-        encode(topic, kind(accounts::snapshot(topic, state)))
+        snapshot.get_or_insert_with(|| encode(topic, Update::Snapshot(body()))).clone()
     }
 
     pub(crate) fn has_public(&self) -> bool {
@@ -173,7 +141,7 @@ impl Hub {
     pub(crate) fn end_public(&self, ending: Ending) {
         let subscriptions = lock(&self.subscriptions);
         let subscribers = subscriptions.by_topic.values().flat_map(|it| it.subscribers.values());
-        subscribers.for_each(|subscriber| subscriber.outbox.end(ending));
+        subscribers.for_each(|outbox| outbox.end(ending));
     }
 
     /// Ends the outbox's subscription to a topic, and drops its queued messages.
@@ -188,18 +156,14 @@ impl Hub {
             }
         }
         drop(subscriptions);
-        if let Entry::Occupied(mut subscribers) = lock(&self.private).entry(topic) {
-            subscribers.get_mut().remove(&outbox.id());
-            if subscribers.get().is_empty() {
-                subscribers.remove();
-            }
-        }
+        self.accounts.unsubscribe(topic, outbox);
         outbox.forget(topic);
     }
 
     /// Publishes what changed since the last call. `due` is the tick's scheduled time; `is_second`
     /// is true once per second, for the slower topics.
-    pub(crate) fn tick(&self, state: &Books, due: Nanos, is_second: bool) {
+    pub(crate) fn tick(&self, state: &Books, due: Nanos, is_second: bool) -> Idle {
+        let mut idle = Idle::new();
         if is_second {
             self.counters.sample(state);
         }
@@ -223,43 +187,12 @@ impl Hub {
                 subscription.content.update(state, self, due, is_second)
             };
             subscription.snapshot.take_if(|_| !updates.is_empty());
-            publish(&subscription.subscribers, topic, u64::MAX, updates);
-        }
-    }
-
-    /// Publishes account changes to their subscribers.
-    pub(crate) fn publish_accounts(&self, all: &[Change], state: &State) {
-        let by_topic = lock(&self.private);
-        let amendments: Vec<_>;
-        let mut changes = all;
-        if changes.contains(&Change::Day) {
-            // A snapshot has only the last fills.
-            let has_traded = changes.iter().any(|change| matches!(change, Change::Fill(..)));
-            let first_of_day = if has_traded { Update::Lost } else { Update::Snapshot };
-            for (&topic, subscribers) in &*by_topic {
-                let snapshot = first_of_day(accounts::snapshot(topic, state));
-                publish(subscribers, topic, u64::MAX, vec![snapshot]);
-            }
-            // The snapshots lack the trades of earlier sessions, and the orders that have ended.
-            let is_lacking = |change: &&Change| match change {
-                Change::Order(_, order) => {
-                    state.ledger.order(*order).is_some_and(|it| it.end.is_some())
-                }
-                _ => matches!(change, Change::Amended(_)),
-            };
-            amendments = changes.iter().filter(is_lacking).copied().collect();
-            changes = &amendments;
-        }
-        let topics = |number| [Topic::Account(number), Topic::Orders(number), Topic::Fills(number)];
-        let is_wanted = |number| topics(number).iter().any(|topic| by_topic.contains_key(topic));
-        for (number, news) in accounts::news(changes, is_wanted) {
-            for topic in topics(number) {
-                if let Some(subscribers) = by_topic.get(&topic) {
-                    let updates = accounts::updates(topic, &news, state);
-                    publish(subscribers, topic, state.view().sequence(), updates);
-                }
+            for update in updates {
+                let message = Message::Text(encode(topic, update));
+                idle.push(subscription.subscribers.values(), topic, &message);
             }
         }
+        idle
     }
 }
 
@@ -276,7 +209,6 @@ impl Subscription {
     /// whether that is so; the caller must then remove the subscription.
     fn end_if_renamed(&self, topic: Topic, state: &Books) -> bool {
         let Some((symbol, id)) = topic.symbol().zip(self.instrument) else { return false };
-        // While a day begins, the view lacks instruments for a moment.
         let new = state.view().instrument(id).map(Instrument::symbol).filter(|new| *new != symbol);
         if new.is_none() && state.view().find(symbol).is_none_or(|holder| holder.id() == id) {
             return false;
@@ -290,20 +222,10 @@ impl Subscription {
             "newSymbol": new.map(|new| new.text()),
         });
         let message = Utf8Bytes::from(message.to_string());
-        for Subscriber { outbox, .. } in self.subscribers.values() {
+        for outbox in self.subscribers.values() {
             outbox.push_last(topic, message.clone());
         }
         true
-    }
-}
-
-/// Queues messages for the subscribers whose snapshot is older than `sequence`.
-fn publish(subscribers: &Subscribers, topic: Topic, sequence: u64, updates: Vec<Update>) {
-    for update in updates {
-        let message = encode(topic, update);
-        for Subscriber { outbox, .. } in subscribers.values().filter(|it| it.since < sequence) {
-            outbox.push_update(topic, message.clone());
-        }
     }
 }
 
@@ -372,14 +294,19 @@ fn ticker(state: &Books, symbol: Symbol) -> Value {
     ticker.map_or_else(|| json!({}), |ticker| json!(ticker))
 }
 
+/// The text of the key `lost`.
+fn lost(topic: Topic) -> Option<String> {
+    Some(format!("updates may be missing; to get them: {}", topic.channel().recovery()?))
+}
+
 /// Encodes a message, adding its channel and type.
 fn encode(topic: Topic, update: Update) -> Utf8Bytes {
     let (kind, mut message) = match update {
         Update::Change(body) => ("change", body),
         Update::Snapshot(body) => ("snapshot", body),
         Update::Lost(mut body) => {
-            if let Some(request) = topic.channel().recovery() {
-                body["lost"] = format!("updates may be missing; to get them: {request}").into();
+            if let Some(text) = lost(topic) {
+                body["lost"] = text.into();
             }
             ("snapshot", body)
         }

@@ -7,11 +7,13 @@
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Instant;
 
-use axum::extract::ws::Utf8Bytes;
 use rialto_runtime::sync::lock;
 use tokio::sync::Notify;
+use tokio_tungstenite::tungstenite::Utf8Bytes;
 
+use super::Private;
 use super::ending::Ending;
 use super::topic::Topic;
 
@@ -34,13 +36,51 @@ struct Queue {
     event_bytes: usize,
     /// Topics that wait for their snapshot, and take no updates until then.
     waiting: Vec<Topic>,
+    /// Whether a change of the account is queued, which covers all later ones.
+    has_account: bool,
     ending: Option<Ending>,
 }
 
+/// An update. The client's own task encodes a private one.
+#[derive(Clone, Debug)]
+pub(crate) enum Message {
+    Text(Utf8Bytes),
+    Rows(Arc<Private>),
+    /// The account as it is when its turn comes.
+    Account {
+        is_snapshot: bool,
+    },
+}
+
+/// The clients to wake once all their updates are queued, so that one write takes them.
+#[derive(Debug)]
+#[must_use]
+pub(crate) struct Idle(Vec<Arc<Outbox>>, Instant);
+
+impl Idle {
+    pub(super) fn new() -> Self {
+        Self(Vec::new(), Instant::now())
+    }
+
+    pub(super) fn push<'a>(
+        &mut self,
+        outboxes: impl Iterator<Item = &'a Arc<Outbox>>,
+        topic: Topic,
+        message: &Message,
+    ) {
+        self.0.extend(outboxes.filter(|it| it.push_update(topic, message, self.1)).cloned());
+    }
+
+    pub(crate) fn wake(self) {
+        self.0.into_iter().for_each(|outbox| outbox.wake.notify_one());
+    }
+}
+
 /// The next step for a client.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub(crate) enum Next {
-    Send(Topic, Utf8Bytes),
+    /// With the time when it was queued.
+    Send(Topic, Message, Instant),
     /// The client needs a snapshot of the topic; `is_lost` if updates were dropped.
     Snapshot {
         topic: Topic,
@@ -49,6 +89,17 @@ pub(crate) enum Next {
     /// The server has ended the subscription, and this message says why.
     Unsubscribe(Topic, Utf8Bytes),
     End(Ending),
+}
+
+impl Next {
+    pub(crate) const fn topic(&self) -> Result<Topic, Ending> {
+        match *self {
+            Self::Send(topic, ..) | Self::Snapshot { topic, .. } | Self::Unsubscribe(topic, _) => {
+                Ok(topic)
+            }
+            Self::End(ending) => Err(ending),
+        }
+    }
 }
 
 impl Outbox {
@@ -74,21 +125,25 @@ impl Outbox {
     }
 
     /// Queues an update, or drops all of the topic's messages if the queue is full. An update of
-    /// any size fits into a queue that is not full.
-    pub(super) fn push_update(&self, topic: Topic, message: Utf8Bytes) {
+    /// any size fits into a queue that is not full. Returns whether the client must be woken.
+    fn push_update(&self, topic: Topic, message: &Message, now: Instant) -> bool {
         let mut queue = self.lock();
-        if queue.waiting.contains(&topic) {
-            return;
+        let is_change = matches!(message, Message::Account { is_snapshot: false });
+        if queue.waiting.contains(&topic)
+            || is_change && std::mem::replace(&mut queue.has_account, true)
+        {
+            return false;
         }
+        let is_idle = queue.steps.is_empty();
         let (bytes, bytes_max) = queue.usage(topic);
         if *bytes < bytes_max {
-            *bytes += cost(&message);
-            queue.steps.push_back(Next::Send(topic, message));
+            *bytes += cost(message);
+            queue.steps.push_back(Next::Send(topic, message.clone(), now));
         } else {
             queue.forget(topic);
             queue.await_snapshot(topic, true);
         }
-        self.wake.notify_one();
+        is_idle
     }
 
     /// Queues the last message of a subscription.
@@ -118,10 +173,11 @@ impl Outbox {
         }
     }
 
-    fn pop(&self) -> Option<Next> {
+    pub(crate) fn pop(&self) -> Option<Next> {
         let mut queue = self.lock();
         let next = queue.ending.map(Next::End).or_else(|| queue.steps.pop_front())?;
-        if let Next::Send(topic, message) = &next {
+        if let Next::Send(topic, message, _) = &next {
+            queue.has_account &= !matches!(topic, Topic::Account(_));
             *queue.usage(*topic).0 -= cost(message);
         }
         Some(next)
@@ -150,7 +206,7 @@ impl Queue {
     fn forget(&mut self, topic: Topic) {
         let mut freed = 0;
         self.steps.retain(|step| match step {
-            Next::Send(of, message) if *of == topic => {
+            Next::Send(of, message, _) if *of == topic => {
                 freed += cost(message);
                 false
             }
@@ -158,18 +214,24 @@ impl Queue {
             Next::Send(..) | Next::End(_) => true,
         });
         *self.usage(topic).0 -= freed;
+        self.has_account &= !matches!(topic, Topic::Account(_));
         self.waiting.retain(|waiting| *waiting != topic);
     }
 }
 
-/// The memory of a queued message.
-fn cost(message: &Utf8Bytes) -> usize {
-    message.len() + size_of::<Next>()
+/// The size that a queued message counts as.
+fn cost(message: &Message) -> usize {
+    size_of::<Next>()
+        + match message {
+            Message::Text(text) => text.len(),
+            Message::Rows(rows) => rows.size(),
+            Message::Account { .. } => 0,
+        }
 }
 
 #[cfg(test)]
 mod tests {
-    use rialto_protocol::types::Symbol;
+    use rialto_protocol::types::{AccountId, Symbol};
 
     use super::*;
 
@@ -177,24 +239,48 @@ mod tests {
         Symbol::new(text).unwrap()
     }
 
+    impl Outbox {
+        fn push(&self, topic: Topic, text: Utf8Bytes) {
+            self.push_update(topic, &Message::Text(text), Instant::now());
+        }
+
+        fn step(&self) -> Option<(Topic, Utf8Bytes)> {
+            self.pop().map(|next| match next {
+                Next::Send(topic, Message::Text(text), _) => (topic, text),
+                Next::Snapshot { topic, is_lost: true } => (topic, "lost".into()),
+                other => panic!("{other:?}"),
+            })
+        }
+    }
+
+    #[test]
+    fn an_account_is_sent_once_for_all_changes_that_wait() {
+        let (outbox, change) = (Outbox::default(), Message::Account { is_snapshot: false });
+        let push = |()| outbox.push_update(Topic::Account(AccountId(1)), &change, Instant::now());
+        for _ in 0..2 {
+            assert_eq!([(); 3].map(push), [true, false, false]);
+            assert!(outbox.pop().is_some() && outbox.pop().is_none());
+        }
+    }
+
     #[test]
     fn a_slow_consumer_is_resynced_only_on_the_topic_that_overflowed() {
         let outbox = Outbox::default();
         let [book, other] = ["ACME", "GLOBX"].map(|text| Topic::Book(symbol(text), 5));
         let trades = Topic::Trades(symbol("ACME"));
-        outbox.push_update(other, "other".into());
-        outbox.push_update(book, "x".repeat(STATE_BYTES_MAX).into());
-        outbox.push_update(trades, "trade".into());
-        outbox.push_update(book, "overflows".into());
-        outbox.push_update(book, "dropped too".into());
-        assert_eq!(outbox.pop(), Some(Next::Send(other, "other".into())));
-        assert_eq!(outbox.pop(), Some(Next::Send(trades, "trade".into())));
-        assert_eq!(outbox.pop(), Some(Next::Snapshot { topic: book, is_lost: true }));
-        outbox.push_update(book, "in the snapshot".into());
-        assert_eq!(outbox.pop(), None);
+        outbox.push(other, "other".into());
+        outbox.push(book, "x".repeat(STATE_BYTES_MAX).into());
+        outbox.push(trades, "trade".into());
+        outbox.push(book, "overflows".into());
+        outbox.push(book, "dropped too".into());
+        assert_eq!(outbox.step(), Some((other, "other".into())));
+        assert_eq!(outbox.step(), Some((trades, "trade".into())));
+        assert_eq!(outbox.step(), Some((book, "lost".into())));
+        outbox.push(book, "in the snapshot".into());
+        assert_eq!(outbox.step(), None);
         outbox.resume(book);
-        outbox.push_update(book, "change".into());
-        assert_eq!(outbox.pop(), Some(Next::Send(book, "change".into())));
+        outbox.push(book, "change".into());
+        assert_eq!(outbox.step(), Some((book, "change".into())));
         let queue = outbox.lock();
         assert_eq!((queue.state_bytes, queue.event_bytes), (0, 0));
     }
@@ -204,11 +290,11 @@ mod tests {
         let (outbox, topic) = (Outbox::default(), Topic::Trades(symbol("ACME")));
         let message: Utf8Bytes = "x".repeat(EVENT_BYTES_MAX / 8).into();
         for _ in 0..8 {
-            outbox.push_update(topic, message.clone());
+            outbox.push(topic, message.clone());
         }
         assert_eq!(outbox.lock().steps.len(), 8);
-        outbox.push_update(topic, message);
-        assert_eq!(outbox.pop(), Some(Next::Snapshot { topic, is_lost: true }));
-        assert_eq!(outbox.pop(), None);
+        outbox.push(topic, message);
+        assert_eq!(outbox.step(), Some((topic, "lost".into())));
+        assert_eq!(outbox.step(), None);
     }
 }

@@ -68,6 +68,7 @@ pub(crate) struct Status {
 /// Returns the exchange's status and this server's position in the feed.
 #[utoipa::path(get, path = "/v1/status", tag = "market", responses((status = 200, body = Status)))]
 pub(crate) async fn status(State(app): State<Arc<App>>, request: Extensions) -> Json<Status> {
+    let _shows_as_not_live = app.market.day_start.wait().await;
     let trading = match app.upstream() {
         Some(relay) => request.get::<Forwarded>().is_none() && relay.is_trading().await,
         None => app.accepts_orders(),

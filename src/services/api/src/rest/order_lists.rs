@@ -142,7 +142,7 @@ pub(crate) async fn cancel_all(
 ) -> Result<Json<Canceled>, ApiError> {
     let order_entry = &app.order_entry(term)?;
     let instrument = instrument(&app, query.symbol.as_deref())?;
-    let is_live = app.market.is_live();
+    let (version, is_live) = (app.market.day_start.version(), app.market.is_live());
     let mut needs_barrier = has_order_in_doubt(&app, account);
     let open_orders = || -> Vec<_> {
         let state = app.market.read();
@@ -201,7 +201,7 @@ pub(crate) async fn cancel_all(
         }
     }
     outcome.open.extend(orders.iter().map(OrderRef::to_string));
-    Ok(Json(outcome))
+    (version == app.market.day_start.version()).then_some(Json(outcome)).ok_or_else(incomplete)
 }
 
 /// Sends the cancels of all `orders` without waiting for the log. The result is an error in any

@@ -17,6 +17,7 @@ use crate::admission::{Owner, caller};
 use crate::app::App;
 use crate::error::{ApiError, Problem};
 use crate::params::Params;
+use crate::rows;
 use crate::sessions::{Sessions, cookie, set_cookie};
 
 const LINK_MINUTES: u16 = 5;
@@ -124,6 +125,10 @@ async fn redeem(
         refused("LINK_USED", "this sign-in link has been used or has expired; request a new one")
     };
     let token = Token::parse(token, real_time()).ok_or_else(used)?;
+    if app.sessions.issuer(&token, &app.keys).is_none() {
+        // Its key may be a moment old.
+        rows::catch_up().await;
+    }
     let Some(issuer) = app.sessions.issuer(&token, &app.keys) else {
         let message = "the API key that made this sign-in link was revoked, suspended or replaced";
         return Err(if token.key.is_empty() { used() } else { refused("UNKNOWN_KEY", message) });

@@ -1,26 +1,35 @@
 //! The WebSocket endpoint: a client subscribes to channels and gets a snapshot of each, then
 //! incremental updates.
 
+mod output;
 mod request;
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::ws::{Message, Utf8Bytes, WebSocket, WebSocketUpgrade};
+use axum::extract::ws::WebSocketUpgrade;
 use axum::extract::{ConnectInfo, Extension, State};
+use axum::http::StatusCode;
+use axum::http::header::{CONNECTION, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, UPGRADE};
 use axum::http::request::Parts;
-use axum::response::Response;
+use axum::response::IntoResponse;
+use futures_util::{SinkExt as _, StreamExt as _};
+use hyper::upgrade::{OnUpgrade, Upgraded};
+use hyper_util::rt::TokioIo;
 use request::{Effect, Request};
 use rialto_protocol::types::AccountId;
 use serde_json::json;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use tokio_tungstenite::tungstenite::Error as SocketError;
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
+use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
+use tokio_tungstenite::tungstenite::{Bytes, Error as SocketError, Message};
 
 use crate::app::App;
 use crate::connections::Permit;
 use crate::error::ApiError;
-use crate::hub::{Ending, Next, Outbox, Topic};
+use crate::hub::{Ending, Outbox, Topic};
 use crate::open_streams::Credential;
 use crate::rate_limit::Payer;
 use crate::{admission, sessions};
@@ -36,13 +45,18 @@ const MESSAGE_MAX: usize = 1_024;
 /// Size of the read buffer; clients send only short messages.
 const READ_BUFFER: usize = 1_024;
 
+type WebSocket = WebSocketStream<TokioIo<Upgraded>>;
+
 pub(crate) async fn open(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     Extension(permit): Extension<Arc<Permit>>,
-    upgrade: WebSocketUpgrade,
+    upgrade: Option<Extension<OnUpgrade>>,
+    // It checks the handshake. Its own socket would run on the threads of the requests.
+    _: WebSocketUpgrade,
     Parts { headers, extensions, .. }: Parts,
-) -> Result<Response, ApiError> {
+) -> Result<impl IntoResponse, ApiError> {
+    app.market.day_start.wait().await?;
     // Without the books the topics of an account still work.
     app.market.await_books().await.or_else(|_| app.market.check_live())?;
     let address = peer.ip().to_canonical();
@@ -54,34 +68,43 @@ pub(crate) async fn open(
         address,
     });
     let account = caller.map(|caller| caller.account);
-    let outbox = Arc::default();
-    let registration = app.streams.add(&outbox, address, credential.clone());
-    let upgrade = upgrade
-        .read_buffer_size(READ_BUFFER)
-        .write_buffer_size(0)
-        .max_message_size(MESSAGE_MAX)
-        .max_frame_size(MESSAGE_MAX);
-    Ok(upgrade.on_upgrade(async move |mut socket| {
-        let mut client = Client { app, address, account, credential, outbox, topics: Vec::new() };
+    app.viewers.clone().spawn(async move {
+        let Some(Extension(upgrade)) = upgrade else { return };
+        let Ok(upgraded) = upgrade.await else { return };
+        let config = WebSocketConfig::default()
+            .read_buffer_size(READ_BUFFER)
+            .write_buffer_size(0)
+            .max_message_size(Some(MESSAGE_MAX))
+            .max_frame_size(Some(MESSAGE_MAX));
+        let mut socket =
+            WebSocket::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await;
+        let (outbox, topics, late, unsent) = Default::default();
+        let registration = app.streams.add(&outbox, address, credential.clone());
+        let mut client = Client { app, address, account, credential, outbox, topics, late, unsent };
         let ending = client.serve(&mut socket).await;
+        let unsent = std::mem::take(&mut client.unsent);
         drop(client);
         if let Some(Ending { reason, .. }) = ending {
             tracing::debug!("closing the WebSocket of {address}: {reason}");
         }
-        let _timed_out = timeout(CLOSE_TIMEOUT, close(&mut socket, ending)).await;
+        let _timed_out = timeout(CLOSE_TIMEOUT, close(&mut socket, unsent, ending)).await;
         drop((permit, registration));
-    }))
+    });
+    let accept = derive_accept_key(headers[SEC_WEBSOCKET_KEY].as_bytes());
+    let switch = [(CONNECTION, "upgrade"), (UPGRADE, "websocket")];
+    Ok((StatusCode::SWITCHING_PROTOCOLS, switch, [(SEC_WEBSOCKET_ACCEPT, accept)]))
 }
 
 /// The closing handshake. Without an `ending` the client began it, or has disconnected.
-async fn close(socket: &mut WebSocket, ending: Option<Ending>) {
+async fn close(socket: &mut WebSocket, mut unsent: Bytes, ending: Option<Ending>) {
     if let Some(ending) = ending
-        && socket.send(ending.frame()).await.is_err()
+        && (output::write(socket, &mut unsent).await.is_err()
+            || socket.send(ending.frame()).await.is_err())
     {
         return;
     }
     // Reading also sends the reply to the client's Close frame.
-    while let Some(Ok(_)) = socket.recv().await {}
+    while let Some(Ok(_)) = socket.next().await {}
     // After an invalid frame nothing more can be read. Closing a socket with unread data resets the
     // connection, so the client first gets time to receive the Close frame.
     if matches!(ending, Some(Ending::TOO_LARGE | Ending::NOT_UTF8 | Ending::BAD_FRAME)) {
@@ -99,6 +122,10 @@ struct Client {
     outbox: Arc<Outbox>,
     /// The client's subscriptions.
     topics: Vec<Topic>,
+    /// While market data leaves late, when the first and the last such message did.
+    late: Option<(Instant, Instant)>,
+    /// The rest of a write, which must precede a Close frame.
+    unsent: Bytes,
 }
 
 impl Client {
@@ -112,11 +139,11 @@ impl Client {
         let payer = self.account.as_ref().map_or(self.address.into(), |own| Payer::Account(*own));
         loop {
             let message = tokio::select! {
-                received = socket.recv(), if !is_throttled => {
+                received = socket.next(), if !is_throttled => {
                     let (cost, reply) = match received? {
                         Ok(Message::Close(_)) => return None,
                         Ok(message) => self.handle(&message),
-                        Err(error) => return ending_after(error),
+                        Err(error) => return ending_after(&error),
                     };
                     // A fast sender gets backpressure: it is not read until its rate allows.
                     let now = Instant::now();
@@ -126,10 +153,13 @@ impl Client {
                     let Some(reply) = reply else { continue };
                     reply
                 }
-                next = outbox.next() => match self.message_of(next).await {
-                    Ok(text) => Message::Text(text),
-                    Err(ending) => return Some(ending),
-                },
+                next = outbox.next() => {
+                    // Rare steps make it a large future.
+                    if let Err(ending) = Box::pin(self.send(next, socket)).await {
+                        return ending;
+                    }
+                    continue;
+                }
                 () = sleep_until(wake_at) => {
                     wake_at += PING_INTERVAL;
                     if std::mem::take(&mut is_throttled) {
@@ -148,40 +178,13 @@ impl Client {
         }
     }
 
-    /// The message for the outbox's next step. Each private one needs the rights of this moment.
-    async fn message_of(&mut self, next: Next) -> Result<Utf8Bytes, Ending> {
-        let App { hub, market, keys, sessions, .. } = &*self.app;
-        let (topic, message) = match next {
-            Next::Send(topic, message) => (topic, message),
-            Next::Snapshot { topic, is_lost } if topic.account().is_some() => {
-                (topic, hub.subscribe_private(topic, is_lost, &self.outbox, &market.read()))
-            }
-            Next::Snapshot { topic, is_lost } => {
-                let books = market.live_books().await.map_err(|_| Ending::STALLED)?;
-                (topic, hub.subscribe(topic, is_lost, &self.outbox, &books))
-            }
-            Next::Unsubscribe(topic, message) => {
-                self.topics.retain(|other| *other != topic);
-                hub.unsubscribe(topic, &self.outbox);
-                (topic, message)
-            }
-            Next::End(ending) => return Err(ending),
-        };
-        if let (Some(_), Some(credential)) = (topic.account(), &self.credential) {
-            credential.check(keys, sessions)?;
-        }
-        let is_live =
-            if topic.account().is_some() { market.is_live() } else { market.are_books_live() };
-        is_live.then_some(message).ok_or(Ending::STALLED)
-    }
-
     /// Handles a client's message. Returns how many messages it counts as, which is one for each
     /// snapshot that it asks for, and the error message to send, if any.
     fn handle(&mut self, message: &Message) -> (u64, Option<Message>) {
         let started = match message {
             Message::Text(text) => self.apply(text),
             Message::Binary(_) => Err(ApiError::invalid("INVALID_BODY", "send text frames")),
-            Message::Ping(_) | Message::Pong(_) | Message::Close(_) => Ok(0),
+            Message::Ping(_) | Message::Pong(_) | Message::Close(_) | Message::Frame(_) => Ok(0),
         };
         match started {
             Ok(started) => (started.max(1) as u64, None),
@@ -216,12 +219,12 @@ impl Drop for Client {
 }
 
 /// The Close frame that answers a read error; `None` if the connection itself has failed.
-fn ending_after(error: axum::Error) -> Option<Ending> {
+fn ending_after(error: &SocketError) -> Option<Ending> {
     use tokio_tungstenite::tungstenite::error::ProtocolError::ResetWithoutClosingHandshake;
-    match *error.into_inner().downcast().ok()? {
+    match error {
         SocketError::Capacity(_) => Some(Ending::TOO_LARGE),
         SocketError::Utf8(_) => Some(Ending::NOT_UTF8),
-        SocketError::Protocol(error) if error != ResetWithoutClosingHandshake => {
+        SocketError::Protocol(error) if *error != ResetWithoutClosingHandshake => {
             Some(Ending::BAD_FRAME)
         }
         _ => None,
@@ -231,5 +234,5 @@ fn ending_after(error: axum::Error) -> Option<Ending> {
 /// Encodes an error. It names no channel, because it changes no channel's data.
 fn error_message(error: &ApiError) -> Message {
     let text = json!({ "type": "error", "code": error.code, "message": error.message }).to_string();
-    Message::Text(Utf8Bytes::from(text))
+    Message::text(text)
 }

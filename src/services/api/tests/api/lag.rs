@@ -4,9 +4,11 @@ use std::io::Write as _;
 use std::net::TcpStream;
 
 use rialto_config::venue::Program;
+use rialto_protocol::types::{Conditions, Side};
+use rialto_protocol::wire::ouch::{Enter, Options};
 use rialto_site::http::{Answer, Caller, now};
-use rialto_site::websocket::{ending, subscribed};
-use rialto_site::{Venue, connect, eventually};
+use rialto_site::websocket::{ending, hear, subscribed};
+use rialto_site::{SMALL_MARKET, Venue, VenuePlan, connect, eventually};
 use serde_json::json;
 
 use crate::trading::order;
@@ -106,4 +108,45 @@ fn the_book_has_each_order_as_soon_as_it_is_acknowledged() {
         assert_eq!(caller.send("POST", "/v1/order", &bid(&count)).status, 201);
         assert_eq!(caller.get(BOOK).json["bids"][0][1], json!(count));
     }
+}
+
+#[test]
+fn no_answer_and_no_snapshot_lacks_an_order_while_a_day_starts() {
+    let market = SMALL_MARKET.replace("disconnect = \"cancel\"", "disconnect = \"keep\"");
+    let venue = Venue::start(
+        &VenuePlan::new(1).only(&[Program::Api]).market(market).settings("api.rate = 0"),
+    );
+    // Another firm's orders fill the first command that carries.
+    let mut other = venue.broker("BETA01");
+    let plain = rialto_site::order(Side::Buy, 1, "ACME", "24.00");
+    let plain = Enter { time_in_force: Conditions::GOOD_TILL_CANCELED, ..plain };
+    let lasting = Conditions { last_date: Conditions::NO_DATE, ..Conditions::NONE };
+    for number in 1..=4_096 {
+        other
+            .client
+            .enter_with(
+                &Enter { user_ref_num: number.into(), ..plain },
+                &Options::default(),
+                lasting,
+            )
+            .unwrap();
+    }
+    other.client.flush().unwrap();
+    eventually("they rest", || venue.counter(1, "engine.resting_orders") == Some(4_096));
+    let (caller, mut own) = (customer(&venue), order("BUY", "1", "24.00"));
+    own["timeInForce"] = "GTC".into();
+    caller.await_trading().unwrap();
+    assert_eq!(caller.post("/v1/order", &own).status, 201);
+    venue.operate(&["day-end"]);
+    eventually("the day is over", || caller.get("/v1/status").json["ended"] == true);
+    let [mut orders, mut book] = ["orders", "book"].map(|channel| subscribed(&caller, channel));
+    std::thread::scope(|scope| {
+        scope.spawn(|| venue.operate(&["day-start"]));
+        eventually("the day is open", || {
+            assert_eq!(caller.get("/v1/orders?open=true").json["orders"][0]["status"], "NEW");
+            caller.get("/v1/status").json["trading"] == true
+        });
+    });
+    assert_eq!(hear(&mut orders)["orders"][0]["status"], "NEW");
+    assert_eq!(hear(&mut book)["bids"][0][1], "4097");
 }

@@ -62,3 +62,13 @@ fn behind_a_trusted_proxy_limits_and_networks_are_those_of_the_client() {
     eventually("the client's network counts", || read_from("192.0.2.1").status == 200);
     assert_eq!(read_from("192.0.2.1, 203.0.113.1").problem(), (403, "ADDRESS_NOT_ALLOWED"));
 }
+
+#[test]
+fn streams_leave_connections_for_requests() {
+    for limit in ["connections_each", "connections_max"] {
+        let site = Site::with(&format!("api.{limit} = 32"));
+        let _all = [(); 32].map(|()| wait_for("there is room", || try_open(&site.reader).ok()));
+        assert_eq!(try_open(&site.reader).err(), Some(429));
+        eventually("a request is answered", || site.reader.get("/v1/account").status == 200);
+    }
+}

@@ -117,12 +117,9 @@ impl BookFollower {
     fn step(&self) -> Result<(), ViewError> {
         let Some(mut books) = self.read() else { return Ok(()) };
         let Books { follower, prints } = &mut *books;
-        follower.follow_until(
-            self.trail.batch_end(follower.events()),
-            |event, header, record, time| {
-                prints.apply(event, header, record.sequence, time);
-            },
-        )?;
+        self.trail.follow(follower, |event, header, record, time| {
+            prints.apply(event, header, record.sequence, time);
+        })?;
         self.trail.advance(follower.events());
         MappedMutexGuard::unlock_fair(books);
         Ok(())

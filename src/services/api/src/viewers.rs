@@ -1,0 +1,45 @@
+//! The threads that serve streams, and the pace of market data on them.
+//!
+//! Requests have other threads, so no order or cancel queues behind a stream.
+
+use std::time::{Duration, Instant};
+use std::{io, thread};
+
+use rialto_runtime::agent::real_time;
+use tokio::runtime::{Builder, Runtime};
+use tokio::time::{MissedTickBehavior, interval, timeout};
+
+use crate::app::App;
+
+/// The shortest conflation interval of market data.
+pub(crate) const TICK: Duration = Duration::from_millis(100);
+/// The interval of the slower topics.
+const SECOND: Duration = Duration::from_secs(1);
+
+/// It leaves a core to the orders.
+pub(crate) fn runtime() -> io::Result<Runtime> {
+    let threads = thread::available_parallelism().map_or(1, |cores| cores.get().max(2) - 1);
+    Builder::new_multi_thread().worker_threads(threads).thread_name("streams").enable_time().build()
+}
+
+/// Publishes market data. A tick waits until the last one is written, so a larger crowd gets fewer
+/// updates instead of older ones.
+pub(crate) async fn publish(app: &App) -> ! {
+    let (mut ticks, mut second) = (interval(TICK), Instant::now());
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        ticks.tick().await;
+        let due = real_time();
+        if app.hub.has_public() {
+            let _streams_check_it = timeout(TICK / 2, app.market.await_books()).await;
+        }
+        let is_second = second.elapsed() + TICK / 2 >= SECOND;
+        if is_second {
+            second = Instant::now();
+        }
+        let idle = app.hub.tick(&app.market.books.read(), due, is_second);
+        idle.wake();
+        // Tasks that another thread has woken run in that order.
+        let _shutdown = app.viewers.spawn(async {}).await;
+    }
+}
