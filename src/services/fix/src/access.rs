@@ -6,7 +6,7 @@
 
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use rialto_broker::session::{ANSWER_MAX, ReconnectingSession};
@@ -36,6 +36,8 @@ pub(crate) type Verifier = Option<[u8; 32]>;
 #[derive(Debug, Default)]
 pub(crate) struct Access {
     state: Mutex<State>,
+    /// Empty while the port is not defined.
+    kind: OnceLock<Option<PortKind>>,
     /// Held while the node is asked, so that the next logon benefits from the answer.
     asking: tokio::sync::Mutex<()>,
     /// Wakes [`keep_logged_in`].
@@ -45,7 +47,6 @@ pub(crate) struct Access {
 #[derive(Debug, Default)]
 struct State {
     verifier: Verifier,
-    is_order_entry: bool,
     keeps_orders: bool,
     /// From the secrets file, or from the last logon.
     secret: Option<PortSecret>,
@@ -89,11 +90,11 @@ fn is_same(one: &PortSecret, other: &PortSecret) -> bool {
 
 impl Access {
     pub(crate) fn on_port_defined(&self, port: &PortDefined) {
+        self.learn_kind(port);
         let mut state = lock(&self.state);
         if state.verifier.replace(port.verifier) != Some(port.verifier) {
             (state.is_confirmed, state.refused) = (false, None);
         }
-        state.is_order_entry = PortKind::from_byte(port.kind) == Some(PortKind::OrderEntry);
         state.keeps_orders =
             DisconnectPolicy::from_byte(port.disconnect) == Some(DisconnectPolicy::Keep);
     }
@@ -103,13 +104,25 @@ impl Access {
     }
 
     pub(crate) fn is_order_entry(&self) -> bool {
-        lock(&self.state).is_order_entry
+        self.kind.get() == Some(&Some(PortKind::OrderEntry))
+    }
+
+    pub(crate) fn is_drop_copy(&self) -> bool {
+        self.kind.get() == Some(&Some(PortKind::DropCopy))
+    }
+
+    pub(crate) fn may_be_drop_copy(&self) -> bool {
+        self.kind.get().is_none_or(|kind| *kind == Some(PortKind::DropCopy))
+    }
+
+    pub(crate) fn learn_kind(&self, port: &PortDefined) {
+        let _never_changes = self.kind.set(PortKind::from_byte(port.kind));
     }
 
     /// Whether the port takes orders, and leaves them open when its OUCH session ends.
     pub(crate) fn keeps_orders(&self) -> bool {
         let state = lock(&self.state);
-        state.is_order_entry && state.keeps_orders
+        self.is_order_entry() && state.keeps_orders
     }
 
     /// Takes a secret from the secrets file, unless the node has confirmed one.
@@ -187,7 +200,11 @@ impl Access {
     /// The secret to log in with, if the port takes orders.
     fn login(&self) -> Option<(PortSecret, Verifier)> {
         let state = lock(&self.state);
-        state.secret.clone().filter(|_| state.is_order_entry).map(|secret| (secret, state.verifier))
+        state
+            .secret
+            .clone()
+            .filter(|_| self.is_order_entry())
+            .map(|secret| (secret, state.verifier))
     }
 
     async fn await_change(&self) {

@@ -9,10 +9,12 @@
 
 use std::borrow::Cow;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use ironfix_core::message::{MsgType, RawMessage};
 use rialto_broker::ledger::{Order, Status};
 use rialto_protocol::types::{ClientOrderId, Nanos};
+use tokio::time::sleep;
 
 use crate::execution_reports::{DAY_OVER, DUPLICATE, Named, UNKNOWN, stamp};
 use crate::fields::{flag, text, time_of};
@@ -29,6 +31,7 @@ use crate::wire::RejectReason;
 
 /// `BusinessRejectRefID` is truncated to this length.
 const ID_BYTES_MAX: usize = 64;
+const VIEW_POLL: Duration = Duration::from_millis(5);
 
 /// The handling of one inbound message, under the lock of the market state.
 struct Handler<'a, 'm> {
@@ -40,6 +43,15 @@ struct Handler<'a, 'm> {
     is_resend: bool,
     /// Whether another gateway may have answered it.
     is_doubted: bool,
+}
+
+/// Whether the view lacks what decides a message: the ports and orders of a day that is starting,
+/// or the outcome of a request that an earlier process may have carried out.
+fn must_wait(message: &RawMessage<'_>, state: &State) -> bool {
+    let is_resend = || flag(message, 43) || flag(message, 97);
+    let is_in_doubt =
+        state.is_replaying() && matches!(message.msg_type().as_str(), "G" | "q") && is_resend();
+    is_in_doubt || state.view().is_starting() && state.stale() == Some(BEHIND)
 }
 
 impl Session {
@@ -60,9 +72,19 @@ impl Session {
                 return Err(reason);
             }
         };
-        if !self.handle(message, unsupported)
-            && let Some(connection) = self.connection()
-        {
+        if self.access.is_drop_copy() {
+            // Its firm's other sessions may have been told of more.
+            self.log_follower().catch_up().await;
+        }
+        let is_handled = loop {
+            if let Some(mut state) =
+                Some(self.log_follower().read()).filter(|it| !must_wait(message, it))
+            {
+                break self.handle(&mut state, message, unsupported);
+            }
+            sleep(VIEW_POLL).await;
+        };
+        if !is_handled && let Some(connection) = self.connection() {
             market_data::respond(self, &connection, message).await;
         }
         Ok(())
@@ -74,9 +96,13 @@ impl Session {
     }
 
     /// Returns false if the message is a request for market data that can be served.
-    fn handle(&self, message: &RawMessage<'_>, unsupported: Option<(u32, String)>) -> bool {
+    fn handle(
+        &self,
+        state: &mut State,
+        message: &RawMessage<'_>,
+        unsupported: Option<(u32, String)>,
+    ) -> bool {
         let seq_num = message.get_field_as(34).unwrap_or(0);
-        let state = &mut *self.log_follower().read();
         // `PossResend` can repeat any request of the day, also one from before a takeover.
         let is_doubted = self.seat.as_ref().is_some_and(|seat| {
             seat.on_request(seq_num)
@@ -107,7 +133,12 @@ impl Session {
             "AF" => handler.mass_status_request(),
             _ => return false,
         };
-        if let Err(rejection) = outcome {
+        if outcome == Err(UNKNOWN)
+            && handler.state.is_behind()
+            && !self.session_state().requests.has_synced()
+        {
+            handler.reject_business(BusinessReject::NOT_AVAILABLE, BEHIND.into());
+        } else if let Err(rejection) = outcome {
             let is_symbol = rejection.reason == reject::SYMBOL;
             handler.reject_as(if is_symbol { BusinessReject::SYMBOL } else { 0 }, rejection);
         }
@@ -146,7 +177,7 @@ impl Handler<'_, '_> {
                 return rejected(reject::OTHER, "stale order: it is from an earlier trading day");
             }
         }
-        self.may_add_risk(id)?;
+        self.may_forward(id, &request)?;
         self.forward(request, (id, ClientOrderId::NONE));
         Ok(())
     }
@@ -171,7 +202,8 @@ impl Handler<'_, '_> {
         }
         {
             let requests = &session.session_state().requests;
-            let is_complete = requests.has_synced() || self.state.is_day_over();
+            let is_complete = (requests.has_synced() || self.state.is_day_over())
+                && !self.state.view().is_starting();
             match reports.to_cancel(session, requests, original, RequestKey::MAX) {
                 // The previous process may have entered an order that the view still lacks.
                 Err(rejection) if rejection != UNKNOWN || is_complete => {
@@ -211,13 +243,13 @@ impl Handler<'_, '_> {
                 }
                 Named::Open(order) => reports.terms(order),
                 Named::UnderWay(pending) => match &pending.request {
-                    Request::Enter(_, _, terms) | Request::Replace(_, _, terms) => Some(*terms),
+                    Request::Enter(_, _, terms) | Request::Replace(_, _, terms, _) => Some(*terms),
                     _ => None,
                 },
             }
         };
         let request = orders::replace(self.message, self.state, terms.ok_or(UNKNOWN)?, now)?;
-        self.may_add_risk(id)?;
+        self.may_forward(id, &request)?;
         self.forward(request, (id, original));
         Ok(())
     }
@@ -363,7 +395,7 @@ impl Handler<'_, '_> {
     }
 
     /// The last checks of an order or replace that the view does not have.
-    fn may_add_risk(&self, id: ClientOrderId) -> Result<(), Rejection> {
+    fn may_forward(&self, id: ClientOrderId, request: &Request) -> Result<(), Rejection> {
         let is_behind = self.state.is_behind();
         if self.state.is_day_over() {
             return if is_behind { rejected(reject::EXCHANGE, BEHIND) } else { Err(DAY_OVER) };
@@ -377,6 +409,8 @@ impl Handler<'_, '_> {
             requests.refusals.check_resend(id, self.is_doubted)?;
         }
         let stale = self.state.stale().filter(|_| is_behind || !self.session.is_failing_over());
+        let is_harmless = !request.adds_risk() && self.session.is_up.load(Ordering::Relaxed);
+        let stale = stale.filter(|why| *why != BEHIND || !is_harmless);
         stale.map_or(Ok(()), |why| rejected(reject::EXCHANGE, why))
     }
 
@@ -404,7 +438,9 @@ impl Handler<'_, '_> {
         let mut pending = PendingRequest::new(self.seq_num, request, ids);
         let mut state = self.session.session_state();
         (pending.is_resend, pending.is_doubted) = (self.is_resend, self.is_doubted);
-        pending.is_in_doubt = self.is_resend && !state.requests.has_synced();
+        // Such a cancel must not time out while its order is still unread.
+        let may_be_early = matches!(pending.request, Request::Cancel) && self.state.is_behind();
+        pending.is_in_doubt = (self.is_resend || may_be_early) && !state.requests.has_synced();
         let key = state.add_request(pending);
         drop(state);
         self.session.wake_link(key);

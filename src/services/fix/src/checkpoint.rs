@@ -15,7 +15,8 @@ use crate::journal::Recalled;
 use crate::session::Session;
 use crate::session_state;
 
-type Saved = (ReportBuilder, Vec<(Option<Recalled>, session_state::Saved)>);
+/// With `None` for the sessions of the other follower.
+type Saved = (ReportBuilder, Vec<Option<(Option<Recalled>, session_state::Saved)>>);
 
 /// Writes a checkpoint if one is due.
 pub(crate) fn write(follower: &mut Follower, reports: &ReportBuilder) -> Result<(), ViewError> {
@@ -25,8 +26,11 @@ pub(crate) fn write(follower: &mut Follower, reports: &ReportBuilder) -> Result<
     if !follower.is_checkpoint_due() || reports.is_within_command || sessions.iter().any(has_left) {
         return Ok(());
     }
-    let save =
-        |session: &Arc<Session>| (session.journal.recalled(), session.session_state().save());
+    let save = |session: &Arc<Session>| {
+        reports
+            .serves(session)
+            .then(|| (session.journal.recalled(), session.session_state().save()))
+    };
     follower.checkpoint(&(reports, sessions.iter().map(save).collect::<Vec<_>>()))
 }
 
@@ -39,15 +43,25 @@ pub(crate) fn resume(
 ) -> Result<(Follower, Option<ReportBuilder>), ViewError> {
     let terms: Vec<_> = sessions.iter().map(|it| (&it.settings, it.seat.is_some())).collect();
     let file = Checkpoint::new(directory.join("checkpoint"), format!("{terms:?}"));
-    let (follower, saved) = Follower::resume_orders(tail.events(), file, |it: &Saved| {
-        let (lacking, _) = sessions.iter().zip(&it.1).find(|(session, (_, saved))| {
-            it.0.lacks_orders(session) && !session.is_unmarked()
-                || !session.session_state().can_restore(saved, session.is_unmarked())
+    let last_day = tail.events().days_back().next().map(|(frame, _)| frame.first_sequence);
+    let (follower, saved) =
+        Follower::resume_orders(tail.events(), file, |(reports, all): &Saved| {
+            reports.tell_kinds(sessions);
+            // A backfill must end before the next day begins.
+            let is_too_late = last_day > Some(reports.sequence);
+            let (lacking, _) = sessions.iter().zip(all).find(|(session, saved)| {
+                is_too_late && reports.lacks_orders(session) && !session.is_unmarked()
+                    || saved.as_ref().filter(|_| reports.serves(session)).is_some_and(
+                        |(_, saved)| {
+                            !session.session_state().can_restore(saved, session.is_unmarked())
+                        },
+                    )
+            })?;
+            Some(format!("{} needs reports that it lacks", lacking.settings.comp_id))
         })?;
-        Some(format!("{} needs reports that it lacks", lacking.settings.comp_id))
-    })?;
     let Some((reports, saved)) = saved else { return Ok((follower, None)) };
-    for (session, (recalled, saved)) in sessions.iter().zip(saved) {
+    for (session, saved) in sessions.iter().zip(saved).filter(|(it, _)| reports.serves(it)) {
+        let Some((recalled, saved)) = saved else { continue };
         session.journal.set_recalled(recalled);
         session.session_state().restore(saved, reports.ledger.day().0);
     }

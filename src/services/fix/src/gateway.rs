@@ -22,7 +22,7 @@ use tokio::task::{JoinSet, spawn_blocking};
 use crate::Failure;
 use crate::access::keep_logged_in;
 use crate::journal::Journal;
-use crate::log_follower::{LogFollower, Stop};
+use crate::log_follower::{self, Followers, LogFollower, Stop};
 use crate::message_log::MessageLog;
 use crate::outbox::Outbox;
 use crate::recovery::{self, CursorFile, Stored};
@@ -89,13 +89,13 @@ pub(crate) struct Gateway {
     stops: mpsc::UnboundedSender<Stop>,
 }
 
-/// Sessions that have read the log to its end, and share a log follower.
+/// Sessions that share their log followers.
 ///
-/// A follower keeps only the orders of its sessions' firms. So sessions that a reload adds get one
-/// of their own, which reads the trading day again.
+/// A follower keeps only the orders of its sessions' firms. So sessions that a reload adds get
+/// their own, which read the trading day again.
 struct Opened {
     sessions: Vec<(Arc<Session>, mpsc::Receiver<RequestKey>)>,
-    log_follower: Arc<LogFollower>,
+    followers: Followers,
 }
 
 impl Gateway {
@@ -234,11 +234,14 @@ impl Gateway {
         let opened = opened.collect::<Result<Vec<_>, _>>()?;
         let sessions: Vec<_> = opened.iter().map(|(session, _)| Arc::clone(session)).collect();
         // Only a start waits for the node: a reload that waits would hold up the next one.
-        let (tail, none) = match stored {
-            Some(_) => (plane.await_logs(&self.stop), Stop::Requested),
-            None => (plane.logs(), Failure::Other(Stall::NoWriter.to_string()).into()),
+        let logs = || {
+            let (tail, none) = match stored {
+                Some(_) => (plane.await_logs(&self.stop), Stop::Requested),
+                None => (plane.logs(), Failure::Other(Stall::NoWriter.to_string()).into()),
+            };
+            tail.map_err(ViewError::from)?.ok_or(none)
         };
-        let mut tail = tail.map_err(ViewError::from)?.ok_or(none)?;
+        let (mut tail, second) = (logs()?, logs()?);
         if let Some(identity) = tail.identity().filter(|_| self.options.host.is_some()) {
             identity.claim(state).map_err(|error| Failure::Other(error.to_string()))?;
         }
@@ -247,13 +250,8 @@ impl Gateway {
             Some(host) => host.prepare(&mut tail, cursor, &sessions, &self.stop)?,
             None => recovery::check(&mut tail, cursor, &sessions, |_| true, &self.stop)?,
         }
-        let cursor_file = Arc::clone(&self.cursor_file);
-        let log_follower = Arc::new(LogFollower::open(
-            tail,
-            (&self.options, stored.is_some()),
-            cursor_file,
-            sessions.clone(),
-        )?);
+        let terms = (&self.options, stored.is_some());
+        let followers = log_follower::open([tail, second], terms, &self.cursor_file, &sessions)?;
         // A venue's gateway starts despite one session's fault, and refuses its logons.
         if self.options.host.is_none() || stored.is_none() {
             for (session, policy) in sessions.iter().zip(&policies) {
@@ -261,9 +259,9 @@ impl Gateway {
             }
         }
         for session in &sessions {
-            session.set_log_follower(Arc::clone(&log_follower));
+            session.set_followers(followers.clone());
         }
-        Ok(Opened { sessions: opened, log_follower })
+        Ok(Opened { sessions: opened, followers })
     }
 
     fn open_session(
@@ -294,22 +292,27 @@ impl Gateway {
         Ok((Arc::new(session), queue))
     }
 
-    fn spawn(&self, Opened { sessions, log_follower }: Opened, is_first: bool) -> io::Result<()> {
+    fn spawn(&self, Opened { sessions, followers }: Opened, is_first: bool) -> io::Result<()> {
         for (session, queue) in sessions {
             tokio::spawn(keep_logged_in(session, queue, self.options.exchange));
         }
         if self.options.spins && is_first {
-            let log_follower = Arc::clone(&log_follower);
+            let log_follower = Arc::clone(&followers.orders);
             tokio::spawn(async move { log_follower.spin().await });
         }
+        self.follow("follower", followers.orders)?;
+        followers.copies.map_or(Ok(()), |copies| self.follow("drop copies", copies))
+    }
+
+    fn follow(&self, name: &str, log_follower: Arc<LogFollower>) -> io::Result<()> {
         let stops = self.stops.clone();
         let follow = move || {
             prefer_short_slices();
             let stop = catch_unwind(AssertUnwindSafe(|| log_follower.run()));
-            let panicked = |_| Failure::Other("the log follower has panicked".to_owned()).into();
-            let _has_stopped = stops.send(stop.unwrap_or_else(panicked));
+            let panicked = |_| Some(Failure::Other("the log follower has panicked".into()).into());
+            let _has_stopped = stop.unwrap_or_else(panicked).map(|stop| stops.send(stop));
         };
-        thread::Builder::new().name("follower".to_owned()).spawn(follow).map(drop)
+        thread::Builder::new().name(name.to_owned()).spawn(follow).map(drop)
     }
 
     /// Logs all brokers out, and waits until their connections have ended.

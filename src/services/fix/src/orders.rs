@@ -214,7 +214,7 @@ pub(crate) fn replace(
     apply(&mut terms, message, instrument, now)?;
     let listing = (instrument.defined.event.lot_size, state.view().ticks(instrument));
     let (by, options) = terms.replace(&original, listing, state.reports.ledger.rules(), now)?;
-    Ok(Request::Replace(by, identified(&options, message)?, terms))
+    Ok(Request::Replace(by, identified(&options, message)?, terms, terms.reduce(&original)))
 }
 
 /// The filters of an `OrderMassStatusRequest`.

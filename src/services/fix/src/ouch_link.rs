@@ -103,6 +103,20 @@ impl Session {
         let _full = self.link.requests.try_send(key);
     }
 
+    /// After a restart, sends the cancels whose orders have been read since they arrived.
+    pub(crate) fn retry_cancels(&self) {
+        let requests = &self.session_state().requests;
+        if !requests.has_synced() && self.link.requests.capacity() == PENDING_MAX {
+            let is_unsent = |key: &_| {
+                matches!(
+                    requests.get(*key),
+                    Some(PendingRequest { request: Request::Cancel, target: None, .. })
+                )
+            };
+            requests.unanswered().into_iter().filter(is_unsent).for_each(|key| self.wake_link(key));
+        }
+    }
+
     /// Rejects the requests that have waited too long for an OUCH session, and the queries that the
     /// view cannot answer in time.
     pub(crate) fn reject_stale(&self) {
@@ -158,7 +172,7 @@ impl OuchLink {
     /// Whether a request adds risk, and has waited too long in a gateway that is behind. A basket
     /// may wait for its own earlier orders, and the wait for an OUCH session has its own limit.
     fn is_late(&self, pending: &PendingRequest) -> bool {
-        matches!(pending.request, Request::Enter(..) | Request::Replace(..))
+        pending.request.adds_risk()
             && pending.received.elapsed() > READER_LAG.duration()
             && self.0.log_follower().freshness.is_behind()
     }
@@ -166,6 +180,10 @@ impl OuchLink {
     /// Marks a request as sent, for the order that it means by now; or answers it if the view has
     /// decided it meanwhile.
     fn prepare(&self, view: &mut State, key: RequestKey, next: &mut u32) -> Option<PendingRequest> {
+        if view.view().is_starting() {
+            // The night's OUCH session has ended, and the next one sends the request.
+            return None;
+        }
         let (session, reports) = (&*self.0, &mut view.reports);
         let mut state = session.session_state();
         let requests = &mut state.requests;
@@ -212,11 +230,12 @@ fn transmit(client: &mut SessionClient, pending: &PendingRequest) -> Result<(), 
         (Request::Enter(order, options, terms), _) => {
             client.enter_with(&Enter { user_ref_num, ..*order }, options, terms.conditions)
         }
-        (Request::Replace(by, options, terms), Some(Target { number, .. })) => client.replace_with(
-            &Replace { user_ref_num, orig_user_ref_num: number.into(), ..*by },
-            options,
-            terms.conditions,
-        ),
+        (Request::Replace(by, options, terms, _), Some(Target { number, .. })) => client
+            .replace_with(
+                &Replace { user_ref_num, orig_user_ref_num: number.into(), ..*by },
+                options,
+                terms.conditions,
+            ),
         (Request::Cancel, Some(order)) => cancel(client, order),
         (Request::MassCancel { message, options, .. }, _) => {
             let mut bytes = [0; REQUEST_BYTES_MAX];

@@ -21,7 +21,8 @@ use crate::report::{Echo, MassCancelReport, Report};
 #[derive(Clone, Debug)]
 pub(crate) enum Request {
     Enter(Enter, Options, Terms),
-    Replace(Replace, Options, Terms),
+    /// The flag says that it only lowers the quantity.
+    Replace(Replace, Options, Terms, bool),
     Cancel,
     MassCancel {
         message: MassCancel,
@@ -32,6 +33,12 @@ pub(crate) enum Request {
     Query(Box<Query>),
     /// Answered by the gateway at once.
     Local,
+}
+
+impl Request {
+    pub(crate) const fn adds_risk(&self) -> bool {
+        matches!(self, Self::Enter(..) | Self::Replace(.., false))
+    }
 }
 
 /// A request for the state of orders.

@@ -21,7 +21,7 @@ use crate::counters::COUNTS;
 use crate::execution_reports::Port;
 use crate::fields::flag;
 use crate::journal::Journal;
-use crate::log_follower::LogFollower;
+use crate::log_follower::{Followers, LogFollower};
 use crate::market_data::Subscriptions;
 use crate::message_log::MessageLog;
 use crate::ouch_link::LinkState;
@@ -74,7 +74,9 @@ pub(crate) struct Session {
     connection_lock: tokio::sync::Mutex<()>,
     /// When the last connection ended.
     disconnected: Mutex<Option<Instant>>,
-    log_follower: OnceLock<Arc<LogFollower>>,
+    followers: OnceLock<Followers>,
+    /// Held while its orders are read again.
+    pub(crate) backfill: Mutex<()>,
     pub(crate) subscriptions: Subscriptions,
     /// Inbound messages rejected during the current connection.
     pub(crate) rejected_count: AtomicU64,
@@ -125,7 +127,8 @@ impl Session {
             connection: watch::Sender::new(None),
             connection_lock: tokio::sync::Mutex::new(()),
             disconnected: Mutex::new(None),
-            log_follower: OnceLock::new(),
+            followers: OnceLock::new(),
+            backfill: Mutex::new(()),
             subscriptions: Subscriptions::default(),
             rejected_count: AtomicU64::new(0),
             is_logout_due: AtomicBool::new(false),
@@ -133,12 +136,13 @@ impl Session {
         (session, queue)
     }
 
-    pub(crate) fn set_log_follower(&self, log_follower: Arc<LogFollower>) {
-        let _set_once = self.log_follower.set(log_follower);
+    pub(crate) fn set_followers(&self, followers: Followers) {
+        let _set_once = self.followers.set(followers);
     }
 
     pub(crate) fn log_follower(&self) -> &Arc<LogFollower> {
-        self.log_follower.get().expect("the log follower is set before logons are accepted")
+        let Followers { orders, copies } = self.followers.get().expect("set before any logon");
+        copies.as_ref().filter(|_| self.access.is_drop_copy()).unwrap_or(orders)
     }
 
     pub(crate) fn session_state(&self) -> MutexGuard<'_, SessionState> {
@@ -234,7 +238,7 @@ impl Session {
         self.connection.borrow().clone()
     }
 
-    fn is_logged_on(&self) -> bool {
+    pub(crate) fn is_logged_on(&self) -> bool {
         self.connection.borrow().is_some()
     }
 

@@ -1,38 +1,23 @@
 //! Skips the orders that no session has logged on for, and reads them at a first logon.
 //!
 //! That logon waits for the backfill, so a session that is served never lacks an order. A gateway
-//! that stands by learns of it from the session's first mark, and starts again.
+//! that stands by learns of it from the session's first mark, and backfills on a thread.
 
 use std::error::Error;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
 
 use foldhash::{HashMap, HashSet};
-use rialto_broker::ledger::{Ledger, Scope};
 use rialto_broker::trail::BATCH_BYTES;
-use rialto_event_store::{LogRecord, Reader};
-use rialto_market_data::views::{Follower, OrderSide, ViewError};
-use rialto_protocol::types::event::{EventHeader, LogEvent};
-use rialto_protocol::types::{ClientOrderId, FirmId, PortId, PortKind, Position};
+use rialto_market_data::views::Follower;
+use rialto_protocol::types::{PortId, PortKind, Position};
 use rialto_runtime::sync::lock;
 use serde::{Deserialize, Serialize};
 
-use super::{LOG_TARGET, Port, ReportBuilder};
+use super::{LOG_TARGET, Port, ReportBuilder, Role};
 use crate::log_follower::LogFollower;
-use crate::report::Report;
 use crate::session::Session;
-
-/// Bytes of log whose closed orders a backfill spills at once.
-const TRANSACTION_BYTES: u64 = 16 << 20;
-/// Limit on a date's [`Detail`]s.
-const DETAILS_MAX: usize = 65_536;
-
-/// A request's ids and terms, which its report needs and the event log lacks.
-#[derive(Clone, Debug)]
-pub(super) enum Detail {
-    Reject(Report),
-    /// The cancel's `ClOrdID`.
-    Cancel(ClientOrderId),
-}
 
 /// Whose orders are kept. Sessions are named by their indexes.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -44,14 +29,13 @@ pub(super) struct Attendance {
     /// A cache of [`ReportBuilder::is_skipped`].
     #[serde(skip)]
     skipped: HashMap<PortId, bool>,
-    /// For drop copies that have yet to log on, by event.
-    #[serde(skip)]
-    details: Arc<Mutex<HashMap<u64, Detail>>>,
 }
 
 impl ReportBuilder {
     fn attends(&self, session: &Session) -> bool {
-        !session.is_unmarked() || self.attendance.arrived.contains(&session.index)
+        matches!(self.role, Role::Backfill(_))
+            || !session.is_unmarked() && !self.lacks_orders(session)
+            || self.attendance.arrived.contains(&session.index)
     }
 
     /// Whether the session with the port `own` is told of the orders of `port`.
@@ -70,10 +54,15 @@ impl ReportBuilder {
     #[cold]
     fn decide(&mut self, port: PortId) -> bool {
         // A session without a port may yet become a drop copy of any firm.
-        let sessions = self.sessions.iter();
-        let (present, absent): (Vec<_>, Vec<_>) = sessions
-            .filter(|session| self.port(session).is_none_or(|own| self.sees(*own, port)))
-            .partition(|session| self.attends(session));
+        let is_told = |session: &&Arc<Session>| match self.port(session) {
+            Some(own) => self.serves(session) && self.sees(*own, port),
+            None => {
+                session.access.may_be_drop_copy()
+                    && (self.role == Role::Copies || self.role == Role::Backfill(session.index))
+            }
+        };
+        let (present, absent): (Vec<_>, Vec<_>) =
+            self.sessions.iter().filter(is_told).partition(|session| self.attends(session));
         self.attendance.lacking.extend(absent.iter().map(|session| session.index));
         self.attendance.skipped.insert(port, present.is_empty());
         present.is_empty()
@@ -82,27 +71,23 @@ impl ReportBuilder {
     /// A port, a mark or the day has changed.
     pub(super) fn review_attendance(&mut self) {
         self.attendance.skipped.clear();
-        let present = self.sessions.iter().filter(|session| self.attends(session));
+        let present = self.served().filter(|session| self.attends(session));
         let ports = present.filter_map(|session| Some((self.port(session)?, session.index)));
         let copies = ports.filter(|(port, _)| port.kind == Some(PortKind::DropCopy));
         self.drop_copies = copies.map(|(port, index)| (port.firm, index)).collect();
-        let marked = self.sessions.iter().filter(|it| self.lacks_orders(it) && !it.is_unmarked());
-        marked.flat_map(|session| &session.seat).for_each(crate::takeover::Seat::read_again);
     }
 
-    /// Keeps a detail of the current event, if a drop copy of this firm may ask for it later.
-    pub(super) fn keep_detail(&self, firm: FirmId, detail: impl FnOnce() -> Detail) {
-        let mut absent = self.attendance.lacking.iter().filter_map(|index| self.ports.get(index));
-        let mut details = lock(&self.attendance.details);
-        if details.len() < DETAILS_MAX
-            && absent.any(|port| port.firm == firm && port.kind == Some(PortKind::DropCopy))
-        {
-            details.insert(self.sequence, detail());
-        }
+    /// The sessions whose first logon has happened, and whose orders are still missing.
+    pub(crate) fn awaiting_backfill(&self) -> impl Iterator<Item = &Arc<Session>> {
+        let lacking = self.attendance.lacking.iter().map(|index| &self.sessions[*index]);
+        lacking.filter(|it| self.serves(it) && !it.is_unmarked() && !it.is_deposed())
     }
 
     /// Frees the memory of the events that were applied.
     pub(crate) fn end_batch(&mut self) {
+        if self.role == Role::Copies {
+            self.pass_details();
+        }
         let Self { ledger, order_entry, firms, drop_copies, .. } = self;
         // Reports are built from the events, so the ledger's own notifications are not needed.
         drop((ledger.take_answers(), ledger.take_changes()));
@@ -125,122 +110,85 @@ impl ReportBuilder {
     }
 }
 
-/// The orders of one session, and for a drop copy their reports.
-struct Backfill {
-    session: Arc<Session>,
-    own: Port,
-    reports: ReportBuilder,
-    details: Arc<Mutex<HashMap<u64, Detail>>>,
+fn read(
+    reports: &mut ReportBuilder,
+    follower: &mut Follower,
+    end: Position,
+) -> Result<(), Box<dyn Error>> {
+    while follower.events().position() < end {
+        follower.follow_orders(end, reports)?;
+        reports.end_batch();
+    }
+    reports.ledger.spill_now(|_| true)
 }
 
-impl Backfill {
-    fn queue_reports(&mut self) {
-        for (_, mut entry) in self.reports.drafts.drain(..) {
-            let detail = entry.report.event().and_then(|at| lock(&self.details).get(&at).cloned());
-            match (detail, &mut entry.report) {
-                (Some(Detail::Reject(whole)), report) => *report = whole,
-                (Some(Detail::Cancel(id)), Report::Execution(report)) => {
-                    (report.request, report.original) = (id, report.order.client_id);
-                }
-                _ => {}
-            }
-            self.session.enqueue(entry);
-        }
-    }
-
-    fn end_event(&mut self, header: &EventHeader) {
-        if header.flags & EventHeader::LAST != 0 {
-            self.queue_reports();
-        }
-    }
-
-    fn read(&mut self, follower: &mut Follower, end: Position) -> Result<(), ViewError> {
-        while follower.events().position() < end {
-            let part_end = end.min(follower.events().position().plus(TRANSACTION_BYTES));
-            while follower.events().position() < part_end {
-                follower.follow_orders(part_end, self)?;
-            }
-            let ledger = &mut self.reports.ledger;
-            drop((ledger.take_answers(), ledger.take_changes()));
-            ledger.spill(|_| true);
-        }
-        Ok(())
-    }
-
-    /// Only the last batch is read under the lock, for which other sessions wait.
-    fn run(mut self, mut log: Reader, main: &LogFollower) -> Result<(), Box<dyn Error>> {
-        // A bust can name an order of any session of the date.
-        log.seek(log.last_date().ok_or("the event log lacks the day's beginning")?.start)?;
-        let mut follower = Follower::of_orders(log);
-        loop {
-            let mut state = main.read();
-            let (at, end) = (follower.events().position(), state.events().position());
-            if !(at..=at.plus(BATCH_BYTES)).contains(&end) || state.reports.is_within_command {
-                drop(state);
-                self.read(&mut follower, end)?;
-                main.follow();
-                continue;
-            }
-            self.read(&mut follower, end)?;
-            self.reports.ledger.spill_now(|_| true)?;
-            state.reports.ledger.adopt(self.reports.ledger);
-            state.reports.late_busts.extend(self.reports.late_busts);
-            state.reports.corrections.extend(self.reports.corrections);
-            state.reports.attend(&self.session);
+/// Only the last batch is read under the lock, for which other sessions wait.
+fn run(
+    mut reports: ReportBuilder,
+    session: &Session,
+    main: &LogFollower,
+) -> Result<(), Box<dyn Error>> {
+    let mut log = main.read().events().clone();
+    // A bust can name an order of any session of the date.
+    log.seek(log.last_date().ok_or("the event log lacks the day's beginning")?.start)?;
+    let mut follower = Follower::of_orders(log);
+    loop {
+        let mut state = main.read();
+        let (at, end) = (follower.events().position(), state.events().position());
+        if !state.reports.lacks_orders(session) {
+            // A new date has begun.
+            return Ok(());
+        } else if state.reports.is_within_command || at > end {
+            drop(state);
+            thread::sleep(Duration::from_millis(1));
+        } else if end > at.plus(BATCH_BYTES) {
+            drop(state);
+            read(&mut reports, &mut follower, end)?;
+        } else {
+            read(&mut reports, &mut follower, end)?;
+            state.reports.ledger.adopt(reports.ledger);
+            state.reports.late_busts.extend(reports.late_busts);
+            state.reports.corrections.extend(reports.corrections);
+            state.reports.last_ids.extend(reports.last_ids);
+            state.reports.attend(session);
             return Ok(());
         }
     }
 }
 
-impl OrderSide for Backfill {
-    fn skips(&mut self, header: &EventHeader, _: &LogRecord<'_>) -> bool {
-        let is_foreign = !self.reports.sees(self.own, header.port);
-        if is_foreign {
-            self.reports.ledger.end_event(header);
-            self.end_event(header);
-        }
-        is_foreign
-    }
-
-    fn apply(&mut self, event: &LogEvent<'_>, header: &EventHeader, record: &LogRecord<'_>) {
-        if matches!(event, LogEvent::DayEnded(_)) {
-            self.queue_reports();
-        }
-        let Self { reports, own, session, .. } = self;
-        if own.kind == Some(PortKind::DropCopy) && reports.drop_copies.is_empty() {
-            reports.drop_copies.push((own.firm, session.index));
-        }
-        (reports.sequence, reports.time) = (record.sequence, record.header.time);
-        reports.report(event, header);
-        self.end_event(header);
-    }
-}
-
 /// Reads what the session with this index lacks, in a time that grows with the day's log.
 pub(crate) fn backfill(main: &LogFollower, index: usize) {
+    let session = Arc::clone(&main.read().reports.sessions[index]);
+    let (_alone, commands) = (lock(&session.backfill), main.commands());
     let mut state = main.read();
-    let session = Arc::clone(&state.reports.sessions[index]);
-    let Some(&own) = state.reports.port(&session) else { return state.reports.attend(&session) };
-    let ReportBuilder { directory, generation, ended_generations, .. } = &state.reports;
+    let ReportBuilder { sessions, directory, generation, ended_generations, details, .. } =
+        &state.reports;
+    if !state.reports.lacks_orders(&session) || session.access.verifier().is_none() {
+        return state.reports.attend(&session);
+    }
     let reports = ReportBuilder {
-        ledger: Ledger::new(None, true).spilling(directory.clone(), Scope::Port),
+        is_replaying: true,
+        details: Arc::clone(details),
         generation: *generation,
         ended_generations: ended_generations.clone(),
-        ..ReportBuilder::default()
+        ..ReportBuilder::new(Role::Backfill(index), sessions.clone(), commands, directory.clone())
     };
+    let told = session.last_reported().filter(|_| !session.is_unmarked());
     // A checkpoint may have the reports of a backfill that did not end.
     session.session_state().stand_by(state.reports.sequence);
-    session.session_state().stand_by(state.day_start());
-    let (log, comp_id) = (state.events().clone(), &session.settings.comp_id);
-    let details = Arc::clone(&state.reports.attendance.details);
-    let backfill = Backfill { session: Arc::clone(&session), own, reports, details };
+    session.session_state().stand_by(told.unwrap_or(state.day_start()));
     drop(state);
-    tracing::info!(target: LOG_TARGET, "{comp_id}: the first logon waits for the day's orders");
-    if let Err(error) = backfill.run(log, main) {
-        tracing::error!(
-            target: LOG_TARGET,
-            "{comp_id}: {error}; the session gets no reports of orders from before its logon"
-        );
-        main.read().reports.attend(&session);
+    let comp_id = &session.settings.comp_id;
+    tracing::info!(target: LOG_TARGET, "{comp_id}: reading the day's orders for its first logon");
+    match (run(reports, &session, main), &session.seat) {
+        (Ok(()), _) => {}
+        (Err(_), Some(seat)) if !session.is_unmarked() => seat.read_again(),
+        (Err(error), _) => {
+            tracing::error!(
+                target: LOG_TARGET,
+                "{comp_id}: {error}; the session gets no reports of orders from before its logon"
+            );
+            main.read().reports.attend(&session);
+        }
     }
 }

@@ -4,7 +4,7 @@ use rialto_event_store::LogRecord;
 use rialto_market_data::views::OrderSide;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 
-use super::ReportBuilder;
+use super::{ReportBuilder, Role};
 
 impl ReportBuilder {
     /// Returns whether the event is new. Events can repeat: the follower restarts at the last day
@@ -47,7 +47,11 @@ impl OrderSide for ReportBuilder {
         if !self.begin_event(record) {
             return;
         }
-        let generation = self.rows.learn(record.lines, &self.sessions);
+        let (role, sessions) = (self.role, self.sessions.iter());
+        let generation = match role {
+            Role::Backfill(_) => None,
+            _ => self.rows.learn(record.lines, sessions.filter(|it| role.serves(it))),
+        };
         if let Some(new) = generation.filter(|it| *it != self.generation) {
             self.ended_generations.push((self.sequence, self.generation));
             self.generation = new;

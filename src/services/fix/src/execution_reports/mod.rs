@@ -4,6 +4,7 @@
 //! mass cancel is followed by its cancels. So reports stay drafts until the command's last event.
 
 mod backfill;
+mod details;
 mod following;
 mod orders;
 mod ports;
@@ -12,7 +13,7 @@ mod rejects;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use foldhash::{HashMap, HashSet};
 use rialto_broker::ledger::{self, Answer, Ledger};
@@ -31,8 +32,10 @@ use rialto_protocol::types::{
 };
 use serde::{Deserialize, Serialize};
 
+use self::backfill::Attendance;
 pub(crate) use self::backfill::backfill;
-use self::backfill::{Attendance, Detail};
+use self::details::{CancelAnswer, Detail, Details};
+pub(crate) use self::ports::Role;
 pub(crate) use self::queries::stamp;
 pub(crate) use self::rejects::{DAY_OVER, DUPLICATE, Named, UNKNOWN};
 use crate::command_ids::CommandIds;
@@ -44,7 +47,7 @@ use crate::report::{EventId, ExecId, ExecType, Execution, MassCancelReport, Repo
 use crate::requests::{Closed, Request, RequestKey, Target};
 use crate::session::Session;
 use crate::session_state::Entry;
-use crate::takeover::Rows;
+use crate::takeover::{Rows, Seat};
 use crate::throttle::Bucket;
 
 /// The released name, which `RUST_LOG` filters match.
@@ -65,6 +68,12 @@ pub(crate) struct Port {
 /// The order and port state from which reports are built.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct ReportBuilder {
+    pub(crate) role: Role,
+    /// Whether the events are older than this process, and so answer none of its requests.
+    #[serde(skip)]
+    pub(crate) is_replaying: bool,
+    #[serde(skip)]
+    pub(crate) details: Arc<Mutex<Details>>,
     #[serde(skip)]
     pub(crate) sessions: Vec<Arc<Session>>,
     pub(crate) ledger: Ledger,
@@ -127,15 +136,20 @@ pub(crate) struct ReportBuilder {
 }
 
 impl ReportBuilder {
-    pub(crate) fn new(sessions: Vec<Arc<Session>>, commands: Reader, directory: PathBuf) -> Self {
+    pub(crate) fn new(
+        role: Role,
+        sessions: Vec<Arc<Session>>,
+        commands: Reader,
+        directory: PathBuf,
+    ) -> Self {
         let command_ids = Some(CommandIds::new(commands));
         let ledger = Ledger::new(None, true).spilling(directory.clone(), ledger::Scope::Port);
-        Self { sessions, ledger, directory, command_ids, ..Self::default() }
+        Self { role, sessions, ledger, directory, command_ids, ..Self::default() }
     }
 
     /// Completes the builder of a checkpoint.
     pub(crate) fn restored(self, sessions: Vec<Arc<Session>>, commands: Reader) -> Self {
-        for (index, Raw(port)) in &self.definitions {
+        for (index, Raw(port)) in self.definitions.iter().filter(|_| self.role == Role::Orders) {
             sessions[*index].access.on_port_defined(port);
         }
         let mut restored = Self { sessions, command_ids: Some(CommandIds::new(commands)), ..self };
@@ -146,7 +160,7 @@ impl ReportBuilder {
 
     /// The lowest last reported event among the sessions that had a journal at startup.
     pub(crate) fn oldest_reported(&self) -> Option<u64> {
-        self.sessions.iter().filter_map(|session| session.last_reported()).min()
+        self.served().filter_map(|session| session.last_reported()).min()
     }
 
     /// A session's port, if the market defines it.
@@ -177,7 +191,8 @@ impl ReportBuilder {
         match event {
             LogEvent::TermStarted(e) => {
                 self.leader = Some(e.node);
-                self.sessions.iter().flat_map(|s| &s.seat).for_each(|seat| seat.on_term(e.node));
+                let seats = self.served().filter(|_| !self.is_replaying).flat_map(|it| &it.seat);
+                seats.for_each(|seat| seat.on_term(e.node));
             }
             LogEvent::DayStarted(e) => self.begin_day(e.date, sequence),
             LogEvent::DayEnded(_) => self.end_day(time),
@@ -216,7 +231,7 @@ impl ReportBuilder {
             LogEvent::CancelRejected(e) => self.reject_cancel(e, header, at),
             LogEvent::MassCanceled(e) => self.mass_cancel(e, header, at, answered.as_ref()),
             LogEvent::AccountAnswered(e) if e.user_ref_idx == 0 => {
-                if let Some(session) = self.order_entry_session(header.port) {
+                if let Some(session) = self.requester(header.port) {
                     session.on_ouch_ready(Answer::Ready { next: e.next_user_ref_num.0 });
                 }
             }
@@ -256,7 +271,7 @@ impl ReportBuilder {
                 RowPut TickTableDefined InstrumentNamed ActionNoted IssueDefined
             } => return None,
         };
-        let session = self.order_entry_session(header.port).filter(|_| channel == 0)?;
+        let session = self.requester(header.port).filter(|_| channel == 0)?;
         let mut state = session.session_state();
         let (ignored, answered) = state.requests.reached(number);
         if ignored.is_empty() {
@@ -272,8 +287,11 @@ impl ReportBuilder {
     }
 
     fn begin_day(&mut self, date: u32, sequence: u64) {
-        for session in &self.sessions {
-            session.begin_day(sequence);
+        self.awaiting_backfill().flat_map(|session| &session.seat).for_each(Seat::read_again);
+        for session in self.served() {
+            if !matches!(self.role, Role::Backfill(_)) {
+                session.begin_day(sequence);
+            }
             let requests = &mut session.session_state().requests;
             (requests.refusals, requests.mass_cancels) =
                 (Refusals::default(), MassCancels::default());
@@ -286,6 +304,7 @@ impl ReportBuilder {
         self.cancel_pending.clear();
         if std::mem::replace(&mut self.date, date) != date {
             self.attendance = Attendance::default();
+            self.forget_details();
             self.late_busts.clear();
             self.corrections.clear();
         }
@@ -396,10 +415,13 @@ impl ReportBuilder {
         // Of the requests for this order the oldest was carried out; the exchange ignores the rest.
         let target = Target { channel: event.user_ref_idx, number: event.user_ref_num.0 };
         let is_requested = reason == Some(CancelReason::User) && self.mass_cancel.is_none();
-        let session = self.order_entry_session(header.port).filter(|_| is_requested);
+        let session = self.requester(header.port).filter(|_| is_requested);
         let closed = session.and_then(|session| session.session_state().requests.close_for(target));
         let Some(closed) = closed else {
-            return self.draft(event.order, header, at, ExecType::Canceled, text, None);
+            if !self.copy_answer(header, at) {
+                self.draft(event.order, header, at, ExecType::Canceled, text, None);
+            }
+            return;
         };
         let text = match closed.1.request {
             Request::Replace(..) => {
@@ -422,12 +444,9 @@ impl ReportBuilder {
         if let Some(session) = self.order_entry_session(header.port) {
             session.session_state().requests.refusals.note_cancel(pending.id, pending.original);
         }
-        self.keep_detail(header.firm, || Detail::Cancel(pending.id));
-        let first = self.drafts.len();
-        self.draft(order, header, at, exec_type, text, Some(*key));
-        for execution in self.drafts_from(first) {
-            (execution.request, execution.original) = (pending.id, execution.order.client_id);
-        }
+        let answer = CancelAnswer { order, exec_type, text, id: pending.id };
+        self.keep_detail(header.firm, || Detail::Cancel(answer));
+        self.draft_cancel(answer, header, at, Some(*key));
     }
 
     fn drafts_from(&mut self, first: usize) -> impl DoubleEndedIterator<Item = &mut Execution> {
@@ -451,7 +470,8 @@ impl ReportBuilder {
     }
 
     fn reject_cancel(&mut self, event: &CancelRejected, header: &EventHeader, at: (u64, Nanos)) {
-        let Some(session) = self.order_entry_session(header.port).cloned() else { return };
+        self.copy_answer(header, at);
+        let Some(session) = self.requester(header.port).cloned() else { return };
         let target = Target { channel: event.user_ref_idx, number: event.user_ref_num.0 };
         let mut state = session.session_state();
         let Some(closed) = state.requests.close_for(target) else { return };
@@ -460,7 +480,6 @@ impl ReportBuilder {
         drop(state);
         if let Some(order) = order.filter(|_| event.is_pending()) {
             let text = "the order takes part in its auction; any remainder is canceled afterwards";
-            self.cancel_pending.insert(order);
             self.draft_answer(order, header, at, (ExecType::PendingCancel, text), &closed);
         } else {
             let text = "the order cannot be canceled or replaced until its auction ends";
@@ -478,7 +497,9 @@ impl ReportBuilder {
     ) {
         self.mass_cancel = Some((event.symbol, event.side));
         let index = self.order_entry.get(&header.port).filter(|_| event.user_ref_idx == 0);
-        let Some(index) = index else { return };
+        let Some(index) = index.filter(|it| !self.lacks_orders(&self.sessions[**it])) else {
+            return;
+        };
         let mass_cancel = MassCancelReport {
             event: at.0,
             time: at.1,

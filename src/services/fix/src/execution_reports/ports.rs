@@ -7,11 +7,52 @@ use rialto_net::RateLimit;
 use rialto_protocol::types::event::{FirmDefined, PortDefined};
 use rialto_protocol::types::{FirmId, Lei, PortId, PortKind, PortName};
 use rialto_runtime::sync::lock;
+use serde::{Deserialize, Serialize};
 
 use super::{LOG_TARGET, Port, ReportBuilder};
 use crate::session::Session;
 
+/// Whose reports a builder makes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Role {
+    /// All sessions but the drop copies.
+    #[default]
+    Orders,
+    Copies,
+    /// The session with this index, for the events that its follower has skipped.
+    Backfill(usize),
+}
+
+impl Role {
+    pub(super) fn serves(self, session: &Session) -> bool {
+        match self {
+            Self::Backfill(index) => session.index == index,
+            role => session.access.is_drop_copy() == (role == Self::Copies),
+        }
+    }
+}
+
 impl ReportBuilder {
+    pub(crate) fn serves(&self, session: &Session) -> bool {
+        self.role.serves(session)
+    }
+
+    pub(super) fn served(&self) -> impl Iterator<Item = &Arc<Session>> {
+        self.sessions.iter().filter(|session| self.serves(session))
+    }
+
+    /// Tells sessions what a checkpoint knows of their ports.
+    pub(crate) fn tell_kinds(&self, sessions: &[Arc<Session>]) {
+        for (index, Raw(port)) in &self.definitions {
+            sessions[*index].access.learn_kind(port);
+        }
+    }
+
+    /// The session whose requests the current event of this port may answer.
+    pub(super) fn requester(&self, port: PortId) -> Option<&Arc<Session>> {
+        self.order_entry_session(port).filter(|_| !self.is_replaying)
+    }
+
     /// The name of a port, and the LEI of its firm.
     pub(super) fn owner(&self, port: PortId) -> Option<(PortName, Option<Lei>)> {
         let (name, firm) = self.port_names.get(&port)?;
@@ -26,13 +67,16 @@ impl ReportBuilder {
         else {
             return;
         };
-        session.access.on_port_defined(event);
+        if self.role == Role::Orders {
+            session.access.on_port_defined(event);
+        }
         let port =
             Port { id: event.port, firm: event.firm_id, kind: PortKind::from_byte(event.kind) };
         let index = session.index;
         self.ports.insert(index, port);
         self.definitions.insert(index, Raw(*event));
         match port.kind {
+            _ if !self.serves(session) => {}
             Some(PortKind::OrderEntry) => {
                 self.order_entry.insert(port.id, index);
             }
@@ -71,6 +115,9 @@ impl ReportBuilder {
 
     /// Gives the order entry sessions of each stopped firm one token bucket, and all others none.
     pub(super) fn throttle_stopped(&mut self) {
+        if self.role != Role::Orders {
+            return;
+        }
         self.buckets.retain(|firm, _| self.stopped.contains(firm));
         for (index, Port { firm, kind, .. }) in &self.ports {
             let is_slowed = self.stopped.contains(firm) && *kind == Some(PortKind::OrderEntry);

@@ -169,7 +169,10 @@ impl ReportBuilder {
             self.keep_detail(header.firm, || Detail::Reject(copy()));
         }
         for index in self.drop_copies_of(header.firm).collect::<Vec<_>>() {
-            let report = self.copy_of_reject(header, pending, (id, time), &rejection);
+            let report = match self.detail() {
+                Some(Detail::Reject(whole)) => whole,
+                _ => self.copy_of_reject(header, None, (id, time), &rejection),
+            };
             self.drafts.push((index, Entry { report, answers: None }));
         }
         let session = self.order_entry_session(header.port).filter(|_| event.user_ref_idx == 0);
@@ -345,7 +348,7 @@ impl ReportBuilder {
     /// Rejects all pending requests: the next day has other numbers.
     pub(super) fn end_day(&mut self, time: Nanos) {
         self.flush_drafts();
-        for session in &self.sessions {
+        for session in self.served().filter(|_| !self.is_replaying) {
             let unanswered = session.session_state().requests.close_all();
             self.refuse_all(session, unanswered, time, &DAY_OVER);
         }

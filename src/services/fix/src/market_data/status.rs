@@ -12,6 +12,7 @@ use rialto_protocol::types::{InstrumentId, Nanos, Phase, Symbol};
 use super::{FELL_BEHIND, await_reader, renamed, ticks};
 use crate::connection::Connection;
 use crate::fields::{self, text};
+use crate::log_follower::State;
 use crate::report::{BusinessReject, Echo};
 use crate::session::Session;
 use crate::settings::Version;
@@ -71,7 +72,9 @@ pub(super) async fn respond(session: &Session, connection: &Connection, message:
                 let _closed = connection.send(end).await;
                 return;
             }
-            let now = request.status(log_follower.read().view());
+            let whole =
+                |state: &State| (!state.view().is_starting()).then(|| request.status(state.view()));
+            let Some(now) = Some(&*log_follower.read()).and_then(whole) else { continue };
             if now != published {
                 connection.let_reports_pass().await;
                 if connection.send(request.encode(&now)).await.is_err() {

@@ -155,7 +155,7 @@ impl Host {
                     Ok(version) => {
                         // The write has compared the version, so no other owner came between. A
                         // reconnect must not wait until a reader that is behind gets there.
-                        let is_served = |seat: &&Seat| seat.is_open() && seat.leads();
+                        let is_served = |seat: &&Seat| seat.has_own_journal() && seat.leads();
                         if let Some(seat) = session.seat.as_ref().filter(is_served) {
                             session.on_mark(seat, version, mark);
                         }

@@ -22,7 +22,7 @@ use super::tenure::{Claim, Opening, Tenure};
 use crate::Failure;
 use crate::counters::COUNTS;
 use crate::execution_reports::backfill;
-use crate::log_follower::{State as Market, Stop};
+use crate::log_follower::{BEHIND, State as Market, Stop};
 use crate::protocol::{Numbered, is_resent};
 use crate::session::{Session, now};
 
@@ -65,6 +65,11 @@ impl Seat {
 
     pub(crate) fn is_open(&self) -> bool {
         self.is_open.load(Ordering::Acquire)
+    }
+
+    /// Whether the session goes on from this host's journal, wherever the log's reader is.
+    pub(super) fn has_own_journal(&self) -> bool {
+        self.is_open() || matches!(lock(&self.state).tenure, Some((_, Opening::Continued)))
     }
 
     pub(crate) fn is_deposed(&self) -> bool {
@@ -169,7 +174,7 @@ impl Seat {
     /// The session's mark needs events that this gateway has passed.
     pub(crate) fn read_again(&self) {
         if !self.is_deposed.swap(true, Ordering::AcqRel) {
-            self.host.stop(Stop::Again("a session needs earlier events, as after its first logon"));
+            self.host.stop(Stop::Again("a session needs earlier events"));
         }
     }
 
@@ -269,12 +274,12 @@ impl Session {
     fn advance_claim(&self, seat: &Seat, market: &mut Market) -> io::Result<()> {
         let mut state = lock(&seat.state);
         let State { row, tenure, journal, generation: (generation, _), start, .. } = &mut *state;
-        let is_leader = market.reports.leader.is_none_or(|leader| leader == seat.host.id);
+        let is_leader = market.is_replaying()
+            || market.reports.leader.is_none_or(|leader| leader == seat.host.id);
         match tenure {
             _ if !seat.leads() || !is_leader => {}
-            None if market.stale().is_some() || market.reports.lacks_orders(self) => {}
+            None if market.reports.lacks_orders(self) => {}
             None => {
-                market.reports.attend(self);
                 let start = match row {
                     Some(_) => *start,
                     None if self.access.is_order_entry() => market.reports.sequence,
@@ -284,7 +289,14 @@ impl Session {
                 // The clock may be behind that of the last owner.
                 let owner = now().0.max(row.map_or(0, |mark| mark.token.0 + 1));
                 let claim = Claim { owner, generation: *generation, journal: *journal, start };
-                *tenure = Some(Tenure::claim(row, claim));
+                let (claimed, opening) = Tenure::claim(row, claim);
+                // A whole journal says what the broker has. Otherwise only the log's end can.
+                let may_be_behind = opening == Opening::Continued && market.has_last_day();
+                if market.stale().is_some_and(|why| why != BEHIND || !may_be_behind) {
+                    return Ok(());
+                }
+                market.reports.attend(self);
+                *tenure = Some((claimed, opening));
                 seat.is_unmarked.store(false, Ordering::Relaxed);
                 seat.host.wake_keeper();
             }

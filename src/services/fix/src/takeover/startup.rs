@@ -44,18 +44,21 @@ impl Default for Rows {
 
 impl Rows {
     /// Takes an event's record. Returns the generation if the record has it.
-    pub(crate) fn learn(&mut self, record: &[Line], sessions: &[Arc<Session>]) -> Option<u64> {
+    pub(crate) fn learn<'a>(
+        &mut self,
+        record: &[Line],
+        mut sessions: impl Iterator<Item = &'a Arc<Session>>,
+    ) -> Option<u64> {
         let change = self.0.learn(record)?;
         if change.table == Table::EXCHANGE && change.key == Identity::ROW {
             let Identity { generation, .. } = self.0.value(&change).ok()??;
-            for seat in sessions.iter().flat_map(|session| &session.seat) {
+            for seat in sessions.flat_map(|session| &session.seat) {
                 seat.on_generation(generation, change.version);
             }
             return Some(generation);
         }
         if change.table == Table::FIX_MARKS
-            && let Some(session) =
-                sessions.iter().find(|s| s.settings.comp_id.as_str() == change.key)
+            && let Some(session) = sessions.find(|s| s.settings.comp_id.as_str() == change.key)
             && let Some(seat) = &session.seat
         {
             match self.0.value(&change) {

@@ -4,13 +4,13 @@ use rialto_config::venue::{Endpoint, Program};
 use rialto_protocol::types::{ClientOrderId, Side};
 use rialto_protocol::wire::ouch::{Enter, Options};
 use rialto_site::fix::{buy, cancel, status};
-use rialto_site::{SMALL_MARKET, Venue, eventually, order, process};
+use rialto_site::{SMALL_MARKET, Venue, eventually, immediate, order, process};
 
 use crate::Broker;
 use crate::venue::{Dealer, plan};
 
 #[test]
-fn a_gateway_that_is_behind_forwards_a_cancel_and_refuses_the_rest() {
+fn a_gateway_that_is_behind_forwards_cancels_and_reductions_and_refuses_the_rest() {
     rialto_site::keep_users_deadlines();
     let venue = Venue::start(&plan(1));
     let mut dealer = Dealer::new(&venue);
@@ -19,15 +19,23 @@ fn a_gateway_that_is_behind_forwards_a_cancel_and_refuses_the_rest() {
     dealer.send(&status("bid"));
     assert_eq!(dealer.receive().get(150), "I");
     venue.hold_back(Program::Fix, || {
-        for request in [buy("late", 1, "24.00"), status("bid"), cancel("c", "bid")] {
+        let replace = |id, shares, at| buy(id, shares, at).replacen('D', "G 41=bid", 1);
+        for request in [
+            buy("late", 1, "24.00"),
+            status("bid"),
+            replace("dearer", 50, "24.01"),
+            replace("less", 50, "24.00"),
+            cancel("c", "less"),
+        ] {
             dealer.send(&request);
         }
     });
-    let [late, asked, canceled] = [(); 3].map(|()| dealer.receive());
+    let [late, asked, dearer, less, canceled] = [(); 5].map(|()| dealer.receive());
     assert_eq!(late.all([11, 150]), ["late", "8"]);
     assert!(late.get(58).contains("takes only cancels"), "{late:?}");
     assert_eq!(asked.all([35, 380]), ["j", "4"]);
-    assert_eq!(canceled.all([41, 150]), ["bid", "4"]);
+    assert_eq!((dearer.get(35), less.all([150, 151])), ("9", ["5", "50"]));
+    assert_eq!(canceled.all([41, 150]), ["less", "4"]);
     dealer.enter(&buy("next", 1, "24.00"));
     assert_eq!(venue.counter(1, "companion.fix.restarts"), Some(0));
 }
@@ -86,6 +94,10 @@ fn an_order_from_before_the_first_logon_is_reported_whole_also_by_the_next_leade
     dealer.enter(&buy("first", 1, "23.00"));
     other.sells(20, "ACME", "24.00");
     assert_eq!(dealer.receive().all([150, 11, 14, 151]), ["F", "early", "30", "70"]);
+    for host in venue.followers() {
+        eventually("a standby backfills", || venue.log_text(host).contains("for its first logon"));
+        assert!(!venue.log_text(host).contains("the gateway starts again"));
+    }
     venue.kill(venue.leader());
     dealer.disconnect();
     dealer.enter(&buy("second", 1, "23.00"));
@@ -121,5 +133,47 @@ fn a_late_drop_copy_names_the_requests_that_the_log_does_not() {
     let mut copies = Broker::log_on_soon(address, "FIX.4.4", "ALFACC", &secret);
     for expected in [["bid", "", "1"], ["c", "bid", "1"], ["poor", "", "900000"]] {
         assert_eq!(copies.receive().all([11, 41, 38]), expected);
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_restarted_gateway_cancels_orders_that_it_has_yet_to_read() {
+        const BACKLOG: u32 = 100_000;
+        rialto_site::keep_users_deadlines();
+        let market = SMALL_MARKET.replace("disconnect = \"cancel\"", "disconnect = \"keep\"");
+        let venue = Venue::start(&plan(1).market(market));
+        let mut dealer = Dealer::new(&venue);
+        dealer.enter(&buy("read", 100, "24.00"));
+        venue.broker("BETA01").sells(10, "ACME", "24.00");
+        assert_eq!(dealer.receive().get(150), "F");
+        process::suspend(venue.companion(1, Program::Fix));
+        let (mut own, bid) = (venue.broker("ALFA01"), order(Side::Buy, 1, "ACME", "23.00"));
+        for number in 2..=BACKLOG {
+            let (order, id) = if number < BACKLOG { (immediate(bid), "") } else { (bid, "unread") };
+            let client_order_id = ClientOrderId::new(id).unwrap_or_default();
+            let options = Options { client_order_id, ..Options::default() };
+            own.client.enter(&Enter { user_ref_num: number.into(), ..order }, &options).unwrap();
+            if number % 100 == 0 {
+                own.client.send(b"Q").and_then(|()| own.client.flush()).unwrap();
+                while own.hears_bytes()[0] != b'Q' {}
+            }
+        }
+        venue.restart(1, Program::Fix);
+        dealer.disconnect();
+        assert_eq!(dealer.log_on().get(35), "A");
+        for request in [cancel("a", "read"), cancel("b", "unread"), buy("c", 1, "22.00")] {
+            dealer.send(&request);
+        }
+        let mut answers = std::iter::repeat_with(|| dealer.receive())
+            .inspect(|report| assert_ne!(report.get(150), "F"))
+            .filter(|report| ["a", "b", "c"].contains(&report.get(11)));
+        for expected in [["c", "8"], ["a", "4"], ["b", "4"]] {
+            assert_eq!(answers.next().unwrap().all([11, 150]), expected);
+        }
+        assert_eq!(dealer.repeats, 0);
+        dealer.enter(&buy("next", 1, "22.00"));
     }
 }

@@ -3,10 +3,15 @@
 //! A task that gets a message from the exchange polls the log itself, so that a report waits for
 //! no other thread. It applies one batch at most, and leaves a backlog to the follower's thread.
 //! So a cancel or a heartbeat waits for a few batches, however long the backlog is.
+//!
+//! Drop copies have a follower of their own, which trails that of order entry. It reads whole
+//! firms, and its lag refuses no order.
+
+mod open;
 
 use std::io;
 use std::sync::{Arc, OnceLock};
-use std::thread::{self, Thread};
+use std::thread::{self, JoinHandle, Thread};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
@@ -17,12 +22,12 @@ use rialto_control_plane::lags::Lags;
 use rialto_event_store::freshness::{Freshness, Stale};
 use rialto_event_store::{Cursor, LogTail, Reader, StoreError, TailState};
 use rialto_market_data::views::{Follower, MarketView, ViewError};
-use rialto_protocol::types::Nanos;
+use rialto_protocol::types::{Nanos, Position};
 use rialto_runtime::deadlines::FIX_LOG_STALL;
 use tokio::task::yield_now;
 
-use crate::execution_reports::ReportBuilder;
-use crate::gateway::Options;
+pub(crate) use self::open::{Followers, open};
+use crate::execution_reports::{ReportBuilder, Role, backfill};
 use crate::market_data::BookFollower;
 use crate::recovery::{CursorFile, RETIRED};
 use crate::session::Session;
@@ -37,12 +42,14 @@ const POLL_IDLE: Duration = Duration::from_millis(10);
 const POLL_STANDBY: Duration = Duration::from_millis(50);
 /// Polling interval while a request is pending.
 const POLL_PENDING: Duration = Duration::from_millis(1);
+/// Interval at which cancels look again for orders that the view has lacked.
+const CANCEL_RETRY: Duration = Duration::from_millis(100);
 
 /// Why a request is rejected while the log does not show the present.
 const STALLED: &str =
     "the gateway is not receiving the exchange's events; until it does, it takes only cancels";
-pub(crate) const BEHIND: &str =
-    "the gateway is behind the exchange's events; until it has caught up, it takes only cancels";
+pub(crate) const BEHIND: &str = "the gateway is behind the exchange's events; until it has caught up, it takes only cancels \
+     and reductions";
 
 /// Why the gateway does not follow the log, or no longer.
 #[derive(Debug)]
@@ -77,6 +84,10 @@ pub(crate) struct LogFollower {
     pub(crate) lags: Lags,
     pub(crate) access: Arc<ClientAccess>,
     thread: OnceLock<Thread>,
+    /// The follower of order entry, if this is that of the drop copies.
+    ahead: Option<Arc<Self>>,
+    /// The thread of the drop copies, in the other case.
+    trailing: OnceLock<Thread>,
 }
 
 #[derive(Debug)]
@@ -84,6 +95,9 @@ pub(crate) struct State {
     follower: Follower,
     pub(crate) reports: ReportBuilder,
     freshness: Arc<Freshness>,
+    /// The start of the log's last day, and the log's end, when the follower was opened.
+    last_day: Option<Position>,
+    replay_end: Position,
 }
 
 impl State {
@@ -107,11 +121,14 @@ impl State {
 
     /// Why the view may not show the present, in words for a broker.
     pub(crate) fn stale(&self) -> Option<&'static str> {
-        self.freshness.stale().map(|why| if why == Stale::Reader { BEHIND } else { STALLED })
+        match self.freshness.stale() {
+            Some(Stale::Log(_)) => Some(STALLED),
+            _ => self.is_behind().then_some(BEHIND),
+        }
     }
 
     pub(crate) fn is_behind(&self) -> bool {
-        self.freshness.is_behind()
+        self.freshness.is_behind() || self.is_replaying() || self.view().is_starting()
     }
 
     /// A reader after the last event applied, and the log time of that event.
@@ -119,15 +136,30 @@ impl State {
         (self.follower.events().clone(), self.reports.time)
     }
 
-    /// Applies a batch. Returns whether more was committed before it began.
+    /// Whether events of before this process are still unread.
+    pub(crate) const fn is_replaying(&self) -> bool {
+        self.reports.is_replaying
+    }
+
+    /// Whether the view has the ports and orders that the last day has begun with.
+    pub(crate) fn has_last_day(&self) -> bool {
+        Some(self.events().position()) > self.last_day && !self.view().is_starting()
+    }
+
+    /// Applies a batch. Returns whether more was there before it began.
     fn follow(&mut self, books: &BookFollower) -> Result<bool, ViewError> {
-        let Self { follower, reports, freshness } = self;
-        let (start, end) = (follower.events().position(), follower.events().committed());
+        let Self { follower, reports, freshness, replay_end, .. } = self;
+        let (start, leads) = (follower.events().position(), reports.role == Role::Orders);
+        let end = if leads { follower.events().committed() } else { books.trail.end() };
         if start < end {
-            follower.follow_orders(start.plus(BATCH_BYTES), reports)?;
-            books.trail.lead(follower.events().position());
+            let end = if reports.is_replaying { end.min(*replay_end) } else { end };
+            follower.follow_orders(start.plus(BATCH_BYTES).min(end), reports)?;
+            reports.is_replaying = follower.events().position() < *replay_end;
             reports.end_batch();
             checkpoint::write(follower, reports)?;
+        }
+        if leads {
+            books.trail.lead(follower);
         }
         freshness.note(follower.events().position(), follower.events().committed());
         Ok(follower.events().position() < end)
@@ -153,103 +185,9 @@ pub(crate) fn day_since(mut log: Reader, since: Nanos) -> Result<Reader, ViewErr
     Ok(log)
 }
 
-/// Generates the reports of earlier days that brokers missed while the gateway was down. `next` is
-/// the follower that takes over at the start of the log's last day.
-fn catch_up(
-    reports: &mut ReportBuilder,
-    log: Reader,
-    next: &Follower,
-    freshness: &Freshness,
-) -> Result<(), ViewError> {
-    // A bust can name an order of any session of the date.
-    let before_date = log.last_date().map(|frame| frame.first_sequence - 1);
-    let needed = reports.oldest_reported().into_iter().chain(before_date).min();
-    let Some(last_reported) = needed else { return Ok(()) };
-    let first = next.events().clone().next_frame()?.map(|frame| frame.header.first_sequence);
-    if first.is_none_or(|first| first <= last_reported + 1) {
-        return Ok(());
-    }
-    if last_reported + 1 < log.beginning().next_sequence {
-        tracing::warn!(
-            target: LOG_TARGET,
-            "reports are missing: the last reported event is {last_reported}, and the log no \
-             longer has the events that follow it"
-        );
-    }
-    let since = time_of_event(log.clone(), last_reported + 1)?;
-    let (mut earlier, end) =
-        (Follower::of_orders(day_since(log, since)?), next.events().position());
-    while earlier.events().position() < end {
-        earlier.follow_orders(end.min(earlier.events().position().plus(BATCH_BYTES)), reports)?;
-        reports.end_batch();
-        freshness.note(earlier.events().position(), earlier.events().committed());
-    }
-    Ok(())
-}
-
 impl LogFollower {
-    /// Reads the log to its end. Only the first follower, that of the start, has checkpoints.
-    pub(crate) fn open(
-        mut tail: LogTail,
-        (Options { state: directory, lags, access, .. }, is_first): (&Options, bool),
-        cursor_file: Arc<CursorFile>,
-        sessions: Vec<Arc<Session>>,
-    ) -> Result<Self, Failure> {
-        tail.first_state();
-        let freshness = lags.reader("fix");
-        let candles = is_first.then(|| directory.join("candles"));
-        let books = Arc::new(BookFollower::new(tail.events(), candles, lags.reader("fix_books")));
-        let served = || sessions.iter().filter(|session| !session.stands_by());
-        let new: Vec<_> = served().filter(|session| session.last_reported().is_none()).collect();
-        let (follower, saved) = if is_first {
-            checkpoint::resume(&tail, directory, &sessions)?
-        } else {
-            (Follower::of_orders(day_since(tail.events(), Nanos::MAX)?), None)
-        };
-        let mut reports = saved.unwrap_or_else(|| {
-            ReportBuilder::new(sessions.clone(), tail.commands(), directory.clone())
-        });
-        if is_first {
-            reports.ledger.remove_leftovers();
-        }
-        for session in &sessions {
-            session.session_state().outbox.remove_unused_file();
-        }
-        if reports.sequence == 0 {
-            catch_up(&mut reports, tail.events(), &follower, &freshness)?;
-        }
-        let mut state = State { follower, reports, freshness: Arc::clone(&freshness) };
-        books.trail.lead(state.events().position());
-        while state.follow(&books)? {}
-        freshness.note_log(tail.state());
-        // What was retired before the start is for `recovery` to tell.
-        state.reports.has_gap = false;
-        cursor_file.cover(state.reports.sequence, || cursor_of(state.place()))?;
-        let day = state.day_start();
-        for session in new {
-            let is_lost = !session.had_journal && state.reports.has_lost_journal(session);
-            session.begin_at(
-                (state.reports.sequence, day),
-                state.reports.port(session),
-                is_lost,
-            )?;
-        }
-        served().try_for_each(|session| session.recall_answers())?;
-        let (state, thread) = (Mutex::new(state), OnceLock::new());
-        let (tail, stalled_since) = (Mutex::new(tail), Mutex::new(None));
-        Ok(Self {
-            priority: Priority::default(),
-            state,
-            tail,
-            stalled_since,
-            cursor_file,
-            sessions,
-            freshness,
-            books,
-            lags: lags.clone(),
-            access: Arc::clone(access),
-            thread,
-        })
+    pub(crate) fn commands(&self) -> Reader {
+        self.tail.lock().commands()
     }
 
     /// Locks the current market state. No events are applied while the caller holds the guard.
@@ -282,6 +220,7 @@ impl LogFollower {
 
     /// Polls the log, for a task that has other work.
     pub(crate) fn follow(&self) {
+        self.ahead.as_ref().inspect(|ahead| ahead.follow());
         if self.freshness.is_behind() || self.step() {
             self.thread.get().inspect(|thread| thread.unpark());
         }
@@ -292,7 +231,8 @@ impl LogFollower {
     pub(crate) async fn catch_up(&self) -> bool {
         let end = self.read().events().committed();
         while self.freshness.stale().is_none() {
-            if !self.step() || self.read().events().position() >= end {
+            let has_backlog = self.ahead.as_ref().is_some_and(|ahead| ahead.step());
+            if !(self.step() || has_backlog) || self.read().events().position() >= end {
                 return true;
             }
             yield_now().await;
@@ -308,27 +248,30 @@ impl LogFollower {
         }
     }
 
-    /// Polls the log on a timer. Returns only if the log cannot be read, or is replaced.
+    /// Polls the log on a timer. Returns if the log cannot be read or is replaced; or with `None`
+    /// if no session can need this follower.
     ///
     /// It needs a thread of its own: one task that blocks can hold up the runtime's timers.
-    pub(crate) fn run(&self) -> Stop {
+    pub(crate) fn run(self: &Arc<Self>) -> Option<Stop> {
+        let _set_once = self.ahead.as_ref().map(|ahead| ahead.trailing.set(thread::current()));
         let _set_once = self.thread.set(thread::current());
         self.freshness.begin();
-        let mut logged = None;
-        loop {
+        let (mut logged, mut backfilling, mut retried) = (None, None, Instant::now());
+        while self.ahead.is_none() || self.sessions.iter().any(|it| it.access.may_be_drop_copy()) {
             let began = Instant::now();
             let has_backlog = self.step();
             let read = self.books.trail.check();
             let tail_state = self.tail.lock().state_after(&read);
             if tail_state == TailState::Replaced {
                 self.freshness.note_log(tail_state);
-                return Stop::REPLACED;
+                return Some(Stop::REPLACED);
             } else if let Err(failure) = read {
-                return failure.into();
+                return Some(failure.into());
             }
             self.note_log(tail_state, &mut logged);
             let (day, has_gap) = {
                 let state = &mut *self.state.lock();
+                self.backfill_marked(&state.reports, &mut backfilling);
                 (state.day_start(), std::mem::take(&mut state.reports.has_gap))
             };
             // A gateway without reports must keep its cursor within the log too.
@@ -337,9 +280,16 @@ impl LogFollower {
                 self.tell_of_skipped_events();
             }
             let mut is_pending = false;
-            for session in &self.sessions {
+            for session in self.own() {
                 is_pending |= session.awaits_exchange();
                 session.reject_stale();
+            }
+            if began - retried > CANCEL_RETRY {
+                self.own().for_each(|session| session.retry_cancels());
+                retried = began;
+            }
+            if self.sessions.iter().any(|it| it.access.is_drop_copy() && it.is_logged_on()) {
+                self.trailing.get().inspect(|thread| thread.unpark());
             }
             let stands_by = self.sessions.iter().all(|session| session.stands_by());
             let idle = if stands_by { POLL_STANDBY } else { POLL_IDLE };
@@ -349,11 +299,31 @@ impl LogFollower {
                 self.priority.give_way(began.elapsed());
             }
         }
+        self.freshness.rest();
+        None
+    }
+
+    fn own(&self) -> impl Iterator<Item = &Arc<Session>> {
+        self.sessions.iter().filter(|it| it.access.is_drop_copy() == self.ahead.is_some())
+    }
+
+    /// Reads the orders of sessions whose first logon was elsewhere, for one at a time.
+    fn backfill_marked(
+        self: &Arc<Self>,
+        reports: &ReportBuilder,
+        last: &mut Option<JoinHandle<()>>,
+    ) {
+        if last.as_ref().is_none_or(JoinHandle::is_finished)
+            && let Some(index) = reports.awaiting_backfill().next().map(|session| session.index)
+        {
+            let (main, thread) = (Arc::clone(self), thread::Builder::new().name("backfill".into()));
+            *last = thread.spawn(move || backfill(&main, index)).ok();
+        }
     }
 
     fn tell_of_skipped_events(&self) {
         tracing::error!(target: LOG_TARGET, "reports are missing: events were retired unread");
-        for session in self.sessions.iter().filter(|session| !session.is_removed()) {
+        for session in self.own().filter(|session| !session.is_removed()) {
             if let Some(seat) = session.seat.as_ref().filter(|_| session.stands_by()) {
                 let day = self.read().day_start();
                 seat.on_retired(day);
@@ -373,6 +343,10 @@ impl LogFollower {
         self.freshness.note_log(log);
         match self.freshness.stale() {
             now if std::mem::replace(logged, now) == now => {}
+            Some(Stale::Reader) if self.ahead.is_some() => {
+                tracing::warn!(target: LOG_TARGET, "drop copies are more than 1 s late");
+            }
+            _ if self.ahead.is_some() => {}
             None => tracing::info!(target: LOG_TARGET, "the event log is current again"),
             Some(why) => tracing::warn!(
                 target: LOG_TARGET,
