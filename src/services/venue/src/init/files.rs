@@ -40,6 +40,22 @@ fn text<'a>(table: &'a dyn TableLike, key: &str) -> &'a str {
 }
 
 impl MarketFile {
+    /// A warning if the API's firm has other ports for orders.
+    pub(super) fn shared_firm(&self, api_port: &str) -> Option<String> {
+        let document: DocumentMut = self.text.parse().ok()?;
+        let ports =
+            tables(&document, "port").into_iter().filter(|it| text(*it, "kind") == "order_entry");
+        let (own, others): (Vec<_>, Vec<_>) =
+            ports.partition(|port| text(*port, "name").eq_ignore_ascii_case(api_port));
+        let firm = text(*own.first()?, "firm");
+        let other = others.into_iter().find(|port| text(*port, "firm") == firm)?;
+        Some(format!(
+            "Warning: the API shares the firm {firm} with the port {}, and reads all its\n\
+             orders. If that port is busy, give the API a firm of its own (--api-firm).",
+            text(other, "name")
+        ))
+    }
+
     /// Reads and checks the file. Unless it has the API's port, adds one for `firm`.
     pub(super) fn read(path: &Path, firm: Option<&str>) -> Result<Self, Failure> {
         // It needs no administrative port: a venue has its own.
@@ -103,8 +119,8 @@ pub(super) fn node(args: &Args, market: &MarketFile) -> Result<String, Failure> 
         )
         .into());
     }
-    let mut text = "# The settings of the venue, equal on all hosts; host.toml beside it has the \
-                    rest.\n# docs/reference/configuration.md has every key.\n\n[venue]\n"
+    let mut text = "# Equal on all hosts; host.toml has the rest. \
+                    docs/reference/configuration.md has every key.\n[venue]\n"
         .to_owned();
     if let Some(address) = address {
         let ouch = if args.dpdk.is_some() { "" } else { "OUCH, " };
@@ -138,17 +154,18 @@ pub(super) fn node(args: &Args, market: &MarketFile) -> Result<String, Failure> 
     args.write_card(&mut text)?;
     args.write_recovery(&mut text, &allow)?;
     text.push_str(
-        "\n[retention]\n# Once the disk is half full, days that are archived leave the logs.\n\
-         keep = \"needed\"\ndisk_percent = 50\n",
+        "\n[retention]\nkeep = \"needed\"\n\
+         disk_percent = 50    # from then on, days that are archived leave the logs\n\
+         \n[capacity]\naccounts = 32768\n",
     );
     if market.has_api_port {
         writeln!(text, "\n[api]\nport = \"{API_PORT}\"    # of the market file")?;
+        text.push_str("connections_max = 60000    # a stream and requests for 30,000 customers\n");
     }
     for (index, port) in market.sessions.iter().enumerate() {
-        let comment =
-            "# A broker logs on as comp_id, with the secret of its port as the password.\n";
+        let comment = "    # a broker logs on as comp_id, with its port's secret as the password";
         let comment = if index == 0 { comment } else { "" };
-        writeln!(text, "\n{comment}[[fix.session]]\ncomp_id = \"{port}\"\nport = \"{port}\"")?;
+        writeln!(text, "\n[[fix.session]]{comment}\ncomp_id = \"{port}\"\nport = \"{port}\"")?;
     }
     let Some(path) = &args.settings else { return Ok(text) };
     let settings = rialto_text::file::read(path).map_err(named(path))?;

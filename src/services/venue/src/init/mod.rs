@@ -106,7 +106,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         settings += &sizing::placement(rialto_node::physical_cores(), is_trial, &settings.parse()?);
     }
     let config = found(&args.place, &settings, &args.market, &file.text, &args.staff)?;
-    tell(args, &config);
+    tell(args, &config, &file);
     Ok(())
 }
 
@@ -126,7 +126,7 @@ fn durability(config: &Config) -> &'static str {
     }
 }
 
-fn tell(args: &Args, config: &Config) {
+fn tell(args: &Args, config: &Config, market: &MarketFile) {
     let (venue, place) = (config.venue().expect("the file has [venue]"), &args.place);
     let data = venue.directory.display();
     let api = if venue.api.tls.is_some() { "https" } else { "http" };
@@ -153,7 +153,10 @@ fn tell(args: &Args, config: &Config) {
     if let Some(found) = rialto_node::check_file_system(config) {
         println!("Note: {};\n{}.", found.text, found.remedy.unwrap_or_default());
     }
-    for advice in [sizing::idling(config), sizing::jumbo_frames(config)].into_iter().flatten() {
+    let shared = venue.api.port.and_then(|port| market.shared_firm(&port.text()));
+    for advice in
+        [sizing::idling(config), sizing::jumbo_frames(config), shared].into_iter().flatten()
+    {
         println!("{advice}");
     }
     if venue.applications.is_none() {

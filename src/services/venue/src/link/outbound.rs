@@ -20,7 +20,7 @@ use super::{HANDSHAKE_TIMEOUT, Link, accepted, inbound, within};
 const fn connections_max(relay: Relay) -> usize {
     match relay {
         Relay::Admin | Relay::Desk => 256,
-        Relay::Api => 16_384,
+        Relay::Api => 65_536,
     }
 }
 

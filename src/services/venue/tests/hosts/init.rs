@@ -121,7 +121,8 @@ fn init_writes_short_files_keeps_secrets_private_and_says_what_comes_next() {
     let text = fs::read_to_string(first.join("node.toml")).unwrap();
     assert!(text.lines().count() < 40 && !text.contains(first.to_str().unwrap()), "{text}");
     let config = Config::load(&first.join("node.toml")).unwrap();
-    must_say(&text, &["election_ms = 500"]);
+    must_say(&text, &["election_ms = 500", "accounts = 32768", "connections_max = 60000"]);
+    must_say(&said, &["the API shares the firm ALFA with the port ALFA01"]);
     let sessions = &config.venue().unwrap().fix.sessions;
     assert_eq!(sessions.iter().map(|s| &s.comp_id).collect::<Vec<_>>(), ["ALFA01", "BETA01"]);
     assert!(fs::read_to_string(first.join("market.toml")).unwrap().starts_with(SMALL_MARKET));
