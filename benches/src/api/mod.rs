@@ -5,6 +5,7 @@
 //! omission. Meanwhile a broker measures its latency over OUCH.
 
 mod broker;
+mod crowd;
 mod error;
 mod orders;
 mod report;
@@ -31,7 +32,7 @@ use crate::harness::programs::has_venue;
 /// The program under test.
 const SERVER: &str = "rialto-api";
 
-/// Arguments of `rialto bench api`. The alias `rialto api bench` declares the same ones.
+/// Arguments of `rialto bench api`. The alias `rialto api bench` declares the first three.
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "rialto, rialto-venue and rialto-api of the same build must be in this program's \
@@ -50,6 +51,11 @@ pub(crate) struct Args {
     /// Numbers of WebSocket subscribers to an order book; each number is measured.
     #[arg(long, value_name = "N,...", value_delimiter = ',', default_values_t = [1_000, 10_000])]
     clients: Vec<usize>,
+    /// Measure only a crowd of so many customers with the web page's subscriptions: through a day's
+    /// start, an auction, trading and a restart of the server. It needs no wrk.
+    #[arg(long, value_name = "N", conflicts_with_all = ["rate", "clients"])]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=30_000))]
+    crowd: Option<u32>,
     /// Set by `rialto api bench`: leave the host and the figures out of the JSON.
     #[arg(long, hide = true)]
     bare: bool,
@@ -62,20 +68,24 @@ pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
     has_venue(SERVER)?;
     let needs_host = options.json || options.has_files();
     let host = (needs_host && !args.bare).then(|| Host::look(&[0])).transpose()?;
-    let report = measure(args).map_err(|error| BenchError::Program {
+    let measured = match args.crowd {
+        Some(size) => crowd::measure(size, options.at_most(args.seconds, 2))
+            .map(|it| (json!({ "crowd": it }), it.text())),
+        None => measure(args).map(|report| (json!(report), report.text())),
+    };
+    let (mut json, text) = measured.map_err(|error| BenchError::Program {
         program: "the bench".to_owned(),
         said: error.to_string(),
     })?;
     if let Some(host) = host {
-        let mut json = json!(report);
         json["host"] = json!(host);
         let figures = figures(&json);
-        return Outcome::new(&host, json, report.text() + "\n", &figures).finish("api", options);
+        return Outcome::new(&host, json, text + "\n", &figures).finish("api", options);
     }
     if options.json {
-        println!("{}", serde_json::to_string(&report).expect("a struct of numbers and strings"));
+        println!("{json}");
     } else {
-        println!("{}", report.text());
+        println!("{text}");
     }
     Ok(())
 }
@@ -95,6 +105,8 @@ fn figures(report: &Value) -> Figures {
         ("order_p50_ns", "/orders/p50_ns", Better::Lower),
         ("order_p99_ns", "/orders/p99_ns", Better::Lower),
         ("watcher_p50_ns", "/watchers/0/p50_ns", Better::Lower),
+        ("crowd_book_age_p99_ns", "/crowd/phases/3/book_age/p99_ns", Better::Lower),
+        ("crowd_cancel_p99_ns", "/crowd/phases/3/cancels/p99_ns", Better::Lower),
     ];
     let found = figures.into_iter().filter_map(|(name, pointer, better)| {
         Some((name.to_owned(), Figure::once(better, report.pointer(pointer)?.as_f64()?)))

@@ -69,6 +69,11 @@ impl Latency {
         Self { p50, p99, max }
     }
 
+    pub(super) fn in_ms(self) -> String {
+        let [p50, p99, max] = [self.p50, self.p99, self.max].map(|nanos| nanos.div_ceil(1_000_000));
+        format!("p50 {p50} ms, p99 {p99} ms, most {max} ms")
+    }
+
     fn text(self) -> String {
         let [p50, p99, max] = [self.p50, self.p99, self.max].map(|nanos| nanos / 1_000);
         format!("p50 {p50} us, p99 {p99} us, longest {max} us")

@@ -96,7 +96,7 @@ async fn listen(mut socket: Socket, phase: Arc<AtomicU8>) -> Result<Vec<u64>, Er
 }
 
 /// An update's scheduled time, in Unix milliseconds.
-fn due(message: &str) -> Option<u64> {
+pub(super) fn due(message: &str) -> Option<u64> {
     let (_, rest) = message.split_once("\"due\":")?;
     rest.split([',', '}']).next()?.parse().ok()
 }

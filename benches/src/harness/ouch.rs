@@ -31,7 +31,7 @@ pub(crate) fn bid(
 }
 
 /// Sends the queued request, and waits for a message of this type. A reject is an error.
-fn await_message(session: &mut SessionClient, kind: u8) -> io::Result<()> {
+pub(crate) fn await_message(session: &mut SessionClient, kind: u8) -> io::Result<()> {
     session.flush().map_err(io::Error::other)?;
     loop {
         match session.receive(PATIENCE).map_err(io::Error::other)? {
