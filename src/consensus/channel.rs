@@ -23,8 +23,6 @@ const EARLIER_SILENCE: Nanos = Nanos::from_secs(3);
 const HELLOS_MAX: u8 = 8;
 /// Silence after which a host is probed: longer than the interval of the health surveys.
 const PROBE_DELAY: Nanos = Nanos::from_millis(400);
-/// For this long after a request for frames, a host is not expected to receive the multicast.
-const DEAF_TIME: Nanos = Nanos::SECOND;
 /// Size of the replay window, in words of 64 serial numbers. It is wide because Aeron's streams
 /// overtake each other while a follower lags.
 const WINDOW_WORDS: usize = 1_024;
@@ -68,7 +66,6 @@ struct Channel {
     strict_until: Nanos,
     /// Until then the host counts as one that sends version 1, unless it is upgraded.
     earlier_until: Nanos,
-    deaf_until: Nanos,
     next_hello: Nanos,
     /// Hellos since the host last sent version 2.
     hellos: u8,
@@ -202,16 +199,6 @@ impl Channels {
         self.hosts.iter_mut().find_map(|(host, channel)| {
             channel.unanswered.take_if(|since| now.since(*since) >= PROBE_DELAY).map(|_| *host)
         })
-    }
-
-    /// Records that `host` has requested frames.
-    pub(super) fn note_fetch(&mut self, now: Nanos, host: u32) {
-        self.hosts.entry(host).or_default().deaf_until = now.after(DEAF_TIME);
-    }
-
-    /// Whether `host` may be missing the multicast.
-    pub(super) fn is_deaf(&self, now: Nanos, host: u32) -> bool {
-        self.hosts.get(&host).is_some_and(|channel| now < channel.deaf_until)
     }
 
     /// The highest commit index that was sent to `host`.

@@ -42,10 +42,11 @@ const PART: u8 = 38;
 const SAMPLE: u8 = 39;
 const SURVEY: u8 = 40;
 const STAND: u8 = 41;
+const APPEND: u8 = 1;
 const HEARTBEAT: u8 = 3;
 const HEARTBEAT_RESPONSE: u8 = 4;
 const RAFT_KINDS: [(u8, MessageType); 10] = [
-    (1, MessageType::MsgAppend),
+    (APPEND, MessageType::MsgAppend),
     (2, MessageType::MsgAppendResponse),
     (HEARTBEAT, MessageType::MsgHeartbeat),
     (HEARTBEAT_RESPONSE, MessageType::MsgHeartbeatResponse),
@@ -434,14 +435,14 @@ pub(super) fn copy_to_lines(payload: &[u8], lines: &mut Vec<Line>) -> bool {
     rest.is_empty()
 }
 
-/// Whether an encoded message is a frame or a part of an image. Transports can send these
-/// separately, so that other messages do not wait for them.
+/// Whether an encoded message is a frame, an append, or a part of an image. Transports can send
+/// these separately, so that other messages do not wait for them.
 #[cfg(feature = "aeron")]
 #[must_use]
 pub(super) fn is_bulk(message: &[u8]) -> bool {
     Envelope::read_from_prefix(message).is_ok_and(|(Envelope { kind, reject_hint, .. }, _)| {
         let is_probe = kind == report::REPORT && reject_hint & crate::path_mtu::IS_PROBE != 0;
-        matches!(kind, FRAME | PART) || is_probe
+        matches!(kind, APPEND | FRAME | PART) || is_probe
     })
 }
 

@@ -9,7 +9,6 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use raft::ProgressState;
 use rialto_protocol::types::Nanos;
 use twox_hash::XxHash3_64;
 
@@ -19,10 +18,7 @@ use super::log::{Control, FrameLog};
 use super::node::Node;
 use super::path_mtu::{IS_PROBE, Paths};
 use super::strangers::{History, Stranger};
-use super::{
-    Fitness, MESSAGE_BYTES_MAX, Moment, NodeId, SettingHashes, Transport, Troubles,
-    UNCOMMITTED_FRAMES_MAX,
-};
+use super::{Fitness, MESSAGE_BYTES_MAX, Moment, NodeId, SettingHashes, Transport, Troubles};
 
 /// Interval between two requests to each member.
 const SURVEY_INTERVAL: Nanos = Nanos::from_millis(250);
@@ -397,14 +393,5 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     fn can_take_over(&self, now: Nanos, voter: NodeId) -> bool {
         self.has_answered(now, voter, SUCCESSOR_AGE_MAX) && self.has_caught_up(voter)
-    }
-
-    /// Whether a follower lacks no more frames than may be in flight. Only a leader knows this.
-    fn has_caught_up(&self, follower: NodeId) -> bool {
-        self.progress(follower).is_some_and(|progress| {
-            progress.state != ProgressState::Snapshot
-                && progress.matched > 0
-                && progress.matched + UNCOMMITTED_FRAMES_MAX >= self.committed
-        })
     }
 }

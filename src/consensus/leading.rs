@@ -2,7 +2,6 @@
 //! that ask to join, by a change that also removes earlier incarnations of the host, and promotes
 //! learners that have caught up.
 
-use raft::ProgressState;
 use rialto_protocol::types::Line;
 
 use super::codec::Body;
@@ -16,8 +15,6 @@ use super::{Change, Moment, NodeId, Sample, Settings, Transport};
 /// Maximum number of frames that the leader has proposed and not committed. At this limit clients
 /// wait, so that the log of a leader without followers does not grow without end.
 pub const UNCOMMITTED_FRAMES_MAX: u64 = 1024;
-/// A learner is promoted when it lacks at most this number of frames.
-const PROMOTION_LAG_MAX: u64 = 64;
 
 /// Why a proposal was refused. No part of it is in any log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -253,14 +250,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// The learners on voting hosts that have caught up, and reported that they are no observers.
     fn ready_to_vote(&self) -> impl Iterator<Item = &NodeId> {
         self.saved.members.learners.iter().filter(|learner| {
-            let progress = self.progress(**learner);
             let said = self.statuses.get(&learner.host).filter(|said| said.0 == **learner);
             self.settings.voters.contains(&learner.host)
                 && said.is_some_and(|said| !said.1.observes)
-                && progress.is_some_and(|progress| {
-                    progress.state == ProgressState::Replicate
-                        && progress.matched + PROMOTION_LAG_MAX >= self.committed
-                })
+                && self.has_caught_up(**learner)
         })
     }
 

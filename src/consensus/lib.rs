@@ -31,11 +31,13 @@ mod commit_tests;
 mod elections;
 mod failure;
 mod fitness;
+mod flow;
 mod health;
 mod hold_back;
 mod id;
 mod image_transfer;
 mod images;
+mod lag;
 mod leading;
 mod log;
 mod members;
@@ -60,6 +62,7 @@ mod storage;
 mod strangers;
 mod transport;
 pub mod udp;
+mod window;
 
 #[doc(hidden)]
 pub use channel::Dropped;

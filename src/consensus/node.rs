@@ -13,10 +13,12 @@ use rialto_runtime::agent::wake;
 use super::catch_up::CatchUp;
 use super::channel::{Channels, Dropped};
 use super::clocks::Clocks;
-use super::codec::{Body, Codec, Fetch, MESSAGE_ENTRIES_MAX};
+use super::codec::{Body, Codec, Fetch};
 use super::failure::NodeFailure;
+use super::flow::Flows;
 use super::health::Health;
 use super::hold_back::HoldBack;
+use super::lag::Lag;
 use super::leading::UNCOMMITTED_FRAMES_MAX;
 use super::log::{Control, ControlState, FrameLog};
 use super::path_mtu::Paths;
@@ -27,9 +29,6 @@ use super::staging::Staging;
 use super::storage::{LogStorage, applied};
 use super::strangers::Strangers;
 use super::{Images, Members, Moment, NodeId, Place, Sample, Settings, Stand, Transport};
-
-/// Maximum number of messages that the leader has in flight to one follower.
-const INFLIGHT_MESSAGES_MAX: usize = 64;
 
 /// Limits the committed entries of one step: after a restart, the whole log may be unapplied.
 const APPLIED_BYTES_MAX: u64 = 1 << 20;
@@ -47,6 +46,9 @@ pub struct Node<L: FrameLog, C> {
     /// Why held entries must be passed to Raft before anything else is.
     pub(super) release: Option<Release>,
     pub(super) repair: Repair,
+    pub(super) flows: Flows,
+    /// Of this node, behind what a leader has announced.
+    lag: Lag,
     pub(super) catch_up: CatchUp,
     pub(super) samples: Samples,
     pub(super) health: Health,
@@ -161,8 +163,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             election_tick: timing.election_ticks,
             heartbeat_tick: timing.heartbeat_ticks,
             applied: committed,
-            max_size_per_msg: (MESSAGE_ENTRIES_MAX * FRAME_HEADER_BYTES) as u64,
-            max_inflight_msgs: INFLIGHT_MESSAGES_MAX,
+            // Raft's own appends are sent only as probes: see `flow`.
+            max_size_per_msg: 0,
+            max_inflight_msgs: 1,
             max_committed_size_per_ready: APPLIED_BYTES_MAX,
             check_quorum: true,
             pre_vote: true,
@@ -180,6 +183,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             held: HoldBack::default(),
             release: None,
             repair: Repair::new(timing.patience),
+            flows: Flows::default(),
+            lag: Lag::default(),
             catch_up: CatchUp::new(timing.patience),
             samples: Samples::default(),
             health: Health::default(),
@@ -215,6 +220,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             counters: NodeCounters::default(),
             buffer: Vec::new(),
         };
+        node.lag.note(now.monotonic, 0, 0);
         node.note_members();
         node.check_observes()?;
         Ok(node)
@@ -225,7 +231,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     #[doc(hidden)]
     pub fn imitate_earlier_release(&mut self) {
         self.channels.is_earlier_release = true;
-        self.raft.skip_bcast_commit(false);
     }
 
     /// Makes this node drop messages of version 1, except requests for its status.
@@ -268,6 +273,11 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             self.leave_if_diverged()?;
             self.drive(now, transport)?;
         }
+        if !self.raft.has_ready() {
+            self.track_flows(now.monotonic);
+            self.push(now.monotonic, transport);
+        }
+        self.lag.note(self.heard, self.committed, self.told);
         self.announce_commit(now.monotonic, transport);
         self.fetch(now, transport);
         self.catch_up(now, transport);
@@ -279,7 +289,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Time of the next due work, unless a message arrives or a sync finishes before.
     #[must_use]
     pub fn due(&self) -> Nanos {
-        let dues = [self.repair.due(), self.catch_up.due(), self.notice_due].into_iter().flatten();
+        let dues = [self.repair.due(), self.catch_up.due(), self.notice_due, self.flows.due()]
+            .into_iter()
+            .flatten();
         dues.fold(self.next_tick, Nanos::min)
     }
 
@@ -340,6 +352,13 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     #[must_use]
     pub fn told_committed(&self) -> u64 {
         self.told.max(self.committed)
+    }
+
+    /// About the time since this node had all that a leader has announced as committed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lag(&self) -> Nanos {
+        self.lag.as_of.map_or(Nanos::ZERO, |as_of| self.heard.since(as_of))
     }
 
     /// The log.

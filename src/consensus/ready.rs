@@ -9,6 +9,7 @@ use rialto_protocol::types::{Cause, FrameHeader, FrameKind, Line, Nanos};
 
 use super::codec::{copy_to_lines, header_of};
 use super::failure::NodeFailure;
+use super::flow::Flow;
 use super::log::{Control, FrameLog};
 use super::node::{Node, Unpersisted};
 use super::storage::is_change;
@@ -60,7 +61,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let (number, entries) = (ready.number(), ready.take_entries());
         entries.iter().try_for_each(|entry| self.store(entry, now))?;
         self.unpersisted.push_back(Unpersisted { number, index: self.log().chain().index });
-        let (mut messages, committed) = (ready.take_messages(), ready.take_committed_entries());
+        let (messages, committed) = (ready.take_messages(), ready.take_committed_entries());
         for message in ready.take_persisted_messages() {
             if needs_disk(&message) {
                 self.waiting.push_back((number, message));
@@ -70,14 +71,20 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
         self.raft.advance_append_async(ready);
 
+        self.track_flows(now.monotonic);
         for entry in &entries {
             if self.is_own(entry.term) {
-                self.spread(now.monotonic, entry.index, &mut messages, transport);
+                self.spread(now.monotonic, entry.index, transport);
             }
         }
         for message in messages {
             self.send_raft(message, transport);
         }
+        if committed.iter().any(|entry| entry.entry_type == EntryType::EntryConfChangeV2) {
+            // The last chance to announce it, if it removes this leader or a follower.
+            self.flows.all.iter_mut().for_each(Flow::announce);
+        }
+        self.push(now.monotonic, transport);
         self.apply(&committed)?;
         self.commit_ahead_of_disk();
         Ok(())

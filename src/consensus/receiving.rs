@@ -3,12 +3,14 @@
 //! responses change no log. Before any other message the node catches up with Raft, so that the
 //! checks here see the log that Raft sees.
 
+use raft::ProgressState;
 use raft::eraftpb::{Message, MessageType};
 use rialto_protocol::types::FrameHeader;
 
 use super::channel::Admission;
 use super::codec::{Body, Contents, Fetch, Incoming, Seal, copy_to_lines, header_of};
 use super::failure::NodeFailure;
+use super::flow::Flow;
 use super::log::{Control, FrameLog};
 use super::node::{Node, Release, has};
 use super::sending::NOTICE;
@@ -83,7 +85,13 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             Contents::Body(Body::Raft(response))
                 if response.msg_type == MessageType::MsgAppendResponse =>
             {
+                let is_rejected = response.reject;
                 self.step_raft(response);
+                if is_rejected
+                    && self.progress(from).is_some_and(|it| it.state != ProgressState::Replicate)
+                {
+                    self.flows.of(from).into_iter().for_each(Flow::restart);
+                }
             }
             contents => {
                 self.drive(now, transport)?;
@@ -199,7 +207,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             // A hello, and a frame, have had their effect.
             Contents::Body(Body::Fetch(Fetch { wanted: 0, .. })) | Contents::Carried(_) => {}
             Contents::Body(Body::Fetch(fetch)) => {
-                self.channels.note_fetch(now.monotonic, from.host);
+                self.flows.of(from).into_iter().for_each(|flow| flow.note_fetch(now.monotonic));
                 self.serve(from, fetch, transport);
             }
             Contents::Body(Body::Join) => self.note_join(from, transport),
@@ -236,6 +244,12 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 return Err(NodeFailure::LostTail { commit: message.commit, last });
             }
             MessageType::MsgHeartbeat => self.hear_leader(now, &message),
+            MessageType::MsgHeartbeatResponse => {
+                self.flows
+                    .of(NodeId::from_raft(message.from))
+                    .into_iter()
+                    .for_each(Flow::note_heartbeat);
+            }
             _ => {}
         }
         self.step_raft(message);

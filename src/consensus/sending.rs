@@ -7,9 +7,7 @@
 use raft::eraftpb::{Message, MessageType};
 use rialto_protocol::types::{FrameHeader, Line, Nanos};
 
-use super::codec::{
-    Body, Carried, MESSAGE_ENTRIES_MAX, Packet, Receiver, Seal, entry_of, heartbeat,
-};
+use super::codec::{Body, Carried, Packet, Receiver, Seal, entry_of, heartbeat};
 use super::log::{Control, FrameLog};
 use super::node::Node;
 use super::udp::PEERS_MAX;
@@ -24,37 +22,26 @@ const NOTICE_DELAY: Nanos = Nanos::from_micros(200);
 pub(super) const NOTICE: &[u8] = b"notice";
 
 impl<L: FrameLog, C: Control> Node<L, C> {
-    /// Sends this leader's new frame together with those of its appends in `messages` that can
-    /// travel with it, and removes them. The others remain for [`Node::send_raft`].
-    pub(super) fn spread(
-        &mut self,
-        now: Nanos,
-        index: u64,
-        messages: &mut Vec<Message>,
-        transport: &mut impl Transport,
-    ) {
-        let Self { raft, codec, channels, buffer, settings, saved, .. } = self;
+    /// Sends this leader's new frame, with an append for the followers that lack no other.
+    pub(super) fn spread(&mut self, now: Nanos, index: u64, transport: &mut impl Transport) {
+        let Self { raft, codec, channels, buffer, settings, saved, flows, committed, .. } = self;
         let log = &raft.store().log;
         let header = log.header(index).expect("just stored");
         let payload = Line::bytes(log.payload(index).expect("just stored"));
         let is_multicast = settings.payload == PayloadMode::Multicast;
         let is_version_2 = !is_multicast || channels.may_publish_version_2(now);
         let room = if is_version_2 { Carried::room(&header).min(PEERS_MAX) } else { 0 };
-        let joins = |append: &mut Message| {
-            let host = NodeId::from_raft(append.to).host;
-            // A host without the multicast needs an append of its own to notice a missing frame.
-            let is_reached = !is_multicast || !channels.is_deaf(now, host);
-            append.msg_type == MessageType::MsgAppend
-                && matches!(append.get_entries(), [only] if only.index == index)
-                && channels.is_upgraded(host)
-                && is_reached
-        };
         let (mut receivers, mut count) = ([Receiver::default(); PEERS_MAX], 0);
-        let (mut log_term, mut commit) = (0, 0);
-        for append in messages.extract_if(.., joins).take(room) {
-            receivers[count] = append.to.to_le_bytes();
-            (count, log_term, commit) = (count + 1, append.log_term, append.commit.max(commit));
+        for flow in &mut flows.all {
+            if count < room
+                && channels.is_upgraded(flow.to.host)
+                && flow.take(now, &header, settings.payload, *committed)
+            {
+                receivers[count] = flow.to.raft().to_le_bytes();
+                count += 1;
+            }
         }
+        flows.published = index;
         if count == 0 {
             if is_multicast && !payload.is_empty() {
                 let body = Body::Frame { header, payload };
@@ -68,6 +55,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let receivers = &mut receivers[..count];
         // Voters first, because the commit waits for them.
         receivers.sort_unstable_by_key(|to| (!saved.members.voters.contains(&node_of(to)), *to));
+        let log_term = log.header(index - 1).map_or(log.base().1, |before| before.term).into();
+        let commit = raft.status().hs.commit;
         let carried = Carried { header, payload, log_term, commit, receivers };
         codec.encode_carried(settings.id, &carried, channels.seal(true), buffer);
         if is_multicast {
@@ -91,14 +80,17 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             }
             MessageType::MsgHeartbeatResponse if message.context == NOTICE => return,
             MessageType::MsgAppend => {
+                let (base, _) = self.log().base();
+                if self.flows.of(to).is_some_and(|flow| flow.sent >= Some(base)) {
+                    return;
+                }
                 let mut entries = message.take_entries().into_vec();
-                entries.truncate(MESSAGE_ENTRIES_MAX);
                 for entry in &mut entries {
                     // Raft's own entries have a placeholder instead of the frame's header.
                     let header = self.log().header(entry.index).expect("frames precede messages");
                     assert_eq!(u64::from(header.term), entry.term, "entry {}", entry.index);
                     *entry = entry_of(&header);
-                    if self.settings.payload == PayloadMode::Unicast && header.payload_bytes > 0 {
+                    if header.payload_bytes > 0 {
                         self.send_frame(to, &header, transport);
                     }
                 }

@@ -17,7 +17,7 @@ pub(super) enum Stream {
     Payload,
     /// Consensus messages without payloads, from each host to each other host.
     Consensus,
-    /// Requested payloads and probes, from each host to each other host. They have their own
+    /// Payloads for one host, the appends that follow them, and probes. They have their own
     /// stream, so that votes do not wait behind them.
     Repair,
 }

@@ -37,8 +37,8 @@ pub const MTU_MIN: usize = 1_280;
 const IP_AND_UDP_BYTES: usize = 20 + 8;
 /// Maximum number of parts that one call reads in search of a complete message.
 const PARTS_AT_ONCE_MAX: usize = 64;
-/// Messages that are read from a stream before the next has its turn. A leader has no more appends
-/// in flight, so its payloads are read before the messages that follow them.
+/// Messages that are read from a stream before the next has its turn. So a burst of payloads is
+/// read before the messages that follow them.
 const STREAK_MAX: usize = 64;
 /// Attempts to offer a message while the driver switches to its next term.
 const OFFERS_MAX: usize = 3;

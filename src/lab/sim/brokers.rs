@@ -16,7 +16,7 @@ impl World {
         }
     }
 
-    fn enter_orders_at(&mut self, host: u32) {
+    pub(super) fn enter_orders_at(&mut self, host: u32) {
         let Host { process: Some(process), machine, paused_until, .. } =
             &mut self.hosts[host as usize - 1]
         else {

@@ -7,7 +7,7 @@ use rialto_event_store::Durability;
 use rialto_protocol::types::Nanos;
 
 use super::host::{Host, Loss, SimNode};
-use super::network::Network;
+use super::network::{Line, Network};
 use super::world::{Event, World};
 use super::{Plan, Sabotage, Trouble};
 use crate::rng::Rng;
@@ -194,6 +194,10 @@ impl World {
         match &fault {
             Fault::Blocked(pairs) => self.network.blocked.extend(pairs),
             Fault::Deaf(hosts) => self.network.deaf.extend(hosts),
+            Fault::Slow(host) if self.rng.permille(500) => {
+                let line = Line::new(self.rng.millis(1, 60), self.rng.pick(&[2, 20, 1_000]));
+                self.network.lines.insert(*host, line);
+            }
             Fault::Slow(host) => {
                 self.network.slow.insert(*host);
             }
@@ -215,6 +219,7 @@ impl World {
             Fault::Deaf(hosts) => self.network.deaf.retain(|host| !hosts.contains(host)),
             Fault::Slow(host) => {
                 self.network.slow.remove(&host);
+                self.network.lines.remove(&host);
             }
             Fault::Unfit(host) => self.host_mut(host).suffer(Troubles::NONE),
             Fault::Weather(loss, payload_loss, doubled, late) => {
@@ -236,6 +241,7 @@ impl World {
         self.network.blocked.clear();
         self.network.deaf.clear();
         self.network.slow.clear();
+        self.network.lines.clear();
         self.network.loss = 0;
         self.network.payload_loss = self.network.payload_loss.min(50);
         for host in self.numbers() {

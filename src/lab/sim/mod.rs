@@ -16,6 +16,8 @@ mod faults;
 mod health_tests;
 mod host;
 mod images;
+#[cfg(test)]
+mod line_tests;
 mod machine;
 mod network;
 mod operator;

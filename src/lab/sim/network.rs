@@ -1,7 +1,7 @@
 //! The simulated network between the nodes: it can delay, lose, duplicate and block messages, also
 //! in one direction only.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddrV4;
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -35,13 +35,55 @@ pub(super) struct Network {
     pub(super) deaf: BTreeSet<u32>,
     /// Hosts to which all messages are delayed.
     pub(super) slow: BTreeSet<u32>,
+    /// The lines to hosts at another site.
+    pub(super) lines: BTreeMap<u32, Line>,
     /// Longer messages are lost, unless their sender has changed to small packets.
     pub(super) mtu: Option<usize>,
     /// Whether all requests for frames are lost: a sabotage.
     pub(super) no_repair: bool,
 }
 
+/// A long line. It keeps the order of messages, and limits their rate towards its host.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Line {
+    one_way: Nanos,
+    mbit_per_s: u64,
+    /// When its queue will be empty.
+    free_at: Nanos,
+    /// All that it was given.
+    pub(super) bytes: u64,
+}
+
+impl Line {
+    /// It drops the messages that would queue for longer.
+    const QUEUE_MAX: Nanos = Nanos::from_millis(200);
+
+    pub(super) fn new(round_trip: Nanos, mbit_per_s: u64) -> Self {
+        Self { one_way: Nanos(round_trip.0 / 2), mbit_per_s, ..Self::default() }
+    }
+
+    fn carry(&mut self, now: Nanos, bytes: u64) -> Option<Nanos> {
+        self.bytes += bytes;
+        (self.free_at.since(now) < Self::QUEUE_MAX).then(|| {
+            self.free_at = self.free_at.max(now).after(Nanos(bytes * 8_000 / self.mbit_per_s));
+            self.free_at.since(now).after(self.one_way)
+        })
+    }
+}
+
 impl Network {
+    /// The delay of a message that would take `usual` without a long line; `None` if it is lost.
+    pub(super) fn over_lines(
+        &mut self,
+        now: Nanos,
+        (from, to): (u32, u32),
+        bytes: usize,
+        usual: Nanos,
+    ) -> Option<Nanos> {
+        let back = self.lines.get(&from).map_or(usual, |line| line.one_way);
+        self.lines.get_mut(&to).map_or(Some(back), |line| line.carry(now, bytes as u64))
+    }
+
     /// The delays after which copies of a message arrive: none, one or two.
     pub(super) fn delays(
         &self,

@@ -14,7 +14,7 @@ use super::host::{Host, Loss, Process};
 use super::images::{Image, SimImages};
 use super::machine::{Machine, market};
 use super::network::SimLink;
-use super::world::{IMAGE_FRAMES, STAGING_BYTES, World};
+use super::world::{IMAGE_FRAMES, World};
 
 const RING_LINES: usize = 1_024;
 /// The last version of the rules whose releases send no reports.
@@ -113,7 +113,7 @@ impl World {
             campaigns: true,
             observes: false,
             timing: Timing::default(),
-            staging_bytes_max: if unbounded { usize::MAX } else { STAGING_BYTES },
+            staging_bytes_max: if unbounded { usize::MAX } else { self.staging_bytes },
             seed: plan.seed,
         };
         let gives = plan.sabotage != Some(Sabotage::NoImages);

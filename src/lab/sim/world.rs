@@ -30,7 +30,7 @@ const CALM: Nanos = Nanos::from_secs(7);
 /// Time for a repair that is under way at the end of that time.
 const REPAIR: Nanos = Nanos::from_millis(100);
 /// Size of the staging area of a simulated node: small, so that it is sometimes full.
-pub(super) const STAGING_BYTES: usize = 8 << 10;
+const STAGING_BYTES: usize = 8 << 10;
 /// Wall clock time at the start.
 const START: Nanos = Nanos::from_secs(1_772_461_800);
 /// Minimum and maximum number of frames between two images of a node.
@@ -62,6 +62,8 @@ pub(super) struct World {
     pub(super) rng: Rng,
     pub(super) hosts: Vec<Host>,
     pub(super) network: Network,
+    /// For the hosts that start from now on.
+    pub(super) staging_bytes: usize,
     pub(super) now: Nanos,
     pub(super) checks: Checks,
     events: BTreeMap<(Nanos, u64), Event>,
@@ -94,6 +96,7 @@ impl World {
         let mut world = Self {
             hosts: Vec::new(),
             network,
+            staging_bytes: STAGING_BYTES,
             now: Nanos::ZERO,
             checks: Checks::default(),
             events: BTreeMap::new(),
@@ -361,7 +364,11 @@ impl World {
             {
                 let way = (from, host);
                 let delays = self.network.delays(way, to.is_none(), &message, &mut self.rng);
-                for delay in delays {
+                for usual in delays {
+                    let Some(delay) = self.network.over_lines(self.now, way, message.len(), usual)
+                    else {
+                        continue;
+                    };
                     let message = Rc::clone(&message);
                     self.schedule(delay, Event::Deliver { host, message });
                 }
@@ -370,7 +377,7 @@ impl World {
     }
 
     fn observe(&mut self, host: u32) {
-        let staging_max = STAGING_BYTES;
+        let staging_max = self.staging_bytes;
         let Self { hosts, checks, plan, .. } = self;
         let Host { id, process, machine, life, cuts, fetches, images, stale, next_image, .. } =
             &mut hosts[host as usize - 1];
