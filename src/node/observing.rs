@@ -7,14 +7,13 @@ use std::time::{Duration, Instant};
 use rialto_event_store::Reader;
 use rialto_protocol::types::event::StateConfirmed;
 use rialto_runtime::counters::CounterReader;
+use rialto_runtime::deadlines::REPLICA_LAG;
 use rialto_runtime::log::info;
 
 /// Interval between two checks, and between two log lines while the observer catches up; and
 /// between log lines once it has caught up.
 const LOOK_INTERVAL: Duration = Duration::from_secs(5);
 const STEADY_INTERVAL: Duration = Duration::from_mins(1);
-/// An observer that lags by no more frames has caught up; so many are always in transit.
-const CAUGHT_UP_FRAMES: u64 = 64;
 
 /// Logs the observer's position from time to time.
 #[derive(Debug)]
@@ -57,7 +56,7 @@ impl Observing {
             ["leader", "last_index", "committed_index", "told_index"]
                 .map(|name| count(&format!("replica.{name}")).unwrap_or_default());
         let behind = told.saturating_sub(committed);
-        let is_steady = leader != 0 && behind <= CAUGHT_UP_FRAMES;
+        let is_steady = leader != 0 && count("replica.behind_ms") <= Some(REPLICA_LAG.millis());
         if is_steady && self.steady.is_some_and(|said| said.elapsed() < STEADY_INTERVAL) {
             return;
         }

@@ -11,6 +11,8 @@ use std::time::Duration;
 pub const READER_LAG: Deadline = Deadline(1);
 /// A reader that refuses no requests is behind later: it works in large batches, or gives way.
 pub const BACKGROUND_LAG: Deadline = Deadline(5);
+/// A node lags when it has lacked committed frames for this long.
+pub const REPLICA_LAG: Deadline = Deadline(1);
 /// A log without a commit is stalled: its leader has missed three ticks.
 pub const LOG_SILENCE: Deadline = Deadline(3);
 /// A FIX subscription ends when its reader has been behind for this long: silence would pass for a

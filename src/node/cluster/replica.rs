@@ -2,6 +2,7 @@
 //! while the node leads, it has waiting commands ordered by consensus. Commands are applied only
 //! after they are committed.
 
+mod pacing;
 mod simulated;
 mod unwritten;
 
@@ -13,15 +14,17 @@ use rialto_consensus::{CommandLog, Control, FrameLog, Moment, Node, Sample, is_p
 use rialto_control_plane::requests::Queue;
 use rialto_engine::VERSION_MAX;
 use rialto_protocol::types::command::{CommandHeader, StateHash, TermStart};
-use rialto_protocol::types::{FrameHeader, Line, Nanos, Record as _};
+use rialto_protocol::types::{FRAME_COMMANDS_MAX, FrameHeader, Line, Nanos, Record as _};
 use rialto_runtime::agent::{
     Agent, AgentError, Alarm, Progress, SystemClock, Tracer, WorkResult, real_time, steady_time,
+    wake,
 };
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, PUBLISH_INTERVAL, counter_set};
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::ring::Consumer;
 use zerocopy::FromZeros as _;
 
+use self::pacing::Pacing;
 use self::unwritten::Unwritten;
 use super::address_check::AddressCheck;
 use super::heap::HeapReserve;
@@ -74,6 +77,7 @@ pub(crate) struct ReplicaParts<L: FrameLog = CommandLog, C = KeptControl> {
 pub struct Replica<L: FrameLog, C> {
     parts: ReplicaParts<L, C>,
     intake: Intake,
+    pacing: Pacing,
     /// The clock that log time follows.
     system: SystemClock,
     /// The time of the engine's next timer.
@@ -157,6 +161,8 @@ counter_set! {
         segments_late,
         /// Committed frames that the node lacks.
         behind_frames,
+        /// Time since it had all of them.
+        behind_ms,
         /// Frames that the slowest voter lacks, as its leader knows.
         slowest_behind_frames,
         /// Whether the node was elected, and waits because another venue has the service address.
@@ -186,6 +192,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             term: 0,
             is_founding: false,
             unwritten: None,
+            pacing: Pacing::default(),
             message: Vec::new(),
             tracer: Tracer::default(),
             progress: Arc::default(),
@@ -365,6 +372,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             // The stages must know before the log can have the start of the term.
             role.set(term);
             self.intake.discard();
+            self.pacing = Pacing::default();
             let beginning = self.beginning(term, now.wall);
             self.intake.put_first(beginning);
         }
@@ -427,6 +435,12 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             if !self.parts.node.may_propose() {
                 return Ok(work);
             }
+            if let Some(until) = self.pacing.holds(now.monotonic, self.parts.node.committed()) {
+                if self.intake.has_waiting() {
+                    wake::at(until);
+                }
+                return Ok(work);
+            }
             // No order is acknowledged that a quorum does not have.
             let waits = self.is_founding && !self.intake.has_first();
             let count = if waits { 0 } else { self.intake.gather() };
@@ -435,6 +449,8 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             }
             self.intake.tell(&self.tracer);
             self.propose_batch(count, now)?;
+            let is_full = count == FRAME_COMMANDS_MAX;
+            self.pacing.note(now.monotonic, self.parts.node.log().chain().index, is_full);
             work += count;
         }
         let last = self.parts.node.log().chain().time;
@@ -508,6 +524,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             staged_bytes: node.staged_bytes() as u64,
             segments_late: node.log().segments_late(),
             behind_frames: node.told_committed().saturating_sub(node.committed()),
+            behind_ms: node.lag().0 / Nanos::from_millis(1).0,
             slowest_behind_frames: node.slowest_behind(),
             ..self.counters
         };

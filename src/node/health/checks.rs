@@ -480,6 +480,13 @@ fn disk(facts: &Facts) -> Option<Outcome> {
 }
 
 fn lag(facts: &Facts) -> Option<Outcome> {
+    if let behind @ 1.. = facts.get("replica.behind_ms") / 1_000
+        && facts.is("health.lags")
+    {
+        let remedy = "wait if `replica.behind_frames` falls; if it rises, the line from the leader \
+                      or this host's disk is too slow for the market";
+        return Some(failed(format!("this node has been behind for {}", span(behind)), remedy));
+    }
     let remedy = "wait if it is catching up; otherwise its log names what is `hanging`";
     let text = "this node has not caught up with the log, or a thread or the disk hangs";
     facts.is("health.lags").then(|| failed(text, remedy))

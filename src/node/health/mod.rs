@@ -27,6 +27,7 @@ use rialto_event_store::Reader;
 use rialto_protocol::types::{Nanos, Position};
 use rialto_runtime::agent::{real_time, steady_time};
 use rialto_runtime::counters::{CounterBlock, CounterReader, CounterSet as _, counter_set};
+use rialto_runtime::deadlines::REPLICA_LAG;
 use rialto_runtime::deadlines::{FITNESS_LEASE, NODE_STALL};
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::sync::lock;
@@ -44,8 +45,7 @@ use crate::{NodeError, time_jump};
 const INTERVAL: Duration = Duration::from_millis(500);
 /// Interval between two reports of the main thread.
 const REPORT_INTERVAL: Duration = Duration::from_millis(100);
-/// A node lags if it lacks more committed frames, or its engine more bytes of commands.
-const BEHIND_FRAMES_MAX: u64 = 1_024;
+/// A node lags if its engine lacks more bytes of commands.
 const BEHIND_BYTES_MAX: u64 = 64 << 20;
 
 counter_set! {
@@ -225,7 +225,7 @@ impl Watchdog {
         let link_up = seen.port_has_link
             && self.entry.as_ref().is_none_or(has_link)
             && self.leases_on.as_deref().is_none_or(is_up);
-        let is_behind = facts.get("replica.behind_frames") > BEHIND_FRAMES_MAX
+        let is_behind = facts.get("replica.behind_ms") > REPLICA_LAG.millis()
             || facts.get("engine.behind_bytes") > BEHIND_BYTES_MAX;
         let hanging = self.hanging(&facts, reports, seen.syncs_behind);
         let lags = hanging.is_some() || is_behind || !seen.has_joined;

@@ -117,6 +117,10 @@ impl Intake {
         }
     }
 
+    pub(crate) fn has_waiting(&mut self) -> bool {
+        self.has_first() || self.oldest(0).is_some()
+    }
+
     /// Drops all waiting records.
     pub fn discard(&mut self) {
         self.put_first(Vec::new());

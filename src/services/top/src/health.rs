@@ -6,12 +6,11 @@ use std::time::Instant;
 
 use rialto_control_plane::Role;
 use rialto_runtime::deadlines::NODE_STALL;
+use rialto_runtime::deadlines::REPLICA_LAG;
 
 use crate::format::{bytes, count};
 use crate::reading::{Reading, Span};
 
-/// A follower that lags by more frames than this is not ready.
-const BEHIND_FRAMES_MAX: u64 = 1_024;
 /// An engine that lags by more bytes than this is not ready.
 const BEHIND_BYTES_MAX: u64 = 64 << 20;
 
@@ -120,7 +119,7 @@ fn readiness_failures(reading: &Reading, stalled: Option<u64>) -> Vec<String> {
         missing.push(format!("no command was committed for {seconds} s"));
     }
     let frames = reading.get("replica.behind_frames");
-    if frames > BEHIND_FRAMES_MAX {
+    if reading.get("replica.behind_ms") > REPLICA_LAG.millis() {
         missing.push(format!("replication lag: {} committed frames", count(frames)));
     }
     let behind = reading.get("engine.behind_bytes");
