@@ -186,7 +186,7 @@ fn place(target: &Target) -> Vec<Thread> {
     let mut groups: Vec<Vec<&'static str>> = match cores.len() {
         0 => return Vec::new(),
         1 => vec![[gateways(shards), rest.concat()].concat()],
-        2 => vec![[gateways(shards), rest[..2].concat()].concat(), rest[2].to_vec()],
+        2 => vec![gateways(shards), rest.concat()],
         count => {
             // Gateways get the cores that the others leave. Sequencer and engine share a core if
             // there are few.

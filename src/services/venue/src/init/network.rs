@@ -77,6 +77,10 @@ impl Args {
     pub(super) fn write_transport(&self, text: &mut String) -> fmt::Result {
         if let Some(ClusterCard { device, network }) = &self.cluster_dpdk {
             writeln!(text, "network = \"{network}\"\ndpdk.device = {}", Value::from(device))?;
+            writeln!(
+                text,
+                "rx_descriptors = 4096    # for a stall of 10 ms at 330,000 requests/s"
+            )?;
         }
         let port = self.port_base.map_or(9300, |base| Endpoint::Feed.port(Some(base)));
         match self.transport.as_deref() {
@@ -92,7 +96,8 @@ impl Args {
         let Some(Card { device, address, prefix, .. }) = &self.dpdk else { return Ok(()) };
         let port = Endpoint::OrderEntry.port(self.port_base);
         writeln!(text, "backend = \"dpdk\"\nlisten = \"{address}:{port}\"\nprefix = {prefix}")?;
-        writeln!(text, "\n[dpdk]\ndevice = {}", Value::from(device))
+        writeln!(text, "\n[dpdk]\ndevice = {}", Value::from(device))?;
+        writeln!(text, "rx_descriptors = 4096    # for a stall of 10 ms at 330,000 requests/s")
     }
 
     pub(super) fn write_recovery(

@@ -8,10 +8,14 @@ use rialto_runtime::agent::Idle;
 
 /// Physical cores for each busy thread: a node keeps at most half of them free for those threads.
 const CORES_PER_THREAD: usize = 2;
-const SPREAD_THREADS: usize = 4;
-const SPREAD: &str = "# For eight cores or more. Without this list all agents share one thread.\n\
-    threads = [\n    { agents = [\"order_entry\"] },\n    { agents = [\"sequencer\"] },\n    \
-    { agents = [\"engine\"] },\n    { agents = [\"market_data\", \"admin\"] },\n]\n";
+/// From so many cores on order entry has its own thread: one thread for all misses the peak.
+const SPREAD_CORES: usize = 6;
+/// The other agents on one, two or three threads, as `rialto hw topo` has them.
+const SPREADS: [&[&[&str]]; 3] = [
+    &[&["sequencer", "engine", "market_data", "admin"]],
+    &[&["sequencer", "engine"], &["market_data", "admin"]],
+    &[&["sequencer"], &["engine"], &["market_data", "admin"]],
+];
 const SPIN: &str = "idle = \"spin\"    # a DPDK port wakes no thread that sleeps\n";
 const JUMBO_MTU: usize = 9_000;
 
@@ -27,11 +31,24 @@ pub(super) fn placement(cores: usize, is_trial: bool, settings: &toml::Table) ->
     let beside = usize::from(has_tls) + usize::from(polls && has("recovery", "aeron"));
     let fits = |threads| CORES_PER_THREAD * (threads + beside) <= cores;
     let spins = polls && fits(1);
-    let spreads = fits(SPREAD_THREADS) && !(is_trial || has_tls || has("order_entry", "shards"));
+    let spreads = cores >= SPREAD_CORES && !(is_trial || has("order_entry", "shards"));
     if settings.contains_key("placement") || !(spins || spreads) {
         return String::new();
     }
-    ["\n[placement]\n", if spins { SPIN } else { "" }, if spreads { SPREAD } else { "" }].concat()
+    let mut lines = vec!["\n[placement]\n".to_owned()];
+    lines.extend(spins.then(|| SPIN.to_owned()));
+    if spreads {
+        let others = SPREADS.into_iter().rfind(|it| fits(1 + it.len())).unwrap_or(SPREADS[0]);
+        let entry =
+            [&["order_entry"][..]].into_iter().chain(has_tls.then_some(&["order_entry_tls"][..]));
+        lines
+            .push(format!("threads = [    # for {cores} cores; without this list all share one\n"));
+        lines.extend(
+            entry.chain(others.iter().copied()).map(|it| format!("    {{ agents = {it:?} }},\n")),
+        );
+        lines.push("]\n".to_owned());
+    }
+    lines.concat()
 }
 
 /// Advice for a venue with a DPDK port: the cost of spinning, or of sleeping.
@@ -91,6 +108,8 @@ mod tests {
             [threads(4, ""), threads(8, ""), threads(8, "placement.idle = 'spin'")],
             [1, 4, 1]
         );
+        let tls = "order_entry.tls = { listen = '127.0.0.1:9443', certificate = 'c', key = 'k' }";
+        assert_eq!([threads(5, tls), threads(6, tls)], [2, 3]);
     }
 
     #[test]
@@ -102,7 +121,8 @@ mod tests {
             (2, "", "keeps 1 of"),
             (8, "", "keeps 4 of"),
             (2, line, "With 4 physical cores"),
-            (8, line, "keeps 2 of"),
+            (6, line, "keeps 3 of"),
+            (8, line, "keeps 4 of"),
             (10, line, "keeps 5 of"),
             (16, "placement.idle = 'backoff'", "sleeps"),
         ] {
