@@ -94,17 +94,23 @@ impl<W: Wire + ?Sized> Flow<W> {
     }
 
     fn queue_next(&mut self, due: Instant) {
-        loop {
-            if self.random.u8(..100) < 6 {
-                return self.enter(None, due);
-            }
-            let place = self.random.usize(..PLACES);
-            let Some(old) = self.places[place].take() else { return self.enter(Some(place), due) };
-            if self.random.u8(..44) < 9 {
-                return self.replace(place, old, due);
-            }
-            self.cancel(old.number, place);
+        let mut cancels = None;
+        while cancels.replace(self.cancels) != Some(self.cancels) {
+            self.send_one(due);
         }
+    }
+
+    /// Queues one request, which may be a cancel.
+    pub(super) fn send_one(&mut self, due: Instant) {
+        if self.random.u8(..100) < 6 {
+            return self.enter(None, due);
+        }
+        let place = self.random.usize(..PLACES);
+        let Some(old) = self.places[place].take() else { return self.enter(Some(place), due) };
+        if self.random.u8(..44) < 9 {
+            return self.replace(place, old, due);
+        }
+        self.cancel(old.number, place);
     }
 
     fn cancel(&mut self, number: u32, place: usize) {

@@ -18,6 +18,7 @@ use super::report::line;
 use super::schedule::{Brokers, Held, Load, Schedule};
 use super::sessions::Sessions;
 use super::site::{PATIENCE, last_warnings, port, start_held};
+use super::threads::{self, Cost, Threads};
 use super::{Args, Backend, Failure, LOOK, Transport, brokers, failure};
 use crate::commit::cost::{Calls, cpu_ns, lacks_counting};
 use crate::fix::client::Client;
@@ -58,12 +59,14 @@ struct Step {
     node: Value,
     /// CPU time of the order thread, the node's other threads, FIX and the API.
     cpu_ns: [u64; 4],
+    threads: Vec<Cost>,
 }
 
 /// A venue with its brokers.
 struct Market<'a> {
     venue: &'a Venue,
     brokers: Brokers,
+    has_singles: bool,
 }
 
 pub(super) fn run(args: &Args, folder: &Path, host: &Host) -> Result<Outcome, Failure> {
@@ -106,7 +109,7 @@ fn measure(
     report.introduce(args, backend, node_spins, &idle["cpu_percent"])?;
     let sessions = Sessions::connect(backend, venue)?;
     let brokers = Brokers { sessions, fix, rest: (rest, 0), node_spins };
-    let mut market = Market { venue, brokers };
+    let mut market = Market { venue, brokers, has_singles: args.singles };
 
     let single = args.one_in_flight.then(|| ("one_in_flight".to_owned(), Load::OneInFlight));
     let rates = args.hold.iter().map(|&rate| (rate.to_string(), Load::Rate(rate)));
@@ -130,16 +133,19 @@ fn measure(
 
 impl Market<'_> {
     fn step(&mut self, load: Load, seconds: u64) -> Result<Step, Failure> {
-        let schedule = Schedule::new(load, WARM_UP, Duration::from_secs(seconds));
+        let mut schedule = Schedule::new(load, WARM_UP, Duration::from_secs(seconds));
+        schedule.has_singles = self.has_singles;
         let id = self.venue.id(1);
-        let (held, (before, (node, [order, others]))) = self.brokers.hold(&schedule, || {
-            thread::sleep(schedule.counts_from.saturating_duration_since(Instant::now()));
-            Ok((gateways_cpu_ns(id), account(id, &schedule)?))
-        })?;
+        let (held, (before, threads, (node, [order, others]))) =
+            self.brokers.hold(&schedule, || {
+                thread::sleep(schedule.counts_from.saturating_duration_since(Instant::now()));
+                Ok((gateways_cpu_ns(id), Threads::of(id), account(id, &schedule)?))
+            })?;
         // Both have answered a last order by now, so the time includes their backlog.
         let after = gateways_cpu_ns(id);
         let [fix, api] = [0, 1].map(|at| after[at].saturating_sub(before[at]));
-        Ok(Step { held, node, cpu_ns: [order, others, fix, api] })
+        let threads = Threads::of(id).costs(&threads, held.requests);
+        Ok(Step { held, node, cpu_ns: [order, others, fix, api], threads })
     }
 
     /// Counting slows every call down, so it has a pass of its own.
@@ -149,7 +155,8 @@ impl Market<'_> {
             return Ok(writeln!(text, "Its system calls are unknown: {why}.")?);
         }
         let (thread, folder) = (order_thread(self.venue.id(1))?, self.venue.folder.to_path_buf());
-        let schedule = Schedule::new(load, Duration::ZERO, PATIENCE);
+        let mut schedule = Schedule::new(load, Duration::ZERO, PATIENCE);
+        schedule.has_singles = self.has_singles;
         let (held, calls) = self.brokers.hold(&schedule, || {
             let calls = Calls::of_thread(thread, &folder).and_then(|calls| {
                 thread::sleep(COUNTING);
@@ -170,12 +177,14 @@ impl Market<'_> {
     }
 
     fn highest(&mut self, seconds: u64, report: &mut Report) -> Result<(), Failure> {
+        // The first orders map the pages of the tables.
+        self.step(Load::Full, 1)?;
         let mut full = self.step(Load::Full, seconds.min(TRIAL_SECONDS))?;
         // They would only tell the length of the queue.
         full.held.times.clear();
-        let (ceiling, mut tried) = (full.held.per_second.unwrap_or(0), Vec::new());
+        let (rate_full, mut tried) = (full.held.per_second.unwrap_or(0), Vec::new());
         report.add("full_load", Load::Full, full)?;
-        let found = search(ceiling, seconds, |rate, seconds| {
+        let found = search(rate_full, seconds, |rate, seconds| {
             let step = self.step(Load::Trial(rate), seconds)?;
             let keeps_up = step.held.keeps_up(rate);
             let verdict = if keeps_up { "keeps up" } else { "falls behind" };
@@ -196,14 +205,17 @@ impl Market<'_> {
     }
 }
 
-/// The highest rate up to `ceiling` for which `hold` has a result after so many `seconds`. It
-/// bisects with short trials, and then descends until a rate holds for the whole time.
+/// The highest rate for which `hold` has a result after so many `seconds`. Short trials double it
+/// from a quarter of the `full` load, and bisect. It then descends until a rate holds all the time.
 fn search<T>(
-    ceiling: u64,
+    full: u64,
     seconds: u64,
     mut hold: impl FnMut(u64, u64) -> Result<Option<T>, Failure>,
 ) -> Result<Option<(u64, T)>, Failure> {
-    let (mut low, mut high, mut best) = (0, ceiling, None);
+    let (mut low, mut high, mut best) = (0, RATE_MIN.max(full / 4), None);
+    while let Some(result) = hold(high, seconds.min(TRIAL_SECONDS))? {
+        (low, best, high) = (high, Some((high, result)), 2 * high);
+    }
     while high >= 2 * RATE_MIN && high - low > high / SEARCH_DIVISOR {
         let rate = low.midpoint(high);
         match hold(rate, seconds.min(TRIAL_SECONDS))? {
@@ -235,7 +247,7 @@ impl Step {
         let Self { held, node, .. } = self;
         let mut json = json!({
             "achieved_per_s": held.per_second, "node": node, "feed_missing": held.feed_missing,
-            "real_time": held.is_real_time, "brokers_spin": held.spins,
+            "real_time": held.is_real_time, "brokers_spin": held.spins, "threads": self.threads,
         });
         if let Load::Rate(rate) | Load::Trial(rate) = load {
             json["keeps_up"] = json!(held.keeps_up(rate));
@@ -282,7 +294,7 @@ impl Report {
 
     fn add(&mut self, key: &str, load: Load, step: Step) -> Result<(), Failure> {
         self.json[key] = step.json(load);
-        let (cpu, Step { held, node, .. }, text) = (step.cpu_per_request(), step, &mut self.text);
+        let (Step { held, node, threads, .. }, text) = (step, &mut self.text);
         let title = match load {
             Load::OneInFlight => "One order in flight".to_owned(),
             Load::Rate(rate) if held.keeps_up(rate) => format!("The venue keeps up with {rate}/s"),
@@ -319,13 +331,7 @@ impl Report {
         if !held.is_real_time && !held.spins {
             *text += "The brokers got no real-time priority, so their own waits are included.\n";
         }
-        if let Some([order, others, fix, api]) = cpu {
-            writeln!(
-                text,
-                "CPU time for a request, polling included: order thread {order} ns, the node's \
-                 other\nthreads {others} ns, FIX {fix} ns, API {api} ns."
-            )?;
-        }
+        *text += &threads::text(&threads);
         let [cpu, running, waiting, stolen] =
             ["cpu", "running", "waiting", "stolen"].map(|key| &node[format!("{key}_percent")]);
         Ok(writeln!(
@@ -387,6 +393,7 @@ mod tests {
             search(200_000, seconds, |rate, time| Ok((rate <= most(time)).then_some(time))).unwrap()
         };
         assert_eq!(highest(2, [130_000, 0]), Some((125_000, 2)));
+        assert_eq!(highest(2, [310_000, 0]), Some((300_000, 2)));
         assert_eq!(highest(60, [130_000, 120_000]), Some((112_500, 60)));
         assert_eq!([highest(60, [130_000, 0]), highest(60, [0, 0]), highest(1, [0, 0])], [None; 3]);
     }

@@ -9,6 +9,7 @@ mod report;
 mod schedule;
 mod sessions;
 mod site;
+mod threads;
 
 use std::error::Error;
 use std::path::PathBuf;
@@ -103,6 +104,9 @@ pub(crate) struct Args {
     /// REST all keep up.
     #[arg(long, group = "held")]
     highest: bool,
+    /// Send each request in a packet of its own at a random time, as many independent brokers do.
+    #[arg(long, requires = "held")]
+    singles: bool,
     /// Let the node spin, also where `rialto init` lets it sleep.
     #[arg(long, requires = "held")]
     spin: bool,

@@ -50,6 +50,8 @@ impl Load {
 
 pub(super) struct Schedule {
     pub(super) load: Load,
+    /// Whether a rate is sent as a Poisson process of single requests, instead of even bursts.
+    pub(super) has_singles: bool,
     pub(super) start: Instant,
     pub(super) counts_from: Instant,
     pub(super) end: Instant,
@@ -157,7 +159,14 @@ fn set_real_time(is_on: bool) -> bool {
 impl Schedule {
     pub(super) fn new(load: Load, warm_up: Duration, length: Duration) -> Self {
         let (start, stopped) = (Instant::now(), OnceLock::new());
-        Self { load, start, counts_from: start + warm_up, end: start + warm_up + length, stopped }
+        Self {
+            load,
+            has_singles: false,
+            start,
+            counts_from: start + warm_up,
+            end: start + warm_up + length,
+            stopped,
+        }
     }
 
     pub(super) fn stop(&self) {

@@ -18,6 +18,7 @@ use super::schedule::{Load, Schedule};
 use super::site::{BROKERS, ECHO_PORTS, OUCH_FIRMS, PATIENCE, order_entry};
 use super::{Backend, Failure, LOOK, failure};
 use crate::harness::distribution::{Distribution, Distributions};
+use crate::harness::figures::float;
 use crate::harness::nanos;
 use crate::wire::client::PACKET_BYTES;
 use crate::wire::ways::{KernelDatagrams, KernelWire, Wire};
@@ -156,19 +157,30 @@ impl<'a> Pass<'a> {
         let (schedule, sends) = (self.schedule, rate.min(SENDS_PER_SECOND_MAX));
         let mut echoes = schedule.slots(1, 551).take_while(|due| *due < schedule.end).peekable();
         let (mut tick, mut turn, mut sent) = (0, 0, 0);
+        let (mut due, mut random) = (schedule.start, fastrand::Rng::with_seed(rate));
         while schedule.goes_on() {
-            let due = schedule.start + Duration::from_nanos(tick * 1_000_000_000 / sends);
             let (flow, now) = (&mut self.sessions.flows[turn], Instant::now());
             let next = if flow.pending.len() >= IN_FLIGHT_MAX { now + LOOK } else { due };
             if next <= now {
                 let before = sent;
                 tick += 1;
-                while sent < tick * rate / sends {
+                if schedule.has_singles {
+                    flow.send_one(due);
+                    sent += 1;
+                }
+                while !schedule.has_singles && sent < tick * rate / sends {
                     sent += flow.send(due);
                 }
                 flow.flush()?;
                 self.count(sent - before);
                 schedule.note_wait(now - due);
+                due = if schedule.has_singles {
+                    due + Duration::from_secs(1)
+                        .div_f64(float(rate))
+                        .mul_f64(random.f64().max(f64::EPSILON).ln().abs())
+                } else {
+                    schedule.start + Duration::from_nanos(tick * 1_000_000_000 / sends)
+                };
                 turn = (turn + 1) % self.sessions.flows.len();
             }
             if let Some(due) = echoes.next_if(|due| *due <= now) {
