@@ -97,7 +97,7 @@ pub(crate) fn parties((port, lei): (PortName, Option<Lei>)) -> Echo {
 
 fn push_terms(
     message: &mut OutboundMessage,
-    Execution { order, conditions, protection, max_floor, scale, .. }: &Execution,
+    Execution { order, conditions, protection, scale, .. }: &Execution,
 ) {
     message.push_char(40, order_type(order.price, *conditions));
     if let Some(limit) = Some(order.price).filter(|it| *it != Price::MARKET).or(*protection) {
@@ -105,9 +105,6 @@ fn push_terms(
     }
     if let Some(stop) = conditions.stop() {
         message.push_str(99, &scale.price(stop));
-    }
-    if *max_floor != 0 {
-        message.push_uint(111, (*max_floor).into());
     }
     match conditions.last_date {
         0 => message.push_char(59, time_in_force(order)),

@@ -56,8 +56,6 @@ pub(crate) struct Execution {
     pub(crate) conditions: Conditions,
     /// The limit that the exchange has given a stop-market order.
     pub(crate) protection: Option<Price>,
-    /// The display of an iceberg, which the exchange may have raised; otherwise 0.
-    pub(crate) max_floor: u32,
     /// The `OrdStatus`.
     pub(crate) status: char,
     pub(crate) scale: Scale,

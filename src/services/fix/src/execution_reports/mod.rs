@@ -339,6 +339,19 @@ impl ReportBuilder {
         };
         let key = self.take_id(header, at, answered);
         self.draft(OrderRef(at.0), header, at, exec_type, text, key);
+        self.tell_display(OrderRef(at.0), answered);
+    }
+
+    /// Says so if the exchange has raised a display. Brokers' dictionaries lack a field for it.
+    fn tell_display(&mut self, order: OrderRef, answered: Option<&Closed>) {
+        let request = answered.map(|(_, pending)| &pending.request);
+        if let Some(Request::Enter(_, _, asked) | Request::Replace(_, _, asked, _)) = request
+            && let Some(shown) = self.ledger.details(order).map(|it| it.max_floor)
+            && shown > asked.max_floor
+            && let Some(answer) = self.drafts_from(0).next_back()
+        {
+            answer.text = format!("MaxFloor(111) is raised to {shown}").into();
+        }
     }
 
     /// An order's id follows its acceptance, perhaps in the next frame. The id of an own request
@@ -388,6 +401,7 @@ impl ReportBuilder {
         let (first, key) = (self.drafts.len(), self.take_id(header, at, answered));
         self.draft(latest, header, at, ExecType::Replaced, "", key);
         self.drafts_from(first).for_each(|execution| execution.original = original);
+        self.tell_display(latest, answered);
     }
 
     fn execute(&mut self, event: &Executed, header: &EventHeader, at: (u64, Nanos)) {

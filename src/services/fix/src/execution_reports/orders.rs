@@ -123,9 +123,6 @@ impl ReportBuilder {
             order: self.reported(order),
             conditions: details.map(|it| it.conditions).unwrap_or_default(),
             protection: details.and_then(|it| it.protection),
-            max_floor: details
-                .filter(|_| self.ledger.rules().icebergs_show_a_hundredth())
-                .map_or(0, |it| it.max_floor),
             status: self.status_of(order),
             scale: self.scale(order.instrument),
             request: ClientOrderId::NONE,

@@ -43,7 +43,6 @@ pub(super) const RULES: &[Rule] = &[
             tag(40, Optional, "`1` market, `2` limit, `3` stop, `4` stop limit"),
             tag(44, Optional, "the current limit price, which the exchange sets for OrdType `3`"),
             tag(99, Optional, "stop price"),
-            tag(111, Optional, "the display of an iceberg, which the exchange may have raised"),
             tag(59, Optional, "as entered; `3` for a market order for the day"),
             tag(432, Optional, "last date"),
             tag(32, Optional, "quantity of the fill"),

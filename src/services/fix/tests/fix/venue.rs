@@ -173,3 +173,11 @@ impl Dealer {
         })
     }
 }
+
+#[test]
+fn the_answer_to_a_tiny_iceberg_names_its_raised_display() {
+    let venue = Venue::start(&plan(1));
+    let answer =
+        Dealer::new(&venue).enter(&(rialto_site::fix::buy("a", 5_000, "24.00") + " 111=1"));
+    assert_eq!(answer.get(58), "MaxFloor(111) is raised to 50");
+}
