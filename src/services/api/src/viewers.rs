@@ -13,8 +13,10 @@ use crate::app::App;
 
 /// The shortest conflation interval of market data.
 pub(crate) const TICK: Duration = Duration::from_millis(100);
-/// The interval of the slower topics.
+/// The shortest interval of the slower topics. Their messages are large, so they also get at most
+/// this fraction of the time.
 const SECOND: Duration = Duration::from_secs(1);
+const SLOW_SHARE: u32 = 4;
 
 /// It leaves a core to the orders.
 pub(crate) fn runtime() -> io::Result<Runtime> {
@@ -33,13 +35,14 @@ pub(crate) async fn publish(app: &App) -> ! {
         if app.hub.has_public() {
             let _streams_check_it = timeout(TICK / 2, app.market.await_books()).await;
         }
-        let is_second = second.elapsed() + TICK / 2 >= SECOND;
-        if is_second {
-            second = Instant::now();
-        }
+        let began = Instant::now();
+        let is_second = began + TICK / 2 >= second;
         let idle = app.hub.tick(&app.market.books.read(), due, is_second);
         idle.wake();
         // Tasks that another thread has woken run in that order.
         let _shutdown = app.viewers.spawn(async {}).await;
+        if is_second {
+            second = began + SECOND.max(SLOW_SHARE * began.elapsed());
+        }
     }
 }

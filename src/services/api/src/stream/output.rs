@@ -83,11 +83,12 @@ impl Client {
         let (App { hub, market, .. }, outbox) = (&*self.app, &self.outbox);
         Ok(match next {
             Next::Send(_, Message::Text(text), queued) => {
-                let is_late = queued.elapsed() > READER_LAG.duration() && !market.is_settling();
+                let is_late = queued.elapsed() > 2 * READER_LAG.duration() && !market.is_settling();
                 let now = Instant::now();
                 // After a quiet time, the last late message says nothing.
-                let run =
-                    self.late.filter(|(_, last)| Instant::from_std(queued) < *last + LATE_MAX);
+                let run = self
+                    .late
+                    .filter(|(_, last)| Instant::from_std(queued) < *last + READER_LAG.duration());
                 self.late = is_late.then(|| (run.map_or(now, |(first, _)| first), now));
                 if self.late.is_some_and(|(first, _)| now - first > LATE_MAX) {
                     return Err(Ending::BEHIND);
