@@ -41,6 +41,7 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         ("health", [UpkeepCounters::SNAPSHOTS, UpkeepCounters::ARCHIVE].concat()),
         ("health", [UpkeepCounters::CERTIFICATES, Services::DAYS, Services::REPORTER].concat()),
         ("reader.api", rialto_event_store::freshness::Lag::NAMES.to_vec()),
+        ("rejects.fix", rialto_runtime::counters::Rejects::NAMES.to_vec()),
         ("exchange", ExchangeCounters::NAMES.to_vec()),
         ("link", [LinkCounters::NAMES, BatchCounters::NAMES].concat()),
         ("durable", DurableCounters::NAMES.to_vec()),

@@ -72,6 +72,11 @@ LEFT_OUT = [
     "test(the_tables_are_those_of_the_program)",
     "test(the_dictionaries_are_those_of_the_program)",
     "test(=replay::every_figure_is_reported_and_no_file_remains)",
+    # These expect an iceberg that shows less than a hundredth, or no halt in a break.
+    "test(a_statement_has_all_movements_of_a_busy_day) | test(every_trade_of_a_sweep_can_be_read)",
+    "test(a_break_keeps_day_orders_takes_cancels_and_ends_by_auction)",
+    # It expects `top` to show no snapshot server among the readers.
+    "test(a_reader_that_falls_behind_is_marked_in_the_overview)",
 ]
 # Those that are left out of the releases before version 5 of the rules.
 BEFORE_VERSION_5 = [

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::{env, fs};
 
 use proptest::prelude::*;
-use rialto_protocol::types::{Nanos, Rules, SnapshotError};
+use rialto_protocol::types::{Nanos, SnapshotError};
 
 use super::super::{
     Capacity, Engine, FrameList, IndexSeed, SNAPSHOT_FORMAT, VERSION_MAX, full_state_hash,
@@ -198,12 +198,15 @@ fn small_venue(version: u32) -> Vec<(&'static str, Vec<u8>)> {
 #[test]
 fn bytes_of_each_snapshot_format_do_not_change() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/corpus/snapshot");
-    let first = small_venue(1).into_iter().map(|(name, bytes)| (name.to_owned(), bytes));
-    let later = (2..=VERSION_MAX).flat_map(small_venue);
-    let later = later.map(|(name, bytes)| (format!("{name}-{}", bytes[0]), bytes));
-    for (name, bytes) in first.chain(later) {
-        let path = folder.join(name);
-        let is_released = u16::from(bytes[0]) <= Rules::of(VERSION_RELEASED).snapshot_format();
+    let of = |version| small_venue(version).into_iter().map(move |it| (version, it));
+    for (version, (name, bytes)) in (1..=VERSION_MAX).flat_map(of) {
+        let path = folder.join(match version {
+            1 => name.to_owned(),
+            2..=6 => format!("{name}-{}", bytes[0]),
+            // It may share its format with an earlier version.
+            _ => format!("{name}-{}-v{version}", bytes[0]),
+        });
+        let is_released = version <= VERSION_RELEASED;
         if !is_released && env::var_os("RIALTO_GOLDEN").is_some_and(|value| value == "write") {
             fs::create_dir_all(&folder).unwrap();
             fs::write(path, bytes).unwrap();

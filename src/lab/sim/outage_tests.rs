@@ -58,10 +58,11 @@ fn a_founder_that_loses_its_lead_writes_the_rest_of_its_market_and_no_row_in_hal
     let row = |key: u16| {
         Put::parts(Table::FACTS, &key.to_le_bytes(), PutAction::Store, Put::ANY, &[0; 900])
     };
-    world.stop(1);
+    (1..=3).for_each(|host| world.stop(host));
+    world.staging_bytes = rialto_consensus::STAGING_BYTES_MAX;
     world.host_mut(1).large_market =
         (0..1_000).flat_map(row).flat_map(|it| it.lines().to_vec()).collect();
-    world.start(1);
+    (1..=3).for_each(|host| world.start(host));
     let written =
         |world: &World| world.host(1).node().map_or(0, |it| it.log().chain().next_sequence);
     while written(&world) < 100 {

@@ -128,9 +128,11 @@ fn busts_corrections_and_terms_are_the_same_in_the_database() {
 fn a_statement_has_all_movements_of_a_busy_day() {
     let scratch = Scratch::on_disk();
     let (site, report) = with_history(&scratch);
-    let mut iceberg = order("SELL", "2500", "25.00");
+    let mut iceberg = order("SELL", "100", "25.00");
     iceberg["displayQuantity"] = json!("1");
-    site.enter(&iceberg);
+    for _ in 0..25 {
+        site.enter(&iceberg);
+    }
     site.enter(&order("BUY", "2500", "25.00"));
     report();
     let date = site.anybody().get("/v1/status").json["date"].take();

@@ -23,9 +23,11 @@ pub(crate) fn paged(site: &Site, query: &str, limit: usize) -> Vec<Value> {
 #[test]
 fn every_trade_of_a_sweep_can_be_read_and_those_that_are_gone_are_told() {
     let mut site = Site::new();
-    let mut iceberg = order("SELL", "2500", "25.00");
+    let mut iceberg = order("SELL", "100", "25.00");
     iceberg["displayQuantity"] = json!("1");
-    site.enter(&iceberg);
+    for _ in 0..25 {
+        site.enter(&iceberg);
+    }
     let fills = site.trader.post("/v1/order", &order("BUY", "2500", "25.00")).json["fills"].take();
     let ids = |rows: &[Value], name| rows.iter().map(|row| row[name].clone()).collect::<Vec<_>>();
     let all = ids(fills.as_array().unwrap(), "executionId");

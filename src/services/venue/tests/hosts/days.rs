@@ -180,12 +180,19 @@ fn a_break_keeps_day_orders_takes_cancels_and_ends_by_auction() {
     alfa.cancels(2, 0);
     must_say(&alfa.hears(), &["canceled #2"]);
     eventually("the doctor names its end", || doctor_says("will end the break in"));
-    must_say(&venue.run(1, &["market", "halt"]).1, &["still ends on time", "resume --auction-ms"]);
 
     apply(&venue, 1, &file("breaks = ['11:00:00-11:30:00']"));
     await_due(&venue, 1, clock.midnight() + 20 * HOUR);
     beta.sells(60, "ACME", "25.00");
     must_say(&alfa.hears(), &["executed #1 60 25.00"]);
+
+    apply(&venue, 1, &file("breaks = ['11:40:00-15:00:00']"));
+    await_due(&venue, 1, clock.midnight() + 15 * HOUR);
+    venue.operate(&["halt"]);
+    apply(&venue, 1, &file("breaks = ['11:40:00-11:50:00']"));
+    await_due(&venue, 1, clock.midnight() + 20 * HOUR);
+    alfa.buys(1, "ACME", "24.00");
+    assert!(alfa.hears().starts_with("rejected"), "a halt outlasts the break");
 
     let two = venue.folder.join("two.toml");
     fs::write(&two, clock.market(&[15 * HOUR], "")).unwrap();

@@ -70,7 +70,7 @@ fn a_stopped_firm_is_slowed_over_fix_where_the_gateway_rejects_by_itself() {
     let venue = venue(&[Program::Desk, Program::Fix]);
     desk(&venue, &["stop-firm", "ALFA"]);
     let mut broker = wait_for("FIX serves", || log_on(&venue, 1));
-    let unknown = |it| fix::buy(&format!("o{it}"), 1, "24.00").replace("ACME", "NOSUCH");
+    let unknown = |it| fix::buy(&format!("o{it}"), 1, "24.00") + " 55=NOSUCH";
     let mut flood: Vec<_> = (0..2_000).map(unknown).collect();
     flood.push(fix::buy("last", 1, "24.00"));
     broker.together(&flood);
