@@ -56,10 +56,7 @@ impl ReportBuilder {
         // A session without a port may yet become a drop copy of any firm.
         let is_told = |session: &&Arc<Session>| match self.port(session) {
             Some(own) => self.serves(session) && self.sees(*own, port),
-            None => {
-                session.access.may_be_drop_copy()
-                    && (self.role == Role::Copies || self.role == Role::Backfill(session.index))
-            }
+            None => self.role == Role::Copies && session.access.may_be_drop_copy(),
         };
         let (present, absent): (Vec<_>, Vec<_>) =
             self.sessions.iter().filter(is_told).partition(|session| self.attends(session));
@@ -166,7 +163,11 @@ pub(crate) fn backfill(main: &LogFollower, index: usize) {
     if !state.reports.lacks_orders(&session) || session.access.verifier().is_none() {
         return state.reports.attend(&session);
     }
+    // The follower has yet to read the port, and the caller tries again.
+    let Some(&own) = state.reports.port(&session) else { return };
     let reports = ReportBuilder {
+        // A drop copy also gets the orders from before its port was defined.
+        ports: [(index, own)].into_iter().collect(),
         is_replaying: true,
         details: Arc::clone(details),
         generation: *generation,

@@ -299,7 +299,7 @@ impl ReportBuilder {
         // A broker that was away for days may still resend requests of its last one.
         let traded = self.last_ids.drain().map(|(port, ids)| (port, ids.into_iter().collect()));
         self.previous_day_ids.extend(traded);
-        self.ports.clear();
+        self.ports.retain(|index, _| self.role == Role::Backfill(*index));
         self.order_entry.clear();
         self.cancel_pending.clear();
         if std::mem::replace(&mut self.date, date) != date {

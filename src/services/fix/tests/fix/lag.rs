@@ -4,7 +4,7 @@ use rialto_config::venue::{Endpoint, Program};
 use rialto_protocol::types::{ClientOrderId, Side};
 use rialto_protocol::wire::ouch::{Enter, Options};
 use rialto_site::fix::{buy, cancel, status};
-use rialto_site::{SMALL_MARKET, Venue, eventually, immediate, order, process};
+use rialto_site::{SMALL_MARKET, Venue, VenuePlan, eventually, immediate, order, process};
 
 use crate::Broker;
 use crate::venue::{Dealer, plan};
@@ -117,6 +117,29 @@ fn a_drop_copy_gets_the_whole_day_at_its_first_logon() {
     other.sells(20, "ACME", "24.00");
     for expected in [["0", "0", "100"], ["F", "10", "90"], ["F", "30", "70"]] {
         assert_eq!(copies.receive().all([150, 14, 151]), expected);
+    }
+}
+
+#[test]
+fn drop_copies_whose_ports_are_defined_during_the_day_get_all_of_it() {
+    let session = |port| format!("[[fix.session]]\ncomp_id = '{port}'\nport = '{port}'\n");
+    let plan = VenuePlan::new(1).only(&[Program::Fix]);
+    let venue = Venue::start(&plan.settings(&["ALFA", "BETA"].map(session).concat()));
+    let (mut own, mut other) = (venue.broker("ALFA01"), venue.broker("BETA01"));
+    own.bids(100, "ACME", "24.00");
+    let port = |firm| format!("[[port]]\nname = '{firm}'\nfirm = '{firm}'\nkind = 'drop_copy'\n");
+    let (file, secrets) = (venue.folder.file("more.toml"), venue.folder.file("more.txt"));
+    std::fs::write(&file, SMALL_MARKET.to_owned() + &["ALFA", "BETA"].map(port).concat()).unwrap();
+    venue.operate(&["apply", "--market", &file, "--new-secrets", &secrets]);
+    other.sells(10, "ACME", "24.00");
+    while own.hears_bytes()[0] != b'E' {}
+    let [mut copies, _others] = ["ALFA", "BETA"].map(|port| {
+        let secret = rialto_site::secret(secrets.as_ref(), port).unwrap();
+        Broker::log_on_soon(venue.public(Endpoint::Fix), "FIX.4.4", port, &secret)
+    });
+    other.sells(20, "ACME", "24.00");
+    for expected in [["0", "0"], ["F", "10"], ["F", "30"]] {
+        assert_eq!(copies.receive().all([150, 14]), expected);
     }
 }
 
