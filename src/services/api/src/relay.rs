@@ -280,7 +280,7 @@ mod tests {
     async fn a_request_that_may_have_arrived_is_unknown_and_is_not_sent_again() {
         let link = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (address, key) = (link.local_addr().unwrap(), ClusterKey::new([7; 32]));
-        let relay = Relay::new(address, Grant::of(&key, Role::Api));
+        let relay = Relay::new(address, Grant::of(&key, Role::Api), Handle::current());
         // Each connection gives these responses, and closes at the request after them.
         let server = tokio::spawn(async move {
             let of_link = format!("503 No\r\n{OF_LINK}: no-leader");

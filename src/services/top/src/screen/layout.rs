@@ -234,6 +234,7 @@ pub fn as_text(model: &Model) -> String {
         panels::latency(model, Names::Counters),
         panels::threads(model),
         panels::queues(model),
+        panels::readers(model),
         panels::books(model, true),
         panels::sessions(model, true),
         panels::cluster(model),

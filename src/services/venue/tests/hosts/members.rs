@@ -70,8 +70,8 @@ fn a_stopped_firm_is_slowed_over_fix_where_the_gateway_rejects_by_itself() {
     let venue = venue(&[Program::Desk, Program::Fix]);
     desk(&venue, &["stop-firm", "ALFA"]);
     let mut broker = wait_for("FIX serves", || log_on(&venue, 1));
-    let unknown = |it| fix::buy(&format!("o{it}"), 1, "24.00") + " 55=NOSUCH";
-    let mut flood: Vec<_> = (0..2_000).map(unknown).collect();
+    let invalid = |it| fix::buy(&format!("o{it}"), 1, "24.000000001");
+    let mut flood: Vec<_> = (0..2_000).map(invalid).collect();
     flood.push(fix::buy("last", 1, "24.00"));
     broker.together(&flood);
     (0..1_010).for_each(|_| assert_eq!(broker.receive().get(150), "8"));
