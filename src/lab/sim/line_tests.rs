@@ -22,9 +22,9 @@ fn cut_off(payload: PayloadMode, line: Line) -> World {
     world.start(FAR);
     world.network.deaf.insert(FAR);
     world.network.lines.insert(FAR, line);
-    world.network.isolated = Some(FAR);
+    world.network.blocked.insert((1, FAR));
     trade(&mut world, 3_000);
-    world.network.isolated = None;
+    world.network.blocked.clear();
     world
 }
 
