@@ -50,6 +50,8 @@ pub(crate) struct Shared {
     pub(crate) full_load_until: AtomicU64,
     /// Whether the command log of hosts with block devices is filled with cancels.
     pub(crate) fills_log: AtomicBool,
+    /// Whether the REST client keeps to the service address.
+    pub(crate) avoids_hosts: AtomicBool,
     transcript: File,
 }
 
@@ -67,6 +69,7 @@ impl Shared {
             fix_queue: Mutex::default(),
             sends,
             full_load_until: Time::MAX.into(),
+            avoids_hosts: AtomicBool::new(false),
             fills_log: true.into(),
             transcript,
         })

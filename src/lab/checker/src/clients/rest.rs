@@ -128,6 +128,7 @@ pub(super) fn run(shared: &Shared) -> ! {
                     }
                 };
                 let host = random.pick(&[None, None, None, Some(1), Some(2), Some(3)]);
+                let host = host.filter(|_| !shared.avoids_hosts.load(Ordering::Relaxed));
                 scope.spawn(move || {
                     own.get_or_init(|| match named.map(|named| *named.wait()) {
                         Some(None) => None,

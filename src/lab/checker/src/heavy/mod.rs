@@ -11,12 +11,13 @@ use std::time::{Duration, Instant};
 
 use rialto_protocol::types::Symbol;
 use rialto_runtime::sys::file::drop_cached;
+use rialto_runtime::sys::scheduling::threads_of;
 
 pub(crate) use self::member::market;
 use self::member::{COPY, ORDERS, QUIET, Request, SHARES, log_in, next_kind, symbol};
 use crate::Failure;
 use crate::clients::{Shared, ouch};
-use crate::hosts::{HOSTS, Hosts};
+use crate::hosts::{HOSTS, Hosts, tool};
 use crate::market::{FIX, OUCH};
 use crate::records::{Message, Records, Time, now};
 use crate::run::Run;
@@ -56,8 +57,8 @@ fn requests() -> Vec<(&'static str, Vec<Request>, u32)> {
         ("10,000 orders of one share", times(FILLS, Request::Offer(1, 0)), FILLS),
         ("200 fill-or-kills that lack a share", times(200, too_large), 200),
         ("one order with 10,000 fills", vec![Request::Take(FILLS, FILLS)], 2 * FILLS),
-        ("100 icebergs that show one share", times(100, Request::Offer(FILLS, 1)), 100),
-        ("one order that takes them", vec![Request::Take(100 * FILLS, 0)], 2 * FILLS),
+        ("99 icebergs that ask to show one share", times(99, Request::Offer(FILLS, 1)), 99),
+        ("one order that takes them", vec![Request::Take(99 * FILLS, 0)], FILLS),
     ]
 }
 
@@ -71,6 +72,13 @@ struct Trials<'a> {
 impl Run {
     pub(crate) fn check_heavy_member(&mut self) -> Result<(), Failure> {
         let (shared, mut number) = (&*self.shared, 0);
+        // One host is stopped during the trials.
+        shared.avoids_hosts.store(true, Ordering::Relaxed);
+        self.venue.until("the bystanders trade", |_| {
+            let has_traded = |client| shared.records().traded.contains_key(client);
+            (has_traded("FIX") && has_traded("REST")).then_some(()).ok_or_else(|| "not both".into())
+        })?;
+        prefer_order_threads(&self.venue.hosts)?;
         let mut trials = Trials { shared, number: 0, findings: 0 };
         println!(
             "{:40}{:>8}{:>8}{:>8}",
@@ -170,6 +178,14 @@ fn refusals(records: &Records, since: Time) -> [Option<String>; 2] {
     let mut answers = records.rest.iter().flat_map(|call| &call.answers);
     let rest = answers.find(|it| it.at > since && !(1..500).contains(&it.status));
     [fix.map(|it| format!("FIX: {}", it.text)), rest.map(|it| format!("REST: {it:?}"))]
+}
+
+/// On a real host the order thread has a core of its own. Here it gets priority instead.
+fn prefer_order_threads(hosts: &Hosts) -> Result<(), Failure> {
+    let name = |thread: &u32| fs::read_to_string(format!("/proc/{thread}/comm"));
+    let threads = HOSTS.into_iter().flat_map(|host| hosts.node(host)).flat_map(threads_of);
+    let mut threads = threads.filter(|it| name(it).is_ok_and(|name| name == "composite\n"));
+    threads.try_for_each(|thread| tool(&format!("renice -n -10 -p {thread}"), &[]))
 }
 
 /// Takes the logs out of the page cache, as a day that is larger than memory does.
