@@ -80,8 +80,11 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         for message in messages {
             self.send_raft(message, transport);
         }
-        if committed.iter().any(|entry| entry.entry_type == EntryType::EntryConfChangeV2) {
-            // The last chance to announce it, if it removes this leader or a follower.
+        // A change may remove this leader, which can announce nothing later.
+        let is_urgent = |entry: &Entry| {
+            entry.entry_type == EntryType::EntryConfChangeV2 || self.channels.is_earlier_release
+        };
+        if committed.iter().any(is_urgent) {
             self.flows.all.iter_mut().for_each(Flow::announce);
         }
         self.push(now.monotonic, transport);

@@ -92,7 +92,7 @@ fn the_largest_frame_travels_apart_from_its_append() {
 }
 
 #[test]
-fn a_follower_without_the_multicast_gets_its_own_appends_and_fetches() {
+fn a_follower_without_the_multicast_gets_its_own_frames_until_it_passes_a_test() {
     let mut cluster = Cluster::new(Multicast, &[]);
     cluster.deaf = Some(3);
     cluster.commit(1);
@@ -100,8 +100,10 @@ fn a_follower_without_the_multicast_gets_its_own_appends_and_fetches() {
     assert!(told(&cluster.commit(1)).contains(&"append 1>3".to_owned()));
     cluster.pass(Nanos::from_millis(1));
     assert_eq!(cluster.node(3).committed(), cluster.node(1).committed());
+    assert!(told(&cluster.commit(1)).contains(&"frame 1>3".to_owned()));
     cluster.deaf = None;
     cluster.pass(Nanos::SECOND);
+    assert_eq!(told(&cluster.commit(1))[..2], [THREE[0], "append 1>3"], "the multicast is tested");
     assert_eq!(told(&cluster.commit(1)), THREE);
 }
 
@@ -130,8 +132,9 @@ fn a_host_is_upgraded_taken_back_and_upgraded_again() {
             cluster.start(3, disk, is_earlier);
             cluster.pass(Nanos::from_millis(500));
             assert_eq!(cluster.node(3).log().chain(), cluster.node(1).log().chain());
-            // It has fetched a frame, so the leader does not rely on the multicast for a second.
+            // It has missed a frame, so the leader first tests the multicast.
             cluster.pass(Nanos::SECOND);
+            cluster.commit(1);
             let sent = cluster.commit(1);
             assert_eq!(told(&sent) == expected, !is_earlier, "{:?}", told(&sent));
             let earlier_hosts = cluster.node(1).earlier_hosts(cluster.now.monotonic);
