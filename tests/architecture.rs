@@ -29,7 +29,7 @@ const INNER_LAYERS: &[(&str, &[&str])] = &[
     ("runtime/sys", &["log"]),
     ("runtime/ring", &["log", "sys"]),
     ("runtime/agent", &["log", "sys"]),
-    ("runtime/counters", &["log", "sys", "ring", "agent", "counter_set"]),
+    ("runtime/counters", &["log", "sys", "ring", "agent", "counter_set", "deadlines"]),
     ("engine/matching", &[]),
     ("engine/order_manager", &[]),
     ("net/dpdk", &[]),

@@ -37,10 +37,6 @@ impl Parked {
 }
 
 impl Engine {
-    /// Orders that one command carries.
-    #[doc(hidden)]
-    pub const CARRIED_MAX: usize = 4_096;
-
     pub(crate) fn is_carrying(&self) -> bool {
         self.day.is_some() && !self.conditional.parked.is_empty()
     }
@@ -190,7 +186,7 @@ impl Engine {
     }
 
     pub(super) fn carry_batch(&mut self, out: &mut dyn Outlet) {
-        for _ in 0..Self::CARRIED_MAX {
+        for _ in 0..crate::Capacity::CARRIED_MAX {
             let Some((&rank, _)) = self.day.and(self.conditional.parked.first_key_value()) else {
                 break;
             };

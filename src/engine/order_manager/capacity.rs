@@ -101,6 +101,10 @@ impl Capacity {
     /// largest sequence of the port's stream.
     pub const ORDERS_MAX: u32 = 1 << 28;
 
+    /// Orders that one command carries into a new day.
+    #[doc(hidden)]
+    pub const CARRIED_MAX: usize = 4_096;
+
     /// A small venue for examples and tests, created quickly.
     pub const SMALL: Self = Self {
         orders: 4_096,

@@ -4,8 +4,8 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 
-use rialto_engine::Engine;
 use rialto_engine::matching::BookSide;
+use rialto_engine::order_manager::Capacity;
 use rialto_event_store::checkpoint::{Raw, raw};
 use rialto_protocol::events;
 use rialto_protocol::types::event::{
@@ -265,7 +265,7 @@ impl MarketView {
         let is_carried = matches!(event, LogEvent::Replaced(it) if it.is_carried());
         self.carried = match self.carried.map(|count| count + usize::from(is_carried)) {
             count if header.flags & EventHeader::LAST == 0 => count,
-            Some(Engine::CARRIED_MAX) => Some(0),
+            Some(Capacity::CARRIED_MAX) => Some(0),
             _ => None,
         };
     }

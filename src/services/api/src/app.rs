@@ -10,12 +10,12 @@ use rialto_protocol::types::AccountId;
 use rialto_runtime::agent::real_time;
 use tokio::runtime::Handle;
 
-use crate::error::ApiError;
+use crate::error::{ApiError, not_live};
 use crate::history::History;
 use crate::host_allowlist::HostAllowlist;
 use crate::hub::Hub;
 use crate::keys::Keys;
-use crate::market::{Market, State, not_live};
+use crate::market::{Market, State};
 use crate::number::millis;
 use crate::onboarding::ApplicationStore;
 use crate::open_streams::OpenStreams;

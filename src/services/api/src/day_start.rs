@@ -14,8 +14,7 @@ use rialto_runtime::sync::lock;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-use crate::error::ApiError;
-use crate::market::not_live;
+use crate::error::{ApiError, not_live};
 
 /// The time after a start for which its lag may last: the backlog, and the readers' hold-down.
 const AFTERMATH: Duration = Duration::from_secs(3);

@@ -59,3 +59,10 @@ impl IntoResponse for ApiError {
         response
     }
 }
+
+/// The error while the state may be out of date.
+pub(crate) fn not_live() -> ApiError {
+    let message = "this server's view of the exchange is not current; the request was not \
+        executed and can be retried, also at another server";
+    ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "NOT_LIVE", message).with_retry_after(1)
+}

@@ -118,9 +118,9 @@ mod tests {
     /// The modules, bottom first. A module may import only those that are listed before it.
     const LAYERS: &str = "number request_id error params rejects keys new_key key_store link \
         key_commands migrate sessions rate_limit replay term connections proxies relay settings \
-        reload host_allowlist onboarding pending tape shares books market order_entry history \
-        views hub open_streams app rows admission rest stream openapi page router server serve \
-        bench main";
+        reload host_allowlist onboarding pending tape shares books day_start market order_entry \
+        history views hub open_streams app viewers rows admission rest stream openapi page router \
+        server serve bench main";
 
     #[test]
     fn modules_import_in_one_direction() {

@@ -7,7 +7,6 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-use axum::http::StatusCode;
 use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use rialto_broker::ledger::{Answer, Change, Ledger, Scope};
 use rialto_broker::priority::Priority;
@@ -27,7 +26,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::books::{BookFollower, Books, find};
 use crate::day_start::DayStart;
-use crate::error::ApiError;
+use crate::error::{ApiError, not_live};
 use crate::pending::Pending;
 use crate::shares::Limits;
 use crate::term::Term;
@@ -128,13 +127,6 @@ impl OrderSide for Step<'_> {
         batch.barriers +=
             usize::from(ledger.is_own_port(header.port) && is_barrier(&event.released()));
     }
-}
-
-/// The error while the state may be out of date.
-pub(crate) fn not_live() -> ApiError {
-    let message = "this server's view of the exchange is not current; the request was not \
-        executed and can be retried, also at another server";
-    ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "NOT_LIVE", message).with_retry_after(1)
 }
 
 impl Source {

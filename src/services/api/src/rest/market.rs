@@ -15,8 +15,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use crate::app::App;
 use crate::books::Books;
-use crate::error::{ApiError, Problem};
-use crate::market::not_live;
+use crate::error::{ApiError, Problem, not_live};
 use crate::number::{Scale, decimal, millis};
 use crate::params::{Params, limit};
 use crate::relay::Forwarded;

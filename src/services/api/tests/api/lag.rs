@@ -112,7 +112,7 @@ fn the_book_has_each_order_as_soon_as_it_is_acknowledged() {
 
 #[test]
 fn no_answer_and_no_snapshot_lacks_an_order_while_a_day_starts() {
-    let market = SMALL_MARKET.replace("disconnect = \"cancel\"", "disconnect = \"keep\"");
+    let market = SMALL_MARKET.replace("open_orders_max = 1000 ", "open_orders_max = 5000 ");
     let venue = Venue::start(
         &VenuePlan::new(1).only(&[Program::Api]).market(market).settings("api.rate = 0"),
     );
