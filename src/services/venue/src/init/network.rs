@@ -77,10 +77,7 @@ impl Args {
     pub(super) fn write_transport(&self, text: &mut String) -> fmt::Result {
         if let Some(ClusterCard { device, network }) = &self.cluster_dpdk {
             writeln!(text, "network = \"{network}\"\ndpdk.device = {}", Value::from(device))?;
-            writeln!(
-                text,
-                "rx_descriptors = 4096    # for a stall of 10 ms at 330,000 requests/s"
-            )?;
+            writeln!(text, "dpdk.rx_descriptors = 4096")?;
         }
         let port = self.port_base.map_or(9300, |base| Endpoint::Feed.port(Some(base)));
         match self.transport.as_deref() {
