@@ -25,6 +25,7 @@ fn assert_holds(setup: &[&str]) {
     assert_eq!(["fix", "rest", "echo"].map(|door| &held[door]["count"]), [1, 1, 20], "{held}");
     assert!(["ouch", "feed"].iter().all(|door| positive(&held[door]["p9999_ns"])), "{held}");
     assert!(positive(&held["node"]["running_percent"]) && held["feed_missing"] == 0, "{held}");
+    assert!(positive(&held["threads"][0]["request_ns"]), "{held}");
     assert_eq!(std::fs::read_dir(disk.path()).unwrap().count(), 0);
 }
 
@@ -35,6 +36,11 @@ fn a_held_rate_has_the_latencies_of_every_door() {
 
 mod long {
     use super::*;
+
+    #[test]
+    fn a_rate_is_also_held_with_single_requests() {
+        assert_holds(&["--singles"]);
+    }
 
     #[test]
     #[cfg(feature = "dpdk")]

@@ -4,6 +4,7 @@
 
 #[cfg(feature = "dpdk")]
 mod commit;
+mod crowd;
 mod day;
 mod feed;
 mod page;

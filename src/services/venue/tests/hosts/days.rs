@@ -186,18 +186,25 @@ fn a_break_keeps_day_orders_takes_cancels_and_ends_by_auction() {
     beta.sells(60, "ACME", "25.00");
     must_say(&alfa.hears(), &["executed #1 60 25.00"]);
 
-    apply(&venue, 1, &file("breaks = ['11:40:00-15:00:00']"));
-    await_due(&venue, 1, clock.midnight() + 15 * HOUR);
-    venue.operate(&["halt"]);
-    apply(&venue, 1, &file("breaks = ['11:40:00-11:50:00']"));
-    await_due(&venue, 1, clock.midnight() + 20 * HOUR);
-    alfa.buys(1, "ACME", "24.00");
-    assert!(alfa.hears().starts_with("rejected"), "a halt outlasts the break");
-
     let two = venue.folder.join("two.toml");
     fs::write(&two, clock.market(&[15 * HOUR], "")).unwrap();
     let said = venue.run(1, &["config", "check", "--market", two.to_str().unwrap()]).1;
     must_say(&said, &["each entry of calendar.hours ends all day orders"]);
+}
+
+#[test]
+fn a_halt_in_a_break_outlasts_it() {
+    let clock = Clock::new();
+    let venue =
+        Venue::start(&VenuePlan::new(1).only(&[Program::Days]).market(clock.market(&[], "")));
+    let mut alfa = venue.broker("ALFA01");
+    apply(&venue, 1, &clock.market(&[], "breaks = ['11:00:00-15:00:00']"));
+    await_due(&venue, 1, clock.midnight() + 15 * HOUR);
+    venue.operate(&["halt"]);
+    apply(&venue, 1, &clock.market(&[], "breaks = ['11:00:00-11:30:00']"));
+    await_due(&venue, 1, clock.midnight() + 20 * HOUR);
+    alfa.buys(1, "ACME", "24.00");
+    must_say(&alfa.hears(), &["rejected #1"]);
 }
 
 #[test]
