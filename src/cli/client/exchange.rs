@@ -74,6 +74,11 @@ impl Exchange {
         (told.map(|(next, _)| next).or(self.client.end()), told.map(|(_, disconnect)| disconnect))
     }
 
+    /// Whether the session ended while a question waited for its answer.
+    pub(super) fn has_ended(&self) -> bool {
+        matches!(self.unread.back(), Some(Item::EndOfSession))
+    }
+
     /// How many decimals the prices of an instrument have.
     pub(super) fn price_decimals(&mut self, symbol: Symbol) -> Decimals {
         if !self.price_decimals.contains_key(&symbol) {
@@ -104,7 +109,7 @@ impl Exchange {
         }
         self.is_mute = true;
         // An error of the connection is reported after the messages that have already arrived.
-        if !matches!(self.client.ask(question), Ok(true)) {
+        if matches!(self.client.ask(question), Ok(false)) {
             return None;
         }
         let deadline = Instant::now() + ANSWER_TIMEOUT;

@@ -281,6 +281,9 @@ impl<'a, W: Write> Terminal<'a, W> {
             (Decimals::NoInstrument, Some(side)) => {
                 return Ok((if side.is_buy() { Price(1) } else { Price::MAX }, false));
             }
+            (Decimals::Untold, _) if self.is_over || self.exchange.has_ended() => {
+                return Err("the session has ended: not sent".to_owned());
+            }
             (Decimals::Untold, Some(_)) if is_ufo => (DECIMALS, true),
             _ => {
                 return Err(format!(
