@@ -2,6 +2,7 @@
 //! they leave the memory.
 
 use std::error::Error;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::path::PathBuf;
 use std::thread::{self, JoinHandle};
 
@@ -56,6 +57,10 @@ pub(super) struct Spill {
     #[serde(skip)]
     write: Option<Write>,
 }
+
+// A released `Ledger` has both. A store changes only in transactions, which a panic rolls back.
+impl UnwindSafe for Spill {}
+impl RefUnwindSafe for Spill {}
 
 /// A transaction under way, with the oldest closed orders and fills.
 #[derive(Debug, Default)]
