@@ -23,18 +23,18 @@ fn a_gateway_that_is_behind_forwards_cancels_and_reductions_and_refuses_the_rest
         for request in [
             buy("late", 1, "24.00"),
             status("bid"),
-            replace("dearer", 50, "24.01"),
+            replace("higher", 50, "24.01"),
             replace("less", 50, "24.00"),
             cancel("c", "less"),
         ] {
             dealer.send(&request);
         }
     });
-    let [late, asked, dearer, less, canceled] = [(); 5].map(|()| dealer.receive());
+    let [late, asked, higher, less, canceled] = [(); 5].map(|()| dealer.receive());
     assert_eq!(late.all([11, 150]), ["late", "8"]);
     assert!(late.get(58).contains("takes only cancels"), "{late:?}");
     assert_eq!(asked.all([35, 380]), ["j", "4"]);
-    assert_eq!((dearer.get(35), less.all([150, 151])), ("9", ["5", "50"]));
+    assert_eq!((higher.get(35), less.all([150, 151])), ("9", ["5", "50"]));
     assert_eq!(canceled.all([41, 150]), ["less", "4"]);
     dealer.enter(&buy("next", 1, "24.00"));
     assert_eq!(venue.counter(1, "companion.fix.restarts"), Some(0));
