@@ -1,6 +1,6 @@
 //! A venue whose nodes run the gateway, and a broker who does what a failover asks of it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use rialto_config::venue::{Endpoint, Program};
@@ -45,6 +45,7 @@ pub(crate) struct Dealer {
     pub(crate) logout: String,
     /// The application messages, without those whose `ExecID` was known.
     pub(crate) reports: Vec<Message>,
+    exec_ids: BTreeSet<String>,
     pub(crate) repeats: usize,
 }
 
@@ -61,6 +62,7 @@ impl Dealer {
             gap: 0,
             logout: String::new(),
             reports: Vec::new(),
+            exec_ids: BTreeSet::new(),
             repeats: 0,
         }
     }
@@ -130,7 +132,7 @@ impl Dealer {
             "0" | "2" | "4" | "A" => {}
             "1" => self.transmit(&format!("0 112={}", message.get(112))),
             "5" => (self.logout, self.broker) = (message.get(58).to_owned(), None),
-            "8" if self.reports.iter().any(|known| known.get(17) == id) => {
+            "8" if !self.exec_ids.insert(id.to_owned()) => {
                 assert_eq!(message.get(97), "Y", "{message:?}");
                 self.repeats += 1;
             }
