@@ -14,8 +14,7 @@ use rialto_runtime::sync::lock;
 
 const FILE: &str = "clients.toml";
 
-/// What changes when a file is written: inode, size, and modification time in seconds and
-/// nanoseconds.
+/// A file's version: inode, size, and modification time in seconds and nanoseconds.
 pub type Stamp = [i128; 4];
 
 /// `None` if there is no such file.

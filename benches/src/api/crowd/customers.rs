@@ -41,7 +41,7 @@ const CHANNELS: [&str; 10] = [
 /// A customer connects within this time, also after a refusal.
 const RECONNECT: Duration = Duration::from_secs(5);
 
-/// What the customers have seen in a phase. Times are in nanoseconds.
+/// The customers' measurements of one phase. Times are in nanoseconds.
 #[derive(Debug, Default)]
 pub(super) struct Seen {
     /// Unix time. An earlier book was not replaced because the market was quiet.

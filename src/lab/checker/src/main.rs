@@ -85,7 +85,10 @@ struct Arguments {
     alerts: Option<PathBuf>,
     /// Instead of faults: one member tries each kind of request at its most expensive, also with
     /// the logs out of the page cache, and the others must trade on.
-    #[arg(long, conflicts_with_all = ["released", "alerts", "faults", "file_system", "brokers", "python"])]
+    #[arg(
+        long,
+        conflicts_with_all = ["released", "alerts", "faults", "file_system", "brokers", "python"]
+    )]
     heavy_member: bool,
     /// A Python that has the package quickfix: adds a broker that trades with it.
     #[arg(long, value_name = "PROGRAM")]

@@ -33,7 +33,7 @@ const PAUSE: Duration = Duration::from_millis(2);
 /// Gateways and followers do their part of a trial after the member has its answers.
 const AFTERMATH: Duration = Duration::from_secs(2);
 
-/// What the member sends, and how many messages show that it has had its effect.
+/// The member's steps: a name, the requests, and the number of messages to wait for.
 fn requests() -> Vec<(&'static str, Vec<Request>, u32)> {
     let times = |count: u32, request| vec![request; count as usize];
     let quotes = || (0..ORDERS).map(Request::Quote).collect();

@@ -48,8 +48,8 @@ const CANCEL_RETRY: Duration = Duration::from_millis(100);
 /// Why a request is rejected while the log does not show the present.
 const STALLED: &str =
     "the gateway is not receiving the exchange's events; until it does, it takes only cancels";
-pub(crate) const BEHIND: &str = "the gateway is behind the exchange's events; until it has caught up, it takes only cancels \
-     and reductions";
+pub(crate) const BEHIND: &str = "the gateway is behind the exchange's events; until it has caught \
+     up, it takes only cancels and reductions";
 
 /// Why the gateway does not follow the log, or no longer.
 #[derive(Debug)]

@@ -1,4 +1,4 @@
-//! What staff can do about a member: stop its firm, or block its address, on every way in.
+//! Staff stop a member's firm or block its address, and that holds at every gateway.
 
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
