@@ -24,8 +24,8 @@ const FRAMES_PER_CYCLE_MAX: usize = 8;
 /// A duty cycle takes no further frame after so many events, so that the stages on its thread run
 /// between large commands. It allows four events for each command of eight full frames.
 const EVENTS_PER_CYCLE: u64 = 2_048;
-/// A mass cancel counts as so many more: it may pass parked and final orders without an event.
-const MASS_CANCEL_EVENTS: u64 = EVENTS_PER_CYCLE / 8;
+/// A mass cancel or a killed fill-or-kill counts as so many more: it passes orders without events.
+const SEARCH_EVENTS: u64 = EVENTS_PER_CYCLE / 8;
 
 thread_local! {
     /// Whether this thread is applying commands.
@@ -334,7 +334,7 @@ impl Agent for EngineAgent {
     }
 
     fn do_work(&mut self, now: Nanos) -> WorkResult {
-        let spent = |it: &Engine| it.chain().next_sequence + MASS_CANCEL_EVENTS * it.mass_cancels;
+        let spent = |it: &Engine| it.chain().next_sequence + SEARCH_EVENTS * it.searches;
         let (mut work, budget_end) = (0, spent(&self.engine) + EVENTS_PER_CYCLE);
         while work < FRAMES_PER_CYCLE_MAX && spent(&self.engine) < budget_end {
             let Some(frame) = self.commands.next_frame()? else { break };

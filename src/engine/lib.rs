@@ -236,8 +236,8 @@ pub struct Engine {
     counters: EngineCounters,
     /// The number of commands that took the fast path.
     fast_path_commands: u64,
-    /// Counted for the budget of a duty cycle. Not part of the state.
-    mass_cancels: u64,
+    /// Requests that may have passed many orders without an event. Not part of the state.
+    searches: u64,
     /// The sequence of the next frame's first command.
     next_command: u64,
     /// The sequence of the command being applied.
@@ -318,7 +318,7 @@ impl Engine {
             last_day: (0, 0),
             counters: EngineCounters::default(),
             fast_path_commands: 0,
-            mass_cancels: 0,
+            searches: 0,
             next_command: 1,
             sequence: 0,
             now: Nanos::ZERO,

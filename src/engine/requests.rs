@@ -72,7 +72,7 @@ impl Engine {
                 && (mass.group_id == 0 || order.group_id == mass.group_id)
                 && (channel == 0 || (order.port, order.user_ref_idx) == (header.port, channel))
         };
-        self.mass_cancels += 1;
+        self.searches += 1;
         let (own, filter) = (header.port.0, Filter::new(instrument, side, mass.group_id, channel));
         for number in if asked.all_ports { 1..=self.manager.ports.len() } else { own..=own } {
             let port = self.manager.ports.get(number).expect("numbers are dense");
@@ -105,7 +105,7 @@ impl Engine {
             }
         }
         self.to_cancel = found;
-        self.cancel_parked_of_port(id, CancelReason::User, matches, out);
+        self.cancel_parked_of_port((id, filter.instrument()), CancelReason::User, matches, out);
     }
 
     /// Refuses new orders of a port or its firm from now on, or those of all firms if the node

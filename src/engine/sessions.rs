@@ -6,8 +6,8 @@
 use rialto_protocol::types::command::{PortDown, PortUp, TermStart};
 use rialto_protocol::types::event::{EventHeader, PortWentDown, PortWentUp, TermStarted};
 use rialto_protocol::types::{
-    CancelReason, Connection, DisconnectPolicy, DownReason, Epoch, FirmId, Nanos, OrderHandle,
-    Phase, PortId, PortKind, Side,
+    CancelReason, Connection, DisconnectPolicy, DownReason, Epoch, FirmId, InstrumentId, Nanos,
+    OrderHandle, Phase, PortId, PortKind, Side,
 };
 
 use super::Engine;
@@ -226,7 +226,7 @@ impl Engine {
             matches(order, engine.trading_of(order.instrument).phase)
         };
         self.cancel_open(id, reason, is_meant, out);
-        self.cancel_parked_of_port(id, reason, &matches, out);
+        self.cancel_parked_of_port((id, InstrumentId::NONE), reason, &matches, out);
     }
 
     /// Cancels orders of one side that hold part of a balance, the youngest first, while more is

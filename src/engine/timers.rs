@@ -110,7 +110,7 @@ impl TimerQueue {
     fn rise(&mut self, mut place: usize) -> usize {
         while place > 0 {
             let parent = (place - 1) / 2;
-            if self.heap[parent] <= self.heap[place] {
+            if self.key(parent) <= self.key(place) {
                 break;
             }
             self.heap.swap(parent, place);
@@ -124,8 +124,8 @@ impl TimerQueue {
     fn sink(&mut self, mut place: usize) {
         loop {
             let children = (2 * place + 1)..(2 * place + 3).min(self.heap.len());
-            let Some(least) = children.min_by_key(|&child| self.heap[child]) else { break };
-            if self.heap[place] <= self.heap[least] {
+            let Some(least) = children.min_by_key(|&child| self.key(child)) else { break };
+            if self.key(place) <= self.key(least) {
                 break;
             }
             self.heap.swap(place, least);
@@ -133,6 +133,11 @@ impl TimerQueue {
             place = least;
         }
         self.note(place);
+    }
+
+    /// Timers that never fire need no order, so a mass cancel of stop orders sifts none.
+    fn key(&self, place: usize) -> (Nanos, u64, u32) {
+        self.heap[place].min((Nanos::MAX, 0, 0))
     }
 
     fn note(&mut self, place: usize) {

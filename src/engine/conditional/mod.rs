@@ -18,14 +18,14 @@ use std::collections::BTreeMap;
 use rialto_protocol::types::command::{CommandHeader, Identity, NewOrder, Replace};
 use rialto_protocol::types::{
     ClOrdId, ClientOrderId, Conditions, Connection, Epoch, InstrumentId, Nanos, OrderHandle,
-    OrderHistory, OrderRef, PortId, Price, Quantity, TradeTerms, UserRefNum,
+    OrderHistory, OrderRef, PortId, Price, Quantity, TradeTerms,
 };
 use serde::{Deserialize, Serialize};
 use zerocopy::FromZeros as _;
 
-use self::parking::Parked;
+use self::parking::{Number, Parked};
 use self::sorted::SortedMap;
-use self::stops::Trigger;
+use self::stops::{Queue, Trigger};
 use crate::Engine;
 use crate::events::{Outlet, Route};
 use crate::matching::Incoming;
@@ -41,12 +41,13 @@ pub(crate) struct Conditional {
     /// By [`Ticket::chain`]: the references under which an order and its originals have traded on
     /// this date. A bust names one of them.
     traded_as: SortedMap<(OrderRef, OrderRef), ()>,
-    stops: SortedMap<(InstrumentId, Trigger), OrderHandle>,
+    stops: SortedMap<(Queue, Trigger), OrderHandle>,
     /// Includes every instrument whose triggered stops can enter.
     ready: SortedMap<InstrumentId, ()>,
-    /// By time priority. These two allocate, but only between sessions.
+    /// By time priority. These three allocate, but only between sessions.
     pub(crate) parked: BTreeMap<OrderRef, Parked>,
-    parked_by_number: BTreeMap<(PortId, u8, UserRefNum), OrderRef>,
+    parked_by_number: BTreeMap<Number, OrderRef>,
+    parked_by_instrument: BTreeMap<(InstrumentId, Number), OrderRef>,
     /// Logins that wait until all parked orders are carried.
     pub(crate) logins: Vec<(PortId, Connection, Epoch)>,
 }
@@ -62,6 +63,7 @@ impl Conditional {
             ready: SortedMap::with_room(instruments.into()),
             parked: BTreeMap::new(),
             parked_by_number: BTreeMap::new(),
+            parked_by_instrument: BTreeMap::new(),
             logins: Vec::new(),
         }
     }
@@ -338,7 +340,7 @@ impl Engine {
         self.manager.orders.get_mut(handle).expires = true;
         self.deadlines.expiry.arm_ranked(handle.0, row.order.0, self.first_due(&ticket));
         if let Some(trigger) = ticket.trigger {
-            self.conditional.stops.insert((row.instrument, trigger.key(&ticket)), handle);
+            self.conditional.stops.insert(trigger.key(row.instrument, &ticket), handle);
             self.resume_stops(row.instrument);
         }
     }
@@ -357,7 +359,7 @@ impl Engine {
         self.instrument_mut(row.instrument).controls.conditional -= 1;
         ticket
             .trigger
-            .map(|trigger| self.conditional.stops.remove((row.instrument, trigger.key(&ticket))));
+            .map(|trigger| self.conditional.stops.remove(trigger.key(row.instrument, &ticket)));
         Some(ticket)
     }
 

@@ -8,8 +8,8 @@ use rialto_protocol::types::{
 };
 use zerocopy::FromZeros as _;
 
-use super::Ticket;
 use super::stops::Trigger;
+use super::{Conditional, Ticket};
 use crate::Engine;
 use crate::canceling::canceled;
 use crate::display::{display_of, shown_of};
@@ -19,6 +19,9 @@ use crate::order_manager::{OpenOrder, successor};
 use crate::phases::{Move, NO_REASON};
 use crate::replacing::replaced;
 use crate::trading::Arrival;
+
+/// An order's port, channel and user reference number.
+pub(super) type Number = (PortId, u8, UserRefNum);
 
 #[derive(Debug)]
 pub(crate) struct Parked {
@@ -31,7 +34,7 @@ pub(crate) struct Parked {
 }
 
 impl Parked {
-    pub(super) const fn key(&self) -> (PortId, u8, UserRefNum) {
+    pub(super) const fn key(&self) -> Number {
         (self.row.port, self.row.user_ref_idx, self.row.user_ref_num)
     }
 }
@@ -96,12 +99,14 @@ impl Engine {
     pub(super) fn add_parked(&mut self, rank: OrderRef, parked: Parked) {
         self.manager.hold_parked(&parked.row, parked.open, 1);
         self.conditional.parked_by_number.insert(parked.key(), rank);
+        self.conditional.parked_by_instrument.insert((parked.row.instrument, parked.key()), rank);
         self.conditional.parked.insert(rank, parked);
     }
 
     pub(super) fn take_parked(&mut self, rank: OrderRef) -> Parked {
         let parked = self.conditional.parked.remove(&rank).expect("it was found");
         self.conditional.parked_by_number.remove(&parked.key());
+        self.conditional.parked_by_instrument.remove(&(parked.row.instrument, parked.key()));
         self.manager.hold_parked(&parked.row, parked.open, -1);
         parked
     }
@@ -139,15 +144,21 @@ impl Engine {
         }
     }
 
+    /// Without an instrument, it looks at all parked orders of the port.
     pub(crate) fn cancel_parked_of_port(
         &mut self,
-        port: PortId,
+        (port, id): (PortId, InstrumentId),
         reason: CancelReason,
         matches: &dyn Fn(&OpenOrder, Phase) -> bool,
         out: &mut dyn Outlet,
     ) {
-        let later = self.conditional.parked_by_number.range((port, 0, UserRefNum::NONE)..);
-        let own: Vec<_> = later.map_while(|(key, rank)| (key.0 == port).then_some(*rank)).collect();
+        let Conditional { parked_by_number, parked_by_instrument, .. } = &self.conditional;
+        let (first, last) = ((port, 0, UserRefNum::NONE), (port, u8::MAX, UserRefNum(u32::MAX)));
+        let own: Vec<_> = if id.is_none() {
+            parked_by_number.range(first..=last).map(|(_, rank)| *rank).collect()
+        } else {
+            parked_by_instrument.range((id, first)..=(id, last)).map(|(_, rank)| *rank).collect()
+        };
         for rank in own {
             let parked = self.conditional.parked.get_mut(&rank).expect("it was found");
             match (matches(&parked.row, Phase::Closed), parked.open) {

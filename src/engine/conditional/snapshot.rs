@@ -27,6 +27,7 @@ impl Conditional {
             stops: _,
             ready: _,
             parked_by_number: _,
+            parked_by_instrument: _,
         } = self;
         let stored = |it: &Ticket| -> StoredTicket {
             (it.conditions, it.id, it.first, it.history, self.traded_as(it.chain).collect(), *it)
@@ -114,7 +115,8 @@ impl Engine {
             "a stop order without its trigger",
         )?;
 
-        let Conditional { parked, parked_by_number, .. } = &mut self.conditional;
+        let Conditional { parked, parked_by_number, parked_by_instrument, .. } =
+            &mut self.conditional;
         for (&rank, it @ Parked { row, open, ticket, .. }) in &*parked {
             let is_sound =
                 rank < next && ticket.suits(row) && self.manager.check_parked(row, *open, held);
@@ -122,6 +124,7 @@ impl Engine {
                 is_sound && parked_by_number.insert(it.key(), rank).is_none(),
                 "an invalid parked order",
             )?;
+            parked_by_instrument.insert((row.instrument, it.key()), rank);
         }
         let may_wait = |login: &(_, _, _)| {
             self.is_carrying() && self.manager.ports.rows().iter().any(|port| port.id == login.0)

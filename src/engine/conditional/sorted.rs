@@ -32,12 +32,18 @@ impl<K: Copy + Default + Ord, V: Copy + Default> SortedMap<K, V> {
     }
 
     pub(super) fn get(&self, key: K) -> Option<&V> {
-        self.from(key).next().filter(|(found, _)| *found == key).map(|(_, value)| value)
+        self.first_from(key).filter(|(found, _)| *found == key).map(|(_, value)| value)
     }
 
     pub(super) fn get_mut(&mut self, key: K) -> Option<&mut V> {
         let node = self.nodes.get_mut(self.first(|other| other >= key)?);
         (node.key == key).then_some(&mut node.value)
+    }
+
+    /// The first entry from `key` on.
+    pub(super) fn first_from(&self, key: K) -> Option<(K, &V)> {
+        let node = self.nodes.get(self.first(|other| other >= key)?);
+        Some((node.key, &node.value))
     }
 
     /// The entries from `key` on, in order.
@@ -65,6 +71,16 @@ impl<K: Copy + Default + Ord, V: Copy + Default> SortedMap<K, V> {
         Some(value)
     }
 
+    /// Gives an entry a lower key. The tree changes only if the entry passes another.
+    pub(super) fn lower(&mut self, key: K, to: K) {
+        let next = self.first(|other| other >= to).map(|at| self.nodes.get_mut(at));
+        if let Some(node) = next.filter(|node| node.key == key) {
+            node.key = to;
+        } else if let Some(value) = self.remove(key) {
+            self.insert(to, value);
+        }
+    }
+
     /// The slot of the lowest key that is high enough.
     fn first(&self, is_high_enough: impl Fn(K) -> bool) -> Option<u32> {
         let (mut at, mut found) = (self.root, None);
@@ -86,13 +102,12 @@ impl<K: Copy + Default + Ord, V: Copy + Default> SortedMap<K, V> {
             node.value = *value;
             return at;
         }
-        let (side, below) = (usize::from(key > node.key), node.below);
-        let child = self.with(below[side], key, value);
-        self.balanced(at, side, child)
+        let side = usize::from(key > node.key);
+        self.balanced(at, side, |tree, child| tree.with(child, key, value))
     }
 
     fn without(&mut self, at: u32, mut key: K) -> u32 {
-        let &Node { key: own, below, .. } = self.nodes.get(at);
+        let &Node { key: own, below, height, .. } = self.nodes.get(at);
         match (key.cmp(&own), below) {
             (Ordering::Equal, [0, only] | [only, 0]) => {
                 self.nodes.remove(at);
@@ -101,16 +116,25 @@ impl<K: Copy + Default + Ord, V: Copy + Default> SortedMap<K, V> {
             (Ordering::Equal, _) => {
                 // The next entry moves here, and is removed from the higher subtree.
                 let next = *self.nodes.get(self.first(|other| other > own).expect("a child"));
-                (*self.nodes.get_mut(at), key) = (Node { below, ..next }, next.key);
+                (*self.nodes.get_mut(at), key) = (Node { below, height, ..next }, next.key);
             }
             _ => {}
         }
-        let side = usize::from(key > own);
-        let child = self.without(below[side], key);
-        self.balanced(at, side, child)
+        self.balanced(at, usize::from(key > own), |tree, child| tree.without(child, key))
     }
 
-    fn balanced(&mut self, at: u32, side: usize, child: u32) -> u32 {
+    fn balanced(
+        &mut self,
+        at: u32,
+        side: usize,
+        change: impl FnOnce(&mut Self, u32) -> u32,
+    ) -> u32 {
+        let before = self.nodes.get(at).below[side];
+        let height = self.nodes.get(before).height;
+        let child = change(self, before);
+        if (child, self.nodes.get(child).height) == (before, height) {
+            return at;
+        }
         self.link(at, side, child);
         let [lower, higher] = self.heights(at);
         if lower.abs_diff(higher) < 2 {
@@ -154,11 +178,15 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_is_a_balanced_btree_map(steps in prop::collection::vec((0..60_u8, 0..3_u8), 1..200)) {
+        fn it_is_a_balanced_btree_map(steps in prop::collection::vec((0..60_u8, 0..5_u8), 1..200)) {
             let (mut map, mut model) = (SortedMap::with_room(8), BTreeMap::new());
             for (key, value) in steps {
                 if value == 0 {
                     prop_assert_eq!(map.remove(key), model.remove(&key));
+                } else if value == 1 {
+                    map.lower(key, key.saturating_sub(2));
+                    let moved = model.remove(&key);
+                    model.extend(moved.map(|value| (key.saturating_sub(2), value)));
                 } else {
                     map.insert(key, value);
                     model.insert(key, value);
@@ -166,8 +194,9 @@ mod tests {
                 prop_assert!(map.from(key).eq(model.range(key..).map(|(key, it)| (*key, it))));
             }
             prop_assert_eq!([map.nodes.len(), map.iter().count()], [model.len(); 2]);
-            for [lower, higher] in map.nodes.iter().map(|(at, _)| map.heights(at)) {
-                prop_assert!(lower.abs_diff(higher) < 2);
+            for (at, node) in map.nodes.iter().filter(|(_, node)| node.height > 0) {
+                let [lower, higher] = map.heights(at);
+                prop_assert!(lower.abs_diff(higher) < 2 && node.height == lower.max(higher) + 1);
             }
         }
     }

@@ -7,7 +7,7 @@ use rialto_protocol::types::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::Ticket;
+use super::{Conditional, Ticket};
 use crate::Engine;
 use crate::canceling::canceled;
 use crate::events::{Outlet, Route};
@@ -16,12 +16,19 @@ use crate::order_manager::{OpenOrder, as_triggered, successor};
 /// Stop orders that one command enters.
 const CASCADE_MAX: usize = 64;
 
+/// The stop orders of one side of an instrument: the triggered ones, and then the waiting ones in
+/// the order in which the price reaches them. So triggering moves none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Queue {
+    instrument: InstrumentId,
+    /// Immediate orders queue apart, because they cannot join an auction.
+    is_immediate: bool,
+    sells: bool,
+}
+
 /// Stop orders enter in the order of these fields.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Trigger {
-    /// Triggered immediate orders queue apart, because they cannot join an auction.
-    #[serde(skip)]
-    is_immediate: bool,
     /// The next event's sequence at the trade that triggered it, or [`Trigger::WAITING`].
     trade: u64,
     sells: bool,
@@ -35,13 +42,7 @@ impl Trigger {
 
     pub(super) const fn new(side: Side, stop: Price, rank: OrderRef) -> Self {
         let sells = !side.is_buy();
-        Self {
-            is_immediate: false,
-            trade: Self::WAITING,
-            sells,
-            distance: if sells { !stop.0 } else { stop.0 },
-            rank,
-        }
+        Self { trade: Self::WAITING, sells, distance: if sells { !stop.0 } else { stop.0 }, rank }
     }
 
     pub(super) const fn fired_by(self, trade: u64) -> Self {
@@ -49,25 +50,27 @@ impl Trigger {
     }
 
     /// Its key in the index of stop orders.
-    pub(super) const fn key(self, ticket: &Ticket) -> Self {
-        Self { is_immediate: ticket.is_immediate() && self.trade != Self::WAITING, ..self }
+    pub(super) const fn key(self, instrument: InstrumentId, ticket: &Ticket) -> (Queue, Self) {
+        (Queue { instrument, is_immediate: ticket.is_immediate(), sells: self.sells }, self)
     }
 }
 
 impl Engine {
     pub(super) fn trigger(&mut self, id: InstrumentId, price: Price) {
-        let trade = self.events.next_sequence();
+        let (trade, Conditional { stops, open, .. }) =
+            (self.events.next_sequence(), &mut self.conditional);
         for side in [Side::Buy, Side::Sell] {
             let last = Trigger::new(side, price, OrderRef(u64::MAX));
-            let first = (id, Trigger { distance: 0, ..last });
-            while let Some((key, &handle)) = { self.conditional.stops.from(first).next() }
-                && key <= (id, last)
-            {
-                let order = self.manager.orders.get(handle).order;
-                let ticket = self.conditional.open.get_mut(order).expect("a stop order has one");
-                let trigger = *ticket.trigger.insert(key.1.fired_by(trade));
-                self.conditional.stops.remove(key);
-                self.conditional.stops.insert((id, trigger.key(ticket)), handle);
+            for is_immediate in [false, true] {
+                let queue = Queue { instrument: id, is_immediate, sells: last.sells };
+                let first = (queue, Trigger { distance: 0, ..last });
+                while let Some((key, &handle)) = stops.first_from(first)
+                    && key <= (queue, last)
+                {
+                    let order = self.manager.orders.get(handle).order;
+                    let ticket = open.get_mut(order).expect("a stop order has one");
+                    stops.lower(key, (queue, *ticket.trigger.insert(key.1.fired_by(trade))));
+                }
             }
         }
         self.resume_stops(id);
@@ -87,17 +90,13 @@ impl Engine {
             phase if phase.cross().is_some() && self.manager.rules.stops_persist() => &[false],
             _ => &[],
         };
-        let first = |&is_immediate| {
-            let ((of, it), &handle) = self
-                .conditional
-                .stops
-                .from((id, Trigger { is_immediate, ..Trigger::default() }))
-                .next()?;
-            let is_due =
-                (of, it.is_immediate) == (id, is_immediate) && it.trade != Trigger::WAITING;
-            is_due.then_some((Trigger { is_immediate: false, ..it }, handle))
+        let first = |is_immediate, sells| {
+            let queue = Queue { instrument: id, is_immediate, sells };
+            let ((of, it), &handle) =
+                self.conditional.stops.first_from((queue, Trigger::default()))?;
+            (of == queue && it.trade != Trigger::WAITING).then_some((it, handle))
         };
-        queues.iter().filter_map(first).min()
+        queues.iter().flat_map(|&it| [first(it, false), first(it, true)]).flatten().min()
     }
 
     pub(super) fn enter_triggered(&mut self, out: &mut dyn Outlet) {

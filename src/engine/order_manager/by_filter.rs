@@ -27,6 +27,10 @@ impl Filter {
         Self([instrument.0, side.map_or(0, |it| 1 + u16::from(it.is_buy())), group, channel.into()])
     }
 
+    pub(crate) const fn instrument(self) -> InstrumentId {
+        InstrumentId(self.0[0])
+    }
+
     /// The order's values of the fields that this filter has.
     fn project(self, order: &OpenOrder) -> Self {
         let all = Self::new(order.instrument, Some(order.side), order.group_id, order.user_ref_idx);

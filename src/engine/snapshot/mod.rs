@@ -120,7 +120,7 @@ impl Engine {
             // For monitoring only.
             counters: _,
             fast_path_commands: _,
-            mass_cancels: _,
+            searches: _,
             next_command,
             // Belongs to the command being applied.
             sequence: _,

@@ -67,3 +67,25 @@ fn many_stop_orders_are_carried_and_triggered_in_batches_also_across_snapshots()
     assert_eq!((most, &*last), (64, "executed A1.100000 1 ACME @1.00 Removed, 0 left"));
     assert_eq!(run(world, "show balance 1 ACME"), ["10000 ACME, 0 held"]);
 }
+
+#[test]
+fn a_mass_cancel_by_symbol_finds_the_parked_orders_of_its_port_also_after_a_snapshot() {
+    use super::script::run;
+    use super::world::{SEED, World};
+    use crate::Engine;
+
+    let world = &mut World::open();
+    for order in
+        ["A1 buy 1 100 BOLT", "A1 buy 2 100 ACME", "A1 buy 3 100 BOLT", "B1 buy 1 100 BOLT"]
+    {
+        run(world, &format!("{order} @1.00 tif=1"));
+    }
+    run(world, "day end");
+    run(world, "up A1 parked");
+    assert_eq!(run(world, "A1 masscancel 4 symbol=ACME")[1..], ["canceled A1.2 100 User, 0 left"]);
+    assert_eq!(run(world, "A1 masscancel 5 symbol=ACME").len(), 1);
+    world.engine =
+        Engine::from_snapshot(&world.engine.snapshot(), &world.engine.limits, SEED).unwrap();
+    let canceled = [1, 3].map(|number| format!("canceled A1.{number} 100 User, 0 left"));
+    assert_eq!(run(world, "A1 masscancel 6 symbol=BOLT")[1..], canceled);
+}
