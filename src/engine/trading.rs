@@ -190,7 +190,7 @@ impl Engine {
 
     /// The outcome on arrival of an order that has passed the checks.
     #[inline(always)]
-    pub(super) fn arrival(&self, order: &NewOrder, admission: &Admission) -> Arrival {
+    pub(super) fn arrival(&mut self, order: &NewOrder, admission: &Admission) -> Arrival {
         let &Admission { instrument, side, limit, immediate, .. } = admission;
         let is_continuous = || self.trading_of(instrument).phase == Phase::Continuous;
         if !(admission.is_fast || is_continuous() && cross_of(order).is_none()) {
@@ -198,7 +198,10 @@ impl Engine {
         }
         match (self.books.crosses(instrument, side.into(), limit), immediate) {
             (true, _) if order.post_only == b'P' => Arrival::WouldTake,
-            (true, true) if !self.offers_enough(order, admission) => Arrival::Dies,
+            (true, true) if !self.offers_enough(order, admission) => {
+                self.searches += 1;
+                Arrival::Dies
+            }
             (true, _) => Arrival::Trades,
             (false, false) => Arrival::Rests,
             (false, true) => Arrival::Dies,

@@ -4,7 +4,7 @@
 
 use rialto_protocol::types::{InstrumentId, OrderHandle, Price, Quantity, SelfMatchStrategy};
 
-use super::book::{BookSide, Books};
+use super::book::{BookSide, Books, RestingOrder, Section};
 use super::views::OrderView;
 
 /// An order that must trade a minimum quantity at once.
@@ -88,48 +88,64 @@ impl Books {
         &Wanted { side, limit, quantity, least, fills_max }: &Wanted,
         prevented: impl Fn(OrderHandle) -> Option<SelfMatchStrategy>,
     ) -> bool {
-        let all = || self.orders(instrument, side.opposite());
-        let mut orders = all().take_while(|order| side.reaches(limit, order.price)).peekable();
+        let levels = || {
+            let all = self.level_slots(instrument, Section::Continuous, side.opposite());
+            all.take_while(|(price, _)| side.reaches(limit, *price)).map(|(_, it)| self.level(it))
+        };
         let (mut wanted, mut spare) = (u64::from(least.0), quantity.0 - least.0);
-        // The reserves at this price, and the fills that all of them take.
-        let (mut fills, mut reserve, mut refills) = (0, 0, 0);
-        let is_shown_at = |price, it: &OrderView| it.price == price && !it.shown.is_zero();
-        while let Some(order) = orders.next().filter(|_| fills < fills_max) {
-            fills += 1;
-            match prevented(order.handle) {
-                None if order.shown.is_zero() => {
-                    wanted = wanted.saturating_sub(order.open.0.into());
+        // The totals of the levels decide most kills, without a look at any order.
+        let mut total = 0;
+        if levels().take(fills_max).all(|level| {
+            total += level.quantity;
+            total < wanted
+        }) {
+            return false;
+        }
+        let mut fills = 0;
+        for level in levels() {
+            // The reserves at this price, and the fills that all of them take.
+            let (mut reserve, mut refills) = (0, 0);
+            for (handle, &RestingOrder { open, shown, display, .. }) in self.queue(level) {
+                if fills >= fills_max {
+                    return false;
                 }
-                None => {
-                    wanted = wanted.saturating_sub(order.shown.0.into());
-                    reserve += u64::from(order.open.0 - order.shown.0);
-                    refills += fills_of(&order) - 1;
+                fills += 1;
+                match prevented(handle) {
+                    None if shown.is_zero() || shown == open => {
+                        wanted = wanted.saturating_sub(open.0.into());
+                    }
+                    None => {
+                        wanted = wanted.saturating_sub(shown.0.into());
+                        reserve += u64::from(open.0 - shown.0);
+                        refills += (open.0 - shown.0).div_ceil(display.0) as usize;
+                    }
+                    Some(SelfMatchStrategy::CancelOldest) => {}
+                    Some(SelfMatchStrategy::DecrementBoth) if open.0 <= spare => spare -= open.0,
+                    Some(_) => return false,
                 }
-                Some(SelfMatchStrategy::CancelOldest) => {}
-                Some(SelfMatchStrategy::DecrementBoth) if order.open.0 <= spare => {
-                    spare -= order.open.0;
+                if wanted == 0 {
+                    return true;
                 }
-                Some(_) => return false,
+                // Reserves trade after all that is shown at their price, and before hidden orders.
+                if handle.0 != level.youngest_shown {
+                    continue;
+                }
+                if reserve >= wanted {
+                    let icebergs = || {
+                        self.queue(level)
+                            .take_while(|(_, it)| !it.shown.is_zero())
+                            .filter(|(handle, it)| {
+                                it.open > it.shown && prevented(*handle).is_none()
+                            })
+                            .map(|(_, it)| {
+                                (u64::from(it.open.0 - it.shown.0), u64::from(it.display.0))
+                            })
+                    };
+                    return fills + refills <= fills_max
+                        || reserves_give(icebergs, wanted, (fills_max - fills) as u64);
+                }
+                (wanted, fills) = (wanted - reserve, fills + refills);
             }
-            if wanted == 0 {
-                return true;
-            }
-            // Reserves trade after all that is shown at their price, and before hidden orders.
-            if orders.peek().is_some_and(|next| is_shown_at(order.price, next)) {
-                continue;
-            }
-            if reserve >= wanted {
-                let icebergs = || {
-                    all()
-                        .skip_while(|it| it.price != order.price)
-                        .take_while(|it| is_shown_at(order.price, it))
-                        .filter(|it| it.open > it.shown && prevented(it.handle).is_none())
-                        .map(|it| (u64::from(it.open.0 - it.shown.0), u64::from(it.display.0)))
-                };
-                return fills + refills <= fills_max
-                    || reserves_give(icebergs, wanted, (fills_max - fills) as u64);
-            }
-            (wanted, fills, reserve, refills) = (wanted - reserve, fills + refills, 0, 0);
         }
         false
     }

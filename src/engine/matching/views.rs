@@ -144,17 +144,16 @@ impl Books {
             section.map_or(place_aside(instrument, side), |it| place_of(instrument, it, side));
         let levels =
             self.ladders.get(place).into_iter().flat_map(|ladder| ladder.iter(&self.rungs));
-        levels.flat_map(move |(_, level)| {
-            let mut slot = self.level(level).oldest;
-            std::iter::from_fn(move || {
-                if slot == 0 {
-                    return None;
-                }
-                let view = self.order(OrderHandle(slot));
-                slot = self.orders.get(slot).younger;
-                Some(view)
-            })
-        })
+        levels.flat_map(|(_, level)| self.queue(self.level(level))).map(|(it, _)| self.order(it))
+    }
+
+    /// The orders of a level, in the order in which they would trade.
+    pub(super) fn queue(
+        &self,
+        level: &Level,
+    ) -> impl Iterator<Item = (OrderHandle, &RestingOrder)> {
+        let at = |slot| (slot != 0).then(|| (OrderHandle(slot), self.orders.get(slot)));
+        std::iter::successors(at(level.oldest), move |(_, order)| at(order.younger))
     }
 
     pub(super) fn level_slots(
