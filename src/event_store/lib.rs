@@ -59,6 +59,7 @@ mod node_counters;
 mod pace;
 mod preparer;
 mod reader;
+mod record_starts;
 mod recovery;
 mod repair;
 mod retirement;

@@ -14,6 +14,7 @@ use rialto_runtime::sys::file::DirectoryLock;
 use rialto_runtime::sys::log_memory::LogMemory;
 
 use super::log::{Log, LogSegment, SegmentError, format_of};
+use super::record_starts::RecordStarts;
 use super::recovery::find_end;
 use super::{Damage, LogKind, StoreError, WriterState};
 
@@ -29,6 +30,8 @@ pub struct Reader {
     following: Option<LogSegment>,
     /// The segment of the last frame that was looked up.
     looked_up: Option<LogSegment>,
+    /// The records of that frame.
+    records: RecordStarts,
     /// For a frozen log: the chain after the last frame that was returned in order.
     proven: Option<FrameChain>,
 }
@@ -94,7 +97,8 @@ impl Reader {
 
     pub(super) fn new(log: Arc<Log>) -> Self {
         let chain = log.beginning();
-        Self { log, end: chain.end, following: None, looked_up: None, proven: Some(chain) }
+        let (following, looked_up, records) = Default::default();
+        Self { log, end: chain.end, following, looked_up, records, proven: Some(chain) }
     }
 
     /// The next committed frame, or `None` if there is none yet.
@@ -327,9 +331,8 @@ impl Reader {
     /// # Errors
     /// [`StoreError::NotCommitted`], [`StoreError::NoRecord`], or as [`Reader::next_frame`].
     pub fn record_at(&mut self, position: Position) -> Result<LogRecord<'_>, StoreError> {
-        let frame = self.frame_containing(position)?;
-        let mut records = frame.records().map_while(Result::ok);
-        records.find(|record| record.position == position).ok_or(StoreError::NoRecord { position })
+        let frame = look_up(&self.log, &mut self.looked_up, position)?;
+        self.records.find(&frame, position).ok_or(StoreError::NoRecord { position })
     }
 
     /// The committed frame that contains `position`. Does not move the reader.
@@ -337,18 +340,7 @@ impl Reader {
     /// # Errors
     /// As [`Reader::record_at`].
     pub fn frame_containing(&mut self, position: Position) -> Result<Frame<'_>, StoreError> {
-        let committed = self.committed();
-        if position >= committed {
-            return Err(StoreError::NotCommitted { position, committed });
-        }
-        let segment = hold(&self.log, &mut self.looked_up, position)?;
-        let frame = first_after(&self.log, segment, position)?
-            .filter(|frame| frame.header.start <= position)
-            .ok_or(StoreError::NoRecord { position })?;
-        if self.log.memory.committed().is_none() {
-            prove(&self.log, &frame, None)?;
-        }
-        Ok(frame)
+        look_up(&self.log, &mut self.looked_up, position)
     }
 
     /// The frame that ends at `end`; `None` at the beginning of the log.
@@ -453,6 +445,26 @@ pub(super) fn hold<'a>(
         })?,
     };
     Ok(held.insert(segment))
+}
+
+/// The committed frame that contains `position`.
+fn look_up<'a>(
+    log: &Log,
+    held: &'a mut Option<LogSegment>,
+    position: Position,
+) -> Result<Frame<'a>, StoreError> {
+    let committed = log.committed();
+    if position >= committed {
+        return Err(StoreError::NotCommitted { position, committed });
+    }
+    let segment = hold(log, held, position)?;
+    let frame = first_after(log, segment, position)?
+        .filter(|frame| frame.header.start <= position)
+        .ok_or(StoreError::NoRecord { position })?;
+    if log.memory.committed().is_none() {
+        prove(log, &frame, None)?;
+    }
+    Ok(frame)
 }
 
 /// The frame that starts at `start` in this segment.

@@ -1,0 +1,46 @@
+//! Where the records of one frame begin. A replay asks for each of up to a thousand, backwards and
+//! then forwards, and would otherwise walk the frame each time.
+
+use rialto_protocol::types::{FRAME_PAYLOAD_LINES_MAX, LINE_BYTES, Position, split_record};
+
+use super::{Frame, LogRecord};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct RecordStarts {
+    frame: Position,
+    /// A bit for each line of the payload.
+    bits: [u64; FRAME_PAYLOAD_LINES_MAX / 64],
+}
+
+impl RecordStarts {
+    /// The record that begins at `position`, which is within the committed `frame`.
+    pub(super) fn find<'a>(
+        &mut self,
+        frame: &Frame<'a>,
+        position: Position,
+    ) -> Option<LogRecord<'a>> {
+        let &Frame { header, payload } = frame;
+        if self.frame != header.start {
+            *self = Self { frame: header.start, ..Self::default() };
+            let mut line = 0;
+            for record in frame.records().map_while(Result::ok) {
+                self.bits[line / 64] |= 1 << (line % 64);
+                line += record.lines.len();
+            }
+        }
+        let offset = usize::try_from(position.0 - header.start.0).ok()?;
+        let line = (offset / LINE_BYTES).checked_sub(1)?;
+        let (word, bit) = (self.bits[line / 64], 1 << (line % 64));
+        if word & bit == 0 || !offset.is_multiple_of(LINE_BYTES) {
+            return None;
+        }
+        let earlier = self.bits[..line / 64].iter().copied().chain([word & (bit - 1)]);
+        let sequence = header.first_sequence + u64::from(earlier.map(u64::count_ones).sum::<u32>());
+        Some(LogRecord {
+            header,
+            sequence,
+            position,
+            lines: split_record(&payload[line..]).ok()?.0,
+        })
+    }
+}
