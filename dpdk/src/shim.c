@@ -591,7 +591,13 @@ int rialto_port_details(uint16_t port, const uint64_t *places, uint64_t *values,
 
 uint16_t rialto_rx_burst(uint16_t port, uint16_t queue, struct rialto_mbuf **mbufs, uint16_t count)
 {
-	return rte_eth_rx_burst(port, queue, (struct rte_mbuf **)mbufs, count);
+	count = rte_eth_rx_burst(port, queue, (struct rte_mbuf **)mbufs, count);
+	/* The headers and one order. A card writes them past this core's caches. */
+	for (uint16_t at = 0; at < count; at++) {
+		rte_prefetch0(rialto_mbuf_data(mbufs[at]));
+		rte_prefetch0(rialto_mbuf_data(mbufs[at]) + RTE_CACHE_LINE_SIZE);
+	}
+	return count;
 }
 
 uint16_t rialto_tx_burst(uint16_t port, uint16_t queue, struct rialto_mbuf **mbufs, uint16_t count)

@@ -67,6 +67,10 @@ impl Inbox {
         self.waiting == self.places.len()
     }
 
+    pub(super) const fn is_empty(&self) -> bool {
+        self.waiting == 0
+    }
+
     /// Removes all datagrams.
     pub(super) fn clear(&mut self) {
         self.waiting = 0;

@@ -164,6 +164,12 @@ impl StackConnection {
         self.phase != Phase::HalfOpen || self.recovery.may_answer()
     }
 
+    /// Whether an open connection has no byte that was never sent.
+    pub(super) fn has_sent_all(&self) -> bool {
+        self.phase == Phase::Open
+            && self.recovery.in_flight(self.progress.next()) == self.queues().1
+    }
+
     /// Whether the peer still has to acknowledge bytes or the end of the stream.
     pub(super) fn awaits_acknowledgment(&self) -> bool {
         let ends =

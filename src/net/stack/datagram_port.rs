@@ -163,6 +163,20 @@ mod tests {
     }
 
     #[test]
+    fn a_backlog_of_several_bursts_loses_no_datagram() {
+        let [mut one, mut two] = pair();
+        for number in 0..200 {
+            one.send(1, at(2, 1), &[number]).unwrap();
+            one.flush();
+        }
+        let mut heard = Vec::new();
+        while two.poll(NOW) > 0 {
+            heard.extend(std::iter::from_fn(|| Some(two.next_datagram()?.2[0])));
+        }
+        assert!(heard.into_iter().eq(0..200));
+    }
+
+    #[test]
     fn a_group_is_received_once_it_is_joined() {
         let [mut one, mut two] = pair();
         let group = SocketAddrV4::new(Ipv4Addr::new(239, 9, 8, 1), 9_300);

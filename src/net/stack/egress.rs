@@ -110,8 +110,14 @@ impl<D: Device> Stack<D> {
             if !self.has_room(1) {
                 return sent;
             }
+            let before = self.connections[slot as usize].progress;
             if !self.connections[slot as usize].may_send() || !self.send_segment(slot) {
                 return sent;
+            }
+            // Saves the poll that would find nothing.
+            let connection = &self.connections[slot as usize];
+            if connection.progress.has_advanced(&before) && connection.has_sent_all() {
+                return sent + 1;
             }
         }
         most

@@ -24,19 +24,30 @@ use crate::steering::Way;
 use crate::tcp::{Segment, SynOptions};
 
 const ICMP_ECHO_REQUEST: u8 = 8;
+/// Bursts of one poll. A backlog thus gets longer duty cycles, in which answers share segments.
+pub(super) const BURSTS_MAX: usize = 4;
 
 impl<D: Device> Stack<D> {
-    /// Processes one burst from the device, and as many frames passed on by other shards, if the
+    /// Processes bursts from the device, and as many frames passed on by other shards, while the
     /// device has room for all answers.
     pub(super) fn ingress(&mut self) -> usize {
-        if !self.may_take_burst() {
-            return 0;
+        let mut frames = 0;
+        for _ in 0..BURSTS_MAX {
+            if !self.may_take_burst() {
+                break;
+            }
+            let (own, passed) = (self.take_burst(), self.take_passed());
+            frames += own + passed;
+            if own.max(passed) < RX_BURST_MAX {
+                (self.drained_at, self.watermark) = (self.clock.now(), self.polled_at);
+                break;
+            }
+            // Shards merge by the time of the poll, and the inbox may hold only one burst.
+            if self.steering.is_some() || !self.inbox.is_empty() {
+                break;
+            }
         }
-        let (own, passed) = (self.take_burst(), self.take_passed());
-        if own.max(passed) < RX_BURST_MAX {
-            (self.drained_at, self.watermark) = (self.clock.now(), self.polled_at);
-        }
-        own + passed
+        frames
     }
 
     /// Whether there is room for the answers and events of a whole burst.
@@ -49,7 +60,7 @@ impl<D: Device> Stack<D> {
 
     fn take_burst(&mut self) -> usize {
         let Some(mut burst) = self.device.receive() else { return 0 };
-        if self.offloads.stamps {
+        if self.offloads.stamps && self.first_stamp.is_none() {
             self.first_stamp = burst.next_stamp();
         }
         let mut frames = 0;

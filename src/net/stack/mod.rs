@@ -226,7 +226,7 @@ impl<D: Device> Stack<D> {
             is_shut: config.shut,
             events: EventQueue::new(slots, RX_BURST_MAX),
             inbox: Inbox::new(config.receive_port.map_or(0, |_| DATAGRAMS_WAITING_MAX)),
-            arrivals: VecDeque::with_capacity(2 * RX_BURST_MAX),
+            arrivals: VecDeque::with_capacity(ingress::BURSTS_MAX * RX_BURST_MAX),
             polled_at: Nanos::ZERO,
             watermark: Nanos::ZERO,
             keeps_unread: false,
@@ -496,10 +496,11 @@ impl<D: Device> Transport for Stack<D> {
     }
 
     fn consume(&mut self, connection: ConnectionId, count: usize) {
-        if let Some(open) = self.open(connection) {
-            open.consume(count);
-            // The next flush decides whether the peer gets a window update, once for all bytes
-            // consumed.
+        let Some(open) = self.open(connection) else { return };
+        let unread = open.unread;
+        open.consume(count);
+        // The next flush decides on a window update. After a few bytes the window is still wide.
+        if unread > self.config.rx_buffer_bytes / 8 {
             self.mark_dirty(connection.slot);
         }
     }

@@ -115,17 +115,17 @@ fn ten_thousand_simultaneous_orders_are_answered_in_bounded_cycles() {
     let mut answered = 0;
     let mut heard = vec![Vec::new(); SESSIONS];
     let start = bench.stack.counters;
-    let mut cycles = 0;
+    let (mut cycles, poll) = (0, crate::stack::ingress::BURSTS_MAX * RX_BURST_MAX);
     while answered < SESSIONS {
         let before = bench.stack.counters;
         let frames = bench.cycle();
         cycles += 1;
         let counters = bench.stack.counters;
-        assert!(counters.rx_frames - before.rx_frames <= RX_BURST_MAX as u64);
+        assert!(counters.rx_frames - before.rx_frames <= poll as u64);
         // Each connection is processed for its frame, twice for its user, and to send; and twice
         // for each timer.
         let visits = counters.visits - before.visits;
-        let most = 4 * RX_BURST_MAX + 2 * TIMERS_MAX;
+        let most = 4 * poll + 2 * TIMERS_MAX;
         assert!(visits <= most as u64, "{visits} visits in a cycle");
         answered += frames.len();
         for frame in &frames {
@@ -143,7 +143,7 @@ fn ten_thousand_simultaneous_orders_are_answered_in_bounded_cycles() {
         }
     }
     assert!((0..SESSIONS).all(|number| heard[number] == wanted(number)));
-    assert!(cycles <= SESSIONS / RX_BURST_MAX + 2, "{cycles} cycles");
+    assert!(cycles <= SESSIONS / poll + 2, "{cycles} cycles");
     let visits = bench.stack.counters.visits - start.visits;
     assert!(visits <= 6 * SESSIONS as u64, "{visits} visits");
     assert_eq!(bench.stack.counters.repeated, start.repeated);
