@@ -55,6 +55,8 @@ counter_set! {
         changes,
         /// Changes that were refused, because the file was invalid.
         refused,
+        /// Whether the file is invalid now.
+        invalid,
     }
 }
 
@@ -96,6 +98,7 @@ impl AccessFile {
     }
 
     fn apply(&mut self, mut rules: AccessRules) {
+        self.counters.invalid = 0;
         self.settings.as_ref().inspect(|settings| settings.note_access(&rules.to_string()));
         let theirs = self.gateways.delegate(&mut rules);
         self.unpublished = clients::publish(&self.logs, &theirs).err().map(|error| {
@@ -155,6 +158,7 @@ impl AccessFile {
                     warn!(%error, "access file is invalid; the previous access lists stay in \
                                    force");
                     self.counters.refused += 1;
+                    self.counters.invalid = 1;
                 }
             }
         }

@@ -19,6 +19,10 @@ pub(super) fn rejects(facts: &Facts) -> Option<Outcome> {
 }
 
 pub(super) fn access(facts: &Facts) -> Option<Outcome> {
+    if facts.get("access.invalid") != 0 {
+        let text = "the access file is invalid: the old lists apply, and a restart would fail";
+        return Some(warning(text, "`rialto config check` names the line"));
+    }
     let text = "the hosts' access files differ, so a failover changes who may connect";
     let remedy = "copy the right file to all hosts; `rialto desk block` changes all of them";
     (facts.get("replica.differing_settings") & ACCESS_FILE_BIT != 0).then(|| warning(text, remedy))

@@ -119,4 +119,8 @@ fn the_doctor_compares_the_access_files_of_the_hosts() {
     eventually("they differ", differ);
     write(1, "block = ['192.0.2.1/32']").and(write(3, "block = ['192.0.2.1'] # x")).unwrap();
     eventually("they are equal", || !differ());
+    for (text, is_invalid) in [("block = ['192.0.2']", true), ("block = ['192.0.2.1']", false)] {
+        write(1, text).unwrap();
+        eventually(text, || venue.run(1, &["doctor"]).1.contains("file is invalid") == is_invalid);
+    }
 }
