@@ -226,11 +226,35 @@ fn merge(table: &mut toml_edit::Table, changes: &toml_edit::Table) {
                 }
                 merge(inner.as_table_mut().expect("just made"), changes);
             }
-            Item::ArrayOfTables(list) => {
+            Item::ArrayOfTables(list) if key != "session" => {
                 let inline = |table: &toml_edit::Table| table.clone().into_inline_table();
                 table[key] = toml_edit::value(list.iter().map(inline).collect::<Array>());
             }
+            Item::ArrayOfTables(list) => {
+                // Operators append FIX sessions. A clone would keep its place in the other file.
+                let copy = |changes| {
+                    let mut table = toml_edit::Table::new();
+                    merge(&mut table, changes);
+                    table
+                };
+                table[key] = Item::ArrayOfTables(list.iter().map(copy).collect());
+            }
             _ => table[key] = change.clone(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_operator_can_append_a_session_to_those_of_the_settings() {
+        let session = |name| format!("[[fix.session]]\ncomp_id = '{name}'\n");
+        let mut file: DocumentMut = (session("A") + "[api]\nport = 'API'\n").parse().unwrap();
+        merge(&mut file, &(session("B") + &session("C")).parse::<DocumentMut>().unwrap());
+        let expected = ["B", "C", "D"].map(session).concat() + "[api]\nport = 'API'";
+        let read = |text: String| text.parse::<toml::Table>().unwrap();
+        assert_eq!(read(file.to_string() + &session("D")), read(expected));
     }
 }
