@@ -2,8 +2,8 @@
 //!
 //! The log's reader only copies orders and fills, and marks the account. Each stream encodes them.
 
-use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::hash_map::Entry;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 
 use rialto_broker::ledger::{Change, Fill};
@@ -62,7 +62,7 @@ type Subscribers = BTreeMap<(Topic, usize), (Arc<Outbox>, u64)>;
 
 /// The subscribers of accounts. Their lock is apart, so that they never wait for market data.
 #[derive(Debug, Default)]
-pub(crate) struct Accounts(Mutex<BTreeMap<AccountId, Subscribers>>);
+pub(crate) struct Accounts(Mutex<HashMap<AccountId, Subscribers>>);
 
 impl Accounts {
     /// As [`Hub::subscribe`](super::Hub::subscribe).

@@ -122,8 +122,7 @@ struct Client {
     outbox: Arc<Outbox>,
     /// The client's subscriptions.
     topics: Vec<Topic>,
-    /// While market data leaves late, when the first and the last such message did.
-    late: Option<(Instant, Instant)>,
+    late: output::Lateness,
     /// The rest of a write, which must precede a Close frame.
     unsent: Bytes,
 }
@@ -154,7 +153,7 @@ impl Client {
                     reply
                 }
                 next = outbox.next() => {
-                    // Rare steps make it a large future.
+                    // An idle stream does not keep its memory.
                     if let Err(ending) = Box::pin(self.send(next, socket)).await {
                         return ending;
                     }

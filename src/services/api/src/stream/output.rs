@@ -23,9 +23,26 @@ use crate::viewers::TICK;
 
 /// A write takes no further message once it has this size.
 const WRITE_BYTES: usize = 16 << 10;
+/// The allocator's thread cache serves blocks up to this size. So rare waits are boxed, too.
+const USUAL_BYTES: usize = 1 << 10;
 /// A stream closes when its market data has been late for this long. An auction or a day's start
 /// delays it only briefly.
 const LATE_MAX: Duration = Duration::from_secs(5);
+
+/// While market data leaves late, when the first and the last such message did.
+#[derive(Debug, Default)]
+pub(super) struct Lateness(Option<(Instant, Instant)>);
+
+impl Lateness {
+    /// A message leaves. Returns whether the stream must close.
+    fn lasts(&mut self, queued: Instant, now: Instant, is_excused: impl Fn() -> bool) -> bool {
+        let is_late = now - queued > 2 * READER_LAG.duration() && !is_excused();
+        // After a quiet time, the last late message says nothing.
+        let run = self.0.filter(|(_, last)| queued < *last + READER_LAG.duration());
+        self.0 = is_late.then(|| (run.map_or(now, |(first, _)| first), now));
+        self.0.is_some_and(|(first, _)| now - first > LATE_MAX)
+    }
+}
 
 pub(super) async fn write(socket: &mut WebSocket, frames: &mut Bytes) -> io::Result<()> {
     socket.get_mut().write_all_buf(frames).await?;
@@ -41,7 +58,7 @@ async fn when_live<T>(market: &Market, attempt: impl Fn() -> Option<T>) -> Resul
             None if market.is_settling() => {}
             None => return Err(Ending::STALLED),
         }
-        sleep(TICK).await;
+        Box::pin(sleep(TICK)).await;
     }
 }
 
@@ -53,13 +70,13 @@ impl Client {
         socket: &mut WebSocket,
     ) -> Result<(), Option<Ending>> {
         let app = Arc::clone(&self.app);
-        let (mut frames, mut step) = (Vec::new(), Some(first));
+        let (mut frames, mut step) = (Vec::with_capacity(USUAL_BYTES), Some(first));
         let (mut has_private, mut has_public, mut has_books) = (false, false, false);
         while let Some(next) = step {
             let is_private = next.topic()?.account().is_some();
             (has_private, has_public) = (has_private || is_private, has_public || !is_private);
             if matches!(next, Next::Snapshot { .. }) && !is_private && !has_books {
-                has_books = app.market.await_books().await.is_ok();
+                has_books = Box::pin(app.market.await_books()).await.is_ok();
             }
             let frame = Frame::message(self.text_of(next).await?, OpCode::Data(Data::Text), true);
             frame.format(&mut frames).map_err(|_| None)?;
@@ -83,14 +100,7 @@ impl Client {
         let (App { hub, market, .. }, outbox) = (&*self.app, &self.outbox);
         Ok(match next {
             Next::Send(_, Message::Text(text), queued) => {
-                let is_late = queued.elapsed() > 2 * READER_LAG.duration() && !market.is_settling();
-                let now = Instant::now();
-                // After a quiet time, the last late message says nothing.
-                let run = self
-                    .late
-                    .filter(|(_, last)| Instant::from_std(queued) < *last + READER_LAG.duration());
-                self.late = is_late.then(|| (run.map_or(now, |(first, _)| first), now));
-                if self.late.is_some_and(|(first, _)| now - first > LATE_MAX) {
+                if self.late.lasts(queued.into(), Instant::now(), || market.is_settling()) {
                     return Err(Ending::BEHIND);
                 }
                 text
@@ -115,5 +125,27 @@ impl Client {
             }
             Next::End(ending) => return Err(ending),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_stream_that_stays_late_is_closed() {
+        let (start, second, late) =
+            (Instant::now(), Duration::from_secs(1), 3 * READER_LAG.duration());
+        let closes_at = |gap: Duration, delay: &dyn Fn(u32) -> Duration, is_excused| {
+            let mut lateness = Lateness::default();
+            (0..20).find(|&at| {
+                let queued = start + at * gap;
+                lateness.lasts(queued, queued + delay(at), || is_excused)
+            })
+        };
+        assert_eq!(closes_at(second, &|_| late, false), Some(6));
+        assert_eq!(closes_at(second, &|_| late, true), None, "a day starts");
+        assert_eq!(closes_at(second, &|at| late * (at % 5).min(1), false), None, "it catches up");
+        assert_eq!(closes_at(10 * late, &|_| late, false), None, "bursts in a quiet market");
     }
 }
