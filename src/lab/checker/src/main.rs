@@ -70,8 +70,10 @@ struct Arguments {
     /// Causes these faults, in this order, and no others.
     #[arg(long, value_delimiter = ',', conflicts_with = "minutes")]
     faults: Vec<Fault>,
-    /// Causes all faults in a random order, again and again, for this long.
-    #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..=60))]
+    /// Causes all faults in a random order, again and again, for this long. With --heavy-member it
+    /// repeats the trials, which otherwise run once.
+    #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u64).range(0..=60))]
+    #[arg(default_value_if("heavy_member", "true", "0"))]
     minutes: u64,
     /// Chooses the faults and the requests [default: another one each time].
     #[arg(long)]
@@ -212,7 +214,7 @@ fn check(arguments: &mut Arguments) -> Result<(), Failure> {
         return run.check_alerts(arguments, rules);
     }
     if arguments.heavy_member {
-        return run.check_heavy_member();
+        return run.check_heavy_member(Duration::from_mins(arguments.minutes));
     }
     let ended =
         upgraded.and_then(|()| disturb(arguments, &mut run)).and_then(|()| run.stop_trading());

@@ -20,7 +20,7 @@ use crate::clients::{Shared, ouch};
 use crate::hosts::{HOSTS, Hosts, tool};
 use crate::market::{FIX, OUCH};
 use crate::records::{Message, Records, Time, now};
-use crate::run::Run;
+use crate::run::{Run, Venue};
 use crate::script::{Action, Step};
 
 /// Mapped pages cannot be evicted, so segments are small. All clients have one address.
@@ -54,11 +54,11 @@ fn requests() -> Vec<(&'static str, Vec<Request>, u32)> {
         ("100,000 stop orders", times(ORDERS, Request::Stop), ORDERS),
         ("one trade that triggers them", vec![Request::Offer(100, 0), Request::Take(100, 0)], 4),
         ("one mass cancel of them all", vec![Request::CANCEL_ALL], ORDERS),
-        ("10,000 orders of one share", times(FILLS, Request::Offer(1, 0)), FILLS),
-        ("200 fill-or-kills that lack a share", times(200, too_large), 200),
+        ("10,001 orders of one share", times(FILLS + 1, Request::Offer(1, 0)), FILLS),
+        ("200 fill-or-kills that need them all", times(200, too_large), 200),
         ("one order with 10,000 fills", vec![Request::Take(FILLS, FILLS)], 2 * FILLS),
         ("99 icebergs that ask to show one share", times(99, Request::Offer(FILLS, 1)), 99),
-        ("one order that takes them", vec![Request::Take(99 * FILLS, 0)], FILLS),
+        ("one order that takes them", vec![Request::Take(99 * FILLS + 1, 0)], FILLS),
     ]
 }
 
@@ -66,29 +66,50 @@ struct Trials<'a> {
     shared: &'a Shared,
     /// The number of the bystander's last order on OUCH.
     number: u32,
+    /// That of the member's last request.
+    member: u32,
     findings: usize,
 }
 
 impl Run {
-    pub(crate) fn check_heavy_member(&mut self) -> Result<(), Failure> {
-        let (shared, mut number) = (&*self.shared, 0);
+    /// Runs rounds of all trials, until one has a finding or the time is over.
+    pub(crate) fn check_heavy_member(&mut self, time: Duration) -> Result<(), Failure> {
+        let (shared, began) = (&*self.shared, Instant::now());
         // One host is stopped during the trials.
         shared.avoids_hosts.store(true, Ordering::Relaxed);
         self.venue.until("the bystanders trade", |_| {
             let has_traded = |client| shared.records().traded.contains_key(client);
             (has_traded("FIX") && has_traded("REST")).then_some(()).ok_or_else(|| "not both".into())
         })?;
-        prefer_order_threads(&self.venue.hosts)?;
-        let mut trials = Trials { shared, number: 0, findings: 0 };
+        let mut trials = Trials { shared, number: 0, member: 0, findings: 0 };
+        loop {
+            trials.round(&mut self.venue)?;
+            for crash in self.venue.hosts.restart_ended()? {
+                println!("FOUND {crash}");
+                trials.findings += 1;
+            }
+            match trials.findings {
+                0 if began.elapsed() < time => {}
+                0 => return Ok(()),
+                count => return Err(format!("{count} findings").into()),
+            }
+        }
+    }
+}
+
+impl Trials<'_> {
+    fn round(&mut self, venue: &mut Venue) -> Result<(), Failure> {
+        let (shared, mut number) = (self.shared, self.member);
+        prefer_order_threads(&venue.hosts)?;
         println!(
             "{:40}{:>8}{:>8}{:>8}",
             "longest wait of a bystander, in ms", "OUCH", "FIX", "REST"
         );
-        trials.run("a calm market", || Ok(()));
-        let follower = self.venue.leader()? % 3 + 1;
-        self.venue.hosts.stop(follower, "TERM")?;
+        self.run("a calm market", || Ok(()));
+        let follower = venue.hosts.leader().ok_or("no host leads")? % 3 + 1;
+        venue.hosts.stop(follower, "TERM")?;
         for (name, requests, least) in requests() {
-            trials.run(name, || match member::send(shared, &mut number, &requests)? {
+            self.run(name, || match member::send(shared, &mut number, &requests)? {
                 heard if heard < least => Err(format!("only {heard} messages").into()),
                 _ => Ok(()),
             });
@@ -96,31 +117,27 @@ impl Run {
         for (name, port, count) in
             [("a cold replay", QUIET.port, 200), ("a cold drop copy", COPY, 4 * ORDERS)]
         {
-            evict(&self.venue.hosts)?;
-            trials.run(name, || member::replay(shared, port, count).map(drop));
+            evict(&venue.hosts)?;
+            self.run(name, || member::replay(shared, port, count).map(drop));
         }
-        evict(&self.venue.hosts)?;
+        evict(&venue.hosts)?;
         let committed = |host| shared.site.counter(host, "replica.committed_index");
         let (end, began) =
-            (committed(self.venue.hosts.leader().ok_or("no host leads")?), Instant::now());
-        trials.run("a host catches up from a cold log", || {
-            self.venue.hosts.start(follower)?;
+            (committed(venue.hosts.leader().ok_or("no host leads")?), Instant::now());
+        self.run("a host catches up from a cold log", || {
+            venue.hosts.start(follower)?;
             while committed(follower) < end {
-                if began.elapsed() > self.venue.patience {
+                if began.elapsed() > venue.patience {
                     return Err("it stays behind".into());
                 }
                 thread::sleep(50 * PAUSE);
             }
             Ok(())
         });
-        match trials.findings {
-            0 => Ok(()),
-            count => Err(format!("{count} findings").into()),
-        }
+        self.member = number;
+        Ok(())
     }
-}
 
-impl Trials<'_> {
     fn run(&mut self, name: &str, trial: impl FnOnce() -> Result<(), Failure>) {
         let term =
             || HOSTS.map(|it| self.shared.site.counter(it, "replica.term")).into_iter().max();
