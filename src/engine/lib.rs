@@ -312,7 +312,7 @@ impl Engine {
             events: EventWriter::new(limits),
             deadlines: Deadlines::new(capacity.all_ports(), orders),
             phases: Phases::new(instruments, orders),
-            conditional: conditional::Conditional::new(orders, instruments),
+            conditional: conditional::Conditional::new(orders, instruments, seed),
             day: None,
             time_zone: [b' '; TimeZone::NAME_BYTES],
             last_day: (0, 0),

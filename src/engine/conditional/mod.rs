@@ -12,6 +12,7 @@ mod parking;
 mod snapshot;
 mod sorted;
 mod stops;
+mod tickets;
 
 use std::collections::BTreeMap;
 
@@ -26,10 +27,11 @@ use zerocopy::FromZeros as _;
 use self::parking::{Number, Parked};
 use self::sorted::SortedMap;
 use self::stops::{Queue, Trigger};
+use self::tickets::Tickets;
 use crate::Engine;
 use crate::events::{Outlet, Route};
 use crate::matching::Incoming;
-use crate::order_manager::{Admission, Named, OpenOrder, lifetime};
+use crate::order_manager::{Admission, IndexSeed, Named, OpenOrder, lifetime};
 use crate::replacing::replaced;
 use crate::trading::{Arrival, accepted, accepted_price, identified};
 
@@ -37,7 +39,7 @@ use crate::trading::{Arrival, accepted, accepted_price, identified};
 pub(crate) struct Conditional {
     /// Whether work may be left for the end of a command.
     pub(crate) is_busy: bool,
-    open: SortedMap<OrderRef, Ticket>,
+    open: Tickets,
     /// By [`Ticket::chain`]: the references under which an order and its originals have traded on
     /// this date. A bust names one of them.
     traded_as: SortedMap<(OrderRef, OrderRef), ()>,
@@ -53,11 +55,11 @@ pub(crate) struct Conditional {
 }
 
 impl Conditional {
-    pub(crate) fn new(orders: u32, instruments: u16) -> Self {
+    pub(crate) fn new(orders: u32, instruments: u16, seed: IndexSeed) -> Self {
         Self {
             is_busy: false,
             // An immediate order has a ticket while it trades.
-            open: SortedMap::with_room(orders + 1),
+            open: Tickets::with_room(orders + 1, seed),
             traded_as: SortedMap::with_room(orders + 1),
             stops: SortedMap::with_room(orders),
             ready: SortedMap::with_room(instruments.into()),
@@ -357,9 +359,9 @@ impl Engine {
     pub(crate) fn forget(&mut self, row: &OpenOrder) -> Option<Ticket> {
         let ticket = self.conditional.open.remove(row.order)?;
         self.instrument_mut(row.instrument).controls.conditional -= 1;
-        ticket
-            .trigger
-            .map(|trigger| self.conditional.stops.remove(trigger.key(row.instrument, &ticket)));
+        if let Some(trigger) = ticket.trigger {
+            self.conditional.stops.remove(trigger.key(row.instrument, &ticket));
+        }
         Some(ticket)
     }
 
@@ -396,10 +398,12 @@ impl Engine {
         let Conditional { open, traded_as, .. } = &mut self.conditional;
         let sides = [trade.buyer.order, trade.seller.order];
         let is_party = |chain| sides.iter().any(|order| traded_as.get((chain, *order)).is_some());
-        let mut parties = open.iter().filter(|(_, it)| is_party(it.chain)).map(|(order, _)| order);
-        let found = [parties.next(), parties.next()];
-        drop(parties);
-        for order in found.into_iter().flatten() {
+        let mut last = OrderRef::NONE;
+        for _ in sides {
+            let parties =
+                open.unordered().filter(|(order, it)| *order > last && is_party(it.chain));
+            let Some(order) = parties.map(|(order, _)| *order).min() else { break };
+            last = order;
             let history = &mut open.get_mut(order).expect("it was found").history;
             history.value = history.value.saturating_sub(was).saturating_add(is);
             history.busted =

@@ -32,8 +32,12 @@ impl Conditional {
         let stored = |it: &Ticket| -> StoredTicket {
             (it.conditions, it.id, it.first, it.history, self.traded_as(it.chain).collect(), *it)
         };
-        out.put(&open.iter().count());
-        open.iter().for_each(|(order, ticket)| out.put(&(order, stored(ticket))));
+        let mut open: Vec<_> = open.unordered().collect();
+        open.sort_unstable_by_key(|(order, _)| *order);
+        out.put(&open.len());
+        for (order, ticket) in open {
+            out.put(&(order, stored(ticket)));
+        }
         out.put(&parked.len());
         for (rank, Parked { row, open, ticket, date, lapse }) in parked {
             out.put(&(rank, row, open, stored(ticket), date, lapse));

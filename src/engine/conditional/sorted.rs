@@ -35,11 +35,6 @@ impl<K: Copy + Default + Ord, V: Copy + Default> SortedMap<K, V> {
         self.first_from(key).filter(|(found, _)| *found == key).map(|(_, value)| value)
     }
 
-    pub(super) fn get_mut(&mut self, key: K) -> Option<&mut V> {
-        let node = self.nodes.get_mut(self.first(|other| other >= key)?);
-        (node.key == key).then_some(&mut node.value)
-    }
-
     /// The first entry from `key` on.
     pub(super) fn first_from(&self, key: K) -> Option<(K, &V)> {
         let node = self.nodes.get(self.first(|other| other >= key)?);
@@ -65,10 +60,8 @@ impl<K: Copy + Default + Ord, V: Copy + Default> SortedMap<K, V> {
         self.root = self.with(self.root, key, &value);
     }
 
-    pub(super) fn remove(&mut self, key: K) -> Option<V> {
-        let value = *self.get(key)?;
-        self.root = self.without(self.root, key);
-        Some(value)
+    pub(super) fn remove(&mut self, key: K) {
+        self.root = self.without(self.root, &key);
     }
 
     /// Gives an entry a lower key. The tree changes only if the entry passes another.
@@ -76,7 +69,8 @@ impl<K: Copy + Default + Ord, V: Copy + Default> SortedMap<K, V> {
         let next = self.first(|other| other >= to).map(|at| self.nodes.get_mut(at));
         if let Some(node) = next.filter(|node| node.key == key) {
             node.key = to;
-        } else if let Some(value) = self.remove(key) {
+        } else if let Some(&value) = self.get(key) {
+            self.remove(key);
             self.insert(to, value);
         }
     }
@@ -106,21 +100,22 @@ impl<K: Copy + Default + Ord, V: Copy + Default> SortedMap<K, V> {
         self.balanced(at, side, |tree, child| tree.with(child, key, value))
     }
 
-    fn without(&mut self, at: u32, mut key: K) -> u32 {
-        let &Node { key: own, below, height, .. } = self.nodes.get(at);
-        match (key.cmp(&own), below) {
+    fn without(&mut self, at: u32, key: &K) -> u32 {
+        let &Node { key: ref own, below, height, .. } = self.nodes.get(at);
+        match (key.cmp(own), below) {
+            _ if at == 0 => 0,
             (Ordering::Equal, [0, only] | [only, 0]) => {
                 self.nodes.remove(at);
-                return only;
+                only
             }
             (Ordering::Equal, _) => {
                 // The next entry moves here, and is removed from the higher subtree.
-                let next = *self.nodes.get(self.first(|other| other > own).expect("a child"));
-                (*self.nodes.get_mut(at), key) = (Node { below, height, ..next }, next.key);
+                let next = *self.nodes.get(self.first(|other| other > *key).expect("a child"));
+                *self.nodes.get_mut(at) = Node { below, height, ..next };
+                self.balanced(at, 1, |tree, child| tree.without(child, &next.key))
             }
-            _ => {}
+            (order, _) => self.balanced(at, order.is_gt().into(), |tree, it| tree.without(it, key)),
         }
-        self.balanced(at, usize::from(key > own), |tree, child| tree.without(child, key))
     }
 
     fn balanced(
@@ -182,7 +177,8 @@ mod tests {
             let (mut map, mut model) = (SortedMap::with_room(8), BTreeMap::new());
             for (key, value) in steps {
                 if value == 0 {
-                    prop_assert_eq!(map.remove(key), model.remove(&key));
+                    prop_assert_eq!(map.get(key).copied(), model.remove(&key));
+                    map.remove(key);
                 } else if value == 1 {
                     map.lower(key, key.saturating_sub(2));
                     let moved = model.remove(&key);

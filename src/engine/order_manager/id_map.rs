@@ -115,7 +115,7 @@ impl IdMap {
     /// Like [`IdMap::with_capacity`], but pages of memory are mapped only when they are used: for
     /// an index that stays almost empty on most venues.
     #[must_use]
-    pub(super) fn with_spare_capacity(count: usize, seed: IndexSeed) -> Self {
+    pub(crate) fn with_spare_capacity(count: usize, seed: IndexSeed) -> Self {
         Self { lines: spare_zeroes(lines_for(count)), len: 0, seed }
     }
 
