@@ -61,6 +61,8 @@ pub(super) enum Request {
     Offer(u32, u32),
     /// An immediate buy with its shares and its minimum.
     Take(u32, u32),
+    /// One side of a trade below the price of the stops, so that they can wait again.
+    Dip(Side),
     /// A bid that the trade of [`Request::Take`] triggers.
     Stop,
     /// These name the order that is so many requests back.
@@ -85,6 +87,7 @@ impl Request {
         let (day, now) = (TimeInForce::Day, TimeInForce::ImmediateOrCancel);
         match self {
             Self::Quote(share) => enter((Side::Buy, 10, share, low), day, none, Price(0)),
+            Self::Dip(side) => enter((side, 100, 0, Price(250_000)), day, none, Price(0)),
             Self::Stop => enter((Side::Buy, 10, 0, low), day, none, high),
             Self::Offer(shares, max_floor) => {
                 enter((Side::Sell, shares, 0, high), day, Options { max_floor, ..none }, Price(0))

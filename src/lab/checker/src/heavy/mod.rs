@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rialto_protocol::types::Symbol;
+use rialto_protocol::types::{Side, Symbol};
 use rialto_runtime::sys::file::drop_cached;
 use rialto_runtime::sys::scheduling::threads_of;
 
@@ -23,9 +23,10 @@ use crate::records::{Message, Records, Time, now};
 use crate::run::{Run, Venue};
 use crate::script::{Action, Step};
 
-/// Mapped pages cannot be evicted, so segments are small. All clients have one address.
+/// Mapped pages cannot be evicted, so segments are small. One still takes the events of any
+/// request, or the engine would wait for the next. All clients have one address.
 pub(crate) const SETTINGS: &str =
-    "logs.command_segment_mib = 4\nlogs.event_segment_mib = 4\napi.rate = 0\n";
+    "logs.command_segment_mib = 4\nlogs.event_segment_mib = 16\napi.rate = 0\n";
 /// The most fills of one order.
 const FILLS: u32 = 10_000;
 /// The bystander on OUCH pauses this long after each answer.
@@ -41,6 +42,7 @@ fn requests() -> Vec<(&'static str, Vec<Request>, u32)> {
     let misses = [(b'S', 0, 0), (0, 7, 0), (0, 0, 7)]
         .map(|(side, group, channel)| Request::MassCancel(Symbol::BLANK, side, group, channel));
     let by_symbol = (0..SHARES).map(|share| Request::MassCancel(symbol(share), 0, 0, 0));
+    let dip = [Side::Sell, Side::Buy].map(Request::Dip).to_vec();
     let too_large = Request::Take(FILLS + 1, FILLS + 1);
     vec![
         ("100,000 orders in 1,000 shares", quotes(), ORDERS),
@@ -51,7 +53,7 @@ fn requests() -> Vec<(&'static str, Vec<Request>, u32)> {
         ),
         ("600 mass cancels that match nothing", misses.repeat(200), 600),
         ("1,000 mass cancels by symbol", by_symbol.collect(), ORDERS - 5_000),
-        ("100,000 stop orders", times(ORDERS, Request::Stop), ORDERS),
+        ("100,000 stop orders", [dip, times(ORDERS, Request::Stop)].concat(), ORDERS),
         ("one trade that triggers them", vec![Request::Offer(100, 0), Request::Take(100, 0)], 4),
         ("one mass cancel of them all", vec![Request::CANCEL_ALL], ORDERS),
         ("10,001 orders of one share", times(FILLS + 1, Request::Offer(1, 0)), FILLS),
@@ -72,7 +74,7 @@ struct Trials<'a> {
 }
 
 impl Run {
-    /// Runs rounds of all trials, until one has a finding or the time is over.
+    /// Runs rounds of all trials, until the time is over.
     pub(crate) fn check_heavy_member(&mut self, time: Duration) -> Result<(), Failure> {
         let (shared, began) = (&*self.shared, Instant::now());
         // One host is stopped during the trials.
@@ -89,7 +91,7 @@ impl Run {
                 trials.findings += 1;
             }
             match trials.findings {
-                0 if began.elapsed() < time => {}
+                _ if began.elapsed() < time => {}
                 0 => return Ok(()),
                 count => return Err(format!("{count} findings").into()),
             }
@@ -197,11 +199,13 @@ fn refusals(records: &Records, since: Time) -> [Option<String>; 2] {
     [fix.map(|it| format!("FIX: {}", it.text)), rest.map(|it| format!("REST: {it:?}"))]
 }
 
-/// On a real host the order thread has a core of its own. Here it gets priority instead.
+/// On a real host the order thread has a core of its own, and takes none from the log's readers in
+/// FIX and API. Here they all get priority instead.
 fn prefer_order_threads(hosts: &Hosts) -> Result<(), Failure> {
     let name = |thread: &u32| fs::read_to_string(format!("/proc/{thread}/comm"));
-    let threads = HOSTS.into_iter().flat_map(|host| hosts.node(host)).flat_map(threads_of);
-    let mut threads = threads.filter(|it| name(it).is_ok_and(|name| name == "composite\n"));
+    let threads = HOSTS.into_iter().flat_map(|host| hosts.processes(host)).flat_map(threads_of);
+    let mut threads = threads
+        .filter(|it| name(it).is_ok_and(|name| matches!(name.trim(), "composite" | "follower")));
     threads.try_for_each(|thread| tool(&format!("renice -n -10 -p {thread}"), &[]))
 }
 
