@@ -9,15 +9,14 @@ use raft::{ProgressState, Storage as _};
 use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader, Nanos};
 
 use super::codec::{Body, ENVELOPE_BYTES, MESSAGE_ENTRIES_MAX, entry_of};
+use super::health::ANSWER_AGE_MAX;
 use super::lag::Lag;
 use super::log::{Control, FrameLog};
 use super::node::Node;
 use super::window::Window;
 use super::{NodeId, PayloadMode, Transport};
 
-/// An append ends once it has so many bytes with its payloads. The next one to its host follows
-/// after the pause, in which orders have the thread.
-const APPEND_BYTES: u64 = 32 << 10;
+/// Between two appends to a host, orders have the thread for this long.
 const PAUSE: Nanos = Nanos::from_micros(50);
 /// No commit waits for a learner, so its frames gather for this long.
 const LEARNER_PAUSE: Nanos = Nanos::from_millis(1);
@@ -174,6 +173,16 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.flows.all.iter().any(|flow| flow.to == follower && flow.lag.as_of >= Some(since))
     }
 
+    /// A host that answers, and has lacked committed frames for seconds. Only a leader knows one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lagging_host(&self, now: Nanos) -> Option<u32> {
+        let lags = |flow: &&Flow| {
+            flow.lag.at(now) > ANSWER_AGE_MAX && self.has_answered(now, flow.to, Nanos::SECOND)
+        };
+        self.flows.all.iter().find(lags).map(|flow| flow.to.host)
+    }
+
     /// Sends each follower its next append, if it lacks frames and its window has room.
     pub(super) fn push(&mut self, now: Nanos, transport: &mut impl Transport) {
         let (mut all, last) = (std::mem::take(&mut self.flows.all), self.log().chain().index);
@@ -215,7 +224,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     ) -> Option<u64> {
         let log_term = self.raft.store().term(index).ok()?;
         let (mut entries, mut bytes, mut last) = (Vec::new(), ENVELOPE_BYTES as u64, index);
-        while last < end && bytes < APPEND_BYTES {
+        while last < end && bytes < flow.window.append_bytes() {
             last += 1;
             let header = self.log().header(last)?;
             match flow.multicast {

@@ -12,6 +12,10 @@ pub(super) struct Lag {
 }
 
 impl Lag {
+    pub(super) fn at(&self, now: Nanos) -> Nanos {
+        now.since(self.as_of.or(self.goal.map(|(_, time)| time)).unwrap_or(now))
+    }
+
     pub(super) fn note(&mut self, now: Nanos, has: u64, committed: u64) {
         let reached = self.goal.take_if(|(index, _)| has >= *index).map(|(_, time)| time);
         self.as_of = if has >= committed { Some(now) } else { reached.or(self.as_of) };

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use rialto_protocol::types::Nanos;
 
-const BYTES_MIN: u64 = 64 << 10;
+const BYTES_MIN: u64 = 32 << 10;
 const BYTES_FIRST: u64 = 128 << 10;
 /// A quarter of a receiver's staging area: 1.3 Gbit/s at a round trip of 100 ms.
 const BYTES_MAX: u64 = 16 << 20;
@@ -47,6 +47,11 @@ impl Window {
         self.in_flight < self.size
     }
 
+    /// An append ends once it has so many bytes, by which it can exceed the window.
+    pub(super) fn append_bytes(&self) -> u64 {
+        self.size.min(BYTES_FIRST) / 4
+    }
+
     /// An append up to `index` has left.
     pub(super) fn add(&mut self, now: Nanos, index: u64, bytes: u64) {
         self.appends.push_back((index, bytes));
@@ -80,8 +85,8 @@ impl Window {
     /// All that is in flight will be sent again.
     pub(super) fn lose(&mut self) {
         if self.in_flight > self.size / 2 {
-            // A window that never grew has met a host that was away.
-            self.has_lost |= self.size > BYTES_FIRST;
+            // A window that never changed has met a host that was away.
+            self.has_lost |= self.size != BYTES_FIRST;
             self.size = BYTES_MIN.max(self.size / 2);
         }
         self.appends.clear();
