@@ -47,10 +47,12 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
         Err(error) => return Err(error.into()),
     };
     // A node that hangs would only make the trials wait.
-    let [is_silent, lags] =
-        ["node", "lag"].map(|check| diagnosis.findings.iter().any(|found| found.check == check));
+    let [is_silent, lags, is_one_behind] = ["node", "lag", "behind"]
+        .map(|check| diagnosis.findings.iter().any(|found| found.check == check));
     if !is_silent && !lags {
-        for found in trials::connection(&config).into_iter().chain(trials::hosts(&config)) {
+        // On a congested line the link's trial takes 20 s, and names a wrong cause.
+        let hosts = trials::hosts(&config, !is_one_behind);
+        for found in trials::connection(&config).into_iter().chain(hosts) {
             diagnosis.ok &= found.level != Level::Failed;
             diagnosis.can_trade &= (found.level, found.question) != (Level::Failed, Question::Now);
             diagnosis.findings.push(found);

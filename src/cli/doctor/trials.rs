@@ -68,17 +68,18 @@ fn connect(address: SocketAddrV4) -> io::Result<()> {
 }
 
 /// Looks at each learner, and crosses the link to each host. Only the node's user and root can.
-pub(super) fn hosts(config: &Config) -> Vec<Finding> {
+pub(super) fn hosts(config: &Config, tries_link: bool) -> Vec<Finding> {
     let peers =
         config.cluster().and_then(|_| crate::cluster::peers(config).ok()).unwrap_or_default();
     thread::scope(|scope| {
         let members = peers.iter().filter(|peer| peer.is_member);
-        let trials: Vec<_> = members.map(|peer| scope.spawn(|| host(config, peer))).collect();
+        let trials: Vec<_> =
+            members.map(|peer| scope.spawn(move || host(config, peer, tries_link))).collect();
         trials.into_iter().filter_map(|trial| trial.join().ok()?).collect()
     })
 }
 
-fn host(config: &Config, peer: &PeerState) -> Option<Finding> {
+fn host(config: &Config, peer: &PeerState, tries_link: bool) -> Option<Finding> {
     let (host, question) = (peer.host, Question::Failover);
     let warning = |check, text, remedy| Finding {
         check,
@@ -92,7 +93,7 @@ fn host(config: &Config, peer: &PeerState) -> Option<Finding> {
         let text = format!("host {host}, an observer or learner, does not follow the log");
         return Some(warning("observer", text, "run `rialto doctor` on that host"));
     }
-    config.venue().filter(|venue| peer.is_there && venue.runs(Program::Link))?;
+    config.venue().filter(|venue| peer.is_there && tries_link && venue.runs(Program::Link))?;
     cross_link(config, host, config.cluster()?.mtu).err()?;
     let Err(error) = cross_link(config, host, 0) else {
         let text = format!("small packets reach host {host}, but none of full size");

@@ -57,6 +57,8 @@ counter_set! {
         voting_hosts,
         /// See `member_hosts`.
         answering_hosts,
+        /// On the leader, a host that answers and is over 3 s behind; 0 = none.
+        lagging_host,
     }
 }
 
@@ -192,6 +194,7 @@ impl Peers {
             member_hosts,
             voting_hosts,
             answering_hosts,
+            lagging_host: node.lagging_host(now.monotonic).unwrap_or(0).into(),
         };
         self.published.is_due(Nanos::MAX);
         self.last.publish(&mut self.published);

@@ -2,6 +2,7 @@
 //! is one function and one entry in `CHECKS`.
 
 mod companions;
+mod failover;
 mod members;
 
 use std::collections::BTreeMap;
@@ -14,8 +15,6 @@ use rialto_runtime::deadlines::{FITNESS_LEASE, doctor};
 use serde::Serialize;
 
 use self::companions::{companions, copies, readers, reporter};
-use crate::cluster::ACCESS_FILE_BIT;
-use crate::setting_names;
 
 /// Every check: its name, the question that it helps to answer, and its function, which returns
 /// nothing if the check does not apply to the node.
@@ -26,11 +25,12 @@ const CHECKS: &[(&str, Question, Check)] = &[
     ("day", Question::Now, day),
     ("entry", Question::Now, entry),
     ("restore", Question::Now, restore),
-    ("voters", Question::Failover, voters),
-    ("successor", Question::Failover, successor),
-    ("settings", Question::Failover, settings),
+    ("voters", Question::Failover, failover::voters),
+    ("successor", Question::Failover, failover::successor),
+    ("behind", Question::Failover, failover::behind),
+    ("settings", Question::Failover, failover::settings),
     ("access", Question::Failover, members::access),
-    ("election", Question::Failover, election),
+    ("election", Question::Failover, failover::election),
     ("clock", Question::Host, clock),
     ("mtu", Question::Host, mtu),
     ("interface", Question::Host, interface),
@@ -106,6 +106,11 @@ impl Facts {
 
     fn is_in_cluster(&self) -> bool {
         self.find("replica.term").is_some()
+    }
+
+    /// Whether this node hears a leader, and lacks what that has committed seconds ago.
+    fn is_behind(&self) -> bool {
+        self.is("replica.leader") && self.get("replica.behind_ms") > doctor::COMMIT_AGE.millis()
     }
 
     /// The troubles of the node that serves brokers.
@@ -281,6 +286,9 @@ fn leader(facts: &Facts) -> Option<Outcome> {
                       and the venue has not been restored elsewhere, run `rialto cluster \
                       recover-quorum`";
         failed(text, remedy)
+    } else if leader == 0 && facts.is("replica.lagging_host") {
+        let remedy = "wait, or start a voter that has the whole log";
+        failed("this host is elected, and serves once a quorum has caught up with its log", remedy)
     } else if leader == 0 && facts.is("replica.manual_failover") {
         let remedy = "run `rialto cluster promote` on the voter with the longest log";
         failed("there is no leader, and failover is manual", remedy)
@@ -304,7 +312,11 @@ fn link(facts: &Facts) -> Option<Outcome> {
 fn commits(facts: &Facts) -> Option<Outcome> {
     let age = facts.find("health.commit_age_ms")?;
     Some(if age > doctor::COMMIT_AGE.millis() {
-        let remedy = "restore the leader and its quorum; if it has both, see the log of this node";
+        let remedy = if facts.is_behind() {
+            "this host is behind the log: the leader's doctor knows whether brokers can trade"
+        } else {
+            "restore the leader and its quorum; if it has both, see the log of this node"
+        };
         failed(format!("nothing was committed here for {}", span(age / 1_000)), remedy)
     } else if facts.serving_troubles().has(Troubles::LAG) {
         let remedy = "check the disk and `rialto top` on its host; restart it if a thread hangs";
@@ -349,68 +361,14 @@ fn entry(facts: &Facts) -> Option<Outcome> {
     })
 }
 
-#[expect(clippy::unnecessary_wraps, reason = "the signature of all checks")]
-fn voters(facts: &Facts) -> Option<Outcome> {
-    let (voters, reachable) = (facts.get("replica.voters"), facts.get("replica.reachable_voters"));
-    if facts.get("replica.quorum") <= 1 && voters <= 1 {
-        let remedy = "to survive the loss of this host, run a cluster of three";
-        return Some(warning("no other node can take over", remedy));
-    }
-    let text = format!("{reachable} of {voters} voters answer");
-    let remedy = "start the missing nodes, which `rialto cluster status` names, or replace them; \
-                  one whose disk hangs is missing too";
-    let left = reachable.saturating_sub(facts.is("replica.leader").into());
-    Some(if left <= voters / 2 {
-        failed(format!("{text}: no quorum would remain to replace a failed leader"), remedy)
-    } else if reachable < voters {
-        warning(text, remedy)
-    } else {
-        ok(text)
-    })
-}
-
-fn successor(facts: &Facts) -> Option<Outcome> {
-    facts.find("replica.voters").filter(|voters| *voters > 1)?;
-    Some(match (facts.get("replica.fit_voters"), facts.get("replica.unknown_voters")) {
-        (0, 0) => failed(
-            "no voter is fit to take over",
-            "`rialto cluster status` names their troubles; run `rialto doctor` on those hosts",
-        ),
-        (fit, 0) => ok(format!("voters that are fit to take over: {fit}")),
-        (fit, unknown) => warning(
-            format!("voters that are fit to take over: {fit}; that do not report it: {unknown}"),
-            "they run an earlier release: finish the upgrade",
-        ),
-    })
-}
-
-fn settings(facts: &Facts) -> Option<Outcome> {
-    Some(match facts.find("replica.differing_settings")? & !ACCESS_FILE_BIT {
-        0 => ok("no host reports other settings"),
-        bits => failed(
-            format!(
-                "host {} differs: {}",
-                facts.get("replica.differing_host"),
-                setting_names(bits)
-            ),
-            "make these keys equal in the files of all hosts, and restart the nodes that changed",
-        ),
-    })
-}
-
-fn election(facts: &Facts) -> Option<Outcome> {
-    let remedy = "when the leader fails, run `rialto cluster promote` on another voter";
-    let is_manual = facts.is("replica.manual_failover");
-    is_manual.then(|| warning("failover is manual: no node takes over by itself", remedy))
-}
-
 fn clock(facts: &Facts) -> Option<Outcome> {
     let ahead = Nanos(facts.get("sequencer.log_time_ns")).second().saturating_sub(facts.now);
     if ahead > LOG_TIME_AHEAD_MAX_S {
         let text = format!("this host's clock is {} behind log time", span(ahead));
         return Some(warning(text, "correct the clock; until they agree, log time runs slower"));
     }
-    let host = facts.find("replica.clock_host").filter(|host| *host != 0)?;
+    // On a congested line the reports of the other clocks are late.
+    let host = facts.find("replica.clock_host").filter(|host| *host != 0 && !facts.is_behind())?;
     let offset = facts.get("replica.clock_offset_ms");
     let by = if offset < 10_000 { format!("{offset} ms") } else { span(offset / 1_000) };
     let text = format!("the clock furthest from this one is that of host {host}, by {by}");
@@ -426,7 +384,8 @@ fn clock(facts: &Facts) -> Option<Outcome> {
 
 fn mtu(facts: &Facts) -> Option<Outcome> {
     let host = facts.find("replica.small_packets_for").filter(|host| *host != 0)?;
-    let remedy = "repair the MTU of that path, or lower cluster.mtu on all hosts; then restart";
+    let remedy = "unless that line was congested, repair the MTU of that path, or lower \
+                  cluster.mtu on all hosts; then restart";
     Some(match facts.get("replica.narrow_host") {
         0 => warning(
             format!("host {host} got no packets of full MTU, so smaller ones are sent"),

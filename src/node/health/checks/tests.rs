@@ -56,6 +56,7 @@ fn each_fact_changes_the_answer_that_depends_on_it() {
         ("health.entry_refused", 1, "false true entry:Failed"),
         ("replica.reachable_voters", 2, "true false voters:Failed"),
         ("replica.fit_voters", 0, "true false successor:Failed"),
+        ("replica.lagging_host", 3, "true true behind:Warning"),
         ("replica.unknown_voters", 1, "true true successor:Warning"),
         ("replica.differing_settings", 2, "true false settings:Failed"),
         ("replica.manual_failover", 1, "true true election:Warning"),
@@ -176,4 +177,14 @@ fn a_week_of_holidays_makes_nothing_overdue_and_three_trading_days_do() {
     };
     assert_eq!(aged(9, 11), "true true");
     assert_eq!(aged(4, 3), "true true archive:Failed reconcile:Failed backup:Failed");
+}
+
+#[test]
+fn a_slow_line_is_taken_for_neither_a_wrong_clock_nor_an_election() {
+    let clock = [("replica.clock_host", 1), ("replica.wrong_clock", 1)];
+    let slow = [("health.lags", 1), ("replica.behind_ms", 14_000)];
+    assert_eq!(summary(&clock), "true true clock:Failed");
+    assert_eq!(summary(&[clock, slow].concat()), "true true lag:Failed");
+    let elected = diagnosis(&[("replica.leader", 0), ("replica.lagging_host", 3)]);
+    assert!(elected.findings[0].text.contains("once a quorum has caught up"), "{elected:?}");
 }
