@@ -115,7 +115,7 @@ fn ten_thousand_simultaneous_orders_are_answered_in_bounded_cycles() {
     let mut answered = 0;
     let mut heard = vec![Vec::new(); SESSIONS];
     let start = bench.stack.counters;
-    let (mut cycles, poll) = (0, crate::stack::ingress::BURSTS_MAX * RX_BURST_MAX);
+    let (mut cycles, poll) = (0, ingress::BURSTS_MAX * RX_BURST_MAX);
     while answered < SESSIONS {
         let before = bench.stack.counters;
         let frames = bench.cycle();
