@@ -24,6 +24,7 @@ pub struct Cursor {
 
 /// Where a cursor is in a log. Exhaustive, so that no program can ignore a case.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a program has only a few")]
 pub enum Place {
     /// The log has the same history. The reader is at the cursor: its next frame is new.
     Found(Reader),

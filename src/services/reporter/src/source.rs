@@ -50,6 +50,7 @@ pub(crate) struct Source {
 
 /// A log of a node, or its copy in an archive.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a program has only a few")]
 enum Log {
     Node(Reader),
     Archive(Box<archive::Copy>),
