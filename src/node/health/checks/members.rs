@@ -21,7 +21,7 @@ pub(super) fn rejects(facts: &Facts) -> Option<Outcome> {
 pub(super) fn access(facts: &Facts) -> Option<Outcome> {
     if facts.get("access.invalid") != 0 {
         let text = "the access file is invalid: the old lists apply, and a restart would fail";
-        return Some(warning(text, "`rialto config check` names the line"));
+        return Some(warning(text, "`rialto config check` names the fault"));
     }
     let text = "the hosts' access files differ, so a failover changes who may connect";
     let remedy = "copy the right file to all hosts; `rialto desk block` changes all of them";
