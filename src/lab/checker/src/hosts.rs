@@ -80,6 +80,8 @@ pub(crate) fn trading(front: Ipv4Addr) -> Ipv4Addr {
 pub(crate) struct Site {
     pub(crate) directory: PathBuf,
     pub(crate) programs: PathBuf,
+    /// Then checkpoints are a thousand times as frequent as users', so that restarts meet some.
+    pub(crate) has_short_days: bool,
 }
 
 /// Runs a command to its end. Returns its output, or an error with its error output.
@@ -130,8 +132,7 @@ impl Site {
         command.arg(self.root(host)).arg(self.programs.join("rialto")).args(line.split(' '));
         // The variable may name a real venue. Ctrl-C must reach only the checker.
         command.current_dir(&self.directory).env_remove("RIALTO_CONFIG").process_group(0);
-        // Days are short here, and restarts must meet checkpoints too.
-        command.env("RIALTO_CHECKPOINT_EVENTS", "2000");
+        command.envs(self.has_short_days.then_some(("RIALTO_CHECKPOINT_EVENTS", "2000")));
         command.env_remove(rialto_runtime::deadlines::FACTOR_VARIABLE);
         command
     }

@@ -201,7 +201,8 @@ fn check(arguments: &mut Arguments) -> Result<(), Failure> {
     arguments.python = arguments.python.as_ref().map(path::absolute).transpose()?;
     let seed = arguments.seed.unwrap_or(now() % 1_000_000);
     println!("seed {seed}; the logs of hosts, clients and commands are in {}", directory.display());
-    let site = Site { directory, programs: env::current_exe()?.with_file_name("") };
+    let programs = env::current_exe()?.with_file_name("");
+    let site = Site { directory, programs, has_short_days: !arguments.heavy_member };
     let (mut run, upgraded) = if let Some(released) = &arguments.released {
         let released = Site { programs: path::absolute(released)?, ..site.clone() };
         let (mut run, gateway) = Run::begin_released(arguments, &site, &released, seed)?;

@@ -64,7 +64,7 @@ pub(crate) fn run(arguments: &mut Arguments, seconds: u64) -> Result<ExitCode, F
     // The calendar's days last longer than the run.
     arguments.day_seconds = (seconds / 60).clamp(15, DAY_SECONDS_MAX);
     let programs = env::current_exe()?.with_file_name("");
-    let site = Site { directory: arguments.directory.clone(), programs };
+    let site = Site { directory: arguments.directory.clone(), programs, has_short_days: true };
     let seed = arguments.seed.unwrap_or_default();
     let mut soak = Soak {
         run: Run::begin(arguments, &site, seed)?,
