@@ -44,6 +44,8 @@ use error::read;
 #[doc(hidden)]
 pub use features::{Features, NO_AERON};
 #[doc(hidden)]
+pub use logs::ScrubPace;
+#[doc(hidden)]
 pub use network::{Capture, FeedNetwork, Network};
 pub use placement::{Placement, Stage, ThreadPlacement};
 #[doc(hidden)]
@@ -68,6 +70,7 @@ pub struct Config {
     host_checks: HostChecks,
     outage: Outage,
     logs: Logs,
+    scrub: Option<ScrubPace>,
     snapshots: Snapshots,
     retention: Retention,
     is_load_test: bool,
@@ -507,6 +510,13 @@ impl Config {
     #[must_use]
     pub const fn prefaults(&self) -> bool {
         self.prefaults
+    }
+
+    /// The pace of the scrub; `None` if it is turned off.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn scrub(&self) -> Option<ScrubPace> {
+        self.scrub
     }
 
     /// The cluster of the node; `None` for a node alone.

@@ -3,6 +3,7 @@
 
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use serde::Deserialize;
 
@@ -25,6 +26,8 @@ pub(super) struct LogsTable {
     durability: String,
     refuse_orders_percent: u8,
     hand_over_percent: u8,
+    scrub_mib_per_second: u32,
+    scrub_pause_s: u32,
 }
 
 impl Default for LogsTable {
@@ -36,14 +39,46 @@ impl Default for LogsTable {
             durability: "memory".to_owned(),
             refuse_orders_percent: 90,
             hand_over_percent: 95,
+            scrub_mib_per_second: 16,
+            scrub_pause_s: 3_600,
         }
     }
 }
 
+/// How fast and how often stored data is read again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ScrubPace {
+    bytes_per_second: u64,
+    /// Between two passes.
+    pub pause: Duration,
+}
+
+impl ScrubPace {
+    /// The time to spend on so many bytes.
+    #[must_use]
+    pub const fn time_for(self, bytes: u64) -> Duration {
+        Duration::from_micros(bytes * 1_000_000 / self.bytes_per_second)
+    }
+
+    /// From a start to its first pass, which leaves the disk to the programs that catch up.
+    #[must_use]
+    pub fn delay(self) -> Duration {
+        self.pause.min(Duration::from_mins(1))
+    }
+}
+
 impl LogsTable {
+    pub(super) fn scrub(&self) -> Option<ScrubPace> {
+        (self.scrub_mib_per_second > 0).then(|| ScrubPace {
+            bytes_per_second: u64::from(self.scrub_mib_per_second) << 20,
+            pause: Duration::from_secs(self.scrub_pause_s.into()),
+        })
+    }
+
     pub(super) fn prove(self, source: &Source) -> Result<Logs, ConfigError> {
         let Self { directory, command_segment_mib, event_segment_mib, durability, .. } = self;
         let Self { refuse_orders_percent, hand_over_percent, .. } = self;
+        in_range(source, "logs.scrub_pause_s", self.scrub_pause_s, &(1..=86_400))?;
         let segments = [
             ("logs.command_segment_mib", command_segment_mib),
             ("logs.event_segment_mib", event_segment_mib),

@@ -229,7 +229,7 @@ impl Default for CapacityTable {
 
 impl File {
     pub(super) fn prove(mut self, source: &Source) -> Result<Config, ConfigError> {
-        let logs = self.logs.prove(source)?;
+        let (scrub, logs) = (self.logs.scrub(), self.logs.prove(source)?);
         let snapshots = self.snapshots.prove(source, &logs)?;
         let (host_checks, outage) = (self.node.host_checks(source)?, self.node.outage(source)?);
         let node = self.node.prove(source)?;
@@ -262,6 +262,7 @@ impl File {
             is_load_test,
             snapshots,
             logs,
+            scrub,
             control: self.control.prove(source)?,
             companions: Companions::default(),
             venue: None,
