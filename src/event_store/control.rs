@@ -40,7 +40,7 @@ pub struct Control {
     /// Whether commits may be lost, and the trading day does not continue under a new session id
     /// yet.
     pub cut: bool,
-    /// The durability with which this was written.
+    /// The durability with which this was written: [`Durability::Disk`] also between two days.
     pub durability: Durability,
     /// The highest session id that was ever proposed here; blank for none. The log may have lost
     /// it.
@@ -152,6 +152,8 @@ pub struct ControlFile {
     generation: u64,
     state: Option<Control>,
     failed_syncs: FailedSyncs,
+    /// Whether the file had [`SNAPSHOTS_SYNCED`] when it was opened.
+    syncs_snapshots: bool,
     /// Held from before the first read, because two nodes with the same file could lead the same
     /// term.
     _lock: DirectoryLock,
@@ -171,8 +173,7 @@ struct Slot {
     node: u32,
     vote: u64,
     incarnation: u32,
-    /// The sum of [`CLEAN`], [`CUT`], [`DISK`], [`COMMANDS_FAILED`] and [`EVENTS_FAILED`], as far
-    /// as they apply.
+    /// The sum of [`CLEAN`] and the constants after it, as far as they apply.
     flags: u32,
     boot_id: BootId,
     durable: Position,
@@ -192,6 +193,8 @@ const CUT: u32 = 2;
 const DISK: u32 = 4;
 const COMMANDS_FAILED: u32 = 8;
 const EVENTS_FAILED: u32 = 16;
+/// The writer syncs both logs before each snapshot. Earlier releases drop this flag.
+const SNAPSHOTS_SYNCED: u32 = 32;
 
 impl ControlFile {
     /// Opens the file at `path`. If it does not exist, the first [`ControlFile::store`] creates it.
@@ -214,8 +217,16 @@ impl ControlFile {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 let (file, failed_syncs) = (None, FailedSyncs::default());
-                let (generation, state) = (0, None);
-                return Ok(Self { path, file, generation, state, failed_syncs, _lock: lock });
+                let (generation, state, syncs_snapshots) = (0, None, false);
+                return Ok(Self {
+                    path,
+                    file,
+                    generation,
+                    state,
+                    failed_syncs,
+                    syncs_snapshots,
+                    _lock: lock,
+                });
             }
             Err(error) => return Err(io_error("open", &path)(error)),
         };
@@ -230,6 +241,7 @@ impl ControlFile {
             generation: newest.generation,
             state: Some(newest.control()),
             failed_syncs: newest.failed_syncs(),
+            syncs_snapshots: newest.flags & SNAPSHOTS_SYNCED != 0,
             _lock: lock,
         })
     }
@@ -245,6 +257,14 @@ impl ControlFile {
     #[must_use]
     pub const fn failed_syncs(&self) -> FailedSyncs {
         self.failed_syncs
+    }
+
+    /// Whether the last run has left both logs on the disk up to its snapshots.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_synced_snapshots(&self) -> bool {
+        self.failed_syncs == FailedSyncs::default()
+            && (self.syncs_snapshots || self.state.is_some_and(|state| state.clean))
     }
 
     /// Durably records the logs with a failed sync, next to the state. Without a state, this is
@@ -304,7 +324,8 @@ impl Slot {
             node: state.node,
             vote: state.vote,
             incarnation: state.incarnation,
-            flags: flag(state.clean, CLEAN)
+            flags: SNAPSHOTS_SYNCED
+                | flag(state.clean, CLEAN)
                 | flag(state.cut, CUT)
                 | flag(state.durability == Durability::Disk, DISK)
                 | flag(failed.commands, COMMANDS_FAILED)

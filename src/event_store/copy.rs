@@ -1,9 +1,8 @@
 //! Copies a range of a log to another node: the source is read as bytes at any offset, and the copy
 //! becomes a log that begins with the range.
-//!
-//! The bytes are copied without checks. Opening the copy checks them.
 
 use std::fs::{self, File};
+use std::io::{self, BufReader, Read};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
@@ -12,10 +11,11 @@ use rialto_runtime::sys::file::{allocate, create_directory, sync_directory};
 use rialto_runtime::sys::log_memory::segment_path;
 use serde::{Deserialize, Serialize};
 
+use super::damage::Report;
 use super::log::stored_header;
 use super::retirement::chain_before;
 use super::segment::is_segment_size;
-use super::{LogKind, Reader, StoreError, beginning};
+use super::{FrameCheck, LogKind, Reader, StoreError, beginning};
 
 /// A range of a log, from the beginning of a segment to the end of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +33,23 @@ pub struct OpenRange {
     range: LogRange,
     /// The files of the segments.
     files: Vec<File>,
+    directory: PathBuf,
+    /// Without its position.
+    report: Report,
+}
+
+/// Reads the bytes of a range from an offset on.
+struct RangeBytes<'a>(&'a OpenRange, u64);
+
+impl Read for RangeBytes<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let Self(open, offset) = self;
+        let left = open.range.bytes().saturating_sub(*offset);
+        let length = usize::try_from(left).map_or(buffer.len(), |left| left.min(buffer.len()));
+        open.read_at(*offset, &mut buffer[..length])?;
+        *offset += length as u64;
+        Ok(length)
+    }
 }
 
 /// A log that is being assembled from a range of another log.
@@ -92,9 +109,51 @@ impl OpenRange {
         let beginning = reader.chain_before_segment(first)?;
         let mut files = Vec::new();
         for number in first..end.0.div_ceil(segment_bytes) {
-            files.push(hold(&directory, number, reader.kind())?);
+            let held = || hold(&directory, number, reader.kind());
+            // The reader tells damage from retention, and waits for a repair.
+            let seek = || reader.clone().seek(Position(number * segment_bytes));
+            files.push(held().or_else(|_| seek().and_then(|()| held()))?);
         }
-        Ok(Self { range: LogRange { beginning, end }, files })
+        Ok(Self {
+            range: LogRange { beginning, end },
+            files,
+            directory,
+            report: reader.log.report(end),
+        })
+    }
+
+    /// A check that begins at `offset`: 0, or the end of a frame.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn check_from(&self, offset: u64) -> FrameCheck {
+        let segment_bytes = self.range.beginning.segment_bytes;
+        FrameCheck::at(self.report.kind, segment_bytes, Position(self.range.from() + offset))
+    }
+
+    /// Reads bytes from `offset` on, after it has advanced `check` over their frames. Returns how
+    /// many.
+    ///
+    /// # Errors
+    /// A frame is damaged, and was not repaired in time.
+    #[doc(hidden)]
+    pub fn read_checked(
+        &self,
+        check: &mut FrameCheck,
+        offset: u64,
+        bytes: &mut [u8],
+    ) -> Result<usize, StoreError> {
+        let first = self.range.from();
+        // A segment's header is checked with its first frame.
+        let end = Position(first + offset + bytes.len() as u64 + 1).min(self.range.end);
+        loop {
+            let rest = BufReader::with_capacity(32 << 10, RangeBytes(self, check.end().0 - first));
+            let read = check.until(end, rest).and_then(|()| RangeBytes(self, offset).read(bytes));
+            let position = check.next_start();
+            if read.is_ok() || !(Report { position, ..self.report }).await_repair(&self.directory) {
+                let number = position.0 / self.range.beginning.segment_bytes;
+                return read.map_err(|why| check.blame(segment_path(&self.directory, number), why));
+            }
+        }
     }
 
     /// The range that is open.
@@ -103,14 +162,14 @@ impl OpenRange {
         &self.range
     }
 
-    /// Reads bytes of the range, from `offset` after its beginning.
+    /// Reads bytes of the range, from `offset` after its beginning, without a check.
     ///
     /// # Errors
     /// An error of the operating system, or the end of the range.
-    pub fn read_at(&self, offset: u64, mut bytes: &mut [u8]) -> std::io::Result<()> {
+    pub fn read_at(&self, offset: u64, mut bytes: &mut [u8]) -> io::Result<()> {
         for (segment, within, length) in self.range.pieces(offset, bytes.len()) {
             let file = usize::try_from(segment).ok().and_then(|place| self.files.get(place));
-            let file = file.ok_or(std::io::ErrorKind::UnexpectedEof)?;
+            let file = file.ok_or(io::ErrorKind::UnexpectedEof)?;
             let (piece, rest) = bytes.split_at_mut(length);
             file.read_exact_at(piece, within)?;
             bytes = rest;
@@ -213,7 +272,7 @@ fn hold(directory: &Path, number: u64, kind: LogKind) -> Result<File, StoreError
     if is_it {
         Ok(file)
     } else {
-        Err(StoreError::io("hold", &path)(std::io::ErrorKind::NotFound.into()))
+        Err(StoreError::io("hold", &path)(io::ErrorKind::NotFound.into()))
     }
 }
 

@@ -251,7 +251,7 @@ pub struct Digests {
     log: Reader,
     /// The start of the segment that `entries` are of.
     segment: Position,
-    /// `None` if they are too many.
+    /// `None` if they are too many, or some cannot be read.
     entries: Option<Vec<Line>>,
     /// The digests before this position are removed.
     beginning: Position,
@@ -268,8 +268,11 @@ impl Digests {
         let mut earlier = log.clone();
         let mut digests = Self { log, segment, entries: Some(Vec::new()), beginning };
         if events.position() > segment.plus(SEGMENT_HEADER_BYTES) {
-            earlier.seek(segment)?;
-            earlier.read_rare(events.position(), &mut |event| digests.add(&event))?;
+            let add = &mut |event: LogRecord<'_>| digests.add(&event);
+            match earlier.seek(segment).and_then(|()| earlier.read_rare(events.position(), add)) {
+                Err(StoreError::Unreadable { .. }) => digests.entries = None,
+                read => read.map(drop)?,
+            }
         }
         Ok(digests)
     }

@@ -141,9 +141,9 @@ pub enum StoreError {
     },
     /// A reader does not find a committed frame. The log is not changed.
     #[error(
-        "{}: cannot read the frame at position {position}: {damage}; if this is a copy of a log in \
-         use, it may be incomplete, otherwise restart the node, which checks the \
-         log", path.display()
+        "{}: cannot read the frame at position {position}: {damage}; the log on {} is damaged, \
+         unless it is an incomplete copy. A cluster repairs it by itself; otherwise use `rialto \
+         log repair`", path.display(), host_name()
     )]
     Unreadable {
         /// The segment of the frame.
@@ -222,6 +222,11 @@ pub enum Damage {
     /// [`Options::last_index`](super::Options::last_index).
     #[error("it comes after the last valid index")]
     BehindLast,
+}
+
+fn host_name() -> String {
+    let name = std::fs::read_to_string("/proc/sys/kernel/hostname");
+    name.map_or_else(|_| "this host".to_owned(), |name| format!("host {}", name.trim()))
 }
 
 impl StoreError {

@@ -11,9 +11,8 @@ use std::sync::OnceLock;
 use rialto_protocol::types::{
     FRAME_HEADER_BYTES, FrameChain, FrameHeader, LINE_BYTES, Line, Position, SEGMENT_HEADER_BYTES,
 };
-use zerocopy::FromBytes;
 
-use super::log::LogSegment;
+use super::log::{LogSegment, checked_header};
 use super::{Durability, Frame, Options, Reader, Recovered, StoreError, Writer};
 
 /// The writer of a log that can be read by index.
@@ -21,6 +20,8 @@ use super::{Durability, Frame, Options, Reader, Recovered, StoreError, Writer};
 pub struct IndexedWriter {
     writer: Writer,
     starts: FrameStarts,
+    /// The last headers. Raft cannot go on without them, so they do not depend on the disk.
+    recent: VecDeque<FrameHeader>,
     /// The index and the position of the frame that was last found by reading headers. A follower
     /// that lags asks for the next one.
     found: Cell<(u64, Position)>,
@@ -68,13 +69,16 @@ impl IndexedWriter {
             }
             starts.last = header(first).index - 1;
         }
-        for start in found {
-            starts.note(start);
+        for start in &found {
+            starts.note(*start);
         }
         assert_eq!(starts.last, recovered.chain.index, "a log of frames without gaps");
-        let found = Cell::new((0, Position::FIRST));
-        let mut log = Self { writer, starts, found, segments: Vec::new() };
+        let (last, found) = (found.iter().rev().take(RECENT_MAX), Cell::new((0, Position::FIRST)));
+        let recent = VecDeque::with_capacity(RECENT_MAX);
+        let mut log = Self { writer, starts, recent, found, segments: Vec::new() };
         log.make_room_for_segments();
+        let last: Vec<_> = last.map_while(|start| log.header_at(*start).copied()).collect();
+        log.recent.extend(last.into_iter().rev());
         Ok((log, recovered))
     }
 
@@ -97,19 +101,33 @@ impl IndexedWriter {
         if index == beginning.index {
             return Some(beginning);
         }
-        Some(self.frame(index)?.chain(beginning.segment_bytes))
+        if index == self.chain().index {
+            return Some(*self.chain());
+        }
+        let (header, hash) = (self.header(index)?, self.header(index + 1)?.previous_hash);
+        Some(FrameChain { hash, ..Frame { header, payload: &[] }.chain(beginning.segment_bytes) })
     }
 
-    /// The frame with this index, if the log has it.
+    /// The frame with this index, if the log has it undamaged.
     #[must_use]
     pub fn frame(&self, index: u64) -> Option<Frame<'_>> {
-        self.frame_at(self.start_of(index)?)
+        let header @ &FrameHeader { start, .. } = self.header(index)?;
+        let lines = header.payload_bytes as usize / LINE_BYTES;
+        let first = start.plus(FRAME_HEADER_BYTES as u64);
+        let payload = self.writer.written(self.segment(start)?, first, lines)?;
+        // Later frames were checked just now, when they arrived or the log was opened.
+        if start < self.writer.committed() {
+            header.check_payload(payload).inspect_err(|_| self.report(start)).ok()?;
+        }
+        Some(Frame { header, payload })
     }
 
     /// The header of the frame with this index, if the log has it.
     #[must_use]
     pub fn header(&self, index: u64) -> Option<&FrameHeader> {
-        self.header_at(self.start_of(index)?)
+        let from_end = self.starts.last.checked_sub(index).filter(|_| index > self.starts.base)?;
+        let recent = self.recent.len().checked_sub(usize::try_from(from_end).ok()? + 1);
+        recent.map(|at| &self.recent[at]).or_else(|| self.header_at(self.start_of(index)?))
     }
 
     /// The index and the start of this frame or of one before it in its segment. Reads no frame.
@@ -148,6 +166,10 @@ impl IndexedWriter {
         assert_eq!(header.index, self.starts.last + 1, "a frame after a gap");
         self.writer.append(header, payload)?;
         self.starts.note(header.start);
+        if self.recent.len() == RECENT_MAX {
+            self.recent.pop_front();
+        }
+        self.recent.push_back(*header);
         self.make_room_for_segments();
         Ok(())
     }
@@ -177,6 +199,7 @@ impl IndexedWriter {
         let headers: Vec<_> = (last + 1..=self.starts.last).map(header).collect();
         self.writer.cut(to, &headers, durability == Durability::Disk)?;
         self.starts.truncate(last);
+        self.recent.truncate(self.recent.len().saturating_sub(headers.len()));
         self.found.set((0, Position::FIRST));
         Ok(())
     }
@@ -218,27 +241,22 @@ impl IndexedWriter {
         Some(start)
     }
 
-    fn frame_at(&self, start: Position) -> Option<Frame<'_>> {
-        let header = self.header_at(start)?;
-        let lines = header.payload_bytes as usize / LINE_BYTES;
-        let first = start.plus(FRAME_HEADER_BYTES as u64);
-        let payload = self.writer.written(self.segment(start)?, first, lines)?;
-        Some(Frame { header, payload })
-    }
-
     fn header_at(&self, start: Position) -> Option<&FrameHeader> {
-        let line = self.writer.written(self.segment(start)?, start, 1)?;
-        Some(FrameHeader::ref_from_bytes(Line::bytes(line)).expect("a line is a header"))
+        let line = self.writer.written(self.segment(start)?, start, 1);
+        checked_header(line, start).inspect_err(|_| self.report(start)).ok()
     }
 
-    /// The segment that contains `at`. It was checked when the log was opened, or written since. If
-    /// it cannot be mapped, its frames cannot be found.
+    fn report(&self, damaged: Position) {
+        self.writer.log.report(damaged).send(self.writer.log.memory.directory());
+    }
+
+    /// The segment that contains `at`. If it cannot be mapped, its frames cannot be found.
     fn segment(&self, at: Position) -> Option<&LogSegment> {
         let log = &self.writer.log;
         let number = log.segment_number(at);
         let cell = self.segments.get(usize::try_from(number).ok()?)?;
         if cell.get().is_none() {
-            let memory = log.memory.segment(number).ok()?;
+            let memory = log.memory.segment(number).inspect_err(|_| self.report(at)).ok()?;
             let _ = cell.set(LogSegment { memory, hints: log.index.segment(number) });
         }
         cell.get()
@@ -258,8 +276,7 @@ impl IndexedWriter {
     }
 }
 
-/// The positions of frames: of all recent frames, and of some earlier ones, including the first
-/// frame of each segment.
+/// The positions of frames: of some, including the first frame of each segment.
 #[derive(Debug)]
 struct FrameStarts {
     segment_bytes: u64,
@@ -270,8 +287,6 @@ struct FrameStarts {
     spacing: u64,
     /// Marked frames: their index and their position.
     marks: VecDeque<(u64, Position)>,
-    /// Positions of the last frames, up to index `last`.
-    recent: VecDeque<Position>,
 }
 
 /// Number of frames between two marks, until there are too many marks. A mark takes 16 bytes, so
@@ -281,16 +296,15 @@ const SPACING: u64 = 64;
 /// Maximum number of marks; beyond it, every other mark is dropped. 16 bytes each take 64 MiB, with
 /// segments of ordinary size.
 const MARKS_MAX: usize = 4 << 20;
-/// Number of frames whose position is known exactly: more than consensus has in flight.
-const RECENT_MAX: usize = 4_096;
+/// Number of headers in memory: all that consensus reads without its read-ahead.
+const RECENT_MAX: usize = 6_144;
 
 impl FrameStarts {
     fn after(beginning: &FrameChain) -> Self {
         let &FrameChain { segment_bytes, index: base, .. } = beginning;
         // Growth would copy them during an append. Pages take memory only once they are written.
         let marks = VecDeque::with_capacity(MARKS_MAX + 1);
-        let recent = VecDeque::with_capacity(RECENT_MAX);
-        Self { segment_bytes, base, last: base, spacing: SPACING, marks, recent }
+        Self { segment_bytes, base, last: base, spacing: SPACING, marks }
     }
 
     /// Marks the first frame of a segment whose other frames were not read.
@@ -305,10 +319,6 @@ impl FrameStarts {
             self.marks.push_back((self.last, start));
             self.thin_out(MARKS_MAX);
         }
-        if self.recent.len() == RECENT_MAX {
-            self.recent.pop_front();
-        }
-        self.recent.push_back(start);
     }
 
     /// If there are more than `most` marks, drops every other one. Then more headers must be read
@@ -325,9 +335,6 @@ impl FrameStarts {
     }
 
     fn truncate(&mut self, last: u64) {
-        for _ in last..self.last {
-            self.recent.pop_back();
-        }
         self.last = last;
         while self.marks.back().is_some_and(|mark| mark.0 > last) {
             self.marks.pop_back();
@@ -347,10 +354,6 @@ impl FrameStarts {
     fn near(&self, index: u64) -> Option<(Position, u64)> {
         if index <= self.base || index > self.last {
             return None;
-        }
-        let from_end = usize::try_from(self.last - index).expect("a 64-bit machine");
-        if let Some(recent) = self.recent.len().checked_sub(from_end + 1) {
-            return Some((self.recent[recent], 0));
         }
         let after = self.marks.partition_point(|mark| mark.0 <= index);
         let (marked, start) = *self.marks.get(after.checked_sub(1)?)?;

@@ -41,11 +41,14 @@ mod control;
 mod copy;
 mod cursor;
 #[doc(hidden)]
+pub mod damage;
+#[doc(hidden)]
 pub mod difference;
 mod digest;
 mod error;
 #[doc(hidden)]
 pub mod fields;
+mod frame_check;
 #[doc(hidden)]
 pub mod freshness;
 mod identity;
@@ -64,6 +67,8 @@ mod recovery;
 mod repair;
 mod retirement;
 mod rewriting;
+#[doc(hidden)]
+pub mod scrub;
 mod segment;
 mod snapshots;
 mod stream;
@@ -89,6 +94,8 @@ pub use cursor::{Cursor, Place};
 #[doc(hidden)]
 pub use digest::Digests;
 pub use error::{Damage, StoreError};
+#[doc(hidden)]
+pub use frame_check::FrameCheck;
 #[doc(hidden)]
 pub use identity::{ExchangeId, Identity};
 pub use indexed::IndexedWriter;

@@ -16,6 +16,7 @@ use rialto_runtime::sys::file::DirectoryLock;
 use rialto_runtime::sys::log_memory::{LogMemory, LogWriter, Segment, segment_path};
 use zerocopy::FromBytes;
 
+use super::damage::Report;
 use super::index::{FrameIndex, Hints};
 use super::segment::SegmentHeader;
 use super::{Damage, LogKind, StoreError, beginning};
@@ -28,6 +29,8 @@ pub(super) struct Log {
     /// The end of a frozen log, whose commit position is unknown.
     pub(super) frozen_end: Position,
     pub(super) index: Arc<FrameIndex>,
+    /// Whether it belongs to the writer, whose readers are the node's stages.
+    pub(super) is_writers: bool,
     /// The chain after the retired segments, as far as this process knows.
     beginning: Mutex<FrameChain>,
 }
@@ -59,7 +62,7 @@ impl Log {
     pub(super) fn new(memory: Arc<LogMemory>, kind: LogKind) -> Result<Self, StoreError> {
         let index = Arc::new(FrameIndex::new(memory.segment_bytes()));
         let beginning = Mutex::new(beginning::load(memory.directory(), memory.segment_bytes())?);
-        Ok(Self { memory, kind, frozen_end: Position::FIRST, index, beginning })
+        Ok(Self { memory, kind, frozen_end: Position::FIRST, index, is_writers: false, beginning })
     }
 
     /// Turns a frozen log that ends at `end` into one that can be written.
@@ -76,7 +79,7 @@ impl Log {
             writer.allow_large_folios();
         }
         let memory = Arc::clone(writer.log());
-        Ok((writer, Self { memory, kind, frozen_end: end, index, beginning }))
+        Ok((writer, Self { memory, kind, frozen_end: end, index, is_writers: true, beginning }))
     }
 
     /// The chain after the retired segments; empty if none were retired.
@@ -102,6 +105,25 @@ impl Log {
     pub(super) fn retired(&self, position: Position) -> StoreError {
         let FrameChain { end, next_sequence, .. } = self.beginning();
         StoreError::Retired { position, first: end, sequence: next_sequence }
+    }
+
+    /// The report of damage at this position.
+    pub(super) const fn report(&self, position: Position) -> Report {
+        Report { kind: self.kind, position, is_needed: self.is_writers }
+    }
+
+    /// Reports damage. Returns its error, unless the caller should read again.
+    #[cold]
+    pub(super) fn await_repair(
+        &self,
+        position: Position,
+        damage: Damage,
+    ) -> Result<(), StoreError> {
+        if self.report(position).await_repair(self.memory.directory()) {
+            return Ok(());
+        }
+        let path = self.segment_path(self.segment_number(position));
+        Err(StoreError::Unreadable { path, position, damage })
     }
 
     /// The position up to which readers may read.
@@ -194,7 +216,16 @@ impl LogSegment {
 }
 
 fn header_at(memory: &Segment, start: Position) -> Result<&FrameHeader, Damage> {
-    let line = memory.lines(start, 1).ok_or(Damage::Short)?;
+    checked_header(memory.lines(start, 1), start)
+}
+
+/// The header in the `line` at `start`, with its checksum and position checked.
+#[inline]
+pub(super) fn checked_header(
+    line: Option<&[Line]>,
+    start: Position,
+) -> Result<&FrameHeader, Damage> {
+    let line = line.ok_or(Damage::Short)?;
     let header = FrameHeader::ref_from_bytes(Line::bytes(line)).expect("a line is a header");
     if header.is_blank() {
         return Err(Damage::Blank);

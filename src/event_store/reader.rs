@@ -1,7 +1,7 @@
 //! Readers of a log: they follow the writer in order, or read anywhere before the commit position.
 //!
-//! Readers never slow the writer and never see uncommitted bytes. They do not check a payload's
-//! checksum again if recovery has checked it, or if it was written since the machine's boot.
+//! Readers never slow the writer and never see uncommitted bytes. They test all checksums.
+//! Only the node's stages skip the payload's, for the frames that were written while they followed.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,6 +17,9 @@ use super::log::{Log, LogSegment, SegmentError, format_of};
 use super::record_starts::RecordStarts;
 use super::recovery::find_end;
 use super::{Damage, LogKind, StoreError, WriterState};
+
+/// A stage that lags by more bytes may get its frames from the disk.
+const FRESH_BYTES: u64 = 16 << 20;
 
 /// A position in a log, with access to everything before the commit position.
 ///
@@ -34,6 +37,8 @@ pub struct Reader {
     records: RecordStarts,
     /// For a frozen log: the chain after the last frame that was returned in order.
     proven: Option<FrameChain>,
+    /// Whether it belongs to the writer, and has reached the commit position since its last seek.
+    is_tailing: bool,
 }
 
 /// A committed frame.
@@ -97,8 +102,8 @@ impl Reader {
 
     pub(super) fn new(log: Arc<Log>) -> Self {
         let chain = log.beginning();
-        let (following, looked_up, records) = Default::default();
-        Self { log, end: chain.end, following, looked_up, records, proven: Some(chain) }
+        let (following, looked_up, records, is_tailing) = Default::default();
+        Self { log, end: chain.end, following, looked_up, records, proven: Some(chain), is_tailing }
     }
 
     /// The next committed frame, or `None` if there is none yet.
@@ -118,7 +123,8 @@ impl Reader {
         &mut self,
         wanted: impl FnOnce(&Frame<'_>) -> bool,
     ) -> Result<Option<Frame<'_>>, StoreError> {
-        if self.end >= self.log.committed() {
+        let committed = self.log.committed();
+        if self.end >= committed {
             return Ok(None);
         }
         let start = self.log.next_start(self.end);
@@ -127,8 +133,12 @@ impl Reader {
         if !wanted(&frame) {
             return Ok(None);
         }
-        if self.log.memory.committed().is_none() {
-            self.proven = Some(prove(&self.log, &frame, self.proven)?);
+        if !self.is_tailing || start.plus(FRESH_BYTES) < committed {
+            check_payload(&self.log, &frame)?;
+            if self.log.memory.committed().is_none() {
+                self.proven = Some(prove(&self.log, &frame, self.proven)?);
+            }
+            self.is_tailing = self.log.is_writers && frame.end() >= committed;
         }
         self.end = frame.end();
         Ok(Some(frame))
@@ -144,7 +154,7 @@ impl Reader {
         if to > committed {
             return Err(StoreError::NotCommitted { position: to, committed });
         }
-        self.proven = None;
+        (self.proven, self.is_tailing) = (None, false);
         if to == committed {
             self.end = to;
             return Ok(());
@@ -170,7 +180,7 @@ impl Reader {
                     && frame_at(&self.log, segment, start).is_ok()
             });
         if follows {
-            (self.end, self.proven) = (end, None);
+            (self.end, self.proven, self.is_tailing) = (end, None, false);
         }
         follows
     }
@@ -190,7 +200,7 @@ impl Reader {
         if sequence < beginning.next_sequence {
             return Err(self.log.retired(Position(0)));
         }
-        self.proven = None;
+        (self.proven, self.is_tailing) = (None, false);
         let number = after.saturating_sub(1).max(self.log.segment_number(beginning.end));
         let mut next = beginning.next_sequence;
         let mut start = Position(number * self.segment_bytes()).plus(SEGMENT_HEADER_BYTES);
@@ -332,6 +342,10 @@ impl Reader {
     /// [`StoreError::NotCommitted`], [`StoreError::NoRecord`], or as [`Reader::next_frame`].
     pub fn record_at(&mut self, position: Position) -> Result<LogRecord<'_>, StoreError> {
         let frame = look_up(&self.log, &mut self.looked_up, position)?;
+        if !self.records.is_of(&frame) {
+            check_payload(&self.log, &frame)?;
+            self.records = RecordStarts::of(&frame);
+        }
         self.records.find(&frame, position).ok_or(StoreError::NoRecord { position })
     }
 
@@ -340,7 +354,8 @@ impl Reader {
     /// # Errors
     /// As [`Reader::record_at`].
     pub fn frame_containing(&mut self, position: Position) -> Result<Frame<'_>, StoreError> {
-        look_up(&self.log, &mut self.looked_up, position)
+        let frame = look_up(&self.log, &mut self.looked_up, position)?;
+        check_payload(&self.log, &frame).map(|()| frame)
     }
 
     /// The frame that ends at `end`; `None` at the beginning of the log.
@@ -433,21 +448,21 @@ pub(super) fn hold<'a>(
     let number = log.segment_number(at);
     let segment = match held.take() {
         Some(segment) if segment.memory.number() == number => segment,
-        _ => log.segment(number).map_err(|error| {
-            let path = log.segment_path(number);
-            match error {
-                SegmentError::Io(error) => StoreError::io("map", &path)(error),
-                SegmentError::Retired => log.retired(at),
-                SegmentError::Damage(damage) => {
-                    StoreError::Unreadable { path, position: at, damage }
+        _ => loop {
+            match log.segment(number) {
+                Ok(segment) => break segment,
+                Err(SegmentError::Damage(damage)) => log.await_repair(at, damage)?,
+                Err(SegmentError::Retired) => return Err(log.retired(at)),
+                Err(SegmentError::Io(error)) => {
+                    return Err(StoreError::io("map", &log.segment_path(number))(error));
                 }
             }
-        })?,
+        },
     };
     Ok(held.insert(segment))
 }
 
-/// The committed frame that contains `position`.
+/// The committed frame that contains `position`. Only its header is checked.
 fn look_up<'a>(
     log: &Log,
     held: &'a mut Option<LogSegment>,
@@ -458,13 +473,9 @@ fn look_up<'a>(
         return Err(StoreError::NotCommitted { position, committed });
     }
     let segment = hold(log, held, position)?;
-    let frame = first_after(log, segment, position)?
+    first_after(log, segment, position)?
         .filter(|frame| frame.header.start <= position)
-        .ok_or(StoreError::NoRecord { position })?;
-    if log.memory.committed().is_none() {
-        prove(log, &frame, None)?;
-    }
-    Ok(frame)
+        .ok_or(StoreError::NoRecord { position })
 }
 
 /// The frame that starts at `start` in this segment.
@@ -473,30 +484,37 @@ pub(super) fn frame_at<'a>(
     segment: &'a LogSegment,
     start: Position,
 ) -> Result<Frame<'a>, StoreError> {
-    let frame = segment.header(start).and_then(|header| {
-        let payload = segment.payload(header)?;
-        segment.hints.note(start);
-        Ok(Frame { header, payload })
-    });
-    frame.map_err(|damage| StoreError::Unreadable {
-        path: log.segment_path(segment.memory.number()),
-        position: start,
-        damage,
-    })
+    loop {
+        match segment.header(start).and_then(|header| Ok((header, segment.payload(header)?))) {
+            Ok((header, payload)) => {
+                segment.hints.note(start);
+                return Ok(Frame { header, payload });
+            }
+            Err(damage) => log.await_repair(start, damage)?,
+        }
+    }
 }
 
-/// Checks a frame that was not checked since the machine's boot: its payload and, if the previous
-/// frame was checked, its link to it. Returns the chain after the frame.
+fn check_payload(log: &Log, &Frame { header, payload }: &Frame<'_>) -> Result<(), StoreError> {
+    // A repair changes the bytes, so the compiler must not reuse the last checksum.
+    while let Err(error) = header.check_payload(std::hint::black_box(payload)) {
+        log.await_repair(header.start, error.into())?;
+    }
+    Ok(())
+}
+
+/// Checks the link of a frozen log's frame to the previous one, if that was read. Returns the chain
+/// after the frame.
 fn prove(
     log: &Log,
     frame: &Frame<'_>,
     before: Option<FrameChain>,
 ) -> Result<FrameChain, StoreError> {
     let &Frame { header, payload } = frame;
-    let proven = header.check_payload(payload).and_then(|()| match before {
+    let proven = match before {
         Some(mut chain) => chain.follow(header, payload).map(|()| chain),
         None => Ok(frame.chain(log.memory.segment_bytes())),
-    });
+    };
     proven.map_err(|error| StoreError::Unreadable {
         path: log.segment_path(log.segment_number(header.start)),
         position: header.start,

@@ -1,5 +1,5 @@
-//! Finds the end of a log. Checks all frames, or those after a snapshot if the earlier ones were
-//! already checked since the machine's boot, and then examines the bytes after the last sound
+//! Finds the end of a log. Checks all frames, or those after a snapshot if the earlier ones are
+//! durable or were open since the machine's boot, and then examines the bytes after the last sound
 //! frame.
 //!
 //! Only reads; the writer removes an unfinished end. Damage does not count as an unfinished write
@@ -287,6 +287,9 @@ impl<'a> Walk<'a> {
     /// The error that says why there is no next frame.
     pub(super) fn error(&self, error: SegmentError) -> StoreError {
         let (path, chain) = (self.path(), &self.chain);
+        if matches!(error, SegmentError::Damage(_)) {
+            self.log.report(chain.next_start()).send(self.log.memory.directory());
+        }
         match error {
             SegmentError::Io(error) => StoreError::io("map", &path)(error),
             SegmentError::Retired => self.log.retired(chain.next_start()),

@@ -22,6 +22,12 @@ pub enum LogKind {
     Events = 2,
 }
 
+impl LogKind {
+    /// Commands, then events.
+    #[doc(hidden)]
+    pub const BOTH: [Self; 2] = [Self::Commands, Self::Events];
+}
+
 impl fmt::Display for LogKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -77,8 +83,7 @@ impl SegmentHeader {
     /// caller must compare the version.
     pub(super) fn parse(line: &Line) -> Option<(Self, LogKind)> {
         let header = Self::read_from_bytes(&line.0).expect("a line is as long as a header");
-        let kinds = [LogKind::Commands, LogKind::Events];
-        let kind = kinds.into_iter().find(|&kind| kind as u16 == header.kind)?;
+        let kind = LogKind::BOTH.into_iter().find(|&kind| kind as u16 == header.kind)?;
         let sound = header.magic == MAGIC
             && header.crc == header.crc()
             && is_segment_size(header.segment_bytes);

@@ -18,7 +18,9 @@ use zerocopy::{FromBytes, IntoBytes};
 
 use super::log::{Log, LogSegment, extent, segment_numbers, stored_header};
 use super::preparer::{Preparer, prepare};
-use super::recovery::{Landmark, Recovered, keep_after, may_continue, recover};
+use super::recovery::{
+    CHECKED_AGAIN_BYTES, Landmark, Recovered, keep_after, may_continue, recover,
+};
 use super::retirement::{Retirement, discard_left};
 use super::segment::is_segment_size;
 use super::{Frame, LogKind, Reader, StoreError};
@@ -41,9 +43,9 @@ pub struct Options {
     /// Frames with a higher index are cut in the same way, with all later frames. For an event log
     /// that has events of lost commands.
     pub last_index: u64,
-    /// A position up to which the log was sound when a snapshot was taken. If the log was already
-    /// open up to this position since the machine's boot, only the frames after it are checked, and
-    /// those in the [`CHECKED_AGAIN_BYTES`](super::CHECKED_AGAIN_BYTES) before it.
+    /// A position up to which the log was sound when a snapshot was taken. Only the frames after
+    /// it and in the [`CHECKED_AGAIN_BYTES`] before it are checked, if the earlier ones are durable
+    /// or the log was open up to it since the machine's boot.
     pub landmark: Option<Landmark>,
 }
 
@@ -148,7 +150,8 @@ impl Writer {
             last = (header.index, end);
             progress(header.start, extent);
         };
-        let landmark = landmark.filter(|landmark| committed >= Some(landmark.end));
+        let landmark = landmark
+            .filter(|it| committed >= Some(it.end) || durable.plus(CHECKED_AGAIN_BYTES) >= it.end);
         let mut recovered =
             recover(&frozen, acknowledged, unsynced, last_index, landmark, &mut see)?;
         if let Some(torn) = recovered.torn.as_mut().filter(|torn| torn.frames > 0) {

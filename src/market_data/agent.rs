@@ -75,6 +75,8 @@ pub struct MarketData {
     always: bool,
     /// Position and first feed sequence number of the last frames.
     recent: VecDeque<(Position, u64)>,
+    /// The same after the frames that are being repeated.
+    repeats_until: (Position, u64),
     ready: ReadyFlag,
     events: Reader,
     stage: Stage,
@@ -135,6 +137,7 @@ impl MarketData {
             may_follow: false,
             always: false,
             recent: VecDeque::new(),
+            repeats_until: (Position(0), 0),
             ready: config.ready,
             events,
             stage: Stage::CatchingUp,
@@ -190,16 +193,31 @@ impl MarketData {
     }
 
     /// Begins to publish, with the last messages repeated.
-    fn begin_to_publish(&mut self) -> Result<(), AgentError> {
+    fn begin_to_publish(&mut self) {
         let next = self.feed.messages.day().map_or(1, |day| day.next);
         if let Some(&(position, first)) = self.recent.front() {
-            self.events.seek(position)?;
-            self.feed.go_back(first);
+            self.repeats_until = (self.events.position(), next);
+            if self.events.seek(position).is_ok() {
+                self.feed.go_back(first);
+            }
         }
         self.recent = VecDeque::new();
         self.stage = Stage::Publishing { from: next.saturating_sub(REPEAT_MAX) };
         self.ready.set();
-        Ok(())
+    }
+
+    /// Damage among the repeated messages must not stop a new leader: subscribers can request them.
+    #[cold]
+    fn skip_repetition(&mut self, error: StoreError, now: Nanos) -> Result<(), AgentError> {
+        let (end, next) = self.repeats_until;
+        if self.events.position() >= end {
+            return Err(error.into());
+        }
+        self.feed.send_packet(now);
+        self.feed.packet = None;
+        self.feed.go_back(next);
+        self.recent.clear();
+        Ok(self.events.seek(end)?)
     }
 
     /// Starts near the place that `standing` describes, in place of the beginning of the log.
@@ -238,7 +256,7 @@ impl Agent for MarketData {
     fn do_work(&mut self, now: Nanos) -> WorkResult {
         let mut work = 0;
         if matches!(self.stage, Stage::CatchingUp) && self.may_publish() {
-            self.begin_to_publish()?;
+            self.begin_to_publish();
         }
         let frames_max = match self.stage {
             Stage::Publishing { .. } => FRAMES_PER_CYCLE_MAX,
@@ -249,7 +267,11 @@ impl Agent for MarketData {
                 self.feed.counters.ring_full += 1;
                 break;
             }
-            let Some(frame) = self.events.next_frame()? else { break };
+            let frame = match self.events.next_frame() {
+                Ok(Some(frame)) => frame,
+                Ok(None) => break,
+                Err(error) => return self.skip_repetition(error, now).map(|()| 1),
+            };
             work += 1;
             match &mut self.stage {
                 Stage::Publishing { from } => {
@@ -262,13 +284,13 @@ impl Agent for MarketData {
                     self.begun = self.feed.catch_up(&frame).unwrap_or(self.begun);
                     self.feed.note(&frame, &mut self.recent);
                     if self.may_publish() {
-                        self.begin_to_publish()?;
+                        self.begin_to_publish();
                     }
                 }
             }
         }
         if self.always && work == 0 && matches!(self.stage, Stage::CatchingUp) {
-            self.begin_to_publish()?;
+            self.begin_to_publish();
         }
         if let Stage::Publishing { .. } = self.stage {
             self.feed.send_packet(now);

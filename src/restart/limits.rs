@@ -2,13 +2,13 @@
 //! snapshot if the log's first commands were retired.
 
 use rialto_engine::Engine;
-use rialto_event_store::{Reader, Snapshots, venue_limits};
+use rialto_event_store::{Reader, Snapshots, StoreError, venue_limits};
 use rialto_protocol::types::command::VenueLimits;
 
 use super::error::{NodeError, Useless};
 
 /// Finds the limits that belong to a command log: in the log itself or, if its first segments were
-/// retired, in `snapshots`. `None` if the log ends before them.
+/// retired or are damaged, in `snapshots`. `None` if the log ends before them.
 ///
 /// # Errors
 /// An error of a reader, or [`NodeError::CommandsRetired`] if a snapshot is needed and none is
@@ -18,7 +18,10 @@ pub fn known_limits(
     snapshots: &Snapshots,
 ) -> Result<Option<VenueLimits>, NodeError> {
     if !lacks_beginning(commands) {
-        return Ok(venue_limits(&mut commands.clone())?);
+        match venue_limits(&mut commands.clone()) {
+            Err(StoreError::Unreadable { .. }) if !snapshots.newest_first()?.is_empty() => {}
+            limits => return Ok(limits?),
+        }
     }
     let mut passed_over = Vec::new();
     for path in snapshots.newest_first()? {

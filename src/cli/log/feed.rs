@@ -9,7 +9,7 @@ use rialto_market_data::DayExport;
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{Position, SessionId};
 
-use super::walk::{Walk, open, prove};
+use super::walk::{Walk, open};
 
 /// Sessions that an error lists.
 const LISTED_MAX: usize = 10;
@@ -44,7 +44,6 @@ pub(super) fn run(args: &Args) -> Result<(), CliError> {
     let write = move || {
         while !export.has_ended() && events.position() < end {
             let Some(frame) = events.next_frame()? else { break };
-            prove(&args.directory, &frame)?;
             export.take(&frame)?;
         }
         Ok::<_, CliError>((export.has_ended(), export.finish()?))
@@ -64,7 +63,7 @@ fn find_day(args: &Args) -> Result<(SessionId, Position), CliError> {
         return Err(refuse("not an event log; name the directory events beside it").into());
     }
     let mut days = Vec::new();
-    while let Some(frame) = walk.next_as_it_is()? {
+    while let Some(frame) = walk.next()? {
         for record in frame.records().map_while(Result::ok) {
             let Ok(LogEvent::DayStarted(day)) = LogEvent::parse(record.lines) else { continue };
             if args.session.as_ref() == Some(&day.session.text()) {

@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 
 use super::LogError;
 use super::shadow::{self, ShadowArgs};
-use super::walk::{Walk, prove};
+use super::walk::Walk;
 
 /// Arguments of `rialto log replay`.
 #[derive(Debug, clap::Args)]
@@ -215,14 +215,12 @@ impl FrameSink for Compare {
         let made = Frame { header, payload };
         self.confirmed.see(&made);
         let Some(originals) = &mut self.originals else { return Ok(()) };
-        // The checksum need not be computed: an equal frame has that of the frame just made.
-        let Some(original) = originals.walk.next_as_it_is()? else {
+        let Some(original) = originals.walk.next()? else {
             originals.new += 1;
             return Ok(());
         };
         let is_part = self.is_cut && is_beginning(&made, &original);
         if !is_part && let Some(difference) = first_difference(LogKind::Events, &made, &original) {
-            prove(&originals.path, &original)?;
             let (first, last) = self.commands;
             return Err(LogError::Diverged { first, last, difference }.into());
         }

@@ -45,22 +45,6 @@ impl Walk {
         if self.is_at_end() {
             return Ok(None);
         }
-        // The reader itself checks the frames of a log that was not open since the last boot.
-        let is_live = self.reader.is_live();
-        let Some(frame) = self.reader.next_frame()? else { return Ok(None) };
-        self.records += u64::from(frame.header.count);
-        if is_live {
-            prove(&self.path, &frame)?;
-        }
-        Ok(Some(frame))
-    }
-
-    /// Returns the next frame without computing its checksum, for callers that compare it with a
-    /// known frame.
-    pub(super) fn next_as_it_is(&mut self) -> Result<Option<Frame<'_>>, CliError> {
-        if self.is_at_end() {
-            return Ok(None);
-        }
         let Some(frame) = self.reader.next_frame()? else { return Ok(None) };
         self.records += u64::from(frame.header.count);
         Ok(Some(frame))
@@ -108,14 +92,6 @@ impl Walk {
     pub(super) fn reader(&self) -> Reader {
         self.reader.clone()
     }
-}
-
-/// Computes the checksum of a frame again and compares it. `path` is the log, for the error.
-pub(super) fn prove(path: &Path, frame: &Frame<'_>) -> Result<(), LogError> {
-    frame.header.check_payload(frame.payload).map_err(|why| {
-        let FrameHeader { start: position, first_sequence: sequence, .. } = *frame.header;
-        LogError::Damaged { path: path.to_owned(), position, sequence, why }
-    })
 }
 
 /// Opens a reader before the first frame of the log in `directory`, with a progress display.

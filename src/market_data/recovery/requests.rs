@@ -134,7 +134,11 @@ impl Requests {
             is_behind = self.lookup.follow(FRAMES_MAX)? == FRAMES_MAX;
             for _ in 0..DATAGRAMS_MAX {
                 let Ok((size, asked)) = Asked::receive(&self.socket, &mut datagram) else { break };
-                self.take(&datagram[..size], asked)?;
+                match self.take(&datagram[..size], asked) {
+                    // The node reports the damage, and the subscriber asks again.
+                    Err(StoreError::Unreadable { .. }) => {}
+                    taken => taken?,
+                }
             }
             self.publish();
         }

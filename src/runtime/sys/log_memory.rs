@@ -14,6 +14,9 @@
 //!    mapping exists. The file of a retired segment is written again only under the exclusive lock,
 //!    which is possible only if no process maps it.
 //!
+//! A disk that returns other bytes breaks rule 3, and so does the repair that puts the committed
+//! ones back. Readers use such bytes only for a checksum, which fails until all are back.
+//!
 //! Between processes this holds only if nothing else writes these files. If another program
 //! truncates a segment, processes that map it die with SIGBUS; if it writes into one, it breaks
 //! rule 3. So only the node's user should have write access to the directory. A full disk is

@@ -29,5 +29,7 @@ pub mod reuse_port;
 pub mod scheduling;
 #[doc(hidden)]
 pub mod timestamps;
+#[doc(hidden)]
+pub mod uncached;
 pub mod wait;
 pub mod words;

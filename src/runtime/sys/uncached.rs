@@ -1,0 +1,49 @@
+//! Reads a file from its disk. The page cache would hide decay, and lose more useful pages.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::ops::Range;
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::path::Path;
+
+/// Direct I/O needs buffer, offset and length aligned to the disk's blocks.
+const BLOCK_BYTES: usize = 4_096;
+/// Too small for the allocator to map it: an unmapping interrupts all threads of the process.
+const READ_BYTES: usize = 96 << 10;
+
+/// A file that is read in order, with direct I/O if its file system has that.
+#[derive(Debug)]
+pub struct Uncached {
+    file: File,
+    offset: u64,
+    buffer: Vec<u8>,
+    unread: Range<usize>,
+}
+
+impl Uncached {
+    /// Opens the file at `offset`.
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    pub fn open(path: &Path, offset: u64) -> io::Result<Self> {
+        let direct = File::options().read(true).custom_flags(libc::O_DIRECT).open(path);
+        let file = direct.or_else(|_| File::open(path))?;
+        Ok(Self { file, offset, buffer: vec![0; READ_BYTES + BLOCK_BYTES], unread: 0..0 })
+    }
+}
+
+impl Read for Uncached {
+    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
+        if self.unread.is_empty() {
+            let start = self.buffer.as_ptr().addr().wrapping_neg() % BLOCK_BYTES;
+            let skipped = usize::try_from(self.offset).map_err(io::Error::other)? % BLOCK_BYTES;
+            let blocks = &mut self.buffer[start..][..READ_BYTES];
+            let count = self.file.read_at(blocks, self.offset - skipped as u64)?;
+            self.unread = start + skipped.min(count)..start + count;
+        }
+        let count = (&self.buffer[self.unread.clone()]).read(to)?;
+        self.unread.start += count;
+        self.offset += count as u64;
+        Ok(count)
+    }
+}
