@@ -22,7 +22,7 @@ pub(super) struct CatchUp {
     patience: Patience,
     need: Option<Need>,
     /// Number of requests for an image so far.
-    sought: u32,
+    pub(super) sought: u32,
     from: Option<Source>,
     /// Requests for an image since the last useful offer, and when the next is due.
     attempt: u32,

@@ -25,6 +25,8 @@ pub struct CommandLog {
     committed: u64,
     /// The syncer; `None` if an append counts as stored once it is in memory.
     disk: Option<Disk>,
+    /// The syncer while `disk` does not have it.
+    spare: Option<Syncer>,
 }
 
 #[derive(Debug)]
@@ -49,21 +51,21 @@ impl CommandLog {
         progress: &mut dyn FnMut(Position, Position),
     ) -> Result<(Self, Recovered), StoreError> {
         let (mut log, recovered) = IndexedWriter::open(directory, options, progress)?;
-        let disk = match durability {
-            Durability::Memory => None,
+        let syncer = Syncer::start(directory, options.segment_bytes)?;
+        let (disk, spare) = match durability {
+            Durability::Memory => (None, Some(syncer)),
             Durability::Disk => {
                 // The existing log must be durable from the start, whatever durability the last
                 // start had.
                 log.sync()?;
-                let syncer = Syncer::start(directory, options.segment_bytes)?;
                 let end = (log.chain().index, log.chain().end);
-                Some(Disk { syncer, synced: end, syncing: end })
+                (Some(Disk { syncer, synced: end, syncing: end }), None)
             }
         };
         let committed = log.committed();
         let old = ReadAhead::start(log.reader());
         let old = old.map_err(StoreError::io("start a thread to read", directory))?;
-        Ok((Self { old, log, committed, disk }, recovered))
+        Ok((Self { old, log, committed, disk, spare }, recovered))
     }
 
     /// A reader in this process, positioned before the first frame.
@@ -101,6 +103,26 @@ impl CommandLog {
     /// stop.
     pub fn sync_all(&mut self) -> Result<(), StoreError> {
         self.log.sync()
+    }
+
+    /// Changes to [`Durability::Disk`] for a log that is `durable` up to a position, or with `None`
+    /// to [`Durability::Memory`]. Returns the durability that it has then: a disk that is far
+    /// behind would block the next append.
+    ///
+    /// # Errors
+    /// An earlier sync has failed.
+    #[doc(hidden)]
+    pub fn sync_from(&mut self, durable: Option<Position>) -> Result<Durability, StoreError> {
+        self.spare.as_mut().and_then(Syncer::poll).transpose()?;
+        if let Some(from) = durable.map(|durable| durable.max(self.log.beginning().end)) {
+            let is_near = from.plus(UNSYNCED_BYTES_MAX / 2) > self.log.chain().end;
+            if let Some(syncer) = self.spare.take_if(|syncer| is_near && !syncer.is_busy()) {
+                self.disk = Some(Disk { syncer, synced: (0, from), syncing: (0, from) });
+            }
+        } else if let Some(disk) = self.disk.take() {
+            self.spare = Some(disk.syncer);
+        }
+        Ok(if self.disk.is_some() { Durability::Disk } else { Durability::Memory })
     }
 
     /// The end of the frames that are committed and, if commits need the disk, durable on this

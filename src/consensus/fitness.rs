@@ -31,6 +31,8 @@ impl Troubles {
     pub const NO_LINK: Self = Self(32);
     /// The host's clock is far from those of the other voters.
     pub const CLOCK: Self = Self(64);
+    /// It cannot read or repair frames that somebody needs. Despite its bit, it ranks last.
+    pub const DAMAGE: Self = Self(128);
     /// The troubles with which a leader takes no order, or must not.
     pub(super) const SERVES_NOBODY: Self =
         Self(Self::DISK_LOW.0 | Self::DISK_FULL.0 | Self::NO_LINK.0 | Self::CLOCK.0);
@@ -53,7 +55,7 @@ impl Troubles {
     pub(super) const fn patience(self) -> Option<Nanos> {
         if self.has(Self::SERVES_NOBODY) {
             Some(Nanos::from_secs(2))
-        } else if self.has(Self::LAG) || self.has(Self::COMPANION) {
+        } else if self.has(Self::LAG) || self.has(Self::COMPANION) || self.has(Self::DAMAGE) {
             Some(Nanos::from_secs(10))
         } else {
             None
@@ -65,13 +67,14 @@ impl fmt::Display for Troubles {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let disk = if self.has(Self::DISK_FULL) { "disk full" } else { "disk nearly full" };
         let names = [
-            (Self(u32::MAX << 7), "a trouble that only a later release knows"),
+            (Self(u32::MAX << 8), "a trouble that only a later release knows"),
             (Self::CLOCK, "its clock is wrong"),
             (Self::NO_LINK, "no link at one of its ports"),
             (Self::DISK_FULL.with(Self::DISK_LOW, true), disk),
             (Self::LAG, "lags or hangs"),
             (Self::CERTIFICATE, "certificate expired"),
             (Self::COMPANION, "a companion keeps failing"),
+            (Self::DAMAGE, "its log is damaged"),
         ];
         let names = names.into_iter().filter(|(trouble, _)| self.has(*trouble));
         let names: Vec<_> = names.map(|(_, name)| name).collect();
@@ -92,8 +95,9 @@ pub struct Fitness {
 impl Fitness {
     /// The lower rank is better off. Working companions count instead of failing ones, because a
     /// node that does not run a companion at all is no remedy for its failure.
-    pub(super) const fn rank(self) -> (u32, Reverse<u32>) {
-        (self.troubles.0 & !Troubles::COMPANION.0, Reverse(self.companions))
+    pub(super) const fn rank(self) -> (u32, Reverse<u32>, bool) {
+        let grave = self.troubles.0 & !(Troubles::COMPANION.0 | Troubles::DAMAGE.0);
+        (grave, Reverse(self.companions), self.troubles.has(Troubles::DAMAGE))
     }
 }
 

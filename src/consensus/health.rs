@@ -143,7 +143,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             ..Overview::default()
         };
         let voters = self.saved.members.voters.iter().copied();
-        for voter in voters.filter(|voter| self.has_answered(now, *voter, ANSWER_AGE_MAX)) {
+        for voter in voters.filter(|voter| self.takes_part(now, *voter)) {
             overview.reachable_voters += 1;
             if Some(voter) != leader {
                 let is_ready = !self.is_leader() || self.has_caught_up(voter);
@@ -169,9 +169,14 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     #[doc(hidden)]
     pub fn roll_call(&self, now: Nanos) -> impl Iterator<Item = (u32, bool, bool)> {
         let members = &self.saved.members;
-        members.all().map(move |it| {
-            (it.host, members.voters.contains(&it), self.has_answered(now, it, ANSWER_AGE_MAX))
-        })
+        members
+            .all()
+            .map(move |it| (it.host, members.voters.contains(&it), self.takes_part(now, it)))
+    }
+
+    /// A host of another history answers too, but neither votes nor takes frames.
+    fn takes_part(&self, now: Nanos, member: NodeId) -> bool {
+        self.has_answered(now, member, ANSWER_AGE_MAX) && self.strangers.finding(member).is_none()
     }
 
     fn is_quorum_lost(&self, now: Nanos) -> bool {
@@ -312,7 +317,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let stand = self.stand(now.monotonic);
         self.send(from, Body::Stand(stand), transport);
         if wants_report {
-            self.report(now, from, None, transport);
+            self.report(now, from, self.strangers.refusal(from, self.leader()), transport);
         }
     }
 

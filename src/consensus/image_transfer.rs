@@ -12,7 +12,7 @@ use super::log::{Control, FrameLog};
 use super::node::{Node, has};
 use super::repair::FETCH_BYTES_MAX;
 use super::storage::snapshot_at;
-use super::{IMAGE_PART_BYTES_MAX, Moment, NodeId, Offer, Transport};
+use super::{IMAGE_PART_BYTES_MAX, LogBlock, Moment, NodeId, Offer, Transport};
 
 const _: () = assert!(WINDOW_PARTS * (IMAGE_PART_BYTES_MAX as u64) <= FETCH_BYTES_MAX as u64);
 
@@ -74,6 +74,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 self.begin(monotonic, from, &offer, description)?;
             }
             Body::Get { image, part, wanted } => {
+                if let Some(block) = LogBlock::of(image, part) {
+                    self.serve_block(from, block, transport);
+                    return Ok(());
+                }
                 for part in parts_of(part, wanted) {
                     let mut bytes = Vec::new();
                     if !self.images().read(monotonic, image, part, &mut bytes) {
@@ -85,6 +89,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 }
             }
             Body::Part { image, part, bytes } => {
+                if let Some(block) = LogBlock::of(image, part) {
+                    self.images().take_block(block, bytes);
+                }
                 let came = self.catch_up.comes(monotonic, from, image, part);
                 if came != Came::Unasked {
                     self.images().take(part, bytes)?;
@@ -153,6 +160,12 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 self.send(node, Body::Get { image, part, wanted }, transport);
             }
         }
+    }
+
+    /// Begins the search for an image at any host, because the last one gave an invalid image.
+    #[doc(hidden)]
+    pub fn seek_image_anywhere(&mut self, random: u8) {
+        self.catch_up.sought = random.into();
     }
 
     /// The host to ask for an image: the other hosts in turn, the leader last, because it has the

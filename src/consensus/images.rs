@@ -6,7 +6,7 @@ use std::fmt::Debug;
 
 use rialto_protocol::types::Nanos;
 
-use super::StoreFailure;
+use super::{LogBlock, StoreFailure};
 
 /// Maximum size of one part of an image.
 pub const IMAGE_PART_BYTES_MAX: usize = 32 << 10;
@@ -58,4 +58,20 @@ pub trait Images: Debug + Send {
     /// # Errors
     /// If the disk is full or fails.
     fn finish(&mut self) -> Result<bool, StoreFailure>;
+
+    /// The bytes of a block of this node's logs; none if it lacks them.
+    #[doc(hidden)]
+    fn read_block(&mut self, _block: LogBlock) -> Vec<u8> {
+        Vec::new()
+    }
+
+    /// A block to request, with the host to ask.
+    #[doc(hidden)]
+    fn wanted_block(&mut self) -> Option<(u32, LogBlock)> {
+        None
+    }
+
+    /// Takes the answer to such a request.
+    #[doc(hidden)]
+    fn take_block(&mut self, _block: LogBlock, _bytes: &[u8]) {}
 }

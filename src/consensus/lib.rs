@@ -40,6 +40,7 @@ mod images;
 mod lag;
 mod leading;
 mod log;
+mod log_blocks;
 mod members;
 mod node;
 mod operating;
@@ -81,6 +82,8 @@ pub use id::NodeId;
 pub use images::{IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, Images, Offer};
 pub use leading::{NotProposed, UNCOMMITTED_FRAMES_MAX};
 pub use log::{Control, ControlState, FrameLog, StoreFailure};
+#[doc(hidden)]
+pub use log_blocks::LogBlock;
 pub use members::{Change, Members, Place};
 pub use node::{Node, NodeCounters};
 #[doc(hidden)]

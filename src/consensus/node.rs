@@ -7,6 +7,7 @@ use std::net::SocketAddrV4;
 
 use raft::eraftpb::Message;
 use raft::{Config, Progress, RawNode, StateRole};
+use rialto_event_store::Durability;
 use rialto_protocol::types::{FRAME_HEADER_BYTES, Line, Nanos};
 use rialto_runtime::agent::wake;
 
@@ -266,6 +267,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             self.next_tick = self.next_tick.after(Nanos(tick.0 * (late + 1)));
             self.care_for_members(transport);
             self.images().rest(now.monotonic);
+            self.ask_for_block(transport);
             self.say_what_it_came_to(transport);
             self.say_where_it_stands(now, transport);
             self.care_for_health(now, transport);
@@ -370,6 +372,24 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// The log, for code that syncs it.
     pub fn log_mut(&mut self) -> &mut L {
         &mut self.raft.mut_store().log
+    }
+
+    /// The control file.
+    #[doc(hidden)]
+    pub const fn control(&self) -> &C {
+        &self.control
+    }
+
+    /// The control file, for the parts that are not Raft's.
+    #[doc(hidden)]
+    pub const fn control_mut(&mut self) -> &mut C {
+        &mut self.control
+    }
+
+    /// Changes when frames count as persisted. The log must have changed with it.
+    #[doc(hidden)]
+    pub const fn set_durability(&mut self, durability: Durability) {
+        self.settings.durability = durability;
     }
 
     /// The images that this node can send or receive.

@@ -5,6 +5,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::io;
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use rialto_event_store::{IndexedWriter, Reader, StoreError};
 use rialto_protocol::types::{FrameHeader, Line, Nanos, Position};
@@ -20,6 +21,8 @@ const CHUNKS_AHEAD: u64 = 16;
 const CHUNKS_MAX: usize = 80;
 /// All chunks are dropped if none is wanted for this long.
 const IDLE: Nanos = Nanos::from_secs(5);
+/// A damaged chunk is read again and again, until it is repaired or no longer wanted.
+const DAMAGE_PAUSE: Duration = Duration::from_millis(20);
 
 #[derive(Debug)]
 pub(super) struct ReadAhead {
@@ -35,9 +38,10 @@ struct Chunk {
     number: u64,
     /// The index and the start of a frame that is not after the first one.
     mark: (u64, Position),
-    /// Each with the offset of its payload in `lines`. Frames that cannot be read are missing.
+    /// Each with the offset of its payload in `lines`. Retired frames are missing.
     headers: Vec<(FrameHeader, usize)>,
     lines: Vec<Line>,
+    is_damaged: bool,
 }
 
 impl ReadAhead {
@@ -47,9 +51,16 @@ impl ReadAhead {
         let worker = Worker::start("read_ahead", move |chunk: &mut Chunk| {
             let first = chunk.number * CHUNK_FRAMES;
             let known = ends.iter().copied().filter(|(index, _)| *index <= first);
-            if chunk.read(&mut log, known.fold(chunk.mark, Ord::max).1).is_ok() {
-                ends.truncate(CHUNKS_MAX);
-                ends.push_front((first + CHUNK_FRAMES, log.position()));
+            match chunk.read(&mut log, known.fold(chunk.mark, Ord::max).1) {
+                Ok(()) => {
+                    ends.truncate(CHUNKS_MAX);
+                    ends.push_front((first + CHUNK_FRAMES, log.position()));
+                }
+                Err(StoreError::Retired { .. }) => {}
+                Err(_) => {
+                    chunk.is_damaged = true;
+                    std::thread::sleep(DAMAGE_PAUSE);
+                }
             }
         })?;
         let (chunks, is_wanted, wanted_at) = Default::default();
@@ -94,8 +105,10 @@ impl ReadAhead {
             && let Some(chunk) = worker.take()
         {
             asked.retain(|number| *number != chunk.number);
-            self.chunks.truncate(CHUNKS_MAX - 1);
-            self.chunks.push_front(chunk);
+            if !chunk.is_damaged {
+                self.chunks.truncate(CHUNKS_MAX - 1);
+                self.chunks.push_front(chunk);
+            }
         }
         if self.is_wanted.take() {
             self.wanted_at = now;

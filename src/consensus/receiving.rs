@@ -123,9 +123,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 self.send(NodeId { incarnation: highest, ..from }, Body::Survey, transport);
             }
             self.check_founding(to, contents)?;
-            if matches!(contents, Contents::Body(Body::Survey)) {
-                self.check_incarnation(to)?;
-            }
+            self.check_incarnation(now, to, contents)?;
             return Ok(false);
         }
         let Admission { is_fresh, hello } =
@@ -151,17 +149,32 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
     }
 
-    /// A wiped host takes its incarnation from the clock, so after a wrong clock the cluster may
-    /// know a higher one. The leader answers its Join with a survey `to` that one, and the host
-    /// starts again, as it would after an empty image.
-    fn check_incarnation(&mut self, to: Option<NodeId>) -> Result<(), NodeFailure> {
+    /// The cluster may know a higher incarnation of this host: a wiped one took its number from a
+    /// wrong clock, or the disk was put back to an earlier image. The leader answers its Join with
+    /// a survey `to` that one. A host with a log waits for a heartbeat, which only members get.
+    fn check_incarnation(
+        &mut self,
+        now: Moment,
+        to: Option<NodeId>,
+        contents: &Contents<'_>,
+    ) -> Result<(), NodeFailure> {
         let own = self.settings.id;
-        let higher =
-            to.filter(|to| to.host == own.host && *to > own && self.log().chain().index == 0);
-        match higher {
-            Some(known) if self.control.supersede(known)? => Err(NodeFailure::Moved { index: 0 }),
-            _ => Ok(()),
-        }
+        let is_proof = match contents {
+            Contents::Body(Body::Survey) => self.log().chain().index == 0,
+            Contents::Body(Body::Raft(message)) => {
+                message.get_msg_type() == MessageType::MsgHeartbeat
+                    && message.term >= self.term()
+                    && self.stand(now.monotonic).hears.is_none()
+            }
+            _ => false,
+        };
+        let higher = to.filter(|to| to.host == own.host && *to > own && is_proof);
+        higher.map_or(Ok(()), |known| self.renounce(known))
+    }
+
+    /// Gives up all incarnations up to `known` for good, and starts again as after an empty image.
+    fn renounce(&mut self, known: NodeId) -> Result<(), NodeFailure> {
+        if self.control.supersede(known)? { Err(NodeFailure::Moved { index: 0 }) } else { Ok(()) }
     }
 
     /// Detects a second founding of the cluster, by a message `to` another incarnation of this
@@ -241,6 +254,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             // The leader commits only what this node acknowledged, so frames are missing here. Raft
             // itself would panic.
             MessageType::MsgHeartbeat if message.commit > last && message.term >= self.term() => {
+                self.renounce(self.settings.id)?;
                 return Err(NodeFailure::LostTail { commit: message.commit, last });
             }
             MessageType::MsgHeartbeat => self.hear_leader(now, &message),

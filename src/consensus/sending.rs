@@ -87,7 +87,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 let mut entries = message.take_entries().into_vec();
                 for entry in &mut entries {
                     // Raft's own entries have a placeholder instead of the frame's header.
-                    let header = self.log().header(entry.index).expect("frames precede messages");
+                    let Some(header) = self.log().header(entry.index) else { return };
                     assert_eq!(u64::from(header.term), entry.term, "entry {}", entry.index);
                     *entry = entry_of(&header);
                     if header.payload_bytes > 0 {
@@ -154,7 +154,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         transport: &mut impl Transport,
     ) {
         let Self { raft, codec, channels, buffer, settings, .. } = self;
-        let payload = raft.store().log.payload(header.index).expect("its header is there");
+        // If it is damaged here, the receiver fetches it from another host.
+        let Some(payload) = raft.store().log.payload(header.index) else { return };
         let body = Body::Frame { header: *header, payload: Line::bytes(payload) };
         let packet = Packet { from: settings.id, to: Some(to), body };
         codec.encode_as(&packet, channels.seal_for(to.host), buffer);

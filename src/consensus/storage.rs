@@ -108,7 +108,13 @@ impl<L: FrameLog> Storage for LogStorage<L> {
         }
         let mut entries = Vec::new();
         for index in low..high {
-            let header = self.log.header(index).ok_or_else(|| self.lacks(low))?;
+            let header = self.log.header(index).ok_or_else(|| match self.lacks(low) {
+                // Damaged. Raft would panic at any other answer.
+                StorageError::Unavailable if context.can_async() => {
+                    StorageError::LogTemporarilyUnavailable
+                }
+                lacking => lacking,
+            })?;
             entries.push(entry_with(&header, PLACEHOLDER.into()));
         }
         Ok(entries)

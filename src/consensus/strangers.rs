@@ -75,6 +75,14 @@ impl Strangers {
         self.found.get(&node.host).filter(|found| found.0 == node).map(|found| found.1)
     }
 
+    /// Why this node is of no use to `node`. Once it has refused a leader, that holds for all hosts
+    /// until it follows another.
+    pub(super) fn refusal(&self, node: NodeId, leader: Option<NodeId>) -> Option<Stranger> {
+        let has_none = leader.is_none_or(|leader| self.is_proven(leader));
+        let refused = self.proven.values().filter(|it| **it == node || has_none);
+        refused.filter_map(|it| self.finding(*it)).find(|why| *why == Stranger::OtherHistory)
+    }
+
     /// Whether a frame of this time was written before the current generation began.
     pub(super) fn is_of_lost_history(&self, time: Nanos) -> bool {
         self.identity.is_some_and(|identity| time.second() < identity.generation)
@@ -202,7 +210,11 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             return true;
         }
         let log = self.log();
-        let follows = if has(log, append.index, append.log_term) {
+        let is_damaged =
+            |index| index <= self.committed && log.header(index).is_none() && index > log.base().0;
+        let follows = if is_damaged(append.index) || is_damaged(append.index + 1) {
+            true
+        } else if has(log, append.index, append.log_term) {
             let next = log.header(append.index + 1);
             let hash = next.map_or(log.chain().hash, |next| next.previous_hash);
             entries.first().is_none_or(|first| first.previous_hash == hash)

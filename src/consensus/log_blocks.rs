@@ -1,0 +1,72 @@
+//! Blocks of a member's logs, from which another member repairs its own.
+//!
+//! They travel as the parts of two images with reserved names, so an earlier release only sees a
+//! request for an image that it lacks. The receiver checks the frames in them.
+
+use rialto_event_store::LogKind;
+
+use super::codec::{Body, Codec, Packet, Seal};
+use super::log::{Control, FrameLog};
+use super::node::Node;
+use super::{NodeId, Transport};
+
+/// The committed ones of [`IMAGE_PART_BYTES_MAX`](super::IMAGE_PART_BYTES_MAX) bytes of a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LogBlock {
+    /// The log.
+    pub kind: LogKind,
+    /// Its position, divided by that size.
+    pub number: u64,
+}
+
+impl LogBlock {
+    /// The block that this part of an image stands for, if any.
+    #[must_use]
+    pub fn of(image: u64, number: u64) -> Option<Self> {
+        LogKind::BOTH.into_iter().map(|kind| Self { kind, number }).find(|it| it.image() == image)
+    }
+
+    const fn image(self) -> u64 {
+        u64::MAX - self.kind as u64
+    }
+
+    const fn request(self) -> Body<'static> {
+        Body::Get { image: self.image(), part: self.number, wanted: 1 }
+    }
+
+    /// The request of a host whose node cannot start. `serial` must rise with each message.
+    #[must_use]
+    pub fn encode_request(
+        self,
+        codec: &Codec,
+        (from, to): (NodeId, NodeId),
+        serial: u64,
+    ) -> Vec<u8> {
+        let (packet, mut bytes) = (Packet { from, to: Some(to), body: self.request() }, Vec::new());
+        codec.encode_as(&packet, Seal::Version2 { serial }, &mut bytes);
+        bytes
+    }
+}
+
+impl<L: FrameLog, C: Control> Node<L, C> {
+    pub(super) fn ask_for_block(&mut self, transport: &mut impl Transport) {
+        let Some((host, block)) = self.images().wanted_block() else { return };
+        let member = self.saved.members.all().filter(|member| member.host == host).max();
+        if let Some(member) = member {
+            self.send(member, block.request(), transport);
+        }
+    }
+
+    /// Only a member gets bytes, because only its history is known to be the same.
+    pub(super) fn serve_block(
+        &mut self,
+        to: NodeId,
+        block: LogBlock,
+        transport: &mut impl Transport,
+    ) {
+        let is_member = self.saved.members.all().any(|member| member == to);
+        let bytes = if is_member { self.images().read_block(block) } else { Vec::new() };
+        let body = Body::Part { image: block.image(), part: block.number, bytes: &bytes };
+        self.send(to, body, transport);
+    }
+}
