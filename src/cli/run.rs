@@ -12,7 +12,7 @@ use rialto_config::{Config, locate};
 use rialto_control_plane::init::typed_name;
 use rialto_control_plane::supervisor::is_watched;
 use rialto_control_plane::{files, signals};
-use rialto_node::{Bench, Node, NodeError, Start};
+use rialto_node::{Bench, Node, NodeError, Start, repair_logs};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::logging::{pass_on, tell};
@@ -133,11 +133,16 @@ pub(super) fn run_to_end(
     let stop = signals::stop()?;
     let hung_up = signals::reload()?;
     let books_out = start.books_out.clone();
-    let mut node = Node::start_shown(config, start, now, &mut |engine| {
+    let keeps_incarnation = !start.new_incarnation;
+    let started = Node::start_shown(config, start, now, &mut |engine| {
         if let Some(beginning) = beginning {
             beginning.compare(engine);
         }
-    })?;
+    });
+    if started.is_err() && keeps_incarnation && repair_logs(config) && !stop.is_set() {
+        return Err(begin_anew(again, books_out.as_deref()).into());
+    }
+    let mut node = started?;
     node.supervise(config, again.1, hung_up);
     if node.wait_ready(&stop)? {
         if let Some(beginning) = beginning {
@@ -157,6 +162,9 @@ pub(super) fn run_to_end(
         Err(NodeError::Moved { .. } | NodeError::Refounded(_) | NodeError::PortReset)
             if !stop.is_set() =>
         {
+            Err(begin_anew(again, books_out.as_deref()).into())
+        }
+        Err(NodeError::Stage(_) | NodeError::Store(_)) if !stop.is_set() && repair_logs(config) => {
             Err(begin_anew(again, books_out.as_deref()).into())
         }
         Ok(()) if is_watched() && again.0 == "run" => {

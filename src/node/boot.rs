@@ -30,8 +30,9 @@ use super::locks::{open_control, when_unlocked};
 use super::progress::Progress;
 use super::rehearsal::rehearse;
 use super::retention::Held;
+use super::scrub::BlockClient;
 use super::unsynced::{is_cache_lost, open_written_again};
-use super::{NodeError, Start, books, exchange, known_limits, time_jump};
+use super::{Night, NodeError, Start, books, exchange, known_limits, time_jump};
 use crate::entry_point::EntryPoint;
 
 /// The recovered parts from which the node's stages are made.
@@ -45,7 +46,10 @@ pub(super) struct Booted {
     pub(super) entry_point: EntryPoint,
     /// Limits the retirement of old segments in both logs.
     pub(super) held: Held,
+    /// That of the first commits.
     pub(super) durability: Durability,
+    /// For repairs from the other hosts.
+    pub(super) blocks: Option<BlockClient>,
     pub(super) cluster_key: ClusterKey,
     pub(super) counters: CounterFile,
     /// The session id of a day that starts with the node. It is recorded as used right before the
@@ -64,8 +68,8 @@ pub(super) enum Order {
 /// What the sequencer of a node without a cluster starts with.
 pub(super) struct Alone {
     pub(super) log: Writer,
-    /// If commits wait for the disk.
-    pub(super) syncer: Option<Syncer>,
+    pub(super) syncer: Syncer,
+    pub(super) night: Option<Night>,
     /// The command that starts the node's term.
     pub(super) start: TermStart,
     /// Commands that the sequencer proposes after `start`.
@@ -85,16 +89,17 @@ pub(super) fn boot(
     now: Nanos,
 ) -> Result<(Booted, SharedControl), NodeError> {
     let directory = &config.logs().directory;
-    let durability = config.logs().durability;
-    check_place(config)?;
+    let is_volatile = check_place(config)?;
     let mut control = open_control(config)?;
+    let (durability, night) = first_durability(config, control.state(), is_volatile);
     if control.state().is_some_and(|known| known.members_index > 0) {
         return Err(NodeError::ClusterGone { directory: directory.clone() });
     }
     let boot_id = boot_id().map_err(NodeError::BootId)?;
     let cache_lost = is_cache_lost(config, control.state(), boot_id)?;
     let snapshots = Snapshots::new(&config.snapshots().directory);
-    let (landmark, events_landmark) = landmarks(&snapshots)?.unzip();
+    let (landmark, events_landmark) =
+        landmarks(&snapshots)?.filter(|_| !cache_lost || control.has_synced_snapshots()).unzip();
     let configured = config.capacity().tables().limits(config.logs().event_segment_bytes);
     let seed = index_seed()?;
     let restart = Restart::begin(&snapshots, (&configured, seed))?;
@@ -136,7 +141,9 @@ pub(super) fn boot(
     let cluster_key = secrets::load_cluster_key(&config.control().cluster_key_file)?;
     // The event log may have events of lost commands.
     let is_whole = log_state == LogState::Whole;
-    if !is_whole && !lacks_beginning(&commands.reader()) {
+    let has_snapshot =
+        landmark.is_some_and(|it| it.end <= recovered.chain.end) && !start.new_incarnation;
+    if !is_whole && !has_snapshot && !lacks_beginning(&commands.reader()) {
         set_aside(&config.logs().events(), now)?;
     }
     let options = Options {
@@ -189,9 +196,7 @@ pub(super) fn boot(
         ..TermStart::new_zeroed()
     }
     .with_reopening_ms(config.outage().reopening_ms(now.since(commands.chain().time)));
-    let syncer =
-        || Syncer::start(&config.logs().directory.join("commands"), commands.chain().segment_bytes);
-    let syncer = (durability == Durability::Disk).then(syncer).transpose()?;
+    let syncer = Syncer::start(&config.logs().commands(), commands.chain().segment_bytes)?;
     let booted = Booted {
         engine,
         commands: commands.reader(),
@@ -199,12 +204,14 @@ pub(super) fn boot(
         entry_point,
         held,
         durability,
+        blocks: None,
         cluster_key,
         counters,
         session: day_begins,
         order: Order::Alone(Box::new(Alone {
             log: commands,
             syncer,
+            night,
             start,
             proposals,
             day: day_begins,
@@ -259,8 +266,25 @@ pub(super) fn landmarks(snapshots: &Snapshots) -> Result<Option<(Landmark, Landm
     Ok(newest.map(|mark| (Landmark::of(&mark.commands), mark.events)))
 }
 
-/// Fails if the logs' directory is unsuitable for the durability, or has too little space.
-pub(super) fn check_place(config: &Config) -> Result<(), NodeError> {
+/// The durability with which a node begins, and the switch of one that has nights. That begins as
+/// it has ended, so that a second power cut during the start loses nothing either.
+pub(super) fn first_durability(
+    config: &Config,
+    was: Option<&Control>,
+    is_volatile: bool,
+) -> (Durability, Option<Night>) {
+    match config.logs().durability {
+        Durability::Memory if !is_volatile => {
+            let last = was.map_or(Durability::Memory, |was| was.durability);
+            (last, Some(Night::new(last)))
+        }
+        configured => (configured, None),
+    }
+}
+
+/// Fails if the logs' directory is unsuitable for the durability, or has too little space. Returns
+/// whether it is in memory.
+pub(super) fn check_place(config: &Config) -> Result<bool, NodeError> {
     let logs = config.logs();
     let existing = logs.directory.ancestors().find(|path| path.exists());
     let volatile = is_volatile(existing.unwrap_or(Path::new(".")))
@@ -277,7 +301,8 @@ pub(super) fn check_place(config: &Config) -> Result<(), NodeError> {
         bytes * (0..2).filter(|&number| !there(number)).count() as u64
     };
     let need = sizes.iter().map(lacking).sum();
-    Ok(check_space(&logs.directory, need)?)
+    check_space(&logs.directory, need)?;
+    Ok(volatile)
 }
 
 /// Opens the command log, and judges from its contents whether anything was lost.
@@ -306,8 +331,8 @@ fn open_commands(
     let durable = if start.new_incarnation { Position::FIRST } else { was.durable };
     let incarnation = was.incarnation + u32::from(start.new_incarnation);
     let segment_bytes = config.logs().command_segment_bytes;
-    // With `--new-incarnation` the log is in doubt, so all of it is checked.
-    let landmark = landmark.filter(|_| !start.new_incarnation);
+    // If the log is in doubt, all of it is checked.
+    let landmark = landmark.filter(|_| !start.new_incarnation && !control.failed_syncs().commands);
     let options = Options::new(LogKind::Commands, segment_bytes);
     let open = |cache_lost| {
         let unsynced = unsynced(evidence(false, cache_lost));
@@ -329,7 +354,14 @@ fn open_commands(
 #[doc(hidden)]
 pub fn has_begun(config: &Config) -> Result<bool, NodeError> {
     let commands = config.logs().commands();
-    Ok(!is_blank_log(&commands)? && holds_a_day(&mut Reader::open(&commands)?)?)
+    if is_blank_log(&commands)? {
+        return Ok(false);
+    }
+    match Reader::open(&commands) {
+        // The start repairs it, or names the remedy.
+        Err(StoreError::Damaged { .. }) => Ok(true),
+        log => holds_a_day(&mut log?),
+    }
 }
 
 /// Whether the log has the start of a trading day. The market's commands come before it, so they
@@ -339,13 +371,18 @@ pub(super) fn holds_a_day(commands: &mut Reader) -> Result<bool, NodeError> {
         // Segments are retired only after a trading day has started.
         return Ok(true);
     }
-    while let Some(frame) = commands.next_frame()? {
+    loop {
+        let frame = match commands.next_frame() {
+            // A damaged log must never pass for one that can be discarded.
+            Err(StoreError::Unreadable { .. }) => return Ok(true),
+            frame => frame?,
+        };
+        let Some(frame) = frame else { return Ok(false) };
         let mut records = frame.records().map_while(Result::ok);
         if records.any(|record| matches!(Command::parse(record.lines), Ok(Command::DayStart(_)))) {
             return Ok(true);
         }
     }
-    Ok(false)
 }
 
 /// Renames the directory of a log that is not empty; the new name has the time. The files are kept

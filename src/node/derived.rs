@@ -3,7 +3,9 @@
 
 use rialto_config::Config;
 use rialto_engine::{EngineAgent, EngineCounters, EngineGauges, FastPathCounters};
-use rialto_event_store::{Landmark, LogKind, Options, Reader, Snapshots, StoreError, Writer};
+use rialto_event_store::{
+    CHECKED_AGAIN_BYTES, Landmark, LogKind, Options, Reader, Snapshots, StoreError, Writer,
+};
 use rialto_protocol::types::command::VenueLimits;
 use rialto_protocol::types::{Nanos, Position};
 use rialto_restart::{Restart, Resumed, lacks_beginning};
@@ -42,7 +44,17 @@ pub(crate) fn open(
         options.durable = marks.iter().map(|mark| mark.events.end).min().unwrap_or(Position::FIRST);
         options.unsynced = u64::MAX;
     }
-    let mut events = match open_log(config, options) {
+    // The events up to a snapshot were synced before it, so they are not read. If the log turns
+    // out shorter, the snapshot before may still do.
+    let synced = options.landmark.map_or(0, |it| it.end.0.saturating_sub(CHECKED_AGAIN_BYTES));
+    let durable = options.durable.max(Position(synced));
+    let opened = open_log(config, Options { durable, ..options }).or_else(|error| match error {
+        NodeError::Store(StoreError::Damaged { .. }) if durable > options.durable => {
+            open_log(config, options)
+        }
+        error => Err(error),
+    });
+    let mut events = match opened {
         Err(NodeError::Store(
             error @ (StoreError::Damaged { .. } | StoreError::Beginning { .. }),
         )) => {

@@ -13,8 +13,9 @@ use rialto_event_store::{BackgroundSync, Control, ControlError, ControlFile, Fai
 use rialto_protocol::types::{Nanos, Position};
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::sys::file::BootId;
 
-use super::NodeError;
+use super::{Night, NodeError};
 
 /// Interval between syncs of the pages that the sequencer has filled.
 const SYNC_INTERVAL: Duration = Duration::from_millis(5);
@@ -23,6 +24,10 @@ const IDLE_INTERVAL: Duration = Duration::from_millis(50);
 /// Interval between syncs that cover the whole log, including the page that is still being filled,
 /// and are recorded. So a record becomes durable after about this time, unless the disk is slow.
 const RECORD_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The boot id in the control file of a node that has given up its incarnation. With "memory", the
+/// next start of any release takes it for a power cut, and joins as a new member.
+pub(super) const RENOUNCED: BootId = [0; 16];
 
 counter_set! {
     /// Progress of the background sync. All zero if there is none: with logs in memory, or if the
@@ -96,14 +101,14 @@ pub(super) struct Background {
 impl Background {
     pub(super) fn start(
         log: BackgroundSync,
-        control: SharedControl,
+        (control, night): (SharedControl, Night),
         published: CounterBlock,
     ) -> io::Result<Self> {
         let stop = StopFlag::default();
         let asked = stop.clone();
         let thread = thread::Builder::new()
             .name("durable".to_owned())
-            .spawn(move || run(log, &control, published, &asked))?;
+            .spawn(move || run(log, (&control, &night), published, &asked))?;
         Ok(Self { thread, stop })
     }
 
@@ -121,7 +126,7 @@ impl Background {
 
 fn run(
     mut log: BackgroundSync,
-    control: &SharedControl,
+    (control, night): (&SharedControl, &Night),
     mut published: CounterBlock,
     stop: &StopFlag,
 ) -> Result<(), NodeError> {
@@ -135,6 +140,12 @@ fn run(
                 durable: durable.position,
                 durable_sequence: durable.sequence,
                 ..state
+            })?;
+            night.record(durable.position, |durability| {
+                control.update(|state| match state.boot_id {
+                    RENOUNCED => state,
+                    _ => Control { durability, ..state },
+                })
             })?;
             // The counters change as often as the control file.
             published.is_due(Nanos::MAX);

@@ -40,6 +40,7 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         ("health", [HealthCounters::NAMES, AnswerCounters::NAMES].concat()),
         ("health", [UpkeepCounters::SNAPSHOTS, UpkeepCounters::ARCHIVE].concat()),
         ("health", [UpkeepCounters::CERTIFICATES, Services::DAYS, Services::REPORTER].concat()),
+        ("health", crate::scrub::ScrubCounters::NAMES.to_vec()),
         ("reader.api", rialto_event_store::freshness::Lag::NAMES.to_vec()),
         ("rejects.fix", rialto_runtime::counters::Rejects::NAMES.to_vec()),
         ("exchange", ExchangeCounters::NAMES.to_vec()),

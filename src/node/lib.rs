@@ -36,6 +36,7 @@ mod idle_tests;
 mod key_ring;
 mod latency;
 mod locks;
+mod night;
 mod observing;
 mod own_ports;
 mod periodic;
@@ -45,6 +46,7 @@ mod rehearsal;
 mod reload;
 mod restoring;
 mod retention;
+mod scrub;
 mod service_address;
 mod threads;
 mod ticker;
@@ -86,6 +88,8 @@ pub use health::{check_file_system, checks};
 pub use host::{HostCheck, HostChecks};
 use key_ring::KeyRing;
 use latency::Latency;
+#[doc(hidden)]
+pub use night::Night;
 use observing::Observing;
 pub use progress::{Progress, per_second};
 use recovery::{ServiceCounters, Services};
@@ -107,9 +111,7 @@ use rialto_control_plane::supervisor::{Companion, CompanionCounters, Supervisor}
 use rialto_engine::Engine;
 pub use rialto_event_store::manifest::{REPORTED_FILE, reported_text};
 pub use rialto_event_store::venue_limits;
-use rialto_event_store::{
-    BackgroundSync, Control, Digests, Durability, FailedSyncs, Reader, Watermark,
-};
+use rialto_event_store::{BackgroundSync, Control, Digests, FailedSyncs, Reader, Watermark};
 use rialto_protocol::types::{Line, Nanos};
 #[doc(hidden)]
 pub use rialto_restart::current_state;
@@ -119,6 +121,9 @@ use rialto_runtime::counters::{CounterBlock, CounterSet as _, ErrorsFile};
 use rialto_runtime::log::{error, info, warn};
 use rialto_runtime::ring::Producer;
 use rialto_runtime::sys::file::is_volatile;
+#[doc(hidden)]
+pub use scrub::repair_logs;
+use scrub::{Scrub, ScrubThread};
 use service_address::Addresses;
 use threads::{Running, in_order_of_stopping, start_threads, stop_in_order};
 use ticker::Ticker;
@@ -216,6 +221,10 @@ pub struct Node {
     observing: Option<Observing>,
     /// Makes the command log durable, if no stage does.
     background: Option<Background>,
+    night: Option<Night>,
+    /// Between two days: from when on commits wait for the disk.
+    night_from: Option<Instant>,
+    scrub: Option<ScrubThread>,
     /// Supervises the shadow engine, if snapshots are taken.
     shadow: Option<Companion>,
     /// Removes old segments, if any may be removed.
@@ -281,12 +290,16 @@ impl Node {
         let key_ring = KeyRing::new(config, &booted.cluster_key, booted.engine.engine())?;
         see(booted.engine.engine());
         let exchange = Exchange::new(config, &mut booted)?;
-        let (role, requests, fitness) = match &booted.order {
-            boot::Order::Alone(_) => (None, Queue::default(), SharedFitness::default()),
-            boot::Order::Replicated(parts) => {
-                (Some(parts.role.clone()), parts.requests.clone(), parts.peers.fitness.clone())
+        let (role, requests, fitness, night) = match &booted.order {
+            boot::Order::Alone(it) => (None, Queue::default(), SharedFitness::default(), &it.night),
+            boot::Order::Replicated(it) => {
+                (Some(it.role.clone()), it.requests.clone(), it.peers.fitness.clone(), &it.night)
             }
         };
+        let (night, engine) = (night.clone(), booted.engine.engine());
+        let night_from =
+            (engine.day().is_none() && engine.last_session().is_some()).then(Instant::now);
+        let scrub = Scrub::new(config, &mut booted, control.clone());
         let (health, watchdog) = Health::start(config, fitness, &mut booted)?;
         let upkeep = UpkeepCounters::new(config, &health, &mut booted.counters);
         let (reload, addresses) = (Reload::new(&mut booted, &upkeep), Addresses::open(config)?);
@@ -319,7 +332,7 @@ impl Node {
         let directory = &config.logs().directory;
         let volatile = is_volatile(directory)
             .map_err(|source| NodeError::Examine { directory: directory.clone(), source })?;
-        let behind = booted.durability == Durability::Memory && !volatile;
+        let behind = night.is_some();
         let known = control.state();
         let session = booted.session;
         let (log, node) = (booted.engine.engine().capacity(), config.capacity().tables());
@@ -369,6 +382,9 @@ impl Node {
             served,
             observing: config.service().is_none().then(|| Observing::new(directory.clone())),
             background: None,
+            night,
+            night_from,
+            scrub: None,
             shadow: None,
             retention: None,
             services: Services::default(),
@@ -386,9 +402,8 @@ impl Node {
             supervisor,
         };
         let start_the_rest = || {
-            if behind {
-                node.follow_behind(config, &known, synced)?;
-            }
+            node.scrub = Some(scrub.start()?);
+            node.follow_behind(config, &known, synced)?;
             if let config::Retention::Needed(kept) = config.retention() {
                 // A leader commits by the disks of the others too.
                 let is_behind = behind || (node.role.is_some() && !volatile);
@@ -428,21 +443,23 @@ impl Node {
         self.reload.source = Some((reload, path.to_owned()));
     }
 
-    /// Starts the background sync of the command log, from the `known` durable position.
+    /// Starts the background sync of the command log from the `known` durable position, if commits
+    /// count in memory and the log is on a disk.
     fn follow_behind(
         &mut self,
         config: &Config,
         known: &Control,
         published: CounterBlock,
     ) -> Result<(), NodeError> {
+        let Some(night) = self.night.clone() else { return Ok(()) };
         let durable =
             Watermark { position: known.durable, sequence: known.durable_sequence.max(1) };
         // With a reader of its own, as in another process: a stage must never wait for a lock that
         // this thread holds while it opens a file.
         let commands = Reader::open(&config.logs().commands())?;
         let log = BackgroundSync::new(commands, durable)?.releasing(&self.commands);
-        let background =
-            Background::start(log, self.control.clone(), published).map_err(NodeError::Thread)?;
+        let background = Background::start(log, (self.control.clone(), night), published)
+            .map_err(NodeError::Thread)?;
         self.background = Some(background);
         Ok(())
     }
@@ -503,7 +520,7 @@ impl Node {
         }
         self.leases.clear();
         let stopped = stop_in_order(std::mem::take(&mut self.threads));
-        self.handler = None;
+        (self.handler, self.scrub) = (None, None);
         self.latency.close();
         self.devices.look(Nanos::MAX);
         if let Some(retention) = self.retention.take() {

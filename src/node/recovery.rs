@@ -136,6 +136,7 @@ impl Services {
     ) -> Result<(), NodeError> {
         let stop = self.stop.clone();
         let thread = thread::Builder::new().name(name.to_owned()).spawn(move || {
+            rialto_event_store::damage::wait_for_repairs();
             if let Err(error) = serve(&stop) {
                 error!(%error, service = name, "a service for subscribers failed: restart the node \
                                                 to restore it");

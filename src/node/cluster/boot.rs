@@ -23,12 +23,12 @@ use super::address_check::AddressCheck;
 use super::heap::HeapReserve;
 use super::identity::{Evidence, Found, Life, life, start_up};
 use super::images::NodeImages;
-use super::installing::{install, remove_taken};
+use super::installing::{INSTALLED, install, remove_taken};
 use super::peers::{PeerCounters, Peers};
 use super::{ConsensusNode, KeptControl, ReplicaParts, Role, SharedSettings, link};
 use crate::boot::{
-    Booted, Order, TERM_GRACE_MS, books_to, check_place, first_commands, landmarks, say_opened,
-    set_aside,
+    Booted, Order, TERM_GRACE_MS, books_to, check_place, first_commands, first_durability,
+    landmarks, say_opened, set_aside,
 };
 use crate::days::{day_after_loss, first_day, used_by_now};
 use crate::derived::{self, Derived};
@@ -36,6 +36,7 @@ use crate::durable::SharedControl;
 use crate::locks::{open_control, when_unlocked};
 use crate::progress::Progress;
 use crate::rehearsal::rehearse;
+use crate::scrub::block_channel;
 use crate::unsynced::{is_cache_lost, open_written_again, remove_positions};
 use crate::{NodeError, Start, exchange, known_limits, time_jump};
 
@@ -48,9 +49,11 @@ pub(crate) fn boot(
     now: Nanos,
 ) -> Result<(Booted, SharedControl), NodeError> {
     let logs = config.logs();
-    check_place(config)?;
+    let is_volatile = check_place(config)?;
+    let has_received = logs.directory.join(INSTALLED).exists();
     let image = install(config)?;
     let mut file = open_control(config)?;
+    let (durability, night) = first_durability(config, file.state(), is_volatile);
     // All files of an image were synced when it arrived, as after an orderly stop.
     let is_whole = |known: Control| Control { clean: known.clean || image.is_some(), ..known };
     let known = file.state().copied().map(is_whole);
@@ -66,20 +69,21 @@ pub(crate) fn boot(
     life(evidence).map_err(|gone| gone.error(config))?;
     let was = known.unwrap_or_default();
     let snapshots = Snapshots::new(&config.snapshots().directory);
-    let (landmark, events_landmark) = landmarks(&snapshots)?.unzip();
+    let (landmark, events_landmark) =
+        landmarks(&snapshots)?.filter(|_| !cache_lost || file.has_synced_snapshots()).unzip();
     let configured = config.capacity().tables().limits(logs.event_segment_bytes);
     let seed = index_seed()?;
     let restart = Restart::begin(&snapshots, (&configured, seed))?;
-    // With `--new-incarnation` the log is in doubt, so all of it is checked.
-    let landmark = landmark.filter(|_| !start.new_incarnation);
-    let open = |cache_lost| open_commands(config, &was, &start, (cache_lost, landmark));
+    // If the log is in doubt, all of it is checked.
+    let landmark = landmark.filter(|_| !start.new_incarnation && !file.failed_syncs().commands);
+    let open = |cache_lost| open_commands(config, &was, &start, durability, (cache_lost, landmark));
     let last_run = (known.as_ref(), file.failed_syncs(), cache_lost);
     let (mut commands, cache_lost) = open_written_again(config, last_run, open)?;
     let marks = snapshots.newest_first()?.into_iter().flat_map(|path| Snapshots::mark(&path));
     let found = Found {
         host: config.node().id,
         founds: start.market.is_some() && log_is_empty,
-        durability: logs.durability,
+        durability,
         image: image.as_ref().map(|image| (&image.members, image.members_index)),
         snapshots: &marks.map(|mark| mark.commands).collect::<Vec<_>>(),
     };
@@ -137,15 +141,19 @@ pub(crate) fn boot(
         Some(link) => link,
         None => link::open(config, cluster, Some(&mut counters))?,
     };
-    let settings = settings(config, cluster, id, cluster_key.clone());
+    let settings = Settings { durability, ..settings(config, cluster, id, cluster_key.clone()) };
     let moment = Moment { monotonic: steady_time(), wall: real_time() };
     let readers = (commands_reader.clone(), events.clone());
-    let images = NodeImages::new(config, snapshots, readers, control.clone());
+    let (blocks, relay) = block_channel();
+    let images = NodeImages::new(config, snapshots, readers, control.clone(), relay);
     let role = Role::default();
     let kept = KeptControl::new(control.clone(), role.clone());
     let mut node = ConsensusNode::new(settings, commands, Box::new(images), kept, moment)?;
     if config.replication().refuses_old_messages {
         node.refuse_version_1();
+    }
+    if has_received && image.is_none() {
+        node.seek_image_anywhere(now.0.to_le_bytes()[2]);
     }
     node.probe_paths(cluster.mtu);
     let published = counters.block("replica", PeerCounters::NAMES);
@@ -167,13 +175,15 @@ pub(crate) fn boot(
             stall_max: stall_max(cluster),
             grace_ms: TERM_GRACE_MS,
             outage: config.outage(),
+            night,
         })),
         engine,
         commands: commands_reader,
         events,
         entry_point,
         held,
-        durability: logs.durability,
+        durability,
+        blocks: Some(blocks),
         cluster_key,
         counters,
         session,
@@ -231,6 +241,7 @@ fn open_commands(
     config: &Config,
     was: &Control,
     start: &Start,
+    durability: Durability,
     (cache_lost, landmark): (bool, Option<Landmark>),
 ) -> Result<CommandLog, NodeError> {
     let logs = config.logs();
@@ -255,7 +266,7 @@ fn open_commands(
     let options = Options { durable, unsynced, landmark, ..options };
     let mut progress = Progress::new(format!("checking {kind}"));
     let (mut log, recovered) = when_unlocked(|| {
-        CommandLog::open(&logs.commands(), options, logs.durability, &mut |done, all| {
+        CommandLog::open(&logs.commands(), options, durability, &mut |done, all| {
             progress.at(done, all);
         })
     })?;

@@ -11,9 +11,12 @@ use std::path::{Path, PathBuf};
 
 use rialto_config::Config;
 use rialto_consensus::{
-    IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, Images, Members, Offer, StoreFailure,
+    IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, Images, LogBlock, Members, Offer,
+    StoreFailure,
 };
-use rialto_event_store::{LogCopy, LogRange, OpenRange, Reader, Snapshots, check_space};
+use rialto_event_store::{
+    FrameCheck, LogCopy, LogKind, LogRange, OpenRange, Reader, Snapshots, check_space,
+};
 use rialto_protocol::types::{LINE_BYTES, Nanos, Position};
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::file::{create_directory, sync_directory};
@@ -22,11 +25,15 @@ use twox_hash::XxHash3_64;
 
 use super::installing::{DESCRIPTION, INCOMING, INSTALLED, LOGS, SNAPSHOTS};
 use crate::durable::SharedControl;
+use crate::scrub::{BlockRelay, read_block};
 
 /// Number of images that are held open at a time.
 const OPEN_MAX: usize = 2;
 /// An open image is closed after this time without a request.
 const IDLE_MAX: Nanos = Nanos::from_secs(60);
+/// The check follows the receiver that began last. One that is further ahead than this finds damage
+/// only when it checks the whole image.
+const UNCHECKED_BYTES_MAX: u64 = 1 << 20;
 
 /// The contents of an image, in the order of its bytes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,6 +61,7 @@ pub(super) struct NodeImages {
     commands: Reader,
     events: Reader,
     control: SharedControl,
+    relay: BlockRelay,
     open: Vec<OpenImage>,
     taking: Option<Taking>,
     /// The last logged reason why there was no image, to log each reason only once.
@@ -66,8 +74,8 @@ struct OpenImage {
     name: u64,
     description: Description,
     snapshot: File,
-    commands: OpenRange,
-    events: OpenRange,
+    /// Commands and events, each with the progress of its check.
+    logs: [(OpenRange, FrameCheck); 2],
     used: Nanos,
 }
 
@@ -122,11 +130,23 @@ impl NodeImages {
         snapshots: Snapshots,
         (commands, events): (Reader, Reader),
         control: SharedControl,
+        relay: BlockRelay,
     ) -> Self {
         let (directory, is_archived) =
             (config.logs().directory.clone(), config.archive().is_some());
         let (open, taking, said) = (Vec::new(), None, None);
-        Self { directory, is_archived, snapshots, commands, events, control, open, taking, said }
+        Self {
+            directory,
+            is_archived,
+            snapshots,
+            commands,
+            events,
+            control,
+            relay,
+            open,
+            taking,
+            said,
+        }
     }
 
     /// Opens the newest image, if it includes the frame with this index.
@@ -169,8 +189,18 @@ impl NodeImages {
             bytes = description.bytes(),
             "sending an image to another node"
         );
-        self.open.push(OpenImage { name, description, snapshot, commands, events, used: now });
+        let logs = [commands, events].map(|log| {
+            let check = log.check_from(0);
+            (log, check)
+        });
+        self.open.push(OpenImage { name, description, snapshot, logs, used: now });
         Ok(self.open.last())
+    }
+
+    fn say(&mut self, error: &StoreFailure) {
+        if self.said.replace(error.to_string()) != self.said {
+            warn!(%error, "cannot create an image for another node");
+        }
     }
 
     fn incoming(&self) -> PathBuf {
@@ -179,16 +209,23 @@ impl NodeImages {
 }
 
 impl OpenImage {
-    fn read(&self, part: u64, bytes: &mut Vec<u8>) -> std::io::Result<()> {
+    fn read(&mut self, part: u64, bytes: &mut Vec<u8>) -> Result<(), StoreFailure> {
         let (offset, length) = span(&self.description, part)?;
         bytes.resize(length, 0);
         let mut rest = bytes.as_mut_slice();
         for (which, at, count) in self.description.pieces(offset, length) {
             let (piece, remainder) = rest.split_at_mut(count);
-            match which {
-                0 => self.snapshot.read_exact_at(piece, at)?,
-                1 => self.commands.read_at(at, piece)?,
-                _ => self.events.read_at(at, piece)?,
+            if let Some((log, check)) = which.checked_sub(1).map(|it| &mut self.logs[it]) {
+                if at == 0 {
+                    *check = log.check_from(0);
+                }
+                if log.check_from(at).end() < check.end().plus(UNCHECKED_BYTES_MAX) {
+                    log.read_checked(check, at, piece)?;
+                } else {
+                    log.read_at(at, piece)?;
+                }
+            } else {
+                self.snapshot.read_exact_at(piece, at)?;
             }
             rest = remainder;
         }
@@ -208,17 +245,7 @@ fn span(description: &Description, part: u64) -> std::io::Result<(u64, usize)> {
 impl Images for NodeImages {
     fn offer(&mut self, now: Nanos, index: u64, description: &mut Vec<u8>) -> Option<Offer> {
         let opened = self.open(now, index).map(|image| image.map(|image| image.name));
-        let name = match opened {
-            Ok(name) => name?,
-            Err(error) => {
-                let why = Some(error.to_string());
-                if self.said != why {
-                    warn!(%error, "cannot create an image for another node");
-                    self.said = why;
-                }
-                return None;
-            }
-        };
+        let name = opened.map_err(|error| self.say(&error)).ok()??;
         let image = self.open.iter().find(|image| image.name == name)?;
         let described = postcard::to_stdvec(&image.description).ok()?;
         if described.len() > IMAGE_DESCRIPTION_BYTES_MAX {
@@ -235,13 +262,20 @@ impl Images for NodeImages {
             return false;
         };
         image.used = now;
-        match image.read(part, bytes) {
-            Ok(()) => true,
-            Err(error) => {
-                warn!(%error, part, "cannot read a part of an image");
-                false
-            }
-        }
+        image.read(part, bytes).map_err(|error| self.say(&error)).is_ok()
+    }
+
+    fn read_block(&mut self, block: LogBlock) -> Vec<u8> {
+        let log = if block.kind == LogKind::Commands { &self.commands } else { &self.events };
+        read_block(log, block).unwrap_or_default()
+    }
+
+    fn wanted_block(&mut self) -> Option<(u32, LogBlock)> {
+        self.relay.wanted()
+    }
+
+    fn take_block(&mut self, block: LogBlock, bytes: &[u8]) {
+        self.relay.answer(block, bytes);
     }
 
     fn rest(&mut self, now: Nanos) {

@@ -216,7 +216,7 @@ pub(super) const fn payload_mode(config: &Config, cluster: &config::Cluster) -> 
 }
 
 /// Opens the configured transport. It adds its own counters to `counters`.
-pub(super) fn open(
+pub(crate) fn open(
     config: &Config,
     cluster: &config::Cluster,
     counters: Option<&mut CounterFile>,

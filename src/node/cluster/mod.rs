@@ -23,6 +23,7 @@ mod settings;
 pub(super) use boot::boot;
 pub use founding::{answering_host, forget_lone_founding, founds};
 pub use identity::{Evidence, Found, start_up};
+pub(crate) use link::open as open_link;
 pub use link::{Link, LinkCounters};
 #[cfg(test)]
 pub(super) use peers::PeerCounters;
@@ -30,14 +31,14 @@ pub use replica::Replica;
 pub(super) use replica::{ReplicaCounters, ReplicaParts};
 use rialto_consensus as consensus;
 use rialto_consensus::{CommandLog, ControlState, FrameLog, Members, NodeId, StoreFailure};
-use rialto_event_store::Control;
+use rialto_event_store::{Control, Durability, StoreError};
 use rialto_protocol::types::{FrameChain, Position};
 use rialto_runtime::log::warn;
 pub(super) use role::{Led, Role};
 pub use settings::setting_names;
 pub(crate) use settings::{ACCESS_FILE_BIT, SharedSettings};
 
-use super::durable::SharedControl;
+use super::durable::{RENOUNCED, SharedControl};
 
 /// The consensus node over a real command log and control file.
 pub(super) type ConsensusNode = consensus::Node<CommandLog, KeptControl>;
@@ -50,6 +51,14 @@ pub trait ReplicaLog: FrameLog {
     /// The end of the frames that are committed and, if commits need the disk, durable here.
     fn durable_end(&self) -> Position {
         Position::FIRST
+    }
+
+    /// See [`CommandLog::sync_from`].
+    ///
+    /// # Errors
+    /// A sync has failed.
+    fn sync_from(&mut self, durable: Option<Position>) -> Result<Durability, StoreError> {
+        Ok(durable.map_or(Durability::Memory, |_| Durability::Disk))
     }
 
     /// Segments that were not prepared in time.
@@ -65,6 +74,10 @@ impl ReplicaLog for CommandLog {
 
     fn durable_end(&self) -> Position {
         self.committed_and_durable()
+    }
+
+    fn sync_from(&mut self, durable: Option<Position>) -> Result<Durability, StoreError> {
+        Self::sync_from(self, durable)
     }
 
     fn segments_late(&self) -> u64 {
@@ -107,9 +120,10 @@ impl consensus::Control for KeptControl {
     }
 
     fn supersede(&mut self, known: NodeId) -> Result<bool, StoreFailure> {
-        warn!(%known, "the cluster knows a higher incarnation of this host: starting again above it");
-        // A start with an empty log takes the next one.
-        self.file.update(|was| Control { incarnation: known.incarnation, ..was })?;
+        warn!(%known, "this host lacks what it has acknowledged, as after a restored disk \
+                      image: starting again above that incarnation");
+        let (incarnation, durability) = (known.incarnation, Durability::Memory);
+        self.file.update(|was| Control { incarnation, boot_id: RENOUNCED, durability, ..was })?;
         Ok(true)
     }
 

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use rialto_consensus::{CommandLog, Control, FrameLog, Moment, Node, Sample, is_periodic};
 use rialto_control_plane::requests::Queue;
 use rialto_engine::VERSION_MAX;
+use rialto_event_store::Durability;
 use rialto_protocol::types::command::{CommandHeader, StateHash, TermStart};
 use rialto_protocol::types::{FRAME_COMMANDS_MAX, FrameHeader, Line, Nanos, Record as _};
 use rialto_runtime::agent::{
@@ -31,6 +32,7 @@ use super::heap::HeapReserve;
 use super::peers::Peers;
 use super::requests::{Context, Pending, SURVEY_INTERVAL};
 use super::{KeptControl, Link, ReplicaLog, Role};
+use crate::Night;
 use crate::boot::lowered;
 use crate::sequencer::{FRAMES_PER_CYCLE_MAX, Intake, is_tick_due};
 
@@ -71,6 +73,7 @@ pub(crate) struct ReplicaParts<L: FrameLog = CommandLog, C = KeptControl> {
     /// Minimum time that every port has to reconnect after a change of the leader.
     pub(crate) grace_ms: u32,
     pub(crate) outage: rialto_config::Outage,
+    pub(crate) night: Option<Night>,
 }
 
 /// The stage that replaces the sequencer in a cluster.
@@ -93,6 +96,8 @@ pub struct Replica<L: FrameLog, C> {
     is_founding: bool,
     /// `None` once the first commands are committed.
     unwritten: Option<Unwritten>,
+    /// While the night makes it wait for the disk: the last frame before that began.
+    last_unsynced: Option<u64>,
     message: Vec<u8>,
     tracer: Tracer,
     progress: Arc<Progress>,
@@ -192,6 +197,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             term: 0,
             is_founding: false,
             unwritten: None,
+            last_unsynced: None,
             pacing: Pacing::default(),
             message: Vec::new(),
             tracer: Tracer::default(),
@@ -255,10 +261,22 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         // Sends the messages of this cycle before it ends.
         work += self.parts.link.end_cycle()?;
         if now >= self.publish_at {
+            self.switch_durability()?;
             self.publish(moment);
         }
         // Work wakes the engine, and a commit can come without a message: by this node's own sync.
         Ok(work + usize::from(self.parts.node.committed() > committed))
+    }
+
+    /// Takes the writer's steps of [`Night`].
+    fn switch_durability(&mut self) -> Result<(), AgentError> {
+        let ReplicaParts { node, night: Some(night), .. } = &mut self.parts else { return Ok(()) };
+        let is_synced = self.last_unsynced.is_some_and(|last| node.log().synced() >= last);
+        let durability = node.log_mut().sync_from(night.steer(is_synced))?;
+        node.set_durability(durability);
+        let last = self.last_unsynced.unwrap_or(node.log().chain().index);
+        self.last_unsynced = (durability == Durability::Disk).then_some(last);
+        Ok(())
     }
 
     /// Takes a burst of messages from other nodes. The node responds in its `do_work`.

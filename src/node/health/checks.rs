@@ -4,6 +4,7 @@
 mod companions;
 mod failover;
 mod members;
+mod scrub;
 
 use std::collections::BTreeMap;
 
@@ -36,6 +37,7 @@ const CHECKS: &[(&str, Question, Check)] = &[
     ("interface", Question::Host, interface),
     ("cables", Question::Host, cables),
     ("disk", Question::Host, disk),
+    ("scrub", Question::Host, scrub::scrub),
     ("rejects", Question::Host, members::rejects),
     ("lag", Question::Host, lag),
     ("cores", Question::Host, cores),
@@ -202,7 +204,7 @@ impl Diagnosis {
             Some(_) => {}
         }
         // These would judge by the doubtful clock, and name remedies that do harm.
-        let by_clock = ["day", "snapshot", "archive", "reconcile", "backup"];
+        let by_clock = ["day", "snapshot", "archive", "reconcile", "backup", "scrub"];
         let doubts = facts.is("replica.wrong_clock") || facts.is("replica.refuses_jump");
         let checks = CHECKS.iter().filter(|(check, ..)| !(doubts && by_clock.contains(check)));
         let findings = checks.filter_map(|&(check, question, run)| {

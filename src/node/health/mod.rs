@@ -235,6 +235,7 @@ impl Watchdog {
             .with(Troubles::NO_LINK, !link_up)
             .with(Troubles::LAG, lags)
             .with(Troubles::CERTIFICATE, facts.certificate_seconds() == Some(0))
+            .with(Troubles::DAMAGE, facts.get("health.log_damage_needed") != 0)
             .with(Troubles::COMPANION, vital_failing > 0);
         // The others count as working, or hosts of earlier releases would seem better off.
         let companions = u32::try_from(companions.len() - vital_failing).expect("few");

@@ -61,8 +61,17 @@ impl Watched {
 }
 
 impl Services {
-    pub(crate) const DAYS: &[&str] =
-        &["calendar_due_s", "calendar_break", "archive_failing_s", "copies_state", "copies_day"];
+    pub(crate) const DAYS: &[&str] = &[
+        "calendar_due_s",
+        "calendar_break",
+        "archive_failing_s",
+        "copies_state",
+        "copies_day",
+        "archive_scrubbed_s",
+        "archive_damage",
+        "copies_scrubbed_s",
+        "copies_damage",
+    ];
     pub(crate) const REPORTER: &[&str] =
         &["reconciled_s", "reconcile_failing_s", "supervision_alerts", "reconciled_event"];
 

@@ -21,6 +21,8 @@ use rialto_runtime::agent::{
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::ring::Consumer;
 
+use crate::Night;
+
 /// Shortest time without frames after which a [`Tick`](rialto_protocol::types::command::Tick) may
 /// advance log time.
 pub const TICK_INTERVAL: Nanos = Nanos::from_millis(10);
@@ -39,6 +41,7 @@ pub struct Sequencer {
     durability: Durability,
     /// Waits for the disk in place of this thread, which other stages may share.
     syncer: Option<Syncer>,
+    night: Option<Night>,
     term: u32,
     intake: Intake,
     /// Log time; set in the first duty cycle.
@@ -94,6 +97,7 @@ impl Sequencer {
             log,
             durability,
             syncer: None,
+            night: None,
             term: start.term,
             intake,
             clock: None,
@@ -128,8 +132,23 @@ impl Sequencer {
     }
 
     /// Leaves the syncs of [`Durability::Disk`] to another thread.
-    pub(crate) fn syncing_with(self, syncer: Option<Syncer>) -> Self {
-        Self { syncer, ..self }
+    pub(crate) fn syncing_with(self, syncer: Syncer, night: Option<Night>) -> Self {
+        Self { syncer: Some(syncer), night, ..self }
+    }
+
+    /// Takes the writer's steps of [`Night`], while no sync is under way. Returns whether it has
+    /// begun one.
+    fn switch_durability(&mut self) -> bool {
+        let Self { night: Some(night), syncer: Some(syncer), durability, log, .. } = self else {
+            return false;
+        };
+        let was_synced = *durability == Durability::Disk;
+        let from = night.steer(was_synced);
+        *durability = from.map_or(Durability::Memory, |_| Durability::Disk);
+        if let Some(from) = from.filter(|_| !was_synced) {
+            syncer.begin(from.max(log.reader().beginning().end)..log.chain().end);
+        }
+        syncer.is_busy()
     }
 
     /// Advances log time to its value at `now`.
@@ -168,10 +187,11 @@ impl Sequencer {
     /// Commits all frames of this duty cycle at once, because on disk one sync costs as much for
     /// four frames as for one.
     fn commit(&mut self) -> Result<(), AgentError> {
-        if let Some(syncer) = &mut self.syncer {
-            syncer.begin(self.log.committed()..self.log.chain().end);
-            return Ok(());
-        } else if self.durability == Durability::Disk {
+        if self.durability == Durability::Disk {
+            if let Some(syncer) = &mut self.syncer {
+                syncer.begin(self.log.committed()..self.log.chain().end);
+                return Ok(());
+            }
             self.log.sync()?;
         }
         self.log.commit(self.log.chain().end);
@@ -199,6 +219,9 @@ impl Agent for Sequencer {
             synced?;
             self.log.commit(self.log.chain().end);
             self.publish(now);
+            return Ok(1);
+        }
+        if self.switch_durability() {
             return Ok(1);
         }
         for _ in 0..FRAMES_PER_CYCLE_MAX {

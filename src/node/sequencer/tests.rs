@@ -208,7 +208,7 @@ fn a_stop_during_a_sync_commits_every_command_while_later_stages_still_run() {
     let directory = tempfile::tempdir().unwrap();
     let (sequencer, mut log) = over(directory.path(), Durability::Disk, &[], vec![consumer]);
     let syncer = Syncer::start(directory.path(), 1 << 20).unwrap();
-    let mut agents = Composite::new(vec![Box::new(sequencer.syncing_with(Some(syncer)))]);
+    let mut agents = Composite::new(vec![Box::new(sequencer.syncing_with(syncer, None))]);
     push(&mut producer, 1, 1);
     agents.do_work(Nanos(1_000)).unwrap();
     assert!(next_frame(&mut log).is_none(), "the frame waits for the disk");

@@ -19,6 +19,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         link: Box<dyn Link>,
         market: Vec<Line>,
         (commands, samples): (Consumer, Consumer),
+        night: Option<crate::Night>,
     ) -> Self {
         let parts = ReplicaParts {
             node,
@@ -33,6 +34,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             stall_max: Nanos::MAX,
             grace_ms: TERM_GRACE_MS,
             outage: rialto_config::Outage::default(),
+            night,
         };
         let counters = (CounterBlock::none(), CounterBlock::none());
         let no_timer = Alarm::default();

@@ -28,6 +28,7 @@ fn diagnosis(changes: &[(&str, u64)]) -> Diagnosis {
         ("replica.reachable_voters", 3),
         ("replica.fit_voters", 2),
         ("replica.differing_settings", 0),
+        ("health.log_damage", 0),
     ];
     let counters = healthy.iter().chain(changes).map(|&(name, value)| (name.to_owned(), value));
     Diagnosis::of(&Facts { counters: counters.collect(), now: NOW })
@@ -83,6 +84,12 @@ fn each_fact_changes_the_answer_that_depends_on_it() {
         ("health.archive_age_s", 6 * DAY_S, "true true archive:Failed"),
         ("health.archive_failing_s", NOW - 5, "true true archive:Warning"),
         ("health.archive_failing_s", NOW - 601, "true true archive:Failed"),
+        ("health.logs_scrubbed_s", NOW - DAY_S, "true true"),
+        ("health.logs_scrubbed_s", NOW - 8 * DAY_S, "true true scrub:Warning"),
+        ("health.log_repairs", 1, "true true scrub:Warning"),
+        ("health.log_damage", 3, "true true scrub:Failed"),
+        ("health.archive_damage", 2_701_020_001, "true true scrub:Failed"),
+        ("health.copies_damage", 2_701_020_001, "true true scrub:Failed"),
         ("health.copies_state", 1, "true true"),
         ("health.copies_state", 5, "true true copies:Warning"),
         ("health.copies_state", 10, "true true copies:Failed"),

@@ -1,0 +1,132 @@
+//! Repairs one segment from the first copy that has its damaged frames.
+
+use std::io::ErrorKind;
+
+use rialto_event_store::scrub::{ScrubRecord, SegmentScrub};
+use rialto_event_store::{Control, LogKind, StoreError};
+use rialto_protocol::types::Position;
+use rialto_runtime::log::warn;
+
+use super::BlockClient;
+
+/// Why damage stays. The numbers are those of `health.log_damage`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Unrepaired {
+    Alone = 1,
+    NoCopy,
+    Everywhere,
+    Unwritable,
+    FailingDisk,
+}
+
+impl Unrepaired {
+    pub(crate) fn of(number: u64) -> Option<Self> {
+        let all =
+            [Self::Alone, Self::NoCopy, Self::Everywhere, Self::Unwritable, Self::FailingDisk];
+        all.into_iter().find(|it| *it as u64 == number)
+    }
+
+    /// The cause and its remedy.
+    pub(crate) const fn words(self) -> (&'static str, &'static str) {
+        let from_backup = "after the day, stop the node and run `rialto log repair` with a copy \
+                           of the log, such as a restored backup's";
+        match self {
+            Self::Alone => ("this host is in no cluster", from_backup),
+            Self::NoCopy => (
+                "no other host has sent its copy",
+                "start or upgrade the others; if they have retired that segment, empty this host \
+                 and let it join",
+            ),
+            Self::Everywhere => ("so are the other hosts' copies", from_backup),
+            Self::Unwritable => (
+                "its repair cannot be written",
+                "make room on the disk of the logs, or replace it and let this host join",
+            ),
+            Self::FailingDisk => (
+                "this disk has needed too many repairs today",
+                "replace the disk, and let this host join",
+            ),
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Repairer {
+    pub(super) record: ScrubRecord,
+    /// `None` without a cluster.
+    pub(super) peers: Option<BlockClient>,
+    /// In the order in which they are asked.
+    pub(super) hosts: Vec<u32>,
+    pub(super) is_stopped: bool,
+}
+
+/// The other members. The one that got the vote comes last, because it probably leads.
+pub(super) fn other_hosts(control: &Control) -> Vec<u32> {
+    let members = control.members.iter().map(|member| member.host);
+    let mut hosts: Vec<_> = members.filter(|host| ![0, control.node].contains(host)).collect();
+    hosts.sort_by_key(|host| *host == rialto_consensus::NodeId::from_raft(control.vote).host);
+    hosts
+}
+
+impl Repairer {
+    /// Checks the frames before `end`, in the page cache and then on the disk, and repairs them
+    /// while the segment `is_wanted`. Returns whether any was repaired.
+    pub(super) fn examine(
+        &mut self,
+        (kind, segment): (LogKind, &SegmentScrub),
+        (committed, end): (Position, Position),
+        is_wanted: impl Fn() -> bool,
+    ) -> Result<bool, (Unrepaired, StoreError)> {
+        let mut patched = None;
+        for is_on_disk in [false, true] {
+            let mut segment = segment.clone();
+            while let Err(damage) = segment.scan(end, is_on_disk)
+                && is_wanted()
+            {
+                let (position, place) =
+                    (segment.reached(), format!("{kind} {}", segment.reached()));
+                // Long damage takes many patches, and counts once.
+                let is_new = patched != Some(position);
+                if is_new && !self.record.may_repair(&place) {
+                    return Err((Unrepaired::FailingDisk, damage));
+                }
+                let (from, patch) =
+                    self.fetch(kind, &segment, committed).map_err(|why| (why, damage))?;
+                segment.write(&patch).map_err(|error| (Unrepaired::Unwritable, error))?;
+                if is_new {
+                    self.record.note_repair(&place);
+                    let path = segment.path().display();
+                    warn!(%path, %position, from, "repaired damaged frames");
+                }
+                patched = Some(position.plus(patch.len() as u64));
+            }
+        }
+        Ok(patched.is_some())
+    }
+
+    /// A patch, and the name of its source.
+    fn fetch(
+        &mut self,
+        kind: LogKind,
+        segment: &SegmentScrub,
+        committed: Position,
+    ) -> Result<(String, Vec<u8>), Unrepaired> {
+        if let Ok(patch) = segment.cached().and_then(|it| segment.patch(it, committed, false)) {
+            return Ok(("the page cache".to_owned(), patch));
+        }
+        let (peers, mut damaged) = (self.peers.as_ref().ok_or(Unrepaired::Alone)?, 0);
+        for host in self.hosts.clone() {
+            let copy = peers.log_of(host, kind, segment.reached());
+            match segment.patch(copy, committed, self.is_stopped) {
+                Ok(patch) => return Ok((format!("host {host}"), patch)),
+                Err(error) => damaged += usize::from(error.kind() == ErrorKind::InvalidData),
+            }
+            self.hosts.rotate_left(1);
+        }
+        Err(match self.hosts.len() {
+            0 => Unrepaired::Alone,
+            all if all == damaged => Unrepaired::Everywhere,
+            _ => Unrepaired::NoCopy,
+        })
+    }
+}

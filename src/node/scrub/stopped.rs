@@ -1,0 +1,108 @@
+//! Repairs the damage that has stopped a node of a cluster, or kept it from starting.
+
+use std::collections::BTreeMap;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use rialto_config::secrets::load_cluster_key;
+use rialto_config::{Cluster, Config};
+use rialto_consensus::{Body, Codec, Fetch, LogBlock, NodeId, Packet};
+use rialto_event_store::damage::{Report, take_reports};
+use rialto_event_store::scrub::{ScrubRecord, SegmentScrub};
+use rialto_event_store::{LogKind, Snapshots, beginning_of};
+use rialto_protocol::types::Position;
+use rialto_runtime::agent::real_time;
+use rialto_runtime::log::warn;
+use rialto_runtime::sys::log_positions::committed_in_this_boot;
+
+use super::repair::Repairer;
+use super::{BlockRelay, RECORD, block_channel, log_unrepaired};
+use crate::boot::landmarks;
+use crate::cluster::open_link;
+use crate::locks::open_control;
+use crate::{Link, NodeError};
+
+const SURVEY_INTERVAL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
+
+/// Repairs the damage that this process has met, from the other hosts. Returns whether it has
+/// repaired any, so that another start gets further.
+#[must_use]
+pub fn repair_logs(config: &Config) -> bool {
+    let reports = take_reports(&config.logs().directory);
+    let Some(cluster) = config.cluster().filter(|_| !reports.is_empty()) else { return false };
+    let repaired = repair(config, cluster, &reports);
+    repaired.inspect_err(|error| warn!(%error, "cannot repair the logs")).unwrap_or(false)
+}
+
+fn repair(config: &Config, cluster: &Cluster, reports: &[Report]) -> Result<bool, NodeError> {
+    let (file, logs) = (open_control(config)?, config.logs());
+    let Some(&control) = file.state() else { return Ok(false) };
+    let snapshot = landmarks(&Snapshots::new(&config.snapshots().directory))?;
+    let codec = Codec::new(cluster.number, &load_cluster_key(&config.control().cluster_key_file)?);
+    let (mut link, (client, relay)) = (open_link(config, cluster, None)?, block_channel());
+    let id = NodeId { host: control.node, incarnation: control.incarnation };
+    let hosts: Vec<_> =
+        cluster.peers.iter().map(|it| it.host).filter(|it| *it != id.host).collect();
+    let record = ScrubRecord::load(logs.directory.join(RECORD));
+    let mut repairer =
+        Repairer { record, peers: Some(client), hosts: hosts.clone(), is_stopped: true };
+    let examine = move |&Report { kind, position, .. }: &Report| {
+        let (directory, durable) = match kind {
+            LogKind::Commands => (logs.commands(), control.durable),
+            LogKind::Events => (logs.events(), snapshot.map_or(Position::FIRST, |it| it.1.end)),
+        };
+        let beginning = beginning_of(&directory).ok()?;
+        let committed = committed_in_this_boot(&directory).ok()?.unwrap_or(durable).max(durable);
+        let segment = SegmentScrub::new(&directory, kind, beginning.segment_bytes, position);
+        let ends = (committed, committed.max(position.plus(1)));
+        let outcome = repairer.examine((kind, &segment), ends, || segment.end() > beginning.end);
+        outcome.map_err(|(why, error)| log_unrepaired(why, &error)).ok().filter(|it| *it)
+    };
+    thread::scope(|scope| {
+        let work = scope.spawn(|| reports.iter().filter_map(examine).count() > 0);
+        carry(&relay, (&mut *link, &codec), (id, &hosts), || work.is_finished())?;
+        Ok(work.join().unwrap_or(false))
+    })
+}
+
+/// Carries requests and answers in place of the replica. It asks for the hosts' status, because a
+/// request must name its receiver's incarnation.
+fn carry(
+    relay: &BlockRelay,
+    (link, codec): (&mut dyn Link, &Codec),
+    (id, hosts): (NodeId, &[u32]),
+    is_done: impl Fn() -> bool,
+) -> Result<(), NodeError> {
+    let (mut nodes, mut message, mut serial) = (BTreeMap::new(), Vec::new(), real_time().0);
+    let mut survey_due = Instant::now();
+    while !is_done() {
+        if Instant::now() >= survey_due {
+            survey_due += SURVEY_INTERVAL;
+            codec.encode(&Packet { from: id, to: None, body: Body::Survey }, &mut message);
+            let unknown = hosts.iter().filter(|host| !nodes.contains_key(*host));
+            unknown.for_each(|host| link.send(*host, &message));
+        }
+        if let Some((host, block)) = relay.wanted()
+            && let Some(&to) = nodes.get(&host)
+        {
+            serial += 1;
+            link.send(host, &block.encode_request(codec, (id, to), serial));
+        }
+        link.do_work().map_err(NodeError::Stage)?;
+        while link.receive(&mut message) {
+            let Ok(Packet { from, body, .. }) = codec.decode(&message) else { continue };
+            nodes.insert(from.host, from);
+            match body {
+                Body::Part { image, part, bytes } => {
+                    LogBlock::of(image, part).inspect(|block| relay.answer(*block, bytes));
+                }
+                // A hello names the highest serial number that this host has used.
+                Body::Fetch(Fetch { index, wanted: 0 }) => serial = serial.max(index),
+                _ => {}
+            }
+        }
+        thread::sleep(POLL_INTERVAL);
+    }
+    Ok(())
+}
