@@ -3,15 +3,15 @@
 //! Their files are held open, so retention may retire them during the backup.
 
 use std::fs::File;
-use std::io::{self, Read};
-use std::path::PathBuf;
+use std::io::{self, BufReader, Read, Seek as _, SeekFrom};
+use std::path::{Path, PathBuf};
 
 use rialto_config::Config;
-use rialto_event_store::{OpenRange, Reader, Snapshots, StoreError, check_space};
+use rialto_event_store::{FrameCheck, LogKind, OpenRange, Reader, Snapshots, check_space};
 use rialto_protocol::types::{FrameHeader, Position, chain_hash};
 
 use super::Filling;
-use super::manifest::{first_byte, name, part_name};
+use super::manifest::{BUFFER_BYTES, Manifest, first_byte, name, open, part_name};
 use crate::Failure;
 
 /// The state of a node at one commit.
@@ -82,14 +82,10 @@ impl Filling<'_> {
             if start == end.0 {
                 continue;
             }
-            if offset > 0 {
-                let _else_all_is_checked = log.seek(Position(start));
-            }
-            check(&mut log, end)?;
             let after = hash_at(end.0, &mut log);
             let file =
                 PathBuf::from(if in_parts { part_name(name, start) } else { name.to_owned() });
-            self.add(&file, RangeBytes { range, offset })?;
+            self.add(&file, SoundBytes { range, offset, check: range.check_from(offset) })?;
             if let Some(after) = after {
                 let key = format!("{}.{before}.{after}", file.display());
                 self.offer(&file, &key);
@@ -116,7 +112,10 @@ impl Filling<'_> {
         }
         while let Some(Part { key, start, end, after, .. }) = chain.pop()
             && start <= reached
-            && self.link(part_name(name, start).as_ref(), &key)
+            && self.link(part_name(name, start).as_ref(), &key, |bytes| {
+                FrameCheck::at(log.kind(), log.segment_bytes(), Position(start))
+                    .until(Position(end), bytes)
+            })
         {
             (reached, hash) = (end, after);
         }
@@ -150,33 +149,42 @@ fn hash_at(end: u64, log: &mut Reader) -> Option<u64> {
     (frame.end().0 == end).then(|| chain_hash(frame.header, frame.payload))
 }
 
-/// Checks every frame, because a checksum of the copy would hide earlier damage.
-fn check(log: &mut Reader, end: Position) -> Result<(), StoreError> {
-    while log.position() < end {
-        match log.next_frame() {
-            Ok(Some(_)) => {}
-            Ok(None) => break,
-            Err(StoreError::Retired { .. }) => {
-                log.despite_retention(|log| log.seek(log.beginning().end))?;
-            }
-            Err(error) => return Err(error),
+/// Checks every frame in the logs of a backup. Earlier releases copied damage, and its checksum.
+pub(super) fn verify(backup: &Path, manifest: &Manifest) -> Result<(), Failure> {
+    let logs = [(name::COMMANDS, &manifest.commands), (name::EVENTS, &manifest.events)];
+    for (kind, (log, range)) in LogKind::BOTH.into_iter().zip(logs) {
+        let start = Position(first_byte(range));
+        let mut check = FrameCheck::at(kind, range.beginning.segment_bytes, start);
+        for (name, skipped) in manifest.parts(log, range).unwrap_or_default() {
+            let (path, end) =
+                (backup.join(name), check.end().plus(manifest.files[name].bytes - skipped));
+            let mut file = open(&path)?;
+            file.seek(SeekFrom::Start(skipped))?;
+            check.until(end, BufReader::with_capacity(BUFFER_BYTES, file)).map_err(|why| {
+                format!(
+                    "{}: the frame at position {} was damaged on host {}: {why}; make another \
+                     backup",
+                    path.display(),
+                    check.next_start(),
+                    manifest.host
+                )
+            })?;
         }
     }
     Ok(())
 }
 
-/// Reads the bytes of a range from an offset on.
-struct RangeBytes<'a> {
+/// Reads a range from an offset on. It checks every frame, because a checksum of the copy would
+/// hide earlier damage.
+struct SoundBytes<'a> {
     range: &'a OpenRange,
     offset: u64,
+    check: FrameCheck,
 }
 
-impl Read for RangeBytes<'_> {
+impl Read for SoundBytes<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let left = self.range.range().bytes() - self.offset;
-        let length = usize::try_from(left).map_or(buffer.len(), |left| left.min(buffer.len()));
-        self.range.read_at(self.offset, &mut buffer[..length])?;
-        self.offset += length as u64;
-        Ok(length)
+        let read = self.range.read_checked(&mut self.check, self.offset, buffer);
+        read.inspect(|length| self.offset += *length as u64).map_err(io::Error::other)
     }
 }

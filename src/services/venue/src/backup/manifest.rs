@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, Read, Write};
+use std::io::{self, BufReader, Read, Write};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Component, Path, PathBuf};
 
 use rialto_event_store::manifest::{Sealed, seal};
-use rialto_event_store::{Identity, LogRange};
+use rialto_event_store::{Identity, LogRange, StoreError};
 use rialto_runtime::sys::file::{create_directory, sync_directory};
 use rialto_runtime::sys::owner::as_root;
 use rialto_text::hex;
@@ -23,9 +23,9 @@ pub(super) const FORMAT: u32 = 2;
 /// A manifest has some 200 bytes for each file, and an archived day some 20 files.
 const MANIFEST_BYTES_MAX: u64 = 256 << 20;
 const KEYS_BYTES_MAX: u64 = 16 << 20;
-const SHARES_FILES: &str = ". Backups with --days share files: before the next one, move the \
-                            folder .shared, or the damaged day, out of that directory";
-const BUFFER_BYTES: usize = 1 << 20;
+const SHARES_FILES: &str = ". Backups with --days share files: if this one is of a day, move that \
+                            day out of that directory before the next backup";
+pub(super) const BUFFER_BYTES: usize = 1 << 20;
 
 /// The names of the files and folders in a backup.
 pub(crate) mod name {
@@ -71,7 +71,7 @@ pub(crate) struct Manifest {
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Sum {
     pub(crate) bytes: u64,
-    pub(super) sha256: String,
+    pub(crate) sha256: String,
 }
 
 /// The secrets that belong to a backup. The file changes only when they do.
@@ -228,7 +228,10 @@ pub(crate) fn write_new(path: &Path, from: impl Read) -> Result<Sum, Failure> {
         let sum = sum.inspect_err(|_| drop(fs::remove_file(path)))?;
         sync_directory(folder).map(|()| sum)
     };
-    written().map_err(|error: io::Error| format!("cannot write {}: {error}", path.display()).into())
+    written().map_err(|error: io::Error| match error.downcast::<StoreError>() {
+        Ok(damage) => damage.into(),
+        Err(error) => format!("cannot write {}: {error}", path.display()).into(),
+    })
 }
 
 pub(crate) fn open(path: &Path) -> Result<File, Failure> {
@@ -236,14 +239,31 @@ pub(crate) fn open(path: &Path) -> Result<File, Failure> {
     file.map_err(|error| format!("cannot read {}: {error}", path.display()).into())
 }
 
-pub(super) fn copy(mut from: impl Read, mut to: impl Write) -> io::Result<Sum> {
-    let (mut hash, mut bytes, mut buffer) = (Sha256::new(), 0, vec![0; BUFFER_BYTES]);
-    while let length @ 1.. = from.read(&mut buffer)? {
-        hash.update(&buffer[..length]);
-        to.write_all(&buffer[..length])?;
-        bytes += length as u64;
-    }
+pub(super) fn copy(from: impl Read, mut to: impl Write) -> io::Result<Sum> {
+    summed(from, |bytes| io::copy(bytes, &mut to).map(drop))
+}
+
+/// Size and checksum of all bytes, of which `see` reads as many as it wants.
+pub(crate) fn summed<R: Read>(
+    from: R,
+    see: impl FnOnce(&mut BufReader<Summing<R>>) -> io::Result<()>,
+) -> io::Result<Sum> {
+    let mut from = BufReader::with_capacity(BUFFER_BYTES, Summing(from, Sha256::new(), 0));
+    see(&mut from)?;
+    io::copy(&mut from, &mut io::sink())?;
+    let Summing(_, hash, bytes) = from.into_inner();
     Ok(Sum { bytes, sha256: hex::encode(&hash.finalize()) })
+}
+
+pub(crate) struct Summing<R>(R, Sha256, u64);
+
+impl<R: Read> Read for Summing<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.0.read(buffer)?;
+        self.1.update(&buffer[..length]);
+        self.2 += length as u64;
+        Ok(length)
+    }
 }
 
 /// Reads at most `bytes_max` bytes; a longer file then fails its checksum.

@@ -75,6 +75,7 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     if args.verify {
         let manifest = Manifest::verified(&args.backup)?;
+        logs::verify(&args.backup, &manifest)?;
         if let Some(path) = &args.keys {
             manifest.keys(path)?;
         }
@@ -365,9 +366,14 @@ impl Filling<'_> {
         Ok(())
     }
 
-    /// Adds a file that the last backup has copied, if there is one with this key.
-    fn link(&mut self, name: &Path, key: &str) -> bool {
-        let sum = self.shared.link(key, &self.backup.join(name));
+    /// Adds a file that the last backup has copied, if there is a sound one with this key.
+    fn link(
+        &mut self,
+        name: &Path,
+        key: &str,
+        check: impl FnOnce(&mut dyn Read) -> io::Result<()>,
+    ) -> bool {
+        let sum = self.shared.link(key, &self.backup.join(name), check);
         sum.map(|sum| self.files.insert(name.to_owned(), sum)).is_some()
     }
 
@@ -413,7 +419,7 @@ impl Filling<'_> {
     fn add_finished(&mut self, name: &Path, file: &fs::DirEntry) -> Result<(), Failure> {
         let (seconds, nanos) = file.metadata().map_or((0, 0), |it| (it.mtime(), it.mtime_nsec()));
         let key = format!("{}.{seconds}.{nanos}", file.file_name().display());
-        if !self.link(name, &key) {
+        if !self.link(name, &key, |_| Ok(())) {
             self.add_if_any(name, &file.path())?;
             self.offer(name, &key);
         }

@@ -5,12 +5,12 @@
 //! the contents. A missing link only costs a copy.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use rialto_runtime::sys::file::create_directory;
 
-use super::manifest::Sum;
+use super::manifest::{Sum, summed};
 
 const FOLDER: &str = ".shared";
 
@@ -46,8 +46,25 @@ impl Shared {
         self.unused.iter().map(|(key, (_, sum))| (key.clone(), sum.bytes)).collect()
     }
 
-    pub(super) fn link(&mut self, key: &str, to: &Path) -> Option<Sum> {
-        let (from, _) = self.unused.get(key)?;
+    /// Links the file with this key, unless it fails its checksum or `check`.
+    pub(super) fn link(
+        &mut self,
+        key: &str,
+        to: &Path,
+        check: impl FnOnce(&mut dyn io::Read) -> io::Result<()>,
+    ) -> Option<Sum> {
+        let (from, sum) = self.unused.get(key)?;
+        let found = summed(fs::File::open(from).ok()?, |bytes| check(bytes));
+        if !found.is_ok_and(|found| found == *sum) {
+            eprintln!(
+                "warning: {} is damaged, and so are the earlier backups that share it; this one \
+                 gets a new copy",
+                from.display()
+            );
+            // The new copy may need its name.
+            drop(fs::remove_file(self.unused.remove(key)?.0));
+            return None;
+        }
         create_directory(to.parent()?).and_then(|()| fs::hard_link(from, to)).ok()?;
         self.unused.remove(key).map(|(_, sum)| sum)
     }
