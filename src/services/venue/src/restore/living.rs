@@ -16,13 +16,20 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Fails if another host of the cluster still has the exchange.
 pub(super) fn check_lost(config: &Config) -> Result<(), Failure> {
-    if config.venue().is_some() && FEATURES.check_replication(config, Path::new("")).is_err() {
-        // Built without the nodes' transport. Each node that runs has a link, over TCP.
+    let key = load_cluster_key(&config.control().cluster_key_file)?;
+    // A new server need not have a venue's transport, or its card or network of replication.
+    let may_survey = config.replication().port.is_none()
+        && FEATURES.check_replication(config, Path::new("")).is_ok();
+    let surveyed = match config.venue() {
+        Some(_) => may_survey.then(|| answering_host(config, &key).ok()).flatten(),
+        None => Some(answering_host(config, &key)?),
+    };
+    let Some(answering) = surveyed else {
+        // Each node that runs has a link, over TCP.
         let mut peers = config.cluster().into_iter().flat_map(|cluster| &cluster.peers);
         return peers.try_for_each(|it| check_silent(&format!("host {}", it.host), it.address));
-    }
-    let key = load_cluster_key(&config.control().cluster_key_file)?;
-    let Some(host) = answering_host(config, &key)? else { return Ok(()) };
+    };
+    let Some(host) = answering else { return Ok(()) };
     Err(format!(
         "host {host} answers with a log, so the exchange is not lost, and nothing was changed. To \
          continue with that log, use `rialto join` or `rialto cluster recover-quorum`; to give it \
