@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
+use rialto_config::Config;
 use rialto_config::venue::Venue;
 use rialto_control_plane::copies::{State, Verified};
 use rialto_control_plane::files::about;
@@ -18,6 +19,7 @@ use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::file::{create_directory, sync_directory};
 use rialto_runtime::sys::process::give_way;
 
+use super::scrub::DayScrub;
 use super::storage::{Findings, Storage, Task};
 use crate::Failure;
 use crate::copies::{Copies, Trouble, name_of};
@@ -32,15 +34,25 @@ const PASSING: &str = ".passing";
 pub(super) type Status = Arc<[AtomicU64; 2]>;
 
 /// Starts the threads that this venue needs. They end with the process.
-pub(super) fn start(plane: &ControlPlane, venue: &Venue, host: u32) -> io::Result<Status> {
-    let status = Status::default();
+pub(super) fn start(
+    plane: &ControlPlane,
+    (config, venue): (&Config, &Venue),
+    scrub: Option<DayScrub>,
+) -> io::Result<Status> {
+    let (status, host) = (Status::default(), config.node().id);
+    let peers = config.cluster().into_iter().flat_map(|cluster| &cluster.peers);
+    let hosts = peers.map(|peer| peer.host).collect();
     let mut pruner = match &venue.kept_days {
         None if venue.closings().is_none() => return Ok(status),
         None => None,
         Some((dates, directory)) => Some(Pruner {
             dates: *dates,
             events: plane.events(&[Table::FACTS]),
-            storage: Storage::watch(Copies { directory, archive: &venue.archive, host })?,
+            storage: Storage::watch(
+                Copies { directory, archive: &venue.archive, host },
+                scrub,
+                hosts,
+            )?,
             status: Arc::clone(&status),
             oldest: (None, Instant::now()),
             told: None,

@@ -4,11 +4,13 @@
 mod archiver;
 mod breaks;
 mod keeper;
+pub(crate) mod scrub;
 mod step;
 mod storage;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -28,6 +30,7 @@ use rialto_runtime::log::{info, warn};
 
 use self::archiver::{Archiver, Seen};
 use self::breaks::MarketHalt;
+use self::scrub::DayScrub;
 use self::step::{LastDay, Step};
 use crate::Failure;
 
@@ -53,7 +56,15 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let mut events = plane.events::<Market>(&[Table::CALENDAR]);
     events.poll()?;
     let archiver = Archiver::start(&config.logs().directory, &venue.archive)?;
-    let copies = keeper::start(&plane, venue, config.node().id)?;
+    let scrubbed: [scrub::Status; 2] = Default::default();
+    let scrub = |directory, name, status| {
+        let record = venue.state(Program::Days).join(name);
+        config.scrub().map(|pace| DayScrub::new(directory, pace, record, Arc::clone(status)))
+    };
+    scrub(&venue.archive, "scrub-archive", &scrubbed[0]).map(DayScrub::start).transpose()?;
+    let of_copies =
+        venue.kept_days.as_ref().and_then(|it| scrub(&it.1, "scrub-copies", &scrubbed[1]));
+    let copies = keeper::start(&plane, (&config, venue), of_copies)?;
     let (mut status, mut logged, mut not_before) = (None, String::new(), Instant::now());
     loop {
         // Schedules run by log time, so the system's clock could end a day before its close.
@@ -74,6 +85,10 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
             ("archive_failing_s", archiver.failing_since()),
             ("copies_state", copies[0].load(Ordering::Relaxed)),
             ("copies_day", copies[1].load(Ordering::Relaxed)),
+            ("archive_scrubbed_s", scrubbed[0][0].load(Ordering::Relaxed)),
+            ("archive_damage", scrubbed[0][1].load(Ordering::Relaxed)),
+            ("copies_scrubbed_s", scrubbed[1][0].load(Ordering::Relaxed)),
+            ("copies_damage", scrubbed[1][1].load(Ordering::Relaxed)),
         ];
         // On a full disk the calendar goes on all the same.
         if status != Some(numbers) && venue.write_status(Program::Days, &numbers).is_ok() {

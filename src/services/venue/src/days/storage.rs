@@ -10,6 +10,7 @@ use rialto_runtime::sync::lock;
 use rialto_runtime::sys::file::free_bytes;
 use rialto_runtime::sys::process::give_way;
 
+use super::scrub::DayScrub;
 use crate::copies::{Copies, Trouble};
 
 const ROUND: Duration = Duration::from_millis(500);
@@ -104,12 +105,18 @@ pub(super) struct Storage {
 }
 
 impl Storage {
-    pub(super) fn watch(Copies { directory, archive, host }: Copies<'_>) -> io::Result<Self> {
+    /// Of the cluster's `hosts`, the first that has mounted the storage runs the `scrub`.
+    pub(super) fn watch(
+        Copies { directory, archive, host }: Copies<'_>,
+        scrub: Option<DayScrub>,
+        hosts: Vec<u32>,
+    ) -> io::Result<Self> {
         let shared = Arc::<Mutex<Shared>>::default();
         let (path, own) = (directory.to_owned(), Arc::clone(&shared));
         thread::Builder::new().name("probe".to_owned()).spawn(move || probe(&path, &own))?;
         let (path, archive, own) = (directory.to_owned(), archive.to_owned(), Arc::clone(&shared));
-        let work = move || work(Copies { directory: &path, archive: &archive, host }, &own);
+        let work =
+            move || work(Copies { directory: &path, archive: &archive, host }, &own, scrub, &hosts);
         thread::Builder::new().name("copies".to_owned()).spawn(work)?;
         Ok(Self { directory: directory.to_owned(), shared })
     }
@@ -137,14 +144,15 @@ fn probe(directory: &Path, shared: &Mutex<Shared>) {
     }
 }
 
-fn work(copies: Copies<'_>, shared: &Mutex<Shared>) {
+fn work(copies: Copies<'_>, shared: &Mutex<Shared>, mut scrub: Option<DayScrub>, hosts: &[u32]) {
     // If this fails, it only takes more of the machine.
     let _ = give_way();
-    let (mut findings, mut changed) = (Findings::default(), Instant::now());
-    loop {
-        thread::sleep(ROUND);
-        let Some(task) = lock(shared).task.take() else { continue };
-        let (start, before) = (Instant::now(), findings.state.clone());
+    let (mut findings, mut changed, mut due) =
+        (Findings::default(), Instant::now(), Instant::now());
+    let mut look = || {
+        let start = Instant::now();
+        let Some(task) = lock(shared).task.take_if(|_| start >= due) else { return };
+        let before = findings.state.clone();
         findings.look(copies, &task);
         if findings.state != before {
             changed = Instant::now();
@@ -153,8 +161,19 @@ fn work(copies: Copies<'_>, shared: &Mutex<Shared>) {
         if !is(State::Unreadable) || changed.elapsed() > PATIENCE {
             lock(shared).findings = findings.clone();
         }
-        if is(State::Damaged) {
-            thread::sleep(PAUSE_MAX.min(start.elapsed() * DUTY));
+        let pause = if is(State::Damaged) { start.elapsed() * DUTY } else { ROUND };
+        due = Instant::now() + pause.clamp(ROUND, PAUSE_MAX);
+    };
+    let is_scrubber = || {
+        let findings = &lock(shared).findings;
+        let first = |it: &Verified| it.mounted_on.iter().copied().find(|it| hosts.contains(it));
+        let record = findings.verified.1.as_ref().filter(|_| !findings.is_out_of_sight());
+        record.is_some_and(|it| first(it).is_none_or(|first| first == copies.host))
+    };
+    loop {
+        if !scrub.as_mut().is_some_and(|scrub| is_scrubber() && scrub.step(&mut look)) {
+            thread::sleep(ROUND);
         }
+        look();
     }
 }

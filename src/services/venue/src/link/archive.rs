@@ -1,4 +1,4 @@
-//! Fetches the days of the archive that this host lacks from other hosts, and serves its own.
+//! Fetches the days of the archive that this host lacks or has damaged, and serves its own.
 //!
 //! A day is copied into a hidden folder. It gets its name only after it was checked against this
 //! host's log and `rialto archive verify` has read all of it.
@@ -29,6 +29,7 @@ use tokio::time::sleep;
 use super::message::{Service, Stream, answer, receive, send};
 use super::outbound::dial;
 use super::{Link, within};
+use crate::days::scrub::DAMAGED;
 
 /// The interval at which the other hosts are asked for their days.
 const ROUND: Duration = Duration::from_secs(3);
@@ -155,7 +156,15 @@ async fn missing_days(link: &Link, host: u32) -> io::Result<BTreeSet<Name>> {
         return Ok(BTreeSet::new());
     }
     let state = link.venue.state(Program::Link);
-    block_in_place(|| wanted(&state, &ours.names, &theirs.names))
+    block_in_place(|| {
+        let mut days = wanted(&state, &ours.names, &theirs.names)?;
+        days.extend(theirs.names.into_iter().filter(|day| is_damaged(link, day)));
+        Ok(days)
+    })
+}
+
+fn is_damaged(link: &Link, day: &Name) -> bool {
+    link.venue.archive.join(DAMAGED).join(&day.0).exists()
 }
 
 /// The days of `theirs` that `ours` lacks, except the oldest ones that an operator has moved out of
@@ -198,7 +207,8 @@ async fn fetch(link: &Link, host: u32, day: &Name) -> io::Result<Fetched> {
     let file = Name(MANIFEST.to_owned());
     download(link, host, (day, file), MANIFEST_BYTES_MAX, &mut manifest).await?;
     let summary = summary(&manifest)?;
-    if !block_in_place(|| has_reached(link, &summary))? || block_in_place(|| skips(link, day)) {
+    if !block_in_place(|| has_reached(link, day, &summary))? || block_in_place(|| skips(link, day))
+    {
         return Ok(Fetched::TooEarly);
     }
     let staged = archive.join(STAGING).join(&day.0);
@@ -227,12 +237,28 @@ async fn fetch(link: &Link, host: u32, day: &Name) -> io::Result<Fetched> {
         sync_directory(&staged)?;
         verify(&staged)?;
         let _lock = lock(archive)?;
-        // The archiver may have written the day meanwhile.
-        if !archive.join(&day.0).join(MANIFEST).exists() {
-            fs::rename(&staged, archive.join(&day.0))?;
+        let (own, replaces) = (archive.join(&day.0), is_damaged(link, day));
+        if replaces && own.exists() {
+            if rialto_archive::verify_closing(&own).is_ok() {
+                let _one_has_none = fs::hard_link(own.join(CLOSING), staged.join(CLOSING));
+            }
+            exchange(&staged, &own)?;
+        } else if !own.join(MANIFEST).exists() {
+            // Otherwise the archiver has written the day meanwhile.
+            fs::rename(&staged, own)?;
+        }
+        if replaces {
+            fs::remove_file(archive.join(DAMAGED).join(&day.0))?;
         }
         sync_directory(archive).map(|()| Fetched::Stored)
     })
+}
+
+/// Puts the `staged` day in the place of a damaged one, which leaves with the staging folder. After
+/// a crash in between, the day is missing, and is fetched again.
+fn exchange(staged: &Path, damaged: &Path) -> io::Result<()> {
+    fs::rename(damaged, staged.with_extension("damaged"))?;
+    fs::rename(staged, damaged)
 }
 
 /// Waits for the archiver. Giving up at once would let later days in first, and leave a gap.
@@ -248,7 +274,7 @@ fn lock(archive: &Path) -> io::Result<DirectoryLock> {
 }
 
 /// Checks that a day belongs to this host's history, and whether its log has reached the end.
-fn has_reached(link: &Link, day: &Summary) -> io::Result<bool> {
+fn has_reached(link: &Link, name: &Name, day: &Summary) -> io::Result<bool> {
     let events = &day.events;
     let hash = u64::from_str_radix(&events.hash_after, 16).map_err(|_| refused("no chain hash"))?;
     let end = Cursor { frame: Position(events.sealed_below), sequence: events.last_sequence, hash };
@@ -259,7 +285,10 @@ fn has_reached(link: &Link, day: &Summary) -> io::Result<bool> {
         Place::Found(_) | Place::Retired { .. } => {}
     }
     create_directory(&link.venue.archive)?;
-    for (_, manifest) in manifests(&link.venue.archive).map_err(|(_, error)| error)? {
+    for (path, manifest) in manifests(&link.venue.archive).map_err(|(_, error)| error)? {
+        if path == link.venue.archive.join(&name.0).join(MANIFEST) && is_damaged(link, name) {
+            continue;
+        }
         let Ok(Summary { events: own, .. }) = summary(&manifest) else { continue };
         if own.first_sequence <= events.last_sequence && events.first_sequence <= own.last_sequence
         {
