@@ -68,3 +68,32 @@ fn clusters_of_two_releases_survive_all_faults() {
         assert!(outcome.acknowledged > 0, "seed {seed} did nothing");
     }
 }
+
+#[test]
+fn a_power_cut_of_all_hosts_at_night_needs_no_operator() {
+    let durability = Durability::Memory;
+    let mut world = World::new(Plan { voters: 3, learners: 0, durability, ..Plan::lags(1, 0) });
+    world.calm = true;
+    acknowledged_in(&mut world, 1);
+    world.is_night = true;
+    world.record_nights();
+    acknowledged_in(&mut world, 1);
+    world.cut_power(1..=3);
+    assert!(world.hosts.iter().all(|host| host.process.is_none()));
+    world.is_night = false;
+    assert!(acknowledged_in(&mut world, 4) > 100);
+    assert!(world.incarnations == 0 && !(1..=3).any(|host| world.is_durable(host)));
+}
+
+#[test]
+fn a_host_from_an_old_image_votes_again_under_a_new_incarnation() {
+    let (mut world, leader) = on_disks();
+    for _ in 0..3 {
+        let voters = |world: &World| world.host(leader).node().unwrap().members().voters.clone();
+        assert!(world.restore_old_image());
+        let before = voters(&world);
+        assert!(acknowledged_in(&mut world, 2) > 100);
+        assert_ne!(voters(&world), before);
+        assert!(world.hosts.iter().all(|host| voters(&world).contains(&host.id)));
+    }
+}

@@ -4,13 +4,14 @@
 
 use std::cell::Cell;
 use std::collections::VecDeque;
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use crate::rng::Rng;
 use rialto_consensus::{Control, ControlState, FrameLog, Members, NodeId, StoreFailure};
+use rialto_event_store::Durability;
 use rialto_node::ReplicaLog;
 use rialto_protocol::types::{FrameChain, FrameHeader, Line, Nanos, chain_hash};
 use zerocopy::IntoBytes;
@@ -18,10 +19,13 @@ use zerocopy::IntoBytes;
 /// Segment size of the simulated log: small, so that frames often begin a new segment.
 const SEGMENT_BYTES: u64 = 1 << 20;
 
+/// Committed frames whose headers are in memory.
+const RECENT: u64 = 8;
+
 type Frame = Rc<(FrameHeader, Vec<Line>)>;
 
 /// A simulated command log.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct SimLog {
     /// State of the frame chain before the first frame of the log.
     base: FrameChain,
@@ -37,6 +41,9 @@ pub(super) struct SimLog {
     committed: u64,
     /// The oldest frame that is in memory, and the oldest that was asked for.
     warm: (u64, Cell<u64>),
+    /// Committed frames that fail their checksums until they are repaired, and whether their
+    /// headers do too.
+    pub(super) damaged: (Range<u64>, bool),
     /// Whether the disk is full, so that no frame can be appended.
     pub(super) is_full: bool,
     pub(super) fuse: Fuse,
@@ -63,6 +70,7 @@ impl SimLog {
             chain: base,
             committed: base.index,
             warm: (u64::MAX, Cell::new(u64::MAX)),
+            damaged: (0..0, false),
             is_full: false,
             fuse: Fuse::default(),
             wants_sync: false,
@@ -187,11 +195,13 @@ impl FrameLog for SimLog {
     }
 
     fn header(&self, index: u64) -> Option<FrameHeader> {
-        self.get(index).map(|frame| frame.0)
+        let (frames, has_headers) = &self.damaged;
+        let is_lost = *has_headers && frames.contains(&index) && index + RECENT < self.committed;
+        self.get(index).filter(|_| !is_lost).map(|frame| frame.0)
     }
 
     fn payload(&self, index: u64) -> Option<&[Line]> {
-        self.get(index).map(|frame| frame.1.as_slice())
+        self.get(index).filter(|_| !self.damaged.0.contains(&index)).map(|it| it.1.as_slice())
     }
 
     /// All but the last hundred frames come one duty cycle after they were first wanted.
@@ -200,7 +210,8 @@ impl FrameLog for SimLog {
         if !is_warm {
             self.warm.1.update(|oldest| oldest.min(*frames.start()));
         }
-        is_warm
+        let is_old = |index: &u64| index + 100 < self.committed;
+        is_warm && !self.damaged.0.clone().filter(is_old).any(|index| frames.contains(&index))
     }
 
     fn collect(&mut self, _: Nanos) {
@@ -291,11 +302,14 @@ impl Fuse {
 }
 
 /// A simulated control file.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct ControlFile {
     pub(super) state: ControlState,
     /// 0 before the first start.
     pub(super) incarnation: u32,
+    pub(super) durability: Durability,
+    /// Whether the node has given up that incarnation.
+    pub(super) is_renounced: bool,
     pub(super) fuse: Fuse,
 }
 
@@ -304,7 +318,8 @@ impl ControlFile {
     #[must_use]
     pub fn of(members: Members) -> Self {
         let state = ControlState { term: 0, vote: 0, members, members_index: 0 };
-        Self { state, incarnation: 0, fuse: Fuse::default() }
+        let (incarnation, durability, is_renounced, fuse) = Default::default();
+        Self { state, incarnation, durability, is_renounced, fuse }
     }
 }
 
@@ -326,7 +341,8 @@ impl Control for ControlFile {
     }
 
     fn supersede(&mut self, known: NodeId) -> Result<bool, StoreFailure> {
-        self.incarnation = known.incarnation;
+        (self.incarnation, self.durability) = (known.incarnation, Durability::Memory);
+        self.is_renounced = true;
         Ok(true)
     }
 

@@ -298,7 +298,7 @@ impl World {
     /// Simulates a power loss of one machine. If every commit is on disk, it sometimes hits all
     /// machines.
     pub(super) fn lose_power(&mut self, host: u32) {
-        let is_durable = self.plan.durability == Durability::Disk;
+        let is_durable = self.numbers().all(|it| self.host(it).is_away || self.is_durable(it));
         let all = is_durable && self.rng.permille(300);
         let hosts = u32::try_from(self.hosts.len()).expect("few");
         self.cut_power(if all { 1..=hosts } else { host..=host });
@@ -306,9 +306,8 @@ impl World {
 
     /// Simulates a power loss of these machines.
     pub(super) fn cut_power(&mut self, hosts: RangeInclusive<u32>) {
-        let is_durable = self.plan.durability == Durability::Disk;
         for host in hosts {
-            if self.host(host).process.is_some() && (is_durable || self.may_lose(host)) {
+            if self.host(host).process.is_some() && (self.is_durable(host) || self.may_lose(host)) {
                 self.lose_cache(host);
             }
         }

@@ -1,7 +1,7 @@
 //! A simulated host: its replica, its disk and its engine.
 
 use rialto_consensus::{Fitness, Members, Node, NodeId, Troubles};
-use rialto_node::Replica;
+use rialto_node::{Night, Replica};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::ring::Producer;
 
@@ -21,6 +21,9 @@ pub(super) struct Process {
     pub(super) samples: Producer,
     /// The last term in which the brokers have logged in here.
     pub(super) login_term: u32,
+    pub(super) night: Option<Night>,
+    /// Index and term of the last frame that it has acknowledged.
+    pub(super) acknowledged: Option<(u64, u32)>,
 }
 
 /// What has happened to a disk since its node last ran, the worst last.
@@ -108,6 +111,12 @@ impl Host {
 
     pub(super) fn node_mut(&mut self) -> Option<&mut SimNode> {
         self.process.as_mut().map(|process| process.replica.node_mut())
+    }
+
+    /// Its log and its control file, whether or not the node runs.
+    pub(super) fn files(&self) -> (&SimLog, &ControlFile) {
+        let stopped = self.disk.as_ref().map(|(log, file)| (log, file));
+        self.node().map(|node| (node.log(), node.control())).or(stopped).expect("one or the other")
     }
 
     /// Tells the node, if it runs, how fit its host is.

@@ -31,7 +31,7 @@ pub(super) struct Image {
 #[derive(Clone, Debug, Default)]
 pub(super) struct SimImages(Arc<Mutex<Kept>>);
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Kept {
     /// The stored images, the oldest first.
     images: Vec<Image>,
@@ -47,6 +47,11 @@ struct Kept {
 impl SimImages {
     fn lock(&self) -> MutexGuard<'_, Kept> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A copy that shares nothing.
+    pub(super) fn copy(&self) -> Self {
+        Self(Arc::new(Mutex::new(self.lock().clone())))
     }
 
     /// Stores another image, and returns the last frame that is no longer needed.

@@ -9,6 +9,7 @@ mod brokers;
 mod checks;
 #[cfg(test)]
 mod commit_tests;
+mod decay;
 mod disk;
 mod elections;
 mod faults;
@@ -20,9 +21,11 @@ mod images;
 mod line_tests;
 mod machine;
 mod network;
+mod night;
 mod operator;
 #[cfg(test)]
 mod outage_tests;
+mod promises;
 #[cfg(test)]
 mod raft_tests;
 mod startup;
@@ -115,6 +118,10 @@ pub(crate) enum Sabotage {
     NoImages,
     /// The quorum is given up before the nodes with longer logs are running.
     Haste,
+    /// The control file says "disk" as soon as the night begins.
+    RecordNightFirst,
+    /// The control file still says "disk" in the morning.
+    ClearNightLast,
 }
 
 /// The result of a simulation.
@@ -180,6 +187,14 @@ impl Plan {
             sabotage: None,
         }
         .with_operators(&mut rng)
+    }
+
+    /// Whether it has nights, and damage to the disks of running hosts.
+    fn has_nights(&self) -> bool {
+        match self.sabotage {
+            None => self.only.is_none() && !self.blackout && self.seed.is_multiple_of(2),
+            Some(it) => matches!(it, Sabotage::RecordNightFirst | Sabotage::ClearNightLast),
+        }
     }
 
     /// Adds the tasks of operators.

@@ -75,12 +75,12 @@ fn messages_from_or_to_earlier_incarnations_are_dropped() {
 }
 
 #[test]
-fn a_node_that_lacks_a_committed_frame_stops_with_advice() {
+fn a_node_that_lacks_a_committed_frame_gives_up_its_incarnation() {
     let (mut node, mut out) = (second_of_three(), SimLink::default());
     let lost = heartbeat(NodeId::first(1), NodeId::first(2), 10);
     let failure = node.receive(NOW, &lost, &mut out).unwrap_err();
-    assert!(matches!(failure, NodeFailure::LostTail { commit: 10, last: 0 }), "{failure}");
-    assert!(failure.to_string().contains("started as a new incarnation"));
+    assert!(matches!(failure, NodeFailure::Moved { index: 0 }), "{failure}");
+    assert!(node.control().is_renounced && out.queues().sent.iter().all(|it| it.1[5] != 4));
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use rialto_consensus::{ControlState, FrameLog as _, Members, Node, Settings, Timing};
 use rialto_engine::VERSION_MAX;
 use rialto_event_store::{Control, Durability};
-use rialto_node::{Evidence, Found, Replica, ReplicaLog as _, start_up};
+use rialto_node::{Evidence, Found, Night, Replica, ReplicaLog as _, start_up};
 use rialto_protocol::types::{ClusterKey, Nanos, RECORD_LINES_MAX};
 use rialto_runtime::ring::ring;
 
@@ -29,7 +29,9 @@ impl World {
         let image = target.images.newest(|end| log.chain_at(end.index) == Some(*end));
         target.fuse.set(0);
         (log.is_full, log.fuse, file.fuse) = (false, target.fuse.clone(), target.fuse.clone());
-        if self.plan.durability == Durability::Disk {
+        // A node that cannot start is repaired first.
+        log.damaged.0 = 0..0;
+        if self.plan.durability == Durability::Disk || file.durability == Durability::Disk {
             log.sync_now();
         }
         self.start_up(host, (&mut log, &mut file), image.as_ref());
@@ -68,14 +70,17 @@ impl World {
             vote: file.state.vote,
             members: file.state.members.to_records(),
             members_index: file.state.members_index,
-            durability: self.plan.durability,
+            durability: file.durability,
             ..Control::default()
         };
+        if self.plan.durability == Durability::Disk {
+            file.durability = Durability::Disk;
+        }
         let (log_is_empty, has_run) = (log.chain().index == 0, was.incarnation != 0);
         let evidence = Evidence {
             control: has_run.then_some(&was),
             log_is_empty,
-            cache_lost: loss != Loss::None,
+            cache_lost: std::mem::take(&mut file.is_renounced) || loss != Loss::None,
             new_incarnation: loss == Loss::Log,
             now: self.moment(host).wall,
         };
@@ -84,7 +89,7 @@ impl World {
         let found = Found {
             host,
             founds: host == 1 && log_is_empty && self.checks.committed() == 0,
-            durability: self.plan.durability,
+            durability: file.durability,
             image: installed.as_ref().map(|(members, index)| (members, *index)),
             snapshots: snapshot.as_slice(),
         };
@@ -109,13 +114,14 @@ impl World {
             supports: if is_earlier_release { EARLIER_VERSION } else { VERSION_MAX },
             learners: (1..=plan.learners).map(|l| plan.voters + l).collect(),
             payload: plan.payload,
-            durability: plan.durability,
+            durability: file.durability,
             campaigns: true,
             observes: false,
             timing: Timing::default(),
             staging_bytes_max: if unbounded { usize::MAX } else { self.staging_bytes },
             seed: plan.seed,
         };
+        let night = (plan.durability == Durability::Memory).then(|| Night::new(file.durability));
         let gives = plan.sabotage != Some(Sabotage::NoImages);
         let images = if gives { target.images.clone() } else { SimImages::default() };
         let node = Node::new(settings, log, Box::new(images), file, self.moment(host));
@@ -128,8 +134,14 @@ impl World {
         let link = SimLink::default();
         let market =
             if host == 1 { [market(), target.large_market.clone()].concat() } else { Vec::new() };
-        let replica = Replica::simulated(node, Box::new(link.clone()), market, (input, hashes));
-        Process { replica, link, commands, samples, login_term: 0 }
+        let replica = Replica::simulated(
+            node,
+            Box::new(link.clone()),
+            market,
+            (input, hashes),
+            night.clone(),
+        );
+        Process { replica, link, commands, samples, login_term: 0, night, acknowledged: None }
     }
 
     /// After an image was received, the node's log begins after the image.

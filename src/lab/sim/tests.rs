@@ -124,6 +124,17 @@ fn an_order_acknowledged_before_its_commit_is_detected_as_lost() {
 }
 
 #[test]
+fn a_night_that_begins_or_ends_in_the_wrong_order_is_detected_without_a_crash() {
+    for sabotage in [Sabotage::RecordNightFirst, Sabotage::ClearNightLast] {
+        let violation = first_violation(sabotage, 1);
+        assert!(
+            violation.contains("before its disk") || violation.contains("before a quorum"),
+            "{violation}"
+        );
+    }
+}
+
+#[test]
 fn an_order_that_was_sent_twice_is_detected() {
     let violation = first_violation(Sabotage::RepeatOrders, 1);
     assert!(violation.contains("more than once"), "{violation}");

@@ -27,6 +27,8 @@ const FOUNDING: Nanos = Nanos::from_millis(800);
 const AHEAD_MAX: Nanos = Nanos::from_secs(20);
 /// Time after the last fault within which all nodes must converge.
 const CALM: Nanos = Nanos::from_secs(7);
+/// Time for one host to join again.
+const REJOIN: Nanos = Nanos::from_secs(3);
 /// Time for a repair that is under way at the end of that time.
 const REPAIR: Nanos = Nanos::from_millis(100);
 /// Size of the staging area of a simulated node: small, so that it is sometimes full.
@@ -53,6 +55,9 @@ pub(super) enum Event {
     Heal(Fault),
     Start { host: u32 },
     Operate,
+    TurnDay,
+    RecordNights,
+    Decay,
 }
 
 /// A cluster with its network, events and checks.
@@ -70,6 +75,9 @@ pub(super) struct World {
     scheduled: u64,
     pub(super) next_order: u64,
     pub(super) calm: bool,
+    pub(super) is_night: bool,
+    /// Whether a host was put back to an earlier image of its disk.
+    pub(super) has_old_image: bool,
     pub(super) election_storm: ElectionStorm,
     /// Time at which the leader was killed; `None` once another one serves.
     pub(super) killed_at: Option<Nanos>,
@@ -103,6 +111,8 @@ impl World {
             scheduled: 0,
             next_order: 1,
             calm: false,
+            is_night: false,
+            has_old_image: false,
             election_storm: ElectionStorm::default(),
             killed_at: None,
             gaps: Vec::new(),
@@ -130,6 +140,11 @@ impl World {
         world.schedule(FOUNDING, Event::Operate);
         world.schedule(Nanos::from_millis(1), Event::Orders);
         world.schedule(FOUNDING, Event::Strike);
+        if world.plan.has_nights() {
+            for event in [Event::TurnDay, Event::RecordNights, Event::Decay] {
+                world.schedule(FOUNDING, event);
+            }
+        }
         world
     }
 
@@ -139,6 +154,9 @@ impl World {
         self.run_until(end);
         self.heal_all();
         self.run_until(end.after(CALM));
+        if self.plan.has_nights() && self.has_converged() && self.restore_old_image() {
+            self.run_until(self.now.after(REJOIN));
+        }
         // Some payloads are still lost, so a node may be in the middle of a repair just now.
         let converged = self.has_converged() || {
             self.run_until(self.now.after(REPAIR));
@@ -238,6 +256,9 @@ impl World {
             Event::Heal(fault) => self.heal(fault),
             Event::Start { host } => self.start(host),
             Event::Operate => self.operate(),
+            Event::TurnDay => self.turn_day(),
+            Event::RecordNights => self.record_nights(),
+            Event::Decay => self.decay(),
         }
     }
 
@@ -301,12 +322,14 @@ impl World {
         if node.leader().is_none() && sent.iter().any(|(_, message)| asks_for_vote(message)) {
             self.checks.campaigns(node);
         }
+        self.check_promises(host, &sent);
         self.disturb_election(host, &sent);
         self.dispatch(host, sent);
         let committed = self.checks.committed();
         self.observe(host);
         if self.checks.committed() > committed {
             self.note_commit(host);
+            self.check_commit(host, committed);
         }
         match result
             .as_ref()
@@ -321,6 +344,10 @@ impl World {
                 self.schedule(until, Event::Start { host });
             }
             Err(NodeFailure::Moved { .. }) => {
+                let (id, (_, file)) = (self.host(host).id, self.host(host).files());
+                if file.is_renounced && file.incarnation == id.incarnation && !self.has_old_image {
+                    self.checks.violation(format!("node {id} has lost data"));
+                }
                 self.stop(host);
                 self.move_in(host);
                 self.schedule(Nanos::from_millis(5), Event::Start { host });
@@ -418,7 +445,8 @@ impl World {
         let takes_images = !matches!(plan.sabotage, Some(Sabotage::Astray(_)));
         // An image retires the frames of the one before. Retention waits until the disk has them.
         let may_retire = || {
-            plan.durability == Durability::Memory || images.newest_index() <= node.log().synced()
+            node.control().durability == Durability::Memory
+                || images.newest_index() <= node.log().synced()
         };
         if takes_images && machine.applied >= *next_image && machine.applied > 0 && may_retire() {
             *next_image = machine.applied + self.rng.between(IMAGE_FRAMES.0, IMAGE_FRAMES.1);

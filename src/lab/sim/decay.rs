@@ -1,0 +1,50 @@
+//! Damage to the disks of running hosts. A repair takes only time here; the checker tests the real
+//! one.
+
+use rialto_consensus::FrameLog as _;
+use rialto_protocol::types::Nanos;
+
+use super::host::{Loss, SimNode};
+use super::world::{Event, World};
+
+impl World {
+    /// Repairs all hosts, and then flips a bit or zeroes a block on one, often the leader.
+    pub(super) fn decay(&mut self) {
+        let hosts: Vec<_> = self.numbers().collect();
+        let any = self.rng.pick(&hosts);
+        let victim = self.rng.pick(&[any, self.leader().unwrap_or(any)]);
+        for host in &mut self.hosts {
+            let (applied, is_victim) = (host.machine.applied, host.id.host == victim && !self.calm);
+            let Some(log) = host.node_mut().map(SimNode::log_mut) else { continue };
+            let first = self.rng.between(log.base().0.min(applied), applied);
+            let count = if is_victim { self.rng.pick(&[1, 1, 30]) } else { 0 };
+            log.damaged = (first..applied.min(first + count), count > 1 || self.rng.permille(500));
+        }
+        let next = self.rng.millis(100, 1_500);
+        self.schedule(next, Event::Decay);
+    }
+
+    /// Puts a follower back to an earlier image of its disk, while the leader and its quorum stay
+    /// up. It may have had further incarnations since. Returns whether there was such a follower.
+    pub(super) fn restore_old_image(&mut self) -> bool {
+        let (leader, voters) = (self.leader(), &self.operator.voters);
+        let follower = voters.iter().find(|it| Some(**it) != leader && voters.len() > 2);
+        let Some(&host) = follower else { return false };
+        let (log, file) = self.host(host).files();
+        let (mut disk, images) = ((log.clone(), file.clone()), self.host(host).images.copy());
+        for _ in 0..self.rng.below(3) {
+            self.stop(host);
+            self.host_mut(host).loss = Loss::Log;
+            self.start(host);
+            self.run_until(self.now.after(Nanos::SECOND));
+        }
+        self.run_until(self.now.after(Nanos::from_millis(500)));
+        self.stop(host);
+        disk.0.lose_power(&mut self.rng);
+        let target = self.host_mut(host);
+        (target.disk, target.images, target.loss) = (Some(disk), images, Loss::Cache);
+        self.has_old_image = true;
+        self.start(host);
+        true
+    }
+}

@@ -1,0 +1,66 @@
+//! Checks each promise of a node as it is made. Its consequences would show only if a crash
+//! followed at the right moment.
+
+use rialto_consensus::{FrameLog as _, NodeId};
+use rialto_event_store::Durability;
+use rialto_node::ReplicaLog as _;
+
+use super::host::Loss;
+use super::network::{answers_append, answers_vote};
+use super::world::World;
+
+/// Receiver, term and index of a response that rejects nothing: see `formats/consensus.md`.
+fn granted(message: &[u8]) -> Option<[u64; 3]> {
+    let word = |at: usize| Some(u64::from_le_bytes(*message.get(at..)?.first_chunk()?));
+    (word(88)? & 1 == 0).then_some([word(24)?, word(32)?, word(48)?])
+}
+
+impl World {
+    /// Compares the votes and acknowledgements that a host has `sent` with its disk.
+    pub(super) fn check_promises(&mut self, host: u32, sent: &[(Option<u32>, Vec<u8>)]) {
+        let Some(process) = &mut self.hosts[host as usize - 1].process else { return };
+        let node = process.replica.node();
+        let (id, log, file) = (node.id(), node.log(), node.control());
+        for (_, message) in sent {
+            let Some([to, term, index]) = granted(message) else { continue };
+            let is_stored =
+                file.state.term > term || (file.state.term, file.state.vote) == (term, to);
+            if answers_vote(message) && !is_stored {
+                self.checks.violation(format!("node {id} votes in term {term} before its disk"));
+            } else if answers_append(message) && term == node.term() && index > node.committed() {
+                process.acknowledged = log.header(index).map(|it| (index, it.term));
+            }
+        }
+        if let Some((index, term)) = process.acknowledged
+            && file.durability == Durability::Disk
+            && index > log.synced()
+            && log.header(index).is_some_and(|it| it.term == term)
+        {
+            self.checks.violation(format!("node {id} acknowledges frame {index} before its disk"));
+        }
+    }
+
+    /// Checks that a quorum keeps the frames that `host` has just committed after `before`: each on
+    /// its disk, if its control file promises that.
+    pub(super) fn check_commit(&mut self, host: u32, before: u64) {
+        // The quorum may have been that of earlier members.
+        let node =
+            self.host(host).node().filter(|it| it.is_leader() && it.members_index() < before);
+        let Some(node) = node.filter(|_| !self.has_old_image) else { return };
+        let (index, voters) = (node.committed(), &node.members().voters);
+        let keeps = |voter: &&NodeId| {
+            let host = self.host(voter.host);
+            let (log, file) = host.files();
+            let is_durable = file.durability == Durability::Disk;
+            // It may have acknowledged the frame just before it ended.
+            let has_ended = host.id != **voter
+                || host.loss == Loss::Log
+                || host.loss == Loss::Cache && !is_durable;
+            let has_frame = log.chain_at(index) == node.log().chain_at(index);
+            has_ended || has_frame && (!is_durable || index <= log.synced())
+        };
+        if voters.iter().filter(keeps).count() <= voters.len() / 2 {
+            self.checks.violation(format!("frame {index} is committed before a quorum keeps it"));
+        }
+    }
+}
