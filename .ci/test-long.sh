@@ -70,6 +70,9 @@ part() {
             check_disks xfs 1 disk 11 slow-one-disk
             check_disks ext4 4 memory 3 hang-leader-disk
             check_disks xfs 1 memory 3 hang-follower-disk
+            target/debug/rialto-checker target/disks --seed "$RIALTO_SEED" --election-ms 2000 \
+                --faults "$(printf 'flip-bit,zero-block,flip-bit,zero-block,old-image,%.0s' {1..10})night"
+            rm -r target/disks
             ;;
         alerts)
             cargo test "${ALL[@]}" --no-run --quiet

@@ -94,6 +94,9 @@ pub(crate) fn disk_mib(arguments: &Arguments) -> u64 {
         + u64::from(arguments.brokers) * arguments.rate * seconds / 1_024
 }
 
+/// A drop copy of the same firm as [`COPY`], which replays the day over OUCH.
+pub(crate) const REPLAYER: &str = "ALFARP";
+
 /// The market's administrative port.
 pub(crate) const OPERATOR: &str = "OPER01";
 
@@ -151,10 +154,9 @@ pub(crate) fn market(arguments: &Arguments) -> String {
             text += &self::port(party);
         }
     }
-    text + &format!(
-        "[[port]]\nname = '{}'\nfirm = '{}'\nkind = 'drop_copy'\n",
-        COPY.port, COPY.firm
-    )
+    let copy =
+        |port| format!("[[port]]\nname = '{port}'\nfirm = '{}'\nkind = 'drop_copy'\n", COPY.firm);
+    text + &[COPY.port, REPLAYER].map(copy).concat()
 }
 
 /// Additions to the `node.toml` that `rialto init` writes. Segments are small so that old ones are
@@ -172,7 +174,7 @@ pub(crate) fn settings(arguments: &Arguments) -> String {
          feed.group = '{FEED}'\n\
          recovery = {{ requests = '0.0.0.0:{RECOVERY_PORT}', allow = ['{CLIENTS}'] }}\n\
          order_entry.messages_per_second_max = 1000000\n\
-         api.rate = 0\nnode.outage_s = {OUTAGE_S}\nnode.reopening_s = 2\n{}",
+         api.rate = 0\nnode.outage_s = {OUTAGE_S}\nnode.reopening_s = 2\n{}{}",
         arguments.election_ms,
         if has_disks { 1_000 } else { 5_000 },
         if retires { "needed" } else { "all" },
@@ -180,6 +182,12 @@ pub(crate) fn settings(arguments: &Arguments) -> String {
             Some(Threads::One) => ONE_THREAD,
             None if !arguments.dpdk_aeron => "",
             _ => THREADS,
+        },
+        if arguments.may_cause(&[Fault::FlipBit, Fault::ZeroBlock]) && arguments.released.is_none()
+        {
+            "logs.scrub_pause_s = 2\n"
+        } else {
+            ""
         },
     )
 }

@@ -2,6 +2,8 @@
 
 use std::sync::atomic::Ordering;
 
+use rialto_event_store::Control;
+
 use crate::disks::Stall;
 use crate::hosts::{HOSTS, Hosts, Network};
 use crate::records::{Time, now};
@@ -67,7 +69,14 @@ impl Run {
 
     pub(super) fn black_out_all(&mut self) -> Result<(), Failure> {
         self.power_cycle(&HOSTS)?;
-        if self.venue.hosts.durability == Durability::Disk {
+        // At night that also holds for "memory".
+        let is_durable = |host: &&u32| {
+            let control = Control::read(&self.shared.site.data(**host).join("control/control"));
+            control.is_ok_and(|it| it.durability == rialto_event_store::Durability::Disk)
+        };
+        if self.venue.hosts.durability == Durability::Disk
+            || HOSTS.iter().filter(is_durable).count() > 1
+        {
             return HOSTS.into_iter().try_for_each(|host| self.venue.hosts.start(host));
         }
         // Clients read what they were sent.

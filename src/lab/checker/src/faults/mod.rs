@@ -1,6 +1,7 @@
 //! The faults. Each waits until it has had its effect, so that none passes by doing nothing, and
 //! then until the venue is whole again.
 
+mod decay;
 mod disks;
 mod hosts;
 mod market;
@@ -93,6 +94,12 @@ pub(crate) enum Fault {
     ClockBack,
     /// A follower receives only 64 kbit/s from the other hosts.
     SlowLine,
+    /// A bit flips in a log or in the archive of a host.
+    FlipBit,
+    /// A block of a log or of the archive of a host becomes zeroes.
+    ZeroBlock,
+    /// A follower is put back to an earlier image of its disk.
+    OldImage,
     /// A host loses its power, and all that was not synced. From here on: only with --file-system.
     BlackoutOne,
     /// All hosts lose their power, and all that was not synced.
@@ -131,7 +138,11 @@ impl Run {
     pub(crate) fn cause(&mut self, fault: Fault) -> Result<(), Failure> {
         if matches!(
             fault,
-            Fault::DestroyLeader | Fault::DestroyFollower | Fault::Image | Fault::Resize
+            Fault::DestroyLeader
+                | Fault::DestroyFollower
+                | Fault::Image
+                | Fault::Resize
+                | Fault::OldImage
         ) {
             self.await_copies()?;
         }
@@ -174,6 +185,9 @@ impl Run {
             Fault::ClockForward => self.step_clock(60),
             Fault::ClockBack => self.step_clock(-60),
             Fault::SlowLine => self.slow_line(),
+            Fault::FlipBit => self.decay(false),
+            Fault::ZeroBlock => self.decay(true),
+            Fault::OldImage => self.restore_old_image(),
             Fault::BlackoutOne => self.black_out_one(),
             Fault::BlackoutAll => self.black_out_all(),
             Fault::HangLeaderDisk => self.hang_disk(true),
