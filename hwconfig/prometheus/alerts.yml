@@ -117,6 +117,20 @@ groups:
         for: 1h
         annotations:
           summary: "the copies of the days cannot be verified: rialto doctor says why"
+      - alert: RialtoDamage
+        expr: rialto_health_log_damage > 0 or rialto_health_archive_damage > 0 or rialto_health_copies_damage > 0
+        for: 5m
+        annotations:
+          summary: "a log, the archive or a copy is damaged and not repaired: rialto doctor names the remedy"
+      - alert: RialtoRepaired
+        expr: rialto_health_log_repairs > 0
+        annotations:
+          summary: "damage in a log was repaired within the last day: check the disk"
+      - alert: RialtoScrubOld
+        expr: (rialto_health_logs_scrubbed_s > 0) < time() - 7 * 86400 or (rialto_health_archive_scrubbed_s > 0) < time() - 7 * 86400 or (rialto_health_copies_scrubbed_s > 0) < time() - 90 * 86400
+        for: 1h
+        annotations:
+          summary: "the scrub has not ended a pass in time: raise logs.scrub_mib_per_second"
       - alert: RialtoCalendarLate
         expr: rialto_health_calendar_due_s > 0 and time() - rialto_health_calendar_due_s > 30
         for: 30s
