@@ -162,25 +162,36 @@ impl Plan {
         }
         let mut walk = Walk::new(copy);
         let mut beside = Beside { log: own, segment: None };
-        let stopped = loop {
+        let copied = loop {
             let before = walk.chain;
             match walk.step() {
                 // This frame was retired from the log after the copy was made.
                 Ok(header) if header.start < begins.end => {}
                 Ok(header) => {
                     let frame = walk.last_frame(&header);
-                    if !beside.holds(&before, header.start, frame)? {
-                        plan.add(own, &header);
+                    match beside.holds(&before, header.start, frame) {
+                        Ok(true) => {}
+                        Ok(false) => plan.add(own, &header),
+                        // A restored backup goes on differently. The log's own next frame has the
+                        // hash of all earlier ones, so it vouches for those of the copy.
+                        Err(RepairError::Rival { .. })
+                            if !plan.mended.is_empty()
+                                && Walk::after(own, before).step().is_ok() =>
+                        {
+                            break before;
+                        }
+                        Err(error) => return Err(error),
                     }
                     progress(walk.chain.end);
                 }
-                Err(SegmentError::Damage(damage)) => break damage,
+                Err(SegmentError::Damage(damage)) => {
+                    // An unfinished write at its end does not make the copy's frames suspect.
+                    judge_end(&walk, damage, Position::FIRST, 0).map_err(RepairError::Copy)?;
+                    break walk.chain;
+                }
                 Err(error) => return Err(walk.error(error).into()),
             }
         };
-        // An unfinished write at the end of the copy does not make its other frames suspect.
-        judge_end(&walk, stopped, Position::FIRST, 0).map_err(RepairError::Copy)?;
-        let copied = walk.chain;
         plan.frames = walk.frames;
 
         // The log may continue after the end of the copy; this part must be undamaged.

@@ -230,6 +230,15 @@ fn a_log_with_other_frames_is_no_copy_wherever_the_damage_is() {
 }
 
 #[test]
+fn a_restored_backup_repairs_the_frames_from_before_its_own_history() {
+    let ((log, starts), (restored, _)) = (story(3), story(4));
+    let sound = log.contents();
+    write_at(&log, starts[2], &[0; 64]);
+    assert_eq!(mend(&log, &restored).unwrap().mended.len(), 1);
+    assert!(log.contents() == sound);
+}
+
+#[test]
 fn logs_in_use_and_logs_of_another_kind_cannot_be_copies() {
     let (log, starts) = log();
     let copy = copy_of(&log);
