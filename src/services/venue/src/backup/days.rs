@@ -74,7 +74,7 @@ fn plain(day: &Path, name: &str) -> Result<std::path::PathBuf, Failure> {
 }
 
 impl Filling<'_> {
-    /// Adds a day of the archive as `name`. The files that `days` has already are not read.
+    /// Adds a day of the archive as `name`. The files that `days` has already are only checked.
     pub(super) fn add_shared(
         &mut self,
         name: &Path,
@@ -96,7 +96,8 @@ impl Filling<'_> {
             }
             for (file, sum) in files {
                 let path = plain(&stored, &file)?;
-                if !path.metadata().is_ok_and(|it| it.len() == sum.bytes) {
+                if !File::open(&path).is_ok_and(|it| copy(it, io::sink()).is_ok_and(|it| it == sum))
+                {
                     return Err(
                         format!("{file} is damaged: move this copy away, and repeat").into()
                     );

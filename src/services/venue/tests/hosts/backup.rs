@@ -402,6 +402,11 @@ fn the_copies_get_no_restored_day_until_the_lost_one_is_moved_away() {
     daily(&venue, "new").must_succeed();
     assert_eq!(sessions(&copies).unwrap().len(), 2);
     succeeds(rialto().args(["archive", "verify"]).arg(&copies));
+
+    let file = sessions(&copies).unwrap()[0].1.join("events-0000.frames.zst");
+    fs::write(&file, fs::read(&file).unwrap().iter().map(|byte| !byte).collect::<Vec<_>>())
+        .unwrap();
+    daily(&venue, "damaged").must_fail_with("events-0000.frames.zst is damaged");
 }
 
 #[test]
