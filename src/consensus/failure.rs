@@ -21,10 +21,11 @@ pub enum NodeFailure {
     },
     /// The node lacked frames that the other nodes no longer have, and has received an image
     /// instead.
-    #[error(
-        "received an image of another node up to frame {index}: the node restarts and continues \
-         from the image"
-    )]
+    #[error("{}", match index {
+        0 => "the node restarts under a new incarnation".to_owned(),
+        _ => format!("received an image of another node up to frame {index}: the node restarts \
+                      and continues from the image"),
+    })]
     Moved {
         /// Index of the last frame in the image.
         index: u64,

@@ -30,21 +30,29 @@ impl LogBlock {
         u64::MAX - self.kind as u64
     }
 
-    const fn request(self) -> Body<'static> {
-        Body::Get { image: self.image(), part: self.number, wanted: 1 }
+    /// The answer with these `bytes`, or else the request.
+    const fn body(self, bytes: Option<&[u8]>) -> Body<'_> {
+        let (image, part) = (self.image(), self.number);
+        match bytes {
+            Some(bytes) => Body::Part { image, part, bytes },
+            None => Body::Get { image, part, wanted: 1 },
+        }
     }
 
-    /// The request of a host whose node cannot start. `serial` must rise with each message.
+    /// The answer with these `bytes`, or else the request, of a host whose node cannot start.
+    /// `serial` must rise with each message.
     #[must_use]
-    pub fn encode_request(
+    pub fn encode(
         self,
+        bytes: Option<&[u8]>,
         codec: &Codec,
         (from, to): (NodeId, NodeId),
         serial: u64,
     ) -> Vec<u8> {
-        let (packet, mut bytes) = (Packet { from, to: Some(to), body: self.request() }, Vec::new());
-        codec.encode_as(&packet, Seal::Version2 { serial }, &mut bytes);
-        bytes
+        let packet = Packet { from, to: Some(to), body: self.body(bytes) };
+        let mut message = Vec::new();
+        codec.encode_as(&packet, Seal::Version2 { serial }, &mut message);
+        message
     }
 }
 
@@ -53,7 +61,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let Some((host, block)) = self.images().wanted_block() else { return };
         let member = self.saved.members.all().filter(|member| member.host == host).max();
         if let Some(member) = member {
-            self.send(member, block.request(), transport);
+            self.send(member, block.body(None), transport);
         }
     }
 
@@ -66,7 +74,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     ) {
         let is_member = self.saved.members.all().any(|member| member == to);
         let bytes = if is_member { self.images().read_block(block) } else { Vec::new() };
-        let body = Body::Part { image: block.image(), part: block.number, bytes: &bytes };
-        self.send(to, body, transport);
+        self.send(to, block.body(Some(&bytes)), transport);
     }
 }

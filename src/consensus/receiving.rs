@@ -14,7 +14,7 @@ use super::flow::Flow;
 use super::log::{Control, FrameLog};
 use super::node::{Node, Release, has};
 use super::sending::NOTICE;
-use super::{Change, Moment, NodeId, Transport};
+use super::{Change, LogBlock, Moment, NodeId, Transport};
 
 impl<L: FrameLog, C: Control> Node<L, C> {
     /// Handles a received message, and responds to it.
@@ -131,7 +131,15 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         if let Some((seal, hello)) = hello {
             self.send_sealed(from.host, Some(from), Body::Fetch(hello), seal, transport);
         }
-        if is_fresh {
+        // A host whose node cannot start sends these too.
+        let shows_life = match contents {
+            Contents::Body(Body::Survey) => to.is_some(),
+            Contents::Body(Body::Get { image, part, .. } | Body::Part { image, part, .. }) => {
+                LogBlock::of(*image, *part).is_none()
+            }
+            _ => true,
+        };
+        if is_fresh && shows_life {
             self.hear_of(now, from);
         }
         Ok(is_fresh)

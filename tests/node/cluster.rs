@@ -1,5 +1,4 @@
-//! Clusters of three nodes: participants lose nothing when a node is killed, stopped, damaged or
-//! replaced.
+//! Clusters of three nodes: participants lose nothing when a node is killed, stopped or replaced.
 
 use std::cmp::max_by_key;
 use std::net::{Ipv4Addr, TcpStream};
@@ -561,20 +560,6 @@ fn a_node_that_lost_power_with_everything_on_disk_keeps_its_incarnation() {
     let aside = logs
         .filter(|entry| entry.as_ref().unwrap().file_name().to_string_lossy().contains("aside"));
     assert_eq!(aside.count(), 0, "events are derived again from a known position, not set aside");
-    cluster.stop();
-}
-
-#[test]
-fn a_damaged_log_is_refused_and_a_new_incarnation_copies_it_from_the_others() {
-    let mut cluster = Cluster::steady(Logs::BehindOnDisk);
-    let (leader, _alfa) = cluster.traded();
-    let damaged = (leader + 1) % 3;
-    cluster.comes_to_have(damaged, leader);
-    cluster.nodes[damaged].kill9();
-    let at = cluster.flip_a_bit(damaged).to_string();
-    must_say(&cluster.nodes[damaged].fails_to_start(), &[&at]);
-    cluster.rejoin(damaged, &["--new-incarnation"]);
-    cluster.comes_to_have(damaged, leader);
     cluster.stop();
 }
 

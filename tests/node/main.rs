@@ -42,6 +42,7 @@ mod cluster;
 mod cold_history;
 mod commands;
 mod companions;
+mod damage;
 mod day;
 mod drop_copy;
 mod failed_sync;

@@ -68,15 +68,14 @@ fn an_observer_follows_every_leader_and_its_logs_can_be_read() {
 }
 
 #[test]
-fn a_damaged_log_of_an_observer_is_refused_and_copied_again_from_the_others() {
+fn a_damaged_log_of_an_observer_is_repaired_from_the_others() {
     let mut cluster = Cluster::start_with(&Setup { logs: Logs::BehindOnDisk, ..observed() });
     let (leader, _) = cluster.traded();
     let observer = cluster.start_learner();
     cluster.comes_to_have(observer, leader);
     cluster.nodes[observer].kill9();
-    let at = cluster.flip_a_bit(observer).to_string();
-    must_say(&cluster.nodes[observer].fails_to_start(), &[&at]);
-    cluster.nodes[observer].start_again_with(&["--new-incarnation"]);
+    cluster.flip_a_bit(observer);
+    cluster.nodes[observer].start_again();
     cluster.comes_to_have(observer, leader);
     cluster.stop();
 }

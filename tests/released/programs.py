@@ -77,6 +77,8 @@ LEFT_OUT = [
     "test(a_break_keeps_day_orders_takes_cancels_and_ends_by_auction)",
     # It expects `top` to show no snapshot server among the readers.
     "test(a_reader_that_falls_behind_is_marked_in_the_overview)",
+    # These expect a start to fail on damage that it now repairs from the other hosts.
+    "test(a_damaged_log_is_refused_and_a_new) | test(a_damaged_log_of_an_observer_is_refused)",
 ]
 # Those that are left out of the releases before version 5 of the rules.
 BEFORE_VERSION_5 = [

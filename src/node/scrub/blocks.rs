@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
 use std::os::unix::fs::FileExt as _;
+use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 
@@ -39,10 +40,20 @@ pub(crate) fn block_channel() -> (BlockClient, BlockRelay) {
 
 /// The committed bytes of a block of this host's `log`.
 pub(crate) fn read_block(log: &Reader, block: LogBlock) -> Option<Vec<u8>> {
-    let (start, size) = (block.number.checked_mul(BLOCK_BYTES)?, log.segment_bytes());
-    let length = log.committed().0.checked_sub(start)?.min(BLOCK_BYTES);
+    read_stored_block(&log.directory(), log.segment_bytes(), log.committed(), block)
+}
+
+/// The bytes before `end` of a block of the log in `directory`, whose segments have this `size`.
+pub(super) fn read_stored_block(
+    directory: &Path,
+    size: u64,
+    end: Position,
+    block: LogBlock,
+) -> Option<Vec<u8>> {
+    let start = block.number.checked_mul(BLOCK_BYTES)?;
+    let length = end.0.checked_sub(start)?.min(BLOCK_BYTES);
     let mut bytes = vec![0; usize::try_from(length).ok()?];
-    let file = File::open(segment_path(&log.directory(), start / size)).ok()?;
+    let file = File::open(segment_path(directory, start / size)).ok()?;
     file.read_exact_at(&mut bytes, start % size).ok().map(|()| bytes)
 }
 

@@ -28,14 +28,15 @@ impl Unrepaired {
 
     /// The cause and its remedy.
     pub(crate) const fn words(self) -> (&'static str, &'static str) {
-        let from_backup = "after the day, stop the node and run `rialto log repair` with a copy \
-                           of the log, such as a restored backup's";
+        let from_backup = "get a copy of the log, such as that of a backup restored off the \
+                           venue's network. Only then stop the node, which may not start \
+                           unrepaired, and run `rialto log repair`";
         match self {
             Self::Alone => ("this host is in no cluster", from_backup),
             Self::NoCopy => (
                 "no other host has sent its copy",
-                "start or upgrade the others; if they have retired that segment, empty this host \
-                 and let it join",
+                "start or upgrade the others; if they all run and have retired that segment, \
+                 empty this host and let it join",
             ),
             Self::Everywhere => ("so are the other hosts' copies", from_backup),
             Self::Unwritable => (

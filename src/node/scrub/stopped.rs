@@ -15,6 +15,7 @@ use rialto_runtime::agent::real_time;
 use rialto_runtime::log::warn;
 use rialto_runtime::sys::log_positions::committed_in_this_boot;
 
+use super::blocks::read_stored_block;
 use super::repair::Repairer;
 use super::{BlockRelay, RECORD, block_channel, log_unrepaired};
 use crate::boot::landmarks;
@@ -47,13 +48,23 @@ fn repair(config: &Config, cluster: &Cluster, reports: &[Report]) -> Result<bool
     let record = ScrubRecord::load(logs.directory.join(RECORD));
     let mut repairer =
         Repairer { record, peers: Some(client), hosts: hosts.clone(), is_stopped: true };
-    let examine = move |&Report { kind, position, .. }: &Report| {
+    let stored = |kind| {
         let (directory, durable) = match kind {
             LogKind::Commands => (logs.commands(), control.durable),
             LogKind::Events => (logs.events(), snapshot.map_or(Position::FIRST, |it| it.1.end)),
         };
         let beginning = beginning_of(&directory).ok()?;
         let committed = committed_in_this_boot(&directory).ok()?.unwrap_or(durable).max(durable);
+        Some((directory, beginning, committed))
+    };
+    // Other members may not start either, with damage in other places.
+    let serve = |to: NodeId, block: LogBlock| {
+        control.members.iter().find(|it| (it.host, it.incarnation) == (to.host, to.incarnation))?;
+        let (directory, beginning, committed) = stored(block.kind)?;
+        read_stored_block(&directory, beginning.segment_bytes, committed, block)
+    };
+    let examine = move |&Report { kind, position, .. }: &Report| {
+        let (directory, beginning, committed) = stored(kind)?;
         let segment = SegmentScrub::new(&directory, kind, beginning.segment_bytes, position);
         let ends = (committed, committed.max(position.plus(1)));
         let outcome = repairer.examine((kind, &segment), ends, || segment.end() > beginning.end);
@@ -61,7 +72,7 @@ fn repair(config: &Config, cluster: &Cluster, reports: &[Report]) -> Result<bool
     };
     thread::scope(|scope| {
         let work = scope.spawn(|| reports.iter().filter_map(examine).count() > 0);
-        carry(&relay, (&mut *link, &codec), (id, &hosts), || work.is_finished())?;
+        carry(&relay, (&mut *link, &codec), (id, &hosts), serve, || work.is_finished())?;
         Ok(work.join().unwrap_or(false))
     })
 }
@@ -72,6 +83,7 @@ fn carry(
     relay: &BlockRelay,
     (link, codec): (&mut dyn Link, &Codec),
     (id, hosts): (NodeId, &[u32]),
+    serve: impl Fn(NodeId, LogBlock) -> Option<Vec<u8>>,
     is_done: impl Fn() -> bool,
 ) -> Result<(), NodeError> {
     let (mut nodes, mut message, mut serial) = (BTreeMap::new(), Vec::new(), real_time().0);
@@ -87,7 +99,7 @@ fn carry(
             && let Some(&to) = nodes.get(&host)
         {
             serial += 1;
-            link.send(host, &block.encode_request(codec, (id, to), serial));
+            link.send(host, &block.encode(None, codec, (id, to), serial));
         }
         link.do_work().map_err(NodeError::Stage)?;
         while link.receive(&mut message) {
@@ -96,6 +108,12 @@ fn carry(
             match body {
                 Body::Part { image, part, bytes } => {
                     LogBlock::of(image, part).inspect(|block| relay.answer(*block, bytes));
+                }
+                Body::Get { image, part, .. } => {
+                    let Some(block) = LogBlock::of(image, part) else { continue };
+                    let bytes = serve(from, block).unwrap_or_default();
+                    serial += 1;
+                    link.send(from.host, &block.encode(Some(&bytes), codec, (id, from), serial));
                 }
                 // A hello names the highest serial number that this host has used.
                 Body::Fetch(Fetch { index, wanted: 0 }) => serial = serial.max(index),
