@@ -36,7 +36,6 @@ mod idle_tests;
 mod key_ring;
 mod latency;
 mod locks;
-mod night;
 mod observing;
 mod own_ports;
 mod periodic;
@@ -88,8 +87,6 @@ pub use health::{check_file_system, checks};
 pub use host::{HostCheck, HostChecks};
 use key_ring::KeyRing;
 use latency::Latency;
-#[doc(hidden)]
-pub use night::Night;
 use observing::Observing;
 pub use progress::{Progress, per_second};
 use recovery::{ServiceCounters, Services};
@@ -124,6 +121,8 @@ use rialto_runtime::sys::file::is_volatile;
 #[doc(hidden)]
 pub use scrub::repair_logs;
 use scrub::{Scrub, ScrubThread};
+#[doc(hidden)]
+pub use sequencer::night::Night;
 use service_address::Addresses;
 use threads::{Running, in_order_of_stopping, start_threads, stop_in_order};
 use ticker::Ticker;

@@ -8,6 +8,7 @@
 //! log time and the other clocks.
 
 mod intake;
+pub(crate) mod night;
 
 use std::sync::Arc;
 
@@ -21,7 +22,7 @@ use rialto_runtime::agent::{
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::ring::Consumer;
 
-use crate::Night;
+use self::night::Night;
 
 /// Shortest time without frames after which a [`Tick`](rialto_protocol::types::command::Tick) may
 /// advance log time.
