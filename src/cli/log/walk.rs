@@ -1,10 +1,9 @@
-//! Reads a log from its beginning to its end. Checks the checksums of all committed frames, because
-//! these tools are used when a log is in doubt.
+//! Reads a log from its beginning to its end.
 
 use std::path::{Path, PathBuf};
 
 use rialto_admin::CliError;
-use rialto_event_store::{Frame, LogKind, LogRecord, Reader, StoreError};
+use rialto_event_store::{Damage, Frame, LogKind, LogRecord, Reader, StoreError};
 use rialto_node::Progress;
 use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader, LINE_BYTES, Position, RecordError};
 
@@ -20,6 +19,8 @@ pub(super) struct Walk {
     progress: Option<Progress>,
     /// Number of records read so far.
     records: u64,
+    /// Known once a frame was read.
+    next_sequence: Option<u64>,
 }
 
 impl Walk {
@@ -28,7 +29,14 @@ impl Walk {
     pub(super) fn open(directory: &Path, what: Option<&'static str>) -> Result<Self, CliError> {
         let reader = open(directory)?;
         let (path, end) = (directory.to_owned(), reader.committed());
-        Ok(Self { path, reader, end, progress: what.map(Progress::new), records: 0 })
+        Ok(Self {
+            path,
+            reader,
+            end,
+            progress: what.map(Progress::new),
+            records: 0,
+            next_sequence: None,
+        })
     }
 
     /// As [`open`](Self::open), but fails if the log is empty.
@@ -45,7 +53,15 @@ impl Walk {
         if self.is_at_end() {
             return Ok(None);
         }
-        let Some(frame) = self.reader.next_frame()? else { return Ok(None) };
+        let frame = self.reader.next_frame().map_err(|error| match (error, self.next_sequence) {
+            (
+                StoreError::Unreadable { path, position, damage: Damage::Frame(why) },
+                Some(sequence),
+            ) => CliError::from(LogError::Damaged { path, position, sequence, why }),
+            (error, _) => error.into(),
+        });
+        let Some(frame) = frame? else { return Ok(None) };
+        self.next_sequence = Some(frame.header.first_sequence + u64::from(frame.header.count));
         self.records += u64::from(frame.header.count);
         Ok(Some(frame))
     }
