@@ -92,9 +92,9 @@ fn an_entry_without_its_payload_is_detected() {
 }
 
 #[test]
-fn a_forgotten_vote_is_detected_as_two_leaders_of_a_term() {
+fn a_forgotten_vote_is_detected_as_soon_as_it_is_sent() {
     let violation = found_within_200_seeds(Flaw::ForgetVotes);
-    assert!(violation.contains("two leaders"), "{violation}");
+    assert!(violation.contains("votes in term"), "{violation}");
 }
 
 #[test]
