@@ -102,7 +102,9 @@ impl World {
     }
 
     fn process(&mut self, host: u32, log: SimLog, file: ControlFile) -> Process {
-        let is_taken_back = self.plan.mixes_releases && self.rng.permille(500);
+        // An earlier release does not notice an old image of its disk.
+        let is_taken_back =
+            self.plan.mixes_releases && !self.has_old_image && self.rng.permille(500);
         let (plan, target) = (&self.plan, self.host(host));
         let is_earlier_release = is_taken_back || target.fitness.is_none();
         let unbounded = plan.sabotage == Some(Sabotage::UnboundedStaging);
