@@ -96,8 +96,8 @@ impl Repairer {
                 segment.write(&patch).map_err(|error| (Unrepaired::Unwritable, error))?;
                 if is_new {
                     self.record.note_repair(&place);
-                    let path = segment.path().display();
-                    warn!(%path, %position, from, "repaired damaged frames");
+                    let file = segment.path().display();
+                    warn!(path = %file, %position, from, "repaired damaged frames");
                 }
                 patched = Some(position.plus(patch.len() as u64));
             }
