@@ -31,7 +31,7 @@ impl Troubles {
     pub const NO_LINK: Self = Self(32);
     /// The host's clock is far from those of the other voters.
     pub const CLOCK: Self = Self(64);
-    /// It cannot read or repair frames that somebody needs. Despite its bit, it ranks last.
+    /// It cannot repair frames that a client or follower requests. Despite its bit, it ranks last.
     pub const DAMAGE: Self = Self(128);
     /// The troubles with which a leader takes no order, or must not.
     pub(super) const SERVES_NOBODY: Self =

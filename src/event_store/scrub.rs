@@ -148,7 +148,7 @@ impl SegmentScrub {
     }
 }
 
-/// What a scrub remembers across restarts. Losing the file only makes it begin anew.
+/// The progress and recent repairs of a scrub. Without the file, both start from zero.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ScrubRecord {
