@@ -15,6 +15,10 @@ const STEADY: Duration = Duration::from_secs(2);
 /// Further messages wait in the socket, and further checkpoints are dropped. Both overstate the
 /// age.
 const BACKLOG_MAX: usize = 100_000;
+/// How long a timer waits for the feed. A strategy that is slower than the feed never catches up.
+const HOLD_MAX: Duration = Duration::from_secs(5);
+/// A program that takes so long from one timer to the next has paused.
+const PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(super) struct Backlog {
@@ -28,13 +32,26 @@ pub(super) struct Backlog {
     current_at: Instant,
     /// During a warning: when the age was last too high to end it.
     behind_at: Option<Instant>,
+    /// When the first timer began to wait.
+    held_since: Instant,
+    /// When the last timer fired, until the next one begins to wait.
+    pub(super) fired_at: Option<Instant>,
 }
 
 impl Backlog {
     /// Begins after a snapshot that was requested at `current_at`.
     pub(super) fn new(next: u64, current_at: Instant) -> Self {
         let (messages, checkpoints) = (VecDeque::new(), VecDeque::new());
-        Self { is_complete: false, messages, next, checkpoints, current_at, behind_at: None }
+        Self {
+            is_complete: false,
+            messages,
+            next,
+            checkpoints,
+            current_at,
+            behind_at: None,
+            held_since: current_at,
+            fired_at: Some(current_at),
+        }
     }
 
     pub(super) fn push(&mut self, sequence: u64, message: &[u8]) {
@@ -55,6 +72,18 @@ impl Backlog {
         self.next = sequence + 1;
         self.renew();
         Some(message)
+    }
+
+    /// Whether the first timer still waits for messages that had arrived when it fell `due`.
+    pub(super) fn holds_timer(&mut self, due: Instant, now: Instant, has_gap: bool) -> bool {
+        if let Some(fired) = self.fired_at.take() {
+            // The time that it has waited behind the last timer counts.
+            let has_queued = due <= fired && now - fired < PAUSE;
+            self.held_since = if has_queued { self.held_since.max(due) } else { now };
+        }
+        (has_gap || !self.is_empty())
+            && self.current_at < self.held_since
+            && now - self.held_since < HOLD_MAX
     }
 
     /// Returns a line when the strategy falls behind, and when it is current again.
@@ -162,6 +191,37 @@ mod tests {
     #[test]
     fn heartbeats_after_a_gap_renew_nothing() {
         assert_eq!(minute(|backlog, _, now| backlog.checkpoint(2, now)), (TICK * 600, vec![true]));
+    }
+
+    /// The ticks at which timers fire, if the strategy begins 100 messages behind, gets one more
+    /// in each tick, and takes `speed` of them.
+    fn fired(speed: usize, due: &[u32]) -> Vec<u32> {
+        let start = Instant::now();
+        let (mut backlog, mut fired) = (Backlog::new(1, start), Vec::new());
+        (1..=100).for_each(|sequence| backlog.push(sequence, b"A"));
+        for tick in 1..=600 {
+            let (now, sequence) = (start + TICK * tick, 100 + u64::from(tick));
+            backlog.checkpoint(sequence, now);
+            backlog.push(sequence, b"A");
+            while let Some(&due) = due.get(fired.len()).filter(|due| **due <= tick)
+                && !backlog.holds_timer(start + TICK * due, now, false)
+            {
+                backlog.fired_at = Some(now);
+                fired.push(tick);
+            }
+            (0..speed).for_each(|_| drop(backlog.pop()));
+        }
+        fired
+    }
+
+    #[test]
+    fn a_timer_waits_for_the_messages_before_it_and_for_no_later_one() {
+        assert_eq!(fired(4, &[1]), [26]);
+    }
+
+    #[test]
+    fn each_timer_waits_five_seconds_at_most() {
+        assert_eq!(fired(1, &[1, 1, 20, 80]), [51, 51, 70, 130]);
     }
 
     #[test]

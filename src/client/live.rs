@@ -29,8 +29,6 @@ const POLL: Duration = Duration::from_millis(20);
 const CLOSE: Duration = Duration::from_secs(1);
 /// A timer that is later than this was missed: the program stood still.
 const MISSED_NANOS: u64 = 50_000_000;
-/// How long timers wait for the feed. A strategy that is slower than the feed never catches up.
-const BACKLOG_NANOS: u64 = 5_000_000_000;
 /// How long the strategy works on the backlog before the sockets are read again.
 const TURN_NANOS: u64 = 1_000_000;
 /// Datagrams that are read in one turn.
@@ -51,8 +49,6 @@ pub(super) struct Live {
     unanswered: Unanswered,
     /// When the session was last read, and whether that brought the answer to a mark.
     read: (u64, bool),
-    /// When a backlog of the feed first held a timer.
-    held_since: Option<u64>,
     /// An error that waits until the strategy has seen the messages before it.
     /// The wrapper keeps `Venue` unwind safe, as it was released.
     failure: AssertUnwindSafe<Option<ClientError>>,
@@ -132,7 +128,6 @@ impl Live {
                 clock,
                 unanswered: Unanswered::default(),
                 read: (time, false),
-                held_since: None,
                 failure: AssertUnwindSafe(None),
                 has_ended: false,
             },
@@ -207,12 +202,13 @@ impl Live {
             return Ok(());
         }
         if let Some(due) = timer.filter(|due| *due <= self.read.0 && !self.unanswered.has_mark())
-            && !self.holds_timers(now)?
+            && !self.holds_timer(due, now)?
         {
             // A timer waits for the answers to all that was sent before it. If it was missed, fills
             // of resting orders may be on their way too.
             let is_prompt = now - due < MISSED_NANOS && self.unanswered.is_empty();
             if std::mem::take(&mut self.read.1) || is_prompt {
+                self.backlog.fired_at = Some(self.instant(now));
                 Item { kind: TIME, time: now, message: &[] }.append_to(items);
                 return Ok(());
             }
@@ -222,11 +218,15 @@ impl Live {
         Ok(())
     }
 
-    fn holds_timers(&mut self, now: u64) -> Result<bool, ClientError> {
+    fn holds_timer(&mut self, due: u64, now: u64) -> Result<bool, ClientError> {
         self.read_feed()?;
-        let has_more = !self.backlog.is_empty() || self.recovery.is_missing();
-        self.held_since = has_more.then_some(self.held_since.unwrap_or(now));
-        Ok(self.held_since.is_some_and(|since| now - since < BACKLOG_NANOS))
+        let [due, now] = [due, now].map(|time| self.instant(time));
+        Ok(self.backlog.holds_timer(due, now, self.recovery.is_missing()))
+    }
+
+    /// A time of the venue on this host's clock.
+    fn instant(&self, time: u64) -> Instant {
+        self.clock.1 + Duration::from_nanos(time.saturating_sub(self.clock.0))
     }
 
     /// Appends one message at most, because a message counts as seen once it leaves the backlog.

@@ -1,4 +1,4 @@
-"""The age of a live strategy's view, on an injected clock."""
+"""The age of a live strategy's view and the wait of its timers, on an injected clock."""
 
 import logging
 import unittest
@@ -32,6 +32,31 @@ def busy(takes_message: Callable[[int], bool]) -> Outcome:
             backlog.pop()
 
     return minute(step)
+
+
+def fired(speed: int, due: list[int]) -> list[int]:
+    """The ticks of 125 ms at which timers fire.
+
+    The strategy begins 100 messages behind, gets one more in each tick, and takes `speed` of them.
+    """
+    backlog, ticks = Backlog((1, 0)), []
+    backlog.add([b"A"] * 100, (1, 0))
+    for tick in range(1, 601):
+        backlog.add([b"A"], (100 + tick, tick / 8))
+        while due and due[0] <= tick and not backlog.holds_timer(due[0] / 8, tick / 8, False):
+            backlog.fired_at, due = tick / 8, due[1:]
+            ticks.append(tick)
+        for _ in range(min(speed, len(backlog.messages))):
+            backlog.pop()
+    return ticks
+
+
+class Timers(unittest.TestCase):
+    def test_a_timer_waits_for_the_messages_before_it_and_for_no_later_one(self) -> None:
+        self.assertEqual(fired(4, [1]), [26])
+
+    def test_each_timer_waits_five_seconds_at_most(self) -> None:
+        self.assertEqual(fired(1, [1, 1, 20, 80]), [41, 41, 60, 120])
 
 
 class Age(unittest.TestCase):

@@ -15,6 +15,10 @@ CURRENT_SECONDS = 1.5
 STEADY_SECONDS = 2
 # Further messages wait in the socket, and further checkpoints are dropped. Both overstate the age.
 BACKLOG_MAX = 100_000
+# How long a timer waits for the feed. A strategy that is slower than the feed never catches up.
+HOLD_SECONDS = 5
+# A program that takes so long from one timer to the next has paused.
+PAUSE_SECONDS = 1
 
 # The number of a datagram's first message, and a time before its arrival.
 Checkpoint = tuple[int, float]
@@ -29,6 +33,10 @@ class Backlog:
         self._checkpoints: deque[Checkpoint] = deque()
         # During a warning: when the age was last too high to end it.
         self._behind_at: float | None = None
+        # When the first timer began to wait.
+        self._held_since = 0.0
+        # When the last timer fired, until the next one begins to wait.
+        self.fired_at: float | None = float("-inf")
 
     def add(self, messages: list[bytes], checkpoint: Checkpoint) -> None:
         self.messages += messages
@@ -45,6 +53,16 @@ class Backlog:
     def _renew(self) -> None:
         while self._checkpoints and self._checkpoints[0][0] <= self._next:
             self._current_at = self._checkpoints.popleft()[1]
+
+    def holds_timer(self, due: float, now: float, has_gap: bool) -> bool:
+        """Whether the first timer still waits for messages that had arrived when it fell due."""
+        if self.fired_at is not None:
+            # The time that it has waited behind the last timer counts.
+            has_queued = due <= self.fired_at and now - self.fired_at < PAUSE_SECONDS
+            self._held_since = max(self._held_since, due) if has_queued else now
+            self.fired_at = None
+        is_behind = (has_gap or bool(self.messages)) and self._current_at < self._held_since
+        return is_behind and now - self._held_since < HOLD_SECONDS
 
     def age(self, now: float) -> float:
         return 0.0 if self.is_complete and not self.messages else now - self._current_at

@@ -18,8 +18,6 @@ POLL_SECONDS = 0.02
 CLOSE_SECONDS = 1
 # A timer that is later than this was missed: the program or its connection stood still.
 MISSED_NANOS = 50_000_000
-# How long timers wait for the books. A strategy that is slower than the feed never catches up.
-BACKLOG_NANOS = 5_000_000_000
 # How long the strategy works on the backlog before the sockets are read again.
 TURN_NANOS = 1_000_000
 # Datagrams that are read in one turn.
@@ -41,7 +39,6 @@ class Live:
         self._feed_decimals = int(given.text("feed", "price_decimals", "4"))
         self._scales: dict[str, int] = {}
         self._guard = guard
-        self._held_since: int | None = None
         self.session = Session(address, login, patience, unanswered)
         self.history = list(self.session.inbox)
         self.session.inbox.clear()
@@ -73,12 +70,9 @@ class Live:
             if feed._is_drained or feed.has_ended:
                 return
 
-    def _holds_timers(self) -> bool:
-        if not (self._backlog.messages or self.feed._has_gap()):
-            self._held_since = None
-            return False
-        self._held_since = self._held_since or self._now()
-        return self._now() - self._held_since < BACKLOG_NANOS
+    def _holds_timer(self, due: int) -> bool:
+        seconds = (due - self._offset) / 1e9
+        return self._backlog.holds_timer(seconds, time.monotonic(), self.feed._has_gap())
 
     def items(self, timers: Timers) -> Iterator[Item]:
         session = self.session
@@ -90,10 +84,11 @@ class Live:
             if session.deadline is None and not session.has_ended:
                 self._read_feed()
                 late = self._now() - timers[0][0] if timers else -1
-                if late >= 0 and not session.marks and not self._holds_timers():
+                if late >= 0 and not session.marks and not self._holds_timer(timers[0][0]):
                     # A timer waits for the answers to all that was sent before it. If it was
                     # missed, fills of resting orders may be on their way too.
                     if was_marked or (late < MISSED_NANOS and not session.unanswered()):
+                        self._backlog.fired_at = time.monotonic()
                         yield TIMER, self._now(), b""
                     else:
                         session.mark()
