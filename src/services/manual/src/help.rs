@@ -42,6 +42,25 @@ pub fn try_parse<T: FromArgMatches>(command: impl Fn() -> Command) -> Result<T, 
     T::from_arg_matches(&matches).map_err(|error| error.format(&mut plain))
 }
 
+/// A paragraph or a row for standard output. On a terminal it breaks between words, and continues
+/// after `margin` spaces.
+#[must_use]
+pub fn wrapped(text: &str, margin: usize) -> String {
+    on_terminal(text, |columns| fill(text.split([' ', '\n']), columns, "", &" ".repeat(margin)))
+}
+
+/// A line that ends in a shell command, broken on a terminal so that it can be pasted.
+#[must_use]
+pub fn wrapped_command(line: &str, margin: usize) -> String {
+    on_terminal(line, |columns| continued(line, columns, &" ".repeat(margin)))
+}
+
+fn on_terminal(text: &str, wrap: impl Fn(usize) -> String) -> String {
+    let (columns, _) = size(stdout());
+    let is_wide = text.lines().any(|line| width(line) > columns);
+    if is_wide && stdout().is_terminal() { wrap(columns) } else { text.to_owned() }
+}
+
 /// Fits the help of a command and its subcommands. Only a `built` command knows its usage.
 fn fitted(mut command: Command, built: &mut Command, columns: usize) -> Command {
     let fit = |text: &StyledStr| fit(&text.ansi().to_string(), columns);
@@ -98,8 +117,17 @@ fn fit(text: &str, columns: usize) -> String {
 /// Breaks a command as a shell reads it. A remark behind it becomes a comment above it.
 fn example(line: &str, columns: usize) -> String {
     let (command, remark) = line.split_once("  ").unwrap_or((line, ""));
-    // A quotation stays whole, and an option stays with its value.
-    let mut parts = vec![" ".to_owned()];
+    let command = continued(&format!("  {command}"), columns, "      ");
+    if remark.is_empty() {
+        return command;
+    }
+    let remark = fill(["  #"].into_iter().chain(remark.split_whitespace()), columns, "", "  # ");
+    format!("{remark}\n{command}")
+}
+
+/// Breaks a command with backslashes. A quotation stays whole, and an option stays with its value.
+fn continued(command: &str, columns: usize, margin: &str) -> String {
+    let mut parts = Vec::<String>::new();
     for word in command.split(' ') {
         let is_open = |part: &str| {
             part.matches(['\'', '"']).count() % 2 == 1
@@ -111,12 +139,7 @@ fn example(line: &str, columns: usize) -> String {
             _ => parts.push(word.to_owned()),
         }
     }
-    let command = fill(parts.iter().map(String::as_str), columns, " \\", "      ");
-    if remark.is_empty() {
-        return command;
-    }
-    let remark = fill(["  #"].into_iter().chain(remark.split_whitespace()), columns, "", "  # ");
-    format!("{remark}\n{command}")
+    fill(parts.iter().map(String::as_str), columns, " \\", margin)
 }
 
 /// Joins words to lines. A line that is continued ends with `end`, and the next begins with
@@ -134,6 +157,9 @@ fn fill<'a>(
         if used + 1 + width(word) + end.len() <= columns {
             text.extend([" ", word]);
         } else if !word.is_empty() {
+            // A long path or link gives up its margin to stay whole.
+            let is_long = margin.trim().is_empty() && margin.len() + width(word) > columns;
+            let margin = if is_long { "" } else { margin };
             text.extend([end, "\n", margin, word]);
         }
     }

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use rialto_config::venue::Endpoint;
 use rialto_config::{Config, Durability};
 use rialto_control_plane::init::{Place, SECRETS_FILE, STAFF, found, tokens};
+use rialto_manual::help::{wrapped, wrapped_command};
 use rialto_net::ipv4::Ipv4Network;
 use rialto_runtime::sys::file::is_volatile;
 
@@ -130,8 +131,10 @@ fn tell(args: &Args, config: &Config, market: &MarketFile) {
     let (venue, place) = (config.venue().expect("the file has [venue]"), &args.place);
     let data = venue.directory.display();
     let api = if venue.api.tls.is_some() { "https" } else { "http" };
+    let say = |text: &str| println!("{}", wrapped(text, 0));
+    let row = |text: String| println!("{}", wrapped(&text, 12));
     println!("The venue is set up.\n");
-    println!("  settings  {} and {}", place.config().display(), place.market().display());
+    row(format!("  settings  {} and {}", place.config().display(), place.market().display()));
     println!("  OUCH      {}", venue.public(Endpoint::OrderEntry));
     let recovery = config.recovery().and_then(|it| it.requests.zip(it.snapshots));
     if let Some((requests, snapshots)) = recovery {
@@ -140,41 +143,41 @@ fn tell(args: &Args, config: &Config, market: &MarketFile) {
             if at.ip().is_unspecified() { SocketAddrV4::new(service, at.port()) } else { at }
         });
         let group = venue.listen(Endpoint::Feed);
-        println!("  feed      {group}, recovery at {requests}, snapshots at {snapshots}");
+        row(format!("  feed      {group}, recovery at {requests}, snapshots at {snapshots}"));
     }
     println!("  FIX       {}", venue.public(Endpoint::Fix));
     println!("  API       {api}://{}/", venue.public(Endpoint::Api));
-    println!("  secrets   {data}/{SECRETS_FILE} for the brokers, {data}/staff for the staff");
-    println!(
-        "\nClients log in with these secrets. The venue cannot show them again. In production,"
-    );
-    println!("hand them to their owners, and then remove the files.");
-    println!("{}", durability(config));
+    row(format!("  secrets   {data}/{SECRETS_FILE} for the brokers, {data}/staff for the staff"));
+    println!("");
+    say("Clients log in with these secrets. The venue cannot show them again. In production,\n\
+         hand them to their owners, and then remove the files.");
+    say(durability(config));
     if let Some(found) = rialto_node::check_file_system(config) {
-        println!("Note: {};\n{}.", found.text, found.remedy.unwrap_or_default());
+        say(&format!("Note: {};\n{}.", found.text, found.remedy.unwrap_or_default()));
     }
     let shared = venue.api.port.and_then(|port| market.shared_firm(&port.text()));
     for advice in
         [sizing::idling(config), sizing::jumbo_frames(config), shared].into_iter().flatten()
     {
-        println!("{advice}");
+        say(&advice);
     }
     if venue.applications.is_none() {
-        println!(
-            "Onboarding is off: a cluster keeps applications in PostgreSQL (venue.applications)."
-        );
+        say("Onboarding is off: a cluster keeps applications in PostgreSQL (venue.applications).");
     }
     if venue.api.port.is_none() {
         println!("The API does not trade: the market has no order-entry port (api.port).");
     }
-    let indented = |lines: &str| lines.lines().for_each(|line| println!("  {line}"));
+    let indented = |lines: &str| {
+        lines.lines().for_each(|line| println!("{}", wrapped_command(&format!("  {line}"), 6)));
+    };
     println!("\nStart this host:");
     indented(&place.next_commands());
     let own = venue.listen(Endpoint::Cluster);
     let is_usual = own.port() == Endpoint::Cluster.port(None);
     let own = if is_usual { own.ip().to_string() } else { own.to_string() };
     for (host, address, file) in tokens(config) {
-        println!("\nThen on {address}, with a copy of {}, within 24 hours:", file.display());
+        println!("");
+        say(&format!("Then on {address}, with a copy of {}, within 24 hours:", file.display()));
         if let Some(directory) = place.directory_of(host) {
             let directory = directory.display();
             indented(&format!("rialto join {own} --token {host}.token --directory {directory}"));
