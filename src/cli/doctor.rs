@@ -1,6 +1,7 @@
 //! `rialto doctor`: says whether a broker can trade, now and after a failover, and what to do if
 //! not. It reads the counters of this machine's node, and tries its connections.
 
+mod feed;
 mod market;
 mod trials;
 
@@ -9,11 +10,15 @@ use std::process::ExitCode;
 
 use rialto_admin::CliError;
 use rialto_control_plane::operator;
+use rialto_manual::help::wrapped;
 use rialto_manual::version::{IS_TRIAL, TRIAL, TRIAL_REMEDY};
 use rialto_node::checks::{Diagnosis, Facts, Finding, Level, Question};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::{CounterReader, CountersError};
 use serde_json::json;
+
+/// The indentation of remedies and of continued lines.
+const MARGIN: usize = 13;
 
 /// Arguments of `rialto doctor`.
 #[derive(Debug, clap::Args)]
@@ -60,6 +65,7 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
     }
     if !is_silent {
         diagnosis.findings.extend(rialto_node::check_file_system(&config));
+        diagnosis.findings.extend(feed::other_senders(&config));
         diagnosis.findings.extend(market::findings(&config, &file));
         diagnosis.findings.extend(IS_TRIAL.then(|| Finding {
             check: "build",
@@ -77,7 +83,23 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
     Ok(if diagnosis.ok { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
+/// Prints the passed checks, the warnings, the failures and the verdict, so that a small terminal
+/// keeps what matters most.
 fn print(diagnosis: &Diagnosis) {
+    let word = |level| match level {
+        Level::Ok => "ok",
+        Level::Warning => "warning",
+        _ => "FAILED",
+    };
+    for level in ["ok", "warning", "FAILED"] {
+        let findings = diagnosis.findings.iter().filter(|found| word(found.level) == level);
+        for Finding { check, text, remedy, .. } in findings {
+            println!("{}", wrapped(&format!("  {level:<7}  {check:<12}  {text}"), MARGIN));
+            if let Some(remedy) = remedy {
+                println!("{}", wrapped(&format!("{:MARGIN$}remedy: {remedy}", ""), MARGIN));
+            }
+        }
+    }
     let of = |question| diagnosis.findings.iter().filter(move |found| found.question == question);
     let is_in_order = of(Question::Host).all(|found| found.level != Level::Failed);
     for (question, words, answer) in [
@@ -87,17 +109,6 @@ fn print(diagnosis: &Diagnosis) {
     ] {
         if of(question).next().is_some() {
             println!("{words} {}", if answer { "yes" } else { "no" });
-        }
-        for Finding { check, level, text, remedy, .. } in of(question) {
-            let level = match level {
-                Level::Ok => "ok",
-                Level::Warning => "warning",
-                _ => "FAILED",
-            };
-            println!("  {level:<7}  {check:<12}  {text}");
-            if let Some(remedy) = remedy {
-                println!("{:25}remedy: {remedy}", "");
-            }
         }
     }
 }

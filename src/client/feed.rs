@@ -2,9 +2,10 @@
 //!
 //! Missing messages are counted, not requested again. The contents of messages are not interpreted.
 
+use std::collections::BTreeSet;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
-use std::time::Duration;
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
+use std::time::{Duration, Instant};
 
 use rialto_protocol::types::SessionId;
 use rialto_protocol::wire::mold::{Body, Packet};
@@ -16,6 +17,8 @@ use super::ClientError;
 const RECEIVE_BUFFER_BYTES: usize = 256 << 20;
 /// Larger than any UDP datagram.
 const DATAGRAM_BYTES_MAX: usize = 1 << 16;
+/// A quiet feed has a heartbeat each second.
+const SILENCE_MAX: Duration = Duration::from_millis(1_100);
 
 /// One item of the feed, in feed order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -214,6 +217,26 @@ impl FeedSocket {
             .map_err(io("join the feed's group on the interface with that address"))?;
         let datagram = vec![0; DATAGRAM_BYTES_MAX].into_boxed_slice();
         Ok(Self { socket: socket.into(), receive_buffer_bytes, wait: None, datagram })
+    }
+
+    /// The senders of feeds to the group. Listens until each has had the time for a heartbeat
+    /// since the socket `joined`, and reads one waiting datagram even if that time has passed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn senders(mut self, joined: Instant) -> BTreeSet<SocketAddrV4> {
+        let mut senders = BTreeSet::new();
+        loop {
+            let left = SILENCE_MAX.saturating_sub(joined.elapsed());
+            if self.socket.set_read_timeout(Some(left.max(Duration::from_millis(1)))).is_ok()
+                && let Ok((size, SocketAddr::V4(from))) = self.socket.recv_from(&mut self.datagram)
+                && Packet::parse(&self.datagram[..size]).is_ok()
+            {
+                senders.insert(from);
+            }
+            if left.is_zero() {
+                return senders;
+            }
+        }
     }
 
     pub(super) fn into_socket(self) -> UdpSocket {

@@ -58,7 +58,7 @@ pub(super) fn findings(config: &Config, node_file: &Path) -> Vec<Finding> {
     all
 }
 
-fn some(items: &[impl ToString]) -> String {
+pub(super) fn some(items: &[impl ToString]) -> String {
     let more = (items.len() > NAMED_MAX).then(|| format!("{} more", items.len() - NAMED_MAX));
     items.iter().take(NAMED_MAX).map(ToString::to_string).chain(more).collect::<Vec<_>>().join("; ")
 }

@@ -64,6 +64,18 @@ fn the_doctor_finds_that_order_entry_shuts_the_venue_out() {
 }
 
 #[test]
+fn the_doctor_warns_of_another_exchange_on_the_group_and_not_of_its_own_hosts() {
+    let venue = Venue::start(&VenuePlan::new(3).only(&[]));
+    let hosts = [venue.leader(), venue.followers()[0]];
+    let warns = |host| venue.run(host, &["doctor"]).1.contains("another exchange sends");
+    assert_eq!(hosts.map(warns), [false; 2]);
+    let group = venue.config(1).service().unwrap().feed.group;
+    let _other =
+        Venue::start(&VenuePlan::new(1).only(&[]).settings(&format!("feed.group = '{group}'")));
+    eventually("a follower hears both", || warns(hosts[1]));
+}
+
+#[test]
 fn init_takes_the_durability_and_config_check_refuses_a_url_without_repeating_it() {
     let venue = Venue::prepare(&VenuePlan::new(1).init_arguments(&["--durability", "disk"]));
     assert_eq!(venue.config(1).logs().durability, rialto_config::Durability::Disk);
