@@ -1,10 +1,11 @@
 //! The sandbox's port for faults, and its client. A request is one line, the secret and the words
-//! of a [`Fault`]; the answer is one line that begins with `ok` or `error`.
+//! of a [`Fault`]; the answer is one line that begins with `ok` or `error`. The word `feed` in
+//! place of a fault subscribes to the feed, for clients that multicast does not reach.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -13,10 +14,10 @@ use std::{env, thread};
 use clap::Parser as _;
 use rialto_lab::local::error::Result;
 use rialto_lab::local::operate;
-use rialto_protocol::types::Symbol;
+use rialto_protocol::types::{PortName, Symbol};
 
 use super::proxy::Connections;
-use super::users::{COPY, USERS};
+use super::relay::Subscribers;
 
 const REQUEST_BYTES_MAX: u64 = 256;
 /// Each request has a thread, which a silent client must not hold for long.
@@ -61,13 +62,9 @@ fn symbol(name: &str) -> Result<String, &'static str> {
     Symbol::new(&name).map(|_| name).ok_or("at most 8 ASCII characters")
 }
 
-fn port(name: &str) -> Result<String, String> {
-    let (name, ports) = (name.to_uppercase(), [&USERS.map(|user| user.port)[..], &[COPY]].concat());
-    if ports.contains(&name.as_str()) {
-        Ok(name)
-    } else {
-        Err(format!("one of {}", ports.join(", ")))
-    }
+fn port(name: &str) -> Result<String, &'static str> {
+    let name = name.to_uppercase();
+    PortName::new(&name).map(|_| name).ok_or("at most 6 ASCII characters")
 }
 
 /// Arguments of `rialto sandbox fault`.
@@ -123,7 +120,9 @@ pub(super) struct Control {
     /// The node's files.
     pub(super) dir: PathBuf,
     pub(super) connections: Arc<Connections>,
-    pub(super) to_drop: Arc<AtomicU64>,
+    /// The names of the ports that the user may log in to.
+    pub(super) ports: Vec<String>,
+    pub(super) subscribers: Arc<Subscribers>,
     pub(super) failovers: Failovers,
 }
 
@@ -160,10 +159,17 @@ impl Control {
                 .to_owned()
                 .into());
         }
+        if words.clone().eq(["feed"]) {
+            self.subscribers.serve(stream)?;
+            return Ok(String::new());
+        }
         match Fault::try_parse_from(words).map_err(|why| why.to_string().replace("error:", ""))? {
             Fault::Drop { datagrams } => {
-                self.to_drop.store(datagrams, Ordering::Relaxed);
+                self.subscribers.to_drop.store(datagrams, Ordering::Relaxed);
                 Ok(format!("the next {datagrams} datagrams are dropped"))
+            }
+            Fault::Cut { port } | Fault::Delay { port, .. } if !self.ports.contains(&port) => {
+                Err(format!("the port must be one of {}", self.ports.join(", ")).into())
             }
             Fault::Cut { port } => match self.connections.cut(&port) {
                 0 => Err(format!("{port} is not connected").into()),

@@ -20,13 +20,16 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
+use std::{io, thread};
 
 use rialto_admin::CliError;
 use rialto_config::venue::{Endpoint, Program};
 use rialto_lab::demo::brokers_market;
 use rialto_lab::local::error::Result;
 use rialto_lab::local::market::{Market, OPERATOR, USER};
-use rialto_lab::local::{Addresses, Local, Plan, SiteArgs, TURN, bind, reachable, stop_flag};
+use rialto_lab::local::{
+    Addresses, Local, Plan, SiteArgs, TURN, bind, print_row, reachable, stop_flag,
+};
 use rialto_lab::network;
 use rialto_replay::{Playback, Selection};
 use rialto_runtime::sys::file::free_bytes;
@@ -34,6 +37,7 @@ use serde_json::json;
 
 use self::faults::{Control, Failovers, FaultArgs};
 use self::proxy::{Connections, Protocol};
+use self::relay::Relay;
 use self::rules::Rule;
 use self::users::{COPY, FIX_SESSIONS, USER_2, USERS};
 
@@ -51,6 +55,7 @@ const CONTROL_PORT: (u16, u16) = (9_009, 9);
 #[command(after_help = "Examples:\n  \
     rialto sandbox\n  \
     rialto sandbox --rate 0 --listen 0.0.0.0         empty books, open to other hosts\n  \
+    rialto sandbox --market market.toml --port-base 0\n  \
     rialto sandbox --replay day.itch.gz --speed 10\n  \
     rialto sandbox fault --secret SECRET cut USER\n\n\
     It prints its addresses and credentials, then `ready`, and runs until SIGINT or SIGTERM. \
@@ -65,6 +70,12 @@ pub struct Args {
     /// Play this record in place of the demo's traders, as `rialto replay` does.
     #[arg(long, value_name = "FILE", num_args = 1..)]
     replay: Vec<PathBuf>,
+    /// Trade the instruments of this market file, by its rules. The sandbox adds its own accounts.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["replay", "with"])]
+    market: Option<PathBuf>,
+    /// Stop at the end of standard input, so that a test run that is killed leaves nothing behind.
+    #[arg(long, hide = true, conflicts_with = "wait")]
+    until_eof: bool,
     /// Turn on these rules of a real market.
     #[arg(long, value_name = "RULE", value_delimiter = ',')]
     with: Vec<Rule>,
@@ -97,8 +108,9 @@ pub fn run(args: &Args) -> Result<(), CliError> {
 
 fn with_record(args: &Args) -> Result<()> {
     let mut playback = Playback::open(&args.replay, &args.selection, &USERS)?;
-    let stop = stop_flag()?;
-    let (local, node, failovers) = open(args, &mut playback.market, playback.log_bytes)?;
+    let stop = watch_for_stop(args)?;
+    rules::add(&mut playback.market, &args.with);
+    let (local, node, failovers) = open(args, &playback.market, playback.log_bytes)?;
     playback.play(&local, node.into(), &stop)?;
     stay(local, &failovers, &stop, Duration::MAX)
 }
@@ -107,11 +119,8 @@ fn with_traders(args: &Args) -> Result<()> {
     if !args.selection.is_whole() {
         return Err("--speed, --from, --to, --symbols and --wait need --replay".to_owned().into());
     }
-    let (file, symbols, orders) = brokers_market(SYMBOLS, BROKERS);
-    let [brokers, orders] = [BROKERS, orders].map(|count| usize::try_from(count).expect("small"));
-    let (mut market, stop) =
-        (Market::with_users(file, &symbols, brokers, orders, &USERS), stop_flag()?);
-    let (mut local, node, failovers) = open(args, &mut market, 0)?;
+    let (market, stop) = (traders_market(args)?, watch_for_stop(args)?);
+    let (mut local, node, failovers) = open(args, &market, 0)?;
     // Whatever is traded stays in the logs and in the reporter's database, which is no larger.
     // Together they may take half of the free space.
     let room = free_bytes(&local.file(""))? / if local.runs(Program::Reporter) { 4 } else { 2 };
@@ -121,6 +130,9 @@ fn with_traders(args: &Args) -> Result<()> {
         command
             .args(["demo-broker", "--returns", "--connect", &node.to_string(), "--secrets"])
             .arg(local.file("secrets"));
+        if args.market.is_some() {
+            command.arg("--market").arg(local.file("market.toml"));
+        }
         let numbers =
             [("--broker", broker), ("--brokers", BROKERS), ("--symbols", SYMBOLS), ("--seed", 1)];
         for (name, number) in numbers
@@ -133,6 +145,30 @@ fn with_traders(args: &Args) -> Result<()> {
     }
     println!("ready");
     stay(local, &failovers, &stop, seconds.map_or(Duration::MAX, Duration::from_secs))
+}
+
+fn traders_market(args: &Args) -> Result<Market> {
+    if let Some(path) = &args.market {
+        return Market::of_file(path, &USERS, &rules::drop_copy());
+    }
+    let (file, symbols, orders) = brokers_market(SYMBOLS, BROKERS);
+    let [brokers, orders] = [BROKERS, orders].map(|count| usize::try_from(count).expect("small"));
+    let mut market = Market::with_users(file, &symbols, brokers, orders, &USERS);
+    rules::add(&mut market, &args.with);
+    Ok(market)
+}
+
+/// A flag that a signal sets, or with `--until-eof` the end of standard input.
+fn watch_for_stop(args: &Args) -> Result<Arc<AtomicBool>> {
+    let stop = stop_flag()?;
+    if args.until_eof {
+        let stop = Arc::clone(&stop);
+        thread::spawn(move || {
+            let _ended = io::copy(&mut io::stdin(), &mut io::sink());
+            stop.store(true, Ordering::Relaxed);
+        });
+    }
+    Ok(stop)
 }
 
 /// Keeps the venue open until the flag is set, or for as long as its logs have room.
@@ -156,12 +192,7 @@ fn stay(mut local: Local, failovers: &Failovers, stop: &AtomicBool, room: Durati
 }
 
 /// Starts the venue and prints how to use it. Also returns the node's own order-entry address.
-fn open(
-    args: &Args,
-    market: &mut Market,
-    log_bytes: u64,
-) -> Result<(Local, SocketAddrV4, Failovers)> {
-    rules::add(market, &args.with);
+fn open(args: &Args, market: &Market, log_bytes: u64) -> Result<(Local, SocketAddrV4, Failovers)> {
     let site = &args.site;
     let (mut public, fix, control) =
         (site.addresses(), site.public(9_878, 5), site.public(CONTROL_PORT.0, CONTROL_PORT.1));
@@ -176,8 +207,8 @@ fn open(
         source: Ipv4Addr::LOCALHOST,
         ..public
     };
-    let (source, to_drop) = relay::start(inner_feed, site.listen, public.feed)?;
-    public.source = source;
+    let relay = Relay::open(inner_feed, site)?;
+    public.source = relay.source;
 
     // These two have the TCP ports whose numbers the feed uses for UDP.
     let (desk, metrics) = (site.private(8_090, 2), site.private(9_464, 3));
@@ -193,13 +224,17 @@ fn open(
     connections.serve(ouch_listener, node.order_entry, Protocol::Ouch);
     let plan = Plan { site, at: node, market, log_bytes, companions, tables, names: &args.name };
     let mut local = Local::start(&plan)?;
+    let subscribers = match relay.start() {
+        Ok(subscribers) => subscribers,
+        Err(error) => return local.stop().and(Err(error)),
+    };
     local.await_server(Program::Desk, Endpoint::Desk)?;
     if local.await_server(Program::Fix, Endpoint::Fix)?.is_some() {
         connections.serve(fix_listener, inner, Protocol::Fix);
         for (port, version) in FIX_SESSIONS {
             let (fix, password) = (reachable(fix), local.secret(port)?);
             let login = format!("SenderCompID {port}  TargetCompID RIALTO  password {password}");
-            println!("  {port:<6} {fix}  {version}  {login}");
+            print_row(&format!("  {port:<6} {fix}  {version}  {login}"));
         }
     }
     let secret = local.secret(OPERATOR)?;
@@ -208,11 +243,21 @@ fn open(
     if local.runs(Program::Fix) {
         more["fix"] = json!({"address": reachable(fix), "target_comp_id": "RIALTO"});
     }
-    more["secrets"][COPY] = local.secret(COPY)?.into();
-    local.write_credentials(site, &public, &USERS, more)?;
+    // Multicast does not pass a container's published ports.
+    if site.listen.is_unspecified() && public.feed.ip().is_multicast() {
+        more["faults"]["feed"] = true.into();
+    }
+    let mut ports: Vec<_> =
+        USERS.iter().map(|it| it.port).chain([COPY]).map(String::from).collect();
+    ports.extend(market.custom_ports.iter().cloned());
+    for port in &ports {
+        more["secrets"][port] = local.secret(port)?.into();
+    }
     let dir = local.file("");
+    more["sandbox"]["directory"] = dir.to_string_lossy().into();
+    local.write_credentials(site, &public, &[], more)?;
     let failovers = Failovers::default();
-    Control { secret, dir, connections, to_drop, failovers: Arc::clone(&failovers) }
+    Control { secret, dir, connections, ports, subscribers, failovers: Arc::clone(&failovers) }
         .serve(control_listener);
     local.introduce(&public, market, &[USER, USER_2])?;
     Ok((local, node.order_entry, failovers))

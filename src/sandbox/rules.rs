@@ -18,10 +18,14 @@ pub(super) enum Rule {
     CancelOnDisconnect,
 }
 
+/// The table of the drop copy's port.
+pub(super) fn drop_copy() -> String {
+    format!("[[port]]\nname = '{COPY}'\nfirm = '{}'\nkind = 'drop_copy'\n", FIX_USER.port)
+}
+
 /// Adds the drop copy and these rules to a market.
 pub(super) fn add(market: &mut Market, rules: &[Rule]) {
-    let firm = FIX_USER.port;
-    market.add(&format!("[[port]]\nname = '{COPY}'\nfirm = '{firm}'\nkind = 'drop_copy'\n"));
+    market.add(&drop_copy());
     if rules.contains(&Rule::ShortSales) {
         market.set("instrument", "short_allowed = true");
         market.set("account", "short_allowed = true");

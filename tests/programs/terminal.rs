@@ -1,4 +1,4 @@
-//! Help and the demo on a terminal of 80 columns and 24 rows, which `script` provides.
+//! Help and commands on a terminal of 80 columns and 24 rows, which `script` provides.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::path::Path;
@@ -40,6 +40,24 @@ fn help_into_a_pipe_is_not_wrapped() {
     let help = shown("./rialto client -h | cat");
     assert!(help.lines().any(|line| line.len() > 120), "{help}");
     assert_eq!(help.trim(), prints(Command::new(RIALTO).args(["client", "-h"])).trim());
+}
+
+#[test]
+fn init_sandbox_and_doctor_break_no_word_and_the_verdict_comes_last() {
+    let directory = Scratch::on_disk();
+    let market = concat!(env!("CARGO_MANIFEST_DIR"), "/hwconfig/market-small.toml");
+    let said = shown(&format!(
+        "cd '{}'; PATH=$OLDPWD:$PATH
+         rialto init --market '{market}' --directory venue &&
+         rialto sandbox --port-base 0 --rate 0 --until-eof </dev/null &&
+         ! rialto doctor --config venue/node.toml",
+        directory.display()
+    ));
+    // A path or a link can be wider than the terminal.
+    let is_broken = |line: &&str| line.len() > 80 && line.trim_end_matches(" \\").contains(' ');
+    assert_eq!(said.lines().find(is_broken), None, "{said}");
+    assert!(said.contains("'buy 100 GLAS market'"), "{said}");
+    assert!(said.ends_with("trade\nCan a broker trade now? no\n"), "{said}");
 }
 
 #[test]

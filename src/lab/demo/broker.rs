@@ -13,14 +13,17 @@ use std::time::{Duration, Instant};
 use rialto_admin::error::BrokerError;
 use rialto_client::{Credentials, Incoming, SessionClient};
 use rialto_config::secrets::PortSecrets;
-use rialto_protocol::types::{Liquidity, OrderState, Quantity, SessionId, Symbol, UserRefNum};
+use rialto_protocol::types::{
+    Liquidity, OrderState, PortName, Quantity, SessionId, Symbol, UserRefNum,
+};
 use rialto_protocol::wire::ouch::{
     Cancel, Enter, MassCancel, Options, Outbound, REQUEST_BYTES_MAX,
 };
 
-use super::market::DemoMarket;
+use super::market::{DemoMarket, instruments_in};
 use super::report::{self, Counts, Latencies};
 use super::trader::{NewOrder, Trader};
+use crate::local::custom::TRADERS;
 
 /// Arguments of `rialto demo-broker`.
 #[derive(Clone, Debug, clap::Args)]
@@ -52,9 +55,13 @@ pub struct Args {
     /// Minutes for which the market has traded already.
     #[arg(long, default_value_t = 0)]
     pub(super) history: u64,
-    /// Log in again after a lost connection, and on the next day.
+    /// As in a sandbox: quote before `ready`, and log in again after a lost connection and on the
+    /// next day.
     #[arg(long)]
     pub(super) returns: bool,
+    /// Trade the instruments of this market file of a sandbox, in place of the demo's.
+    #[arg(long)]
+    pub(super) market: Option<PathBuf>,
 }
 
 /// What a broker prints when it may be told to begin.
@@ -84,37 +91,49 @@ pub fn run(args: &Args) -> Result<(), BrokerError> {
     let credentials = credentials(args)?;
     let to = args.connect.into();
     let log_in = || SessionClient::login(to, credentials, SessionId::BLANK, 0, LOGIN_MAX);
-    let session = log_in()?;
-    say(READY)?;
-    let market = DemoMarket { symbols: args.symbols, brokers: args.brokers };
-    let mut trader = Trader::new(args.seed, args.broker, market.instruments());
+    let instruments = match &args.market {
+        Some(file) => instruments_in(file)?,
+        None => DemoMarket { symbols: args.symbols, brokers: args.brokers }.instruments(),
+    };
+    let mut trader = Trader::new(args.seed, args.broker, instruments);
     trader.join((args.broker, args.brokers), Duration::from_mins(args.history));
-    let mut broker = Broker::new(session, trader);
     let stop = Arc::new(AtomicBool::new(false));
     let go = listen(&stop);
-    while !go.load(Ordering::Relaxed) && !stop.load(Ordering::Relaxed) {
-        broker.hear(Duration::from_millis(1))?;
+    let await_day = || loop {
+        thread::sleep(QUIET);
+        if stop.load(Ordering::Relaxed) {
+            break None;
+        }
+        if let Ok(session) = log_in() {
+            break Some(session);
+        }
+    };
+    let session = match log_in() {
+        // The market's calendar has no open day now.
+        Err(_) if args.market.is_some() => say(READY).map(|()| await_day())?,
+        session => Some(session?),
+    };
+    let Some(session) = session else { return Ok(()) };
+    let mut broker = Broker::new(session, trader);
+    let mut outcome = if args.returns { broker.quote(args) } else { Ok(()) };
+    say(READY)?;
+    while outcome.is_ok() && !go.load(Ordering::Relaxed) && !stop.load(Ordering::Relaxed) {
+        outcome = broker.hear(Duration::from_millis(1));
     }
     broker.start = Instant::now();
-    while let Err(error) = broker.trade(&Schedule::new(args), &stop) {
+    while let Err(error) = outcome.and_then(|()| broker.trade(&Schedule::new(args), &stop)) {
         if !args.returns {
             return Err(error);
         }
-        loop {
-            thread::sleep(QUIET);
-            if stop.load(Ordering::Relaxed) {
-                return Ok(());
-            }
-            if log_in().is_ok_and(|session| broker.resume(session).is_ok()) {
-                break;
-            }
-        }
+        let Some(session) = await_day() else { return Ok(()) };
+        outcome = broker.resume(session).and_then(|()| broker.quote(args));
     }
     broker.leave()
 }
 
 fn credentials(args: &Args) -> Result<Credentials, BrokerError> {
-    let port = DemoMarket::port(args.broker);
+    let added = args.market.as_ref().and_then(|_| TRADERS.get(usize::try_from(args.broker).ok()?));
+    let port = added.and_then(|it| PortName::new(it.port)).unwrap_or(DemoMarket::port(args.broker));
     let secrets = PortSecrets::read(&args.secrets)?;
     let known = crate::network::credentials(&secrets, &port.text());
     known.ok_or_else(|| BrokerError::NoSecret { path: args.secrets.clone(), port })
@@ -183,6 +202,23 @@ impl Broker {
         let mut message = [0; REQUEST_BYTES_MAX];
         let size = MassCancel::new(number, Symbol::BLANK).emit(&Options::default(), &mut message);
         Ok(self.session.send(&message[..size])?)
+    }
+
+    /// Enters the opening quotes whatever the rate, and waits for their answers.
+    fn quote(&mut self, args: &Args) -> Result<(), BrokerError> {
+        for orders in self.desk.trader.opening_quotes((args.broker, args.brokers)).chunks(HEARD_MAX)
+        {
+            for order in orders {
+                self.session.enter(&enter_message(order), &Options::default())?;
+                self.desk.unanswered += 1;
+            }
+            self.session.flush()?;
+            let sent = Instant::now();
+            while self.desk.unanswered > 0 && sent.elapsed() < LOGIN_MAX {
+                self.hear(SECOND)?;
+            }
+        }
+        Ok(())
     }
 
     fn trade(&mut self, schedule: &Schedule, stop: &AtomicBool) -> Result<(), BrokerError> {
@@ -390,6 +426,7 @@ mod tests {
             seed: 1,
             history: 0,
             returns: false,
+            market: None,
         })
     }
 

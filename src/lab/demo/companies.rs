@@ -2,7 +2,7 @@
 
 use rialto_protocol::types::Symbol;
 
-use super::trader::Instrument;
+use super::trader::{Instrument, ROUND_LOT};
 
 /// A cent, with four decimals.
 const TICK_SIZE: u64 = 100;
@@ -54,5 +54,5 @@ pub(super) fn company(index: usize) -> (Instrument, String) {
         (symbol, format!("{place} {trade}"), LOWEST_TICKS + index as u64 * 7_919 % RANGE_TICKS)
     };
     let symbol = Symbol::new(&symbol).expect("four letters and up to three digits");
-    (Instrument { symbol, tick_size: TICK_SIZE, reference_ticks }, name)
+    (Instrument { symbol, tick_size: TICK_SIZE, reference_ticks, lot: ROUND_LOT }, name)
 }

@@ -3,12 +3,15 @@
 //! visitor are so rich that no order is ever refused for want of money.
 
 use std::fmt::Write as _;
+use std::io;
+use std::path::Path;
 
 use rialto_config::decimal;
-use rialto_protocol::types::PortName;
+use rialto_protocol::types::{PortName, Symbol};
 
 use super::companies::company;
-use super::trader::Instrument;
+use super::trader::{Instrument, ROUND_LOT};
+use crate::local::custom::{listed, number, rows, word};
 use crate::network::files::MarketFile;
 
 /// What of the demo's market is variable.
@@ -103,10 +106,33 @@ impl DemoMarket {
     }
 }
 
+/// The instruments of a valid market file, each with the tick at its reference price.
+pub(super) fn instruments_in(path: &Path) -> io::Result<Vec<Instrument>> {
+    let file =
+        rialto_text::toml::parse(&rialto_text::file::read(path)?).map_err(io::Error::other)?;
+    let instrument = |table| {
+        let unit =
+            decimal::DECIMALS_MAX.checked_sub(number(table, "price_decimals").unwrap_or(4))?;
+        let price = |table, key| decimal::parse(word(table, key), decimal::DECIMALS_MAX).ok();
+        let reference = price(table, "reference_price")?;
+        let ticks =
+            rows(&file, "tick_table").filter(|it| it.get("name") == table.get("tick_table"));
+        let steps = ticks.flat_map(|it| rows(it, "steps"));
+        let step = steps.filter(|it| price(it, "from") <= Some(reference)).last();
+        let tick = step.map_or_else(|| price(table, "tick_size"), |it| price(it, "tick"))?;
+        Some(Instrument {
+            symbol: Symbol::new(word(table, "symbol"))?,
+            tick_size: tick / 10_u64.pow(unit.into()),
+            reference_ticks: reference.checked_div(tick)?,
+            lot: ROUND_LOT.checked_next_multiple_of(number(table, "lot_size").unwrap_or(1))?,
+        })
+    };
+    let all: Option<_> = listed(&file).map(instrument).collect();
+    all.ok_or_else(|| io::Error::other(format!("{}: an instrument is invalid", path.display())))
+}
+
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use rialto_config::market::Market;
 
     use super::*;

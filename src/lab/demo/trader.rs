@@ -18,6 +18,8 @@ pub(super) struct Instrument {
     pub(super) tick_size: u64,
     /// Where its price begins, in ticks.
     pub(super) reference_ticks: u64,
+    /// Its orders have a multiple of so many shares.
+    pub(super) lot: u64,
 }
 
 /// An order to enter.
@@ -73,9 +75,11 @@ const CANCEL_PERCENT: u64 = 50;
 const DEPTH_TICKS: u64 = 8;
 /// Crossing orders reach so many ticks beyond the price.
 const REACH_TICKS: u64 = 4;
-const ROUND_LOT: u64 = 100;
+pub(super) const ROUND_LOT: u64 = 100;
 /// A market maker quotes so many prices on each side: twenty, and some for those that trade away.
 const LEVELS: u64 = 24;
+/// The prices on each side that a sandbox has before it is ready.
+const OPENING_LEVELS: u64 = 8;
 /// Of a hundred passive orders, those that may be quotes.
 const QUOTE_PERCENT: u64 = 80;
 /// The first so many instruments have a market maker.
@@ -129,13 +133,29 @@ impl Trader {
         let crossing = self.rng.mixed_below(100) < CROSSING_PERCENT;
         let may_quote = !crossing && self.rng.mixed_below(100) < QUOTE_PERCENT;
         let quote = may_quote.then(|| self.missing_quote(elapsed)).flatten();
+        self.order(quote, crossing, elapsed)
+    }
+
+    /// The first bids and offers in its share of the instruments, as one of so many brokers.
+    pub(super) fn opening_quotes(&mut self, (broker, brokers): (u64, u64)) -> Vec<NewOrder> {
+        let mut orders = Vec::new();
+        for index in (0..self.instruments.len()).filter(|index| *index as u64 % brokers == broker) {
+            let quotes = ladder(index, self.middle(index, Duration::ZERO), OPENING_LEVELS);
+            orders.extend(quotes.map(|quote| self.order(Some(quote), false, Duration::ZERO)));
+        }
+        orders
+    }
+
+    fn order(&mut self, quote: Option<Quote>, crossing: bool, elapsed: Duration) -> NewOrder {
         let (index, is_buy, ticks) = quote.unwrap_or_else(|| self.terms(crossing, elapsed));
         let lots = match quote {
             Some(_) => (1 + self.rng.mixed_below(4)) * (1 + self.rng.mixed_below(5)),
             None => 1 + self.rng.mixed_below(if crossing { 3 } else { 5 }),
         };
         let immediate = crossing && self.rng.mixed_below(100) < IMMEDIATE_PERCENT;
-        let quantity = u32::try_from(lots * ROUND_LOT).expect("a few lots");
+        let lot = self.instruments[index].lot;
+        let lots = lots.min(u64::from(Quantity::MAX.0) / lot);
+        let quantity = u32::try_from(lots * lot).expect("a few lots");
 
         self.last = UserRefNum(self.last.0 + 1);
         let own = OwnOrder { instrument: index, open: quantity, entered: elapsed, quote };
@@ -180,13 +200,7 @@ impl Trader {
         (0..self.made.len().min(LOOKS_MAX)).find_map(|_| {
             self.made.rotate_left(1);
             let (index, middle) = (self.made[0], self.middle(self.made[0], elapsed));
-            let both = |away| {
-                [
-                    (index, true, middle.saturating_sub(away).max(1)),
-                    (index, false, middle + 1 + away),
-                ]
-            };
-            (0..LEVELS).flat_map(both).find(|quote| !self.quotes.contains_key(quote))
+            ladder(index, middle, LEVELS).find(|quote| !self.quotes.contains_key(quote))
         })
     }
 
@@ -241,6 +255,13 @@ impl Trader {
     }
 }
 
+/// So many bids and offers around a price, the nearest first.
+fn ladder(index: usize, middle: u64, levels: u64) -> impl Iterator<Item = Quote> {
+    (0..levels).flat_map(move |away| {
+        [(index, true, middle.saturating_sub(away).max(1)), (index, false, middle + 1 + away)]
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -250,6 +271,7 @@ mod tests {
             symbol: Symbol::new(name).unwrap(),
             tick_size: 100,
             reference_ticks: 2_500,
+            lot: ROUND_LOT,
         };
         Trader::new(1, broker, ["AAA", "BBB", "CCC"].map(instrument).to_vec())
     }

@@ -21,7 +21,9 @@ pub const WEB: Participant = Participant { port: "WEB", account: 102 };
 /// The administrative port that [`MarketFile::operator`] adds.
 pub const OPERATOR: &str = "OPER01";
 
-const USER_ORDERS: usize = 10_000;
+pub(super) const USER_ORDERS: usize = 10_000;
+pub(super) const USER_CASH: &str = "100000000";
+pub(super) const USER_SHARES: u64 = 100_000;
 /// The balances for which `capacity.accounts` makes room with each account.
 const BALANCES_PER_ACCOUNT: usize = 64;
 /// Room for orders that are about to be canceled, and for accounts that a user adds.
@@ -34,6 +36,8 @@ pub struct Market {
     pub text: String,
     /// A node keeps its default for `ports`.
     pub capacity: Capacity,
+    /// The ports that a user's own market file defines.
+    pub custom_ports: Vec<String>,
     pub(super) first_symbol: String,
 }
 
@@ -47,7 +51,7 @@ impl Market {
         users: &[Participant],
     ) -> Self {
         for &user in users {
-            user.add_to(&mut file, symbols, "100000000.00", 100_000, USER_ORDERS);
+            user.add_to(&mut file, symbols, USER_CASH, USER_SHARES, USER_ORDERS);
         }
         let balances = (accounts + users.len()) * (symbols.len() + 1);
         let counts = [
@@ -59,7 +63,12 @@ impl Market {
         let [instruments, orders, accounts, ports] =
             counts.map(|it| it.try_into().unwrap_or(u32::MAX));
         let capacity = Capacity { orders, ports, accounts, instruments };
-        Self { text: file.0, capacity, first_symbol: symbols.first().cloned().unwrap_or_default() }
+        Self {
+            text: file.0,
+            capacity,
+            custom_ports: Vec::new(),
+            first_symbol: symbols.first().cloned().unwrap_or_default(),
+        }
     }
 
     /// Adds fees in basis points, and the account that gets them.

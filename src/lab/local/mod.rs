@@ -6,6 +6,7 @@
     reason = "these functions are public for replay and sandbox alone"
 )]
 
+pub(crate) mod custom;
 pub mod error;
 mod keys;
 pub mod market;
@@ -27,6 +28,7 @@ use rialto_config::secrets::{PortSecrets, write_private};
 use rialto_config::venue::{Endpoint, Program};
 use rialto_control_plane::init::{self, Place, private_directory};
 use rialto_event_store::Reader;
+use rialto_manual::help::{wrapped, wrapped_command};
 use rialto_protocol::types::PortName;
 use rialto_runtime::counters::CounterReader;
 use rialto_runtime::sys::file::free_bytes;
@@ -46,6 +48,8 @@ pub const TURN: Duration = Duration::from_millis(100);
 /// About as long as a cluster is without a leader.
 const ELECTION: Duration = Duration::from_millis(500);
 const PATIENCE: Duration = Duration::from_mins(2);
+/// The width of the labels in the list of addresses.
+const MARGIN: usize = 9;
 
 /// The venue. Its processes are killed when it is dropped, and when this process dies.
 #[derive(Debug)]
@@ -107,8 +111,11 @@ impl Local {
         if let Some((link, [id, secret])) =
             local.await_server(Program::Api, Endpoint::Api)?.zip(key)
         {
-            println!("  page   {}", link.replace("//0.0.0.0:", "//127.0.0.1:"));
-            println!("  REST   http://{}/v1  key {id}  secret {secret}", reachable(at.api));
+            print_row(&format!("  page   {}", link.replace("//0.0.0.0:", "//127.0.0.1:")));
+            print_row(&format!(
+                "  REST   http://{}/v1  key {id}  secret {secret}",
+                reachable(at.api)
+            ));
         }
         Ok(local)
     }
@@ -188,24 +195,25 @@ impl Local {
         let [ouch, requests, snapshots] =
             [at.order_entry, at.requests, at.snapshots].map(reachable);
         for Participant { port, .. } in users {
-            println!("  OUCH   {ouch}  user {port}  secret {}", self.secret(port)?);
+            print_row(&format!("  OUCH   {ouch}  user {port}  secret {}", self.secret(port)?));
         }
         let (user, secret) = (USER.port, self.secret(USER.port)?);
-        println!(
+        print_row(&format!(
             "  feed   {} on {}  requests {requests}  snapshots {snapshots}",
             at.feed, at.source
-        );
+        ));
         if at.order_entry.ip().is_unspecified() {
             println!("  hosts  others put this host's address in the place of 127.0.0.1");
             if at.source.is_loopback() {
                 println!("         they get no feed without a default route, or --listen ADDRESS");
             }
         }
-        println!("  files  {}", self.dir.display());
-        println!(
+        print_row(&format!("  files  {}", self.dir.display()));
+        let order = format!(
             "  try    rialto client --connect {ouch} --user {user} --secret {secret} 'buy 100 {} market'",
             market.first_symbol
         );
+        println!("{}", wrapped_command(&order, MARGIN));
         Ok(())
     }
 
@@ -285,6 +293,11 @@ impl Local {
         self.children.terminate(self.node)?;
         Ok(self.children.join(self.node, PATIENCE)?)
     }
+}
+
+/// Prints a row of the list of addresses.
+pub fn print_row(row: &str) {
+    println!("{}", wrapped(row, MARGIN));
 }
 
 /// Runs `rialto market` as the operator of the venue in a directory.

@@ -1,11 +1,19 @@
 //! The addresses of a local venue, and the options that choose them.
 
-use std::net::{Ipv4Addr, SocketAddrV4, TcpListener};
+use std::net::{Ipv4Addr, SocketAddrV4, TcpListener, UdpSocket};
+use std::ops::Range;
 use std::path::PathBuf;
+use std::sync::Arc;
+
+use rialto_runtime::agent::real_time;
 
 use super::error::Result;
+use crate::rng::mix;
 
 const GROUP: Ipv4Addr = Ipv4Addr::new(239, 9, 9, 9);
+const PORTS: u16 = 10;
+/// Where `--port-base 0` looks: below the ports that Linux gives to outgoing connections.
+const FREE_PORTS: Range<u16> = 10_000..20_000;
 
 /// Where a local exchange listens and keeps its files.
 #[derive(Clone, Debug, clap::Args)]
@@ -15,12 +23,12 @@ pub struct SiteArgs {
     /// reach it.
     #[arg(long, value_name = "ADDRESS", default_value_t = Ipv4Addr::LOCALHOST)]
     pub listen: Ipv4Addr,
-    /// Use the 10 ports from this one on, instead of the usual ones.
+    /// Use the 10 ports from this one on, instead of the usual ones; 0 picks free ones.
     ///
     /// Offsets: OUCH 0, feed and desk 2, retransmission and metrics 3, snapshots 4, FIX 5, REST 6,
     /// faults 9. The exchange itself uses 1, 7 and 8 on loopback, usually 9002, 9011 and 9012.
-    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1_024..=65_525))]
-    port_base: Option<u16>,
+    #[arg(long, value_name = "PORT", value_parser = PortBase::parse)]
+    port_base: Option<PortBase>,
     /// Send the feed there [default: 239.9.9.9:9100].
     #[arg(long, value_name = "GROUP:PORT")]
     feed: Option<SocketAddrV4>,
@@ -40,6 +48,38 @@ pub struct SiteArgs {
     pub(super) no_page: bool,
 }
 
+/// The value of `--port-base`.
+#[derive(Clone, Debug)]
+struct PortBase {
+    first: u16,
+    /// Keeps other commands from picking these ports. No service has the first one for UDP.
+    claim: Option<Arc<UdpSocket>>,
+}
+
+impl PortBase {
+    fn parse(text: &str) -> Result<Self, String> {
+        match text.parse() {
+            Ok(0) => {
+                let (mut bases, seed): (Vec<_>, _) =
+                    (FREE_PORTS.step_by(PORTS.into()).collect(), real_time().0);
+                bases.sort_by_key(|base| mix(seed, (*base).into()));
+                let none = || format!("no {PORTS} ports in {FREE_PORTS:?} are free; name others");
+                bases.into_iter().find_map(Self::claim).ok_or_else(none)
+            }
+            Ok(first @ 1_024..=65_525) => Ok(Self { first, claim: None }),
+            _ => Err("must be in 1024..=65525, or 0 for free ports".to_owned()),
+        }
+    }
+
+    fn claim(first: u16) -> Option<Self> {
+        let at = |offset| (Ipv4Addr::UNSPECIFIED, first + offset);
+        let claim = Some(Arc::new(UdpSocket::bind(at(0)).ok()?));
+        let are_free = (0..PORTS).all(|offset| TcpListener::bind(at(offset)).is_ok())
+            && (1..PORTS).all(|offset| UdpSocket::bind(at(offset)).is_ok());
+        are_free.then_some(Self { first, claim })
+    }
+}
+
 /// The sockets of the node and its API server.
 #[derive(Clone, Copy, Debug)]
 #[expect(missing_docs, reason = "named after the keys of node.toml")]
@@ -57,13 +97,22 @@ pub struct Addresses {
 impl SiteArgs {
     /// The address with the usual port, or with the one at `offset` from `--port-base`.
     pub fn public(&self, usual: u16, offset: u16) -> SocketAddrV4 {
-        SocketAddrV4::new(self.listen, self.port_base.map_or(usual, |base| base + offset))
+        SocketAddrV4::new(
+            self.listen,
+            self.port_base.as_ref().map_or(usual, |base| base.first + offset),
+        )
     }
 
     /// As [`SiteArgs::public`], on loopback.
     pub fn private(&self, usual: u16, offset: u16) -> SocketAddrV4 {
         let host = if self.listen.is_loopback() { self.listen } else { Ipv4Addr::LOCALHOST };
         SocketAddrV4::new(host, self.public(usual, offset).port())
+    }
+
+    /// Whether the feed stays on loopback, on a port that was picked because it was free.
+    pub fn has_private_feed(&self) -> bool {
+        let is_picked = self.port_base.as_ref().is_some_and(|base| base.claim.is_some());
+        is_picked && self.listen.is_loopback() && self.feed.is_none()
     }
 
     /// The ports are those of a venue.
