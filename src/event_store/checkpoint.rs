@@ -7,6 +7,7 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::PathBuf;
+use std::thread::{self, JoinHandle};
 use std::time::SystemTime;
 
 use rialto_runtime::log::{info, warn};
@@ -17,7 +18,7 @@ use twox_hash::XxHash3_64;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 /// The place of a checkpoint.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Checkpoint {
     path: PathBuf,
     settings: String,
@@ -46,8 +47,23 @@ impl Checkpoint {
 
     /// Replaces the file, and returns its size. After a failure, which is logged, there is none.
     pub fn write(&self, state: &impl Serialize) -> usize {
+        self.store(postcard::to_stdvec(state))
+    }
+
+    /// As [`Checkpoint::write`], but only copies the state: another thread waits for the disk.
+    /// Dropping the result waits for that thread, and must precede any other use of the file.
+    #[doc(hidden)]
+    pub fn write_behind(&self, state: &impl Serialize) -> Writing {
+        let (file, copy) = (self.clone(), postcard::to_stdvec(state));
+        let bytes = copy.as_ref().map_or(0, Vec::len);
+        let thread = thread::Builder::new().name("checkpoint".to_owned());
+        let thread = thread.spawn(move || file.store(copy));
+        Writing { bytes, thread: thread.map_err(|error| self.discard(&error.to_string())).ok() }
+    }
+
+    fn store(&self, state: postcard::Result<Vec<u8>>) -> usize {
         let new = self.path.with_added_extension("new");
-        let written = postcard::to_stdvec(state).map_err(io::Error::other).and_then(|bytes| {
+        let written = state.map_err(io::Error::other).and_then(|bytes| {
             let mut file =
                 File::options().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
             file.write_all(&bytes)?;
@@ -77,6 +93,21 @@ impl Checkpoint {
         let terms = format!("{:?}", (boot_id()?, build, &self.path, &self.settings));
         let seed = XxHash3_64::oneshot(terms.as_bytes());
         Ok(XxHash3_64::oneshot_with_seed(seed, state).to_le_bytes())
+    }
+}
+
+/// A checkpoint on its way to the file.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Writing {
+    /// Its size.
+    pub bytes: usize,
+    thread: Option<JoinHandle<usize>>,
+}
+
+impl Drop for Writing {
+    fn drop(&mut self) {
+        let _logged = self.thread.take().map(JoinHandle::join);
     }
 }
 

@@ -1,9 +1,13 @@
 //! Checkpoints of a follower and its program's state, so that a restart reads only the last events.
 
-use rialto_event_store::checkpoint::Checkpoint;
+use std::sync::Mutex;
+use std::time::Instant;
+
+use rialto_event_store::checkpoint::{Checkpoint, Writing};
 use rialto_event_store::{Cursor, Place, Reader};
 use rialto_protocol::types::{Nanos, Position};
-use rialto_runtime::log::{info, warn};
+use rialto_runtime::log::{debug, info, warn};
+use rialto_runtime::sync::lock;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -21,6 +25,7 @@ const VARIABLE: &str = "RIALTO_CHECKPOINT_EVENTS";
 #[derive(Debug)]
 pub(super) struct Checkpoints {
     file: Checkpoint,
+    writing: Option<Writing>,
     fixed_interval: Option<u64>,
     interval: u64,
     /// The last event in the file, and [`day_of`] it.
@@ -41,12 +46,13 @@ impl Checkpoints {
             }
             events
         });
-        Self { file, fixed_interval, interval: fixed_interval.unwrap_or(EVENTS_MIN), last: None }
+        let interval = fixed_interval.unwrap_or(EVENTS_MIN);
+        Self { file, writing: None, fixed_interval, interval, last: None }
     }
 
     pub(super) fn discard(&mut self, why: &str) {
+        (self.writing, self.last) = (None, None);
         self.file.discard(why);
-        self.last = None;
     }
 }
 
@@ -105,7 +111,7 @@ impl Follower {
                         trades.restore(saved);
                     }
                     checkpoints.last = Some((cursor.sequence, day_of(&view)));
-                    let checkpoints = Some(checkpoints);
+                    let checkpoints = Some(Mutex::new(checkpoints));
                     return Ok((Self { events, past, view, trades, checkpoints }, Some(state)));
                 }
                 (Place::Found(_), Some(why)) => checkpoints.discard(&why),
@@ -113,34 +119,39 @@ impl Follower {
             }
         }
         let follower = Self::begin(past, blank, trades)?;
-        Ok((Self { checkpoints: Some(checkpoints), ..follower }, None))
+        Ok((Self { checkpoints: Some(Mutex::new(checkpoints)), ..follower }, None))
     }
 
     /// Whether the program should call [`Follower::checkpoint`] as soon as its state allows it.
     #[must_use]
     pub fn is_checkpoint_due(&self) -> bool {
         let today = day_of(&self.view);
-        self.checkpoints.as_ref().is_some_and(|checkpoints| {
+        self.checkpoints.as_ref().map(lock).is_some_and(|checkpoints| {
             let (event, day) = checkpoints.last.unwrap_or((today.0, today));
             // The start and the end of a day replace files that a checkpoint names.
             day != today || self.view.sequence().saturating_sub(event) >= checkpoints.interval
         })
     }
 
-    /// Writes a checkpoint with the program's state after the last applied event.
+    /// Writes a checkpoint with the program's state after the last applied event. The caller waits
+    /// for a copy of the state, not for the disk.
     ///
     /// # Errors
     /// The log cannot be read.
-    pub fn checkpoint(&mut self, state: &impl Serialize) -> Result<(), ViewError> {
+    pub fn checkpoint(&self, state: &impl Serialize) -> Result<(), ViewError> {
         let Self { events, view, trades, checkpoints: Some(checkpoints), .. } = self else {
             return Ok(());
         };
-        let Some(cursor) = events.despite_retention(|events| Cursor::of(events))? else {
+        let (mut checkpoints, began) = (lock(checkpoints), Instant::now());
+        let Some(cursor) = events.clone().despite_retention(|events| Cursor::of(events))? else {
             checkpoints.discard("its events are retired");
             return Ok(());
         };
         let trades = trades.as_ref().map(Trades::saved);
-        let bytes = checkpoints.file.write(&(cursor, &*view, trades, state)) as u64;
+        checkpoints.writing = None;
+        let writing = checkpoints.file.write_behind(&(cursor, view, trades, state));
+        let bytes = checkpoints.writing.insert(writing).bytes as u64;
+        debug!(bytes, took = ?began.elapsed(), "copied the state for a checkpoint");
         checkpoints.interval =
             checkpoints.fixed_interval.unwrap_or(EVENTS_MIN.max(bytes / BYTES_PER_EVENT));
         checkpoints.last = Some((cursor.sequence, day_of(view)));

@@ -1,9 +1,12 @@
 //! Feeds the events of a log to views: first those since the beginning of the last day, then new
 //! ones.
 
+use std::sync::Mutex;
+
 use rialto_event_store::{Frame, LogRecord, Reader, StoreError};
 use rialto_protocol::types::event::{Event, EventHeader, LogEvent};
 use rialto_protocol::types::{Nanos, Position, RecordError};
+use rialto_runtime::sync::lock;
 use rialto_runtime::sys::memory::prefetch_in;
 
 use super::books::Books;
@@ -20,7 +23,7 @@ pub struct Follower {
     pub(super) past: Reader,
     pub(super) view: MarketView,
     pub(super) trades: Option<Trades>,
-    pub(super) checkpoints: Option<Checkpoints>,
+    pub(super) checkpoints: Option<Mutex<Checkpoints>>,
 }
 
 /// Maximum number of events that are read before the first of them is applied.
@@ -188,9 +191,9 @@ impl Follower {
     }
 
     pub(super) fn begin_again(&mut self) -> Result<(), ViewError> {
-        let (view, mut checkpoints) = (self.view.blank(), self.checkpoints.take());
-        if let Some(checkpoints) = &mut checkpoints {
-            checkpoints.discard("events were retired unread");
+        let (view, checkpoints) = (self.view.blank(), self.checkpoints.take());
+        if let Some(checkpoints) = &checkpoints {
+            lock(checkpoints).discard("events were retired unread");
         }
         *self = Self { checkpoints, ..Self::begin(self.events.clone(), view, self.trades.take())? };
         Ok(())

@@ -116,10 +116,15 @@ impl Books {
             Some(end) => follower.follow_until(end, apply)?,
             None => trail.follow(follower, apply)?,
         }
-        if follower.is_checkpoint_due() {
-            follower.checkpoint(&(&*ledger, tape.shortened(), &*time_zone))?;
-        }
         trail.advance(follower.events());
+        Ok(())
+    }
+
+    /// Writes a checkpoint if one is due.
+    fn checkpoint(&self) -> Result<(), ViewError> {
+        if self.follower.is_checkpoint_due() {
+            self.follower.checkpoint(&(&self.ledger, self.tape.shortened(), &self.time_zone))?;
+        }
         Ok(())
     }
 }
@@ -144,6 +149,7 @@ impl BookFollower {
             let (end, committed) =
                 (books.follower.events().position().plus(BATCH_BYTES), log.committed());
             books.follow(Some(end), &trail)?;
+            books.checkpoint()?;
             if end >= committed {
                 break;
             }
@@ -165,10 +171,11 @@ impl BookFollower {
         let mut was_behind = false;
         while !stop.load(Ordering::Relaxed) {
             let mut books = self.books.write();
-            if let Err(error) = books.follow(None, &self.trail) {
+            let followed = books.follow(None, &self.trail);
+            RwLockWriteGuard::unlock_fair(books);
+            if let Err(error) = followed.and_then(|()| self.read().checkpoint()) {
                 return self.trail.fail(error);
             }
-            RwLockWriteGuard::unlock_fair(books);
             match self.trail.freshness.is_behind() {
                 is_behind if std::mem::replace(&mut was_behind, is_behind) == is_behind => {}
                 true => tracing::warn!("the books are more than 1 s behind; market data gets 503"),

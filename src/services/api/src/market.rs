@@ -174,6 +174,7 @@ impl Source {
             // No client is connected yet, and a whole day's answers and changes would take much
             // memory.
             drop((state.ledger.take_answers(), state.ledger.take_changes()));
+            state.checkpoint()?;
             if !batch.has_backlog {
                 return Ok(state);
             }
@@ -209,6 +210,14 @@ impl State {
         self.view().day().is_none() && self.follower.events().beginning().next_sequence > 1
     }
 
+    /// Writes a checkpoint if one is due. It needs no write lock, so requests go on meanwhile.
+    fn checkpoint(&self) -> Result<(), ViewError> {
+        if self.follower.is_checkpoint_due() {
+            self.follower.checkpoint(&(&self.ledger, &self.limits, self.logged_term))?;
+        }
+        Ok(())
+    }
+
     fn follow(&mut self, freshness: &Freshness) -> Result<Batch, ViewError> {
         let Self { follower, ledger, books, limits, term, logged_term, spill_due } = self;
         let (start, end) = (follower.events().position(), follower.events().committed());
@@ -217,9 +226,6 @@ impl State {
             // The changes of the last batch are published by now.
             ledger.spill(|_| true);
             *spill_due = (Instant::now() + SPILL_EVERY.0, start.plus(SPILL_EVERY.1));
-        }
-        if follower.is_checkpoint_due() {
-            follower.checkpoint(&(&*ledger, &*limits, *logged_term))?;
         }
         let mut step = Step { ledger, limits, term, logged_term, batch: Batch::default() };
         // Each batch of a backlog is full, and a cancel waits for its end.
@@ -433,9 +439,10 @@ impl Market {
                 pending.pass_barrier();
             }
         }
+        let state = self.state.read();
         if !changes.is_empty() {
-            publish(&changes, &self.state.read());
+            publish(&changes, &state);
         }
-        Ok(has_backlog)
+        state.checkpoint().map(|()| has_backlog)
     }
 }

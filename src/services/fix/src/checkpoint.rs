@@ -19,7 +19,7 @@ use crate::session_state;
 type Saved = (ReportBuilder, Vec<Option<(Option<Recalled>, session_state::Saved)>>);
 
 /// Writes a checkpoint if one is due.
-pub(crate) fn write(follower: &mut Follower, reports: &ReportBuilder) -> Result<(), ViewError> {
+pub(crate) fn write(follower: &Follower, reports: &ReportBuilder) -> Result<(), ViewError> {
     // These sessions get no reports any more.
     let has_left = |session: &Arc<Session>| session.is_removed() || session.is_deposed();
     let sessions = &reports.sessions;
