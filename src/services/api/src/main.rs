@@ -22,6 +22,7 @@ mod key_commands;
 mod key_store;
 mod keys;
 mod link;
+mod low_priority;
 mod market;
 mod migrate;
 mod new_key;
@@ -120,7 +121,7 @@ mod tests {
         key_commands migrate sessions rate_limit replay term connections proxies relay settings \
         reload host_allowlist onboarding pending tape shares books day_start market order_entry \
         history views hub open_streams app viewers rows admission rest stream openapi page router \
-        server serve bench main";
+        low_priority server serve bench main";
 
     #[test]
     fn modules_import_in_one_direction() {

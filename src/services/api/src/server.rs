@@ -10,6 +10,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{ConnectInfo, Extension};
+use axum::http::Method;
 use axum::http::header::CONNECTION;
 use axum::middleware::from_fn;
 use axum::response::IntoResponse;
@@ -26,6 +27,7 @@ use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt as _;
 
 use crate::connections::{Connections, Permit, too_many};
+use crate::low_priority::LowPriority;
 use crate::proxies::Proxies;
 use crate::relay::Forwarded;
 use crate::request_id;
@@ -44,6 +46,10 @@ const OVERFLOW_TIMEOUT: Duration = Duration::from_secs(1);
 const UNSENT_BYTES_MAX: u32 = 64 << 10;
 /// Backoff after `accept` fails, usually for lack of file descriptors.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
+
+static POLLS: LowPriority = LowPriority::new();
+/// Apart from the polls, because a new connection may bring an order.
+static TLS_HANDSHAKES: LowPriority = LowPriority::new();
 
 /// The listening socket and the settings of its connections.
 pub(crate) struct Listener {
@@ -130,11 +136,22 @@ async fn connection(
     match tls {
         None => serve_http(stream, peer, handler, stop).await,
         Some(tls) => {
-            let stream = timeout(handler.header_timeout, tls.accept(stream)).await??;
+            let handshake = async {
+                // The answer to the client's first message has the costly signature.
+                stream.readable().await?;
+                TLS_HANDSHAKES.wait().await;
+                tls.accept(stream).await
+            };
+            let stream = timeout(handler.header_timeout, handshake).await??;
             serve_http(stream, peer, handler, stop).await;
         }
     }
     Ok(())
+}
+
+/// Whether a request only reads, or opens a stream. Health checks and the clock must stay prompt.
+fn is_poll(method: &Method, path: &str) -> bool {
+    method.is_safe() && !["/leader", "/v1/status", "/v1/time"].contains(&path)
 }
 
 /// Serves HTTP/1.1 on a connection.
@@ -150,7 +167,13 @@ async fn serve_http(
         if let Some(permit) = &permit {
             request.extensions_mut().insert(Arc::clone(permit));
         }
-        router.clone().oneshot(request)
+        let router = router.clone();
+        async move {
+            if is_poll(request.method(), request.uri().path()) {
+                POLLS.wait().await;
+            }
+            router.oneshot(request).await
+        }
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
