@@ -8,6 +8,7 @@
 //! again, and a rejected request stays rejected.
 
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -27,7 +28,8 @@ use crate::report::{BusinessReject, Echo, MassCancelReport, Report};
 use crate::requests::{PendingRequest, Query, QueryKind, Request, RequestKey};
 use crate::rules::{self, Fault};
 use crate::session::{Session, now};
-use crate::wire::RejectReason;
+use crate::session_state::SessionState;
+use crate::wire::{Inbound, RejectReason};
 
 /// `BusinessRejectRefID` is truncated to this length.
 const ID_BYTES_MAX: usize = 64;
@@ -43,15 +45,13 @@ struct Handler<'a, 'm> {
     is_resend: bool,
     /// Whether another gateway may have answered it.
     is_doubted: bool,
+    /// That of its placeholder, if it was deferred.
+    key: Cell<Option<RequestKey>>,
 }
 
-/// Whether the view lacks what decides a message: the ports and orders of a day that is starting,
-/// or the outcome of a request that an earlier process may have carried out.
-fn must_wait(message: &RawMessage<'_>, state: &State) -> bool {
-    let is_resend = || flag(message, 43) || flag(message, 97);
-    let is_in_doubt =
-        state.is_replaying() && matches!(message.msg_type().as_str(), "G" | "q") && is_resend();
-    is_in_doubt || state.view().is_starting() && state.stale() == Some(BEHIND)
+/// Whether the view lacks the ports and orders of a day that is starting.
+fn must_wait(state: &State) -> bool {
+    state.view().is_starting() && state.stale() == Some(BEHIND)
 }
 
 impl Session {
@@ -77,9 +77,7 @@ impl Session {
             self.log_follower().catch_up().await;
         }
         let is_handled = loop {
-            if let Some(mut state) =
-                Some(self.log_follower().read()).filter(|it| !must_wait(message, it))
-            {
+            if let Some(mut state) = Some(self.log_follower().read()).filter(|it| !must_wait(it)) {
                 break self.handle(&mut state, message, unsupported);
             }
             sleep(VIEW_POLL).await;
@@ -109,44 +107,85 @@ impl Session {
                 || (flag(message, 97) && self.journal.loss().1 >= state.day_start())
         });
         let is_resend = flag(message, 43) || flag(message, 97) || is_doubted;
-        let mut handler = Handler { session: self, message, state, seq_num, is_resend, is_doubted };
+        let (session, key) = (self, Cell::new(None));
+        let mut handler = Handler { session, message, state, seq_num, is_resend, is_doubted, key };
         if let Some((reason, text)) = unsupported {
             handler.reject_as(reason, Rejection { reason: reject::UNSUPPORTED, text: text.into() });
             return true;
         }
-        let outcome = match message.msg_type().as_str() {
-            "D" => handler.new_order(),
-            "F" => handler.cancel(),
-            "G" => handler.replace(),
-            "q" => handler.mass_cancel(),
-            // An unsubscribe needs no current view.
-            _ if let Some(why) = handler.state.stale()
-                && text(message, 263) != Some("2") =>
+        handler.defer() || handler.dispatch()
+    }
+
+    /// Handles the messages that have waited for the end of the replay.
+    pub(crate) fn handle_deferred(&self, state: &mut State) {
+        let deferred = std::mem::take(&mut self.session_state().requests.deferred);
+        for (key, frame) in deferred {
+            let placeholder = self.session_state().requests.get(key).cloned();
+            if let Some(PendingRequest { seq_num, is_doubted, .. }) = placeholder
+                && let Some(Inbound { message, .. }) = &Inbound::parse(&frame)
             {
-                handler.reject_business(BusinessReject::NOT_AVAILABLE, why.into());
-                Ok(())
+                let (session, is_resend, key) = (self, true, Cell::new(Some(key)));
+                let mut handler =
+                    Handler { session, message, state, seq_num, is_resend, is_doubted, key };
+                handler.dispatch();
+                if let Some(needs_no_answer) = handler.key.get() {
+                    self.session_state().requests.remove(needs_no_answer);
+                }
             }
-            "H" => {
-                handler.status_request();
-                Ok(())
-            }
-            "AF" => handler.mass_status_request(),
-            _ => return false,
-        };
-        if outcome == Err(UNKNOWN)
-            && handler.state.is_behind()
-            && !self.session_state().requests.has_synced()
-        {
-            handler.reject_business(BusinessReject::NOT_AVAILABLE, BEHIND.into());
-        } else if let Err(rejection) = outcome {
-            let is_symbol = rejection.reason == reject::SYMBOL;
-            handler.reject_as(if is_symbol { BusinessReject::SYMBOL } else { 0 }, rejection);
         }
-        true
     }
 }
 
 impl Handler<'_, '_> {
+    /// Sets a resend aside that an earlier process may have carried out, until the view knows.
+    /// Later resent orders stay behind it; cancels overtake it.
+    fn defer(&self) -> bool {
+        if !self.is_resend || !self.state.defers_resends {
+            return false;
+        }
+        let mut state = self.session.session_state();
+        let kind = self.message.msg_type().as_str();
+        let must = matches!(kind, "G" | "q") || kind == "D" && !state.requests.deferred.is_empty();
+        if must {
+            let key = self.add(&mut state, self.local());
+            state.requests.deferred.push((key, self.message.buffer().to_vec()));
+        }
+        must
+    }
+
+    /// Returns what [`Session::handle`] does.
+    fn dispatch(&mut self) -> bool {
+        let outcome = match self.message.msg_type().as_str() {
+            "D" => self.new_order(),
+            "F" => self.cancel(),
+            "G" => self.replace(),
+            "q" => self.mass_cancel(),
+            // An unsubscribe needs no current view.
+            _ if let Some(why) = self.state.stale()
+                && text(self.message, 263) != Some("2") =>
+            {
+                self.reject_business(BusinessReject::NOT_AVAILABLE, why.into());
+                Ok(())
+            }
+            "H" => {
+                self.status_request();
+                Ok(())
+            }
+            "AF" => self.mass_status_request(),
+            _ => return false,
+        };
+        if outcome == Err(UNKNOWN)
+            && self.state.is_behind()
+            && !self.session.session_state().requests.has_synced()
+        {
+            self.reject_business(BusinessReject::NOT_AVAILABLE, BEHIND.into());
+        } else if let Err(rejection) = outcome {
+            let is_symbol = rejection.reason == reject::SYMBOL;
+            self.reject_as(if is_symbol { BusinessReject::SYMBOL } else { 0 }, rejection);
+        }
+        true
+    }
+
     fn new_order(&mut self) -> Result<(), Rejection> {
         let (session, message) = (self.session, self.message);
         let id = orders::id(message, 11)?;
@@ -441,7 +480,7 @@ impl Handler<'_, '_> {
         // Such a cancel must not time out while its order is still unread.
         let may_be_early = matches!(pending.request, Request::Cancel) && self.state.is_behind();
         pending.is_in_doubt = (self.is_resend || may_be_early) && !state.requests.has_synced();
-        let key = state.add_request(pending);
+        let key = self.add(&mut state, pending);
         drop(state);
         self.session.wake_link(key);
     }
@@ -455,10 +494,21 @@ impl Handler<'_, '_> {
 
     /// Answers the message without the exchange.
     fn answer(&self, report: Report) {
+        let key = self.add(&mut self.session.session_state(), self.local());
+        self.session.answer(key, report);
+    }
+
+    fn local(&self) -> PendingRequest {
         let mut pending = PendingRequest::new(self.seq_num, Request::Local, Default::default());
         pending.is_doubted = self.is_doubted;
-        let key = self.session.session_state().add_request(pending);
-        self.session.answer(key, report);
+        pending
+    }
+
+    fn add(&self, state: &mut SessionState, pending: PendingRequest) -> RequestKey {
+        match self.key.take() {
+            Some(key) => state.requests.insert(key, pending),
+            None => state.add_request(pending),
+        }
     }
 
     /// Rejects the message with the reject of its type. If it has none, or lacks a valid id that

@@ -126,6 +126,9 @@ pub(crate) struct Requests {
     /// The cancels and replaces sent since the last barrier.
     unguarded: Vec<RequestKey>,
     queries: VecDeque<RequestKey>,
+    /// Resent messages whose outcome is in the unread part of the log. Each has a placeholder in
+    /// `all`, which keeps its place in the order and its `MsgSeqNum` unanswered.
+    pub(crate) deferred: Vec<(RequestKey, Vec<u8>)>,
     /// When the log last showed the start of an OUCH session.
     pub(crate) synced: Option<Instant>,
     pub(crate) refusals: Refusals,
@@ -158,8 +161,12 @@ impl PendingRequest {
 
 impl Requests {
     pub(crate) fn add(&mut self, pending: PendingRequest) -> RequestKey {
-        let key = self.next_key;
         self.next_key += 1;
+        self.insert(self.next_key - 1, pending)
+    }
+
+    /// Adds a request under a new key, or in the place of its placeholder.
+    pub(crate) fn insert(&mut self, key: RequestKey, pending: PendingRequest) -> RequestKey {
         match pending.request {
             Request::Local => {}
             Request::Query(_) => self.queries.push_back(key),

@@ -98,6 +98,8 @@ pub(crate) struct State {
     /// The start of the log's last day, and the log's end, when the follower was opened.
     last_day: Option<Position>,
     replay_end: Position,
+    /// Until the view first has all that earlier processes did, and a whole day.
+    pub(crate) defers_resends: bool,
 }
 
 impl State {
@@ -214,6 +216,10 @@ impl LogFollower {
     fn step(&self) -> bool {
         let mut state = self.state.lock();
         let has_backlog = state.follow(&self.books).map_err(|error| self.books.trail.fail(error));
+        if state.defers_resends && !state.is_replaying() && !state.view().is_starting() {
+            state.defers_resends = false;
+            self.own().for_each(|session| session.handle_deferred(&mut state));
+        }
         MutexGuard::unlock_fair(state);
         has_backlog == Ok(true)
     }

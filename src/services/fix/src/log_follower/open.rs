@@ -110,7 +110,8 @@ impl State {
         let (last_day, replay_end) =
             (log.last_day(Nanos::MAX).map_err(ViewError::from)?, log.committed());
         reports.is_replaying = log.position() < replay_end;
-        Ok(Self { follower, reports, freshness: lags.reader(name), last_day, replay_end })
+        let freshness = lags.reader(name);
+        Ok(Self { follower, reports, freshness, last_day, replay_end, defers_resends: false })
     }
 
     /// Reads the log to its end. A venue's gateway stops after a second, so that its brokers can
@@ -125,6 +126,7 @@ impl State {
         }
         // What was retired before the start is for `recovery` to tell.
         self.reports.has_gap = false;
+        self.defers_resends = self.is_replaying();
         Ok(())
     }
 }

@@ -170,11 +170,12 @@ mod long {
         let venue = Venue::start(&plan(1).market(market));
         let mut dealer = Dealer::new(&venue);
         dealer.enter(&buy("read", 100, "24.00"));
+        dealer.enter(&buy("moved", 100, "23.00"));
         venue.broker("BETA01").sells(10, "ACME", "24.00");
         assert_eq!(dealer.receive().get(150), "F");
         process::suspend(venue.companion(1, Program::Fix));
         let (mut own, bid) = (venue.broker("ALFA01"), order(Side::Buy, 1, "ACME", "23.00"));
-        for number in 2..=BACKLOG {
+        for number in 3..=BACKLOG {
             let (order, id) = if number < BACKLOG { (immediate(bid), "") } else { (bid, "unread") };
             let client_order_id = ClientOrderId::new(id).unwrap_or_default();
             let options = Options { client_order_id, ..Options::default() };
@@ -187,15 +188,18 @@ mod long {
         venue.restart(1, Program::Fix);
         dealer.disconnect();
         assert_eq!(dealer.log_on().get(35), "A");
-        for request in [cancel("a", "read"), cancel("b", "unread"), buy("c", 1, "22.00")] {
+        // A resend waits for the whole log, and holds up no cancel but its own.
+        let resent = buy("less", 50, "23.00").replacen('D', "G 97=Y 41=moved", 1);
+        let cancels = [cancel("a", "read"), cancel("b", "unread"), cancel("d", "less")];
+        for request in [resent].into_iter().chain(cancels).chain([buy("c", 1, "22.00")]) {
             dealer.send(&request);
         }
         let mut answers = std::iter::repeat_with(|| dealer.receive())
             .inspect(|report| assert_ne!(report.get(150), "F"))
-            .filter(|report| ["a", "b", "c"].contains(&report.get(11)));
-        for expected in [["c", "8"], ["a", "4"], ["b", "4"]] {
-            assert_eq!(answers.next().unwrap().all([11, 150]), expected);
-        }
+            .filter(|report| ["a", "b", "c", "d", "less"].contains(&report.get(11)));
+        let mut answers = [(); 5].map(|()| answers.next().unwrap().all([11, 150]).join(" "));
+        answers[2..].sort();
+        assert_eq!(answers, ["c 8", "a 4", "b 4", "d 4", "less 5"]);
         assert_eq!(dealer.repeats, 0);
         dealer.enter(&buy("next", 1, "22.00"));
     }
