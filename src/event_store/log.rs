@@ -154,11 +154,15 @@ impl Log {
     }
 
     /// The header of the first frame of segment `number`, if the segment header and the frame
-    /// header are valid.
+    /// header are valid. A start asks this of every segment, so it maps none: a page fault would
+    /// read megabytes around it.
     pub(super) fn first_header(&self, number: u64) -> Option<FrameHeader> {
-        let memory = self.sound_memory(number).ok()?;
-        let start = Position(number * self.memory.segment_bytes()).plus(SEGMENT_HEADER_BYTES);
-        header_at(&memory, start).ok().copied()
+        let (mut lines, bytes) = ([Line::ZERO; 2], self.memory.segment_bytes());
+        let file = File::open(self.segment_path(number)).ok()?;
+        file.read_exact_at(Line::bytes_mut(&mut lines), 0).ok()?;
+        let is_sound = lines[0] == SegmentHeader::new(self.kind, bytes, number).line();
+        let start = Position(number * bytes).plus(SEGMENT_HEADER_BYTES);
+        checked_header(is_sound.then(|| &lines[1..]), start).ok().copied()
     }
 
     fn sound_segment(&self, number: u64) -> Result<LogSegment, SegmentError> {
