@@ -22,6 +22,8 @@ pub fn reported(
 ) -> Result<Option<Below>, ArchiveSignError> {
     let path = logs.join(REPORTED_FILE);
     let text = match fs::read_to_string(&path) {
+        // It is not synced, so a power cut can leave it empty.
+        Ok(text) if text.is_empty() => return Ok(None),
         Ok(text) => text,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(source) => return Err(ArchiveSignError::Io { path, source }),
