@@ -142,7 +142,7 @@ pub enum StoreError {
     /// A reader does not find a committed frame. The log is not changed.
     #[error(
         "{}: cannot read the frame at position {position}: {damage}; the log on {} is damaged, \
-         unless it is an incomplete copy. A cluster repairs it by itself; otherwise use `rialto \
+         unless it is an incomplete copy. If `rialto doctor` shows no repair, use `rialto \
          log repair`", path.display(), host_name()
     )]
     Unreadable {
