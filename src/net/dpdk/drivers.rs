@@ -51,6 +51,13 @@ pub(super) fn lacks_link_events(driver: &str) -> bool {
     driver == "net_tap"
 }
 
+/// Whether the driver drops tagged frames unless its filter names their VLAN, as virtio and virtual
+/// functions do. Other cards get no filter, because the stack checks tags itself: with one, mlx5
+/// drops untagged frames (`mlx5_traffic_enable`), and i40e from firmware 8.4 on wants `QinQ` first.
+pub(super) fn needs_vlan_filter(driver: &str) -> bool {
+    driver.starts_with("net_virtio") || driver.ends_with("vf")
+}
+
 /// The argument that names a member of a bond. DPDK 23.11 renamed it.
 pub(crate) fn member_argument(version: &str) -> &'static str {
     let mut numbers = version.split([' ', '.']).filter_map(|part| part.parse::<u32>().ok());
@@ -129,6 +136,12 @@ fn of_queue(name: &str) -> Option<Counted> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_virtio_and_virtual_functions_filter_vlans() {
+        assert_eq!(["net_virtio", "net_iavf", "net_ixgbe_vf"].map(needs_vlan_filter), [true; 3]);
+        assert_eq!(["mlx5_pci", "net_i40e", "net_bonding"].map(needs_vlan_filter), [false; 3]);
+    }
 
     #[test]
     fn ports_without_a_hash_of_addresses_use_that_of_flows() {

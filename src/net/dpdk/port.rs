@@ -119,6 +119,9 @@ impl Port {
             Some(Hash::Addresses) => (dpdk_sys::RIALTO_HASH_ADDRESSES, config.spread_key),
             Some(Hash::Flows) => (dpdk_sys::RIALTO_HASH_FLOWS, flow_key),
         };
+        let filters =
+            members.iter().chain([&port]).any(|it| drivers::needs_vlan_filter(&it.driver));
+        let vlans = if filters { vlans } else { &[] };
         let setup = dpdk_sys::rialto_port_setup {
             queues,
             rx_descriptors: config.rx_descriptors,
