@@ -165,8 +165,9 @@ impl HostChecks {
 /// Logs the checks that fail, and counts all.
 fn report(checks: &[HostCheck]) -> HostCounters {
     let count = |status| checks.iter().filter(|check| check.status == status).count() as u64;
+    let loses_traffic = |it: &HostCheck| it.id == "host-network" && it.status == Status::Warn;
     for HostCheck { id, current, wanted, .. } in
-        checks.iter().filter(|check| check.status == Status::Fail)
+        checks.iter().filter(|check| check.status == Status::Fail || loses_traffic(check))
     {
         let found = current.as_deref().unwrap_or_default();
         warn!(check = id, found, wanted, "the host is unfit for trading: see rialto hw explain");

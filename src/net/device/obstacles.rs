@@ -62,7 +62,7 @@ impl Host<'_> {
         let (state, remedy) = if has_table("DMAR") || has_table("IVRS") {
             ("the kernel has not enabled the IOMMU", "the kernel parameters to add")
         } else if flags.split(' ').any(|flag| flag == "hypervisor") {
-            ("this virtual machine has no IOMMU", "the alternatives, such as AF_XDP")
+            ("this virtual machine has no IOMMU", "the alternatives, such as kernel sockets")
         } else {
             ("the firmware has not enabled the IOMMU", "the setting to change")
         };

@@ -3,6 +3,7 @@
 use super::{Check, Finding, Skip, Weight};
 use crate::change::{Change, Place};
 use crate::ethtool::{Setting, Value};
+use crate::guard::Guards;
 use crate::host::{Host, Unread};
 use crate::nic::{NET, Nic, PCI};
 use crate::target::Target;
@@ -18,7 +19,7 @@ pub(super) const CHECKS: &[Check] = &[
         why: "The host's own traffic would share queues with orders, and the host would become \
               unreachable when DPDK takes the card.",
         cost: "Needs a separate network card for the host.",
-        judge: |_, target| each(&target.nics, host_network),
+        judge: |host, target| each(&target.nics, |card| host_network(host, target, card)),
     },
     Check {
         id: "pcie-link",
@@ -121,11 +122,19 @@ pub(super) fn each<'a>(
     found.ok_or(skipped)
 }
 
-fn host_network(card: &Nic) -> Result<Finding, Skip> {
+fn host_network(host: &Host, target: &Target, card: &Nic) -> Result<Finding, Skip> {
     if card.used_elsewhere().is_some() {
         return Err(Skip(format!("the interface of {card} is in another network")));
     }
+    // A ConnectX keeps its interface, so no binding is refused, and DPDK still takes its frames.
+    let shared = target.interface(card).ok().filter(|_| target.is_for_dpdk(card));
     Ok(match &card.guard {
+        None if let Some(route) = shared.and_then(|it| Guards::read(host).used(host, it)) => {
+            let found = Finding::wrong(format!("{card} carries {route}, whose frames DPDK takes"));
+            Finding { is_mild: true, ..found }
+                .wanted("no address of the kernel on a port of DPDK")
+                .by_hand("move the kernel's addresses to another port before the node starts")
+        }
         None => Finding::good(format!("{card} carries none")),
         Some(carries) => Finding::wrong(format!("{card} carries {carries}"))
             .by_hand("use a separate network card for orders"),

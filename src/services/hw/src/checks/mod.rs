@@ -66,6 +66,8 @@ pub(crate) struct Finding {
     /// The recommended value, if it is more specific than [`Check::wants`].
     pub(crate) wanted: Option<String>,
     pub(crate) is_wrong: bool,
+    /// Whether the problem is only a warning, whatever the weight of its check.
+    pub(crate) is_mild: bool,
     /// Changes of settings that fix the problem until the next boot.
     pub(crate) changes: Vec<Change>,
     /// Parameters for the kernel's command line that fix the problem.
@@ -112,6 +114,7 @@ impl Check {
         let status = match &finding {
             Err(_) => Status::Skip,
             Ok(finding) if !finding.is_wrong => Status::Pass,
+            Ok(finding) if finding.is_mild => Status::Warn,
             Ok(_) => self.weight.status(target.role),
         };
         Judged { check: self, status, finding }
@@ -184,6 +187,11 @@ impl Finding {
         // The recommendation for a problem comes first.
         let is_news = other.is_wrong && !self.is_wrong;
         self.wanted = if is_news { other.wanted } else { self.wanted.or(other.wanted) };
+        self.is_mild = if is_news {
+            other.is_mild
+        } else {
+            self.is_mild && (other.is_mild || !other.is_wrong)
+        };
         self.is_wrong |= other.is_wrong;
         self.changes.extend(other.changes);
         self.boot.extend(other.boot);

@@ -20,8 +20,7 @@ const LIBRARIES: &[&str] = &[
     "/usr/local/lib/x86_64-linux-gnu",
     "/usr/local/lib64",
 ];
-const AF_XDP: &str =
-    "or leave the card to the kernel: dpdk.device = \"net_af_xdp0,iface=INTERFACE\"";
+const KERNEL_SOCKETS: &str = "or leave the card to the kernel: order_entry.backend = \"kernel\"";
 
 pub(super) const CHECKS: &[Check] = &[
     Check {
@@ -99,7 +98,7 @@ fn iommu(host: &Host, target: &Target) -> Result<Finding, Skip> {
     }
     let found = Finding::wrong("none in this virtual machine")
         .by_hand("give the machine a virtual IOMMU; in a cloud, use a bare-metal instance")
-        .by_hand(AF_XDP);
+        .by_hand(KERNEL_SOCKETS);
     let unprotected = format!("or let the card access all memory: echo 1 > {NO_IOMMU}");
     Ok(if host.has(NO_IOMMU) { found.by_hand(unprotected) } else { found })
 }
@@ -188,7 +187,7 @@ fn dpdk_driver(host: &Host, target: &Target, card: &Nic) -> Result<Finding, Skip
         let id = card.id.as_deref().unwrap_or_default();
         return Ok(Finding::wrong(format!("none for {card}, which is {id}"))
             .by_hand("install DPDK's driver for the card, if there is one")
-            .by_hand(AF_XDP));
+            .by_hand(KERNEL_SOCKETS));
     };
     let is_safe_mode =
         |address: &str| target.node.ports().has_argument(address, "safe-mode-support=1");
