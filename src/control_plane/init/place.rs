@@ -202,12 +202,27 @@ impl Place {
     /// The commands that start the host and let other commands find it, one a line.
     #[must_use]
     pub fn next_commands(&self) -> String {
-        match self.directory {
-            None => self.start_command(),
-            Some(_) => format!(
-                "export {CONFIG_VARIABLE}={}\n{} run",
-                self.config().display(),
-                typed_name()
+        let (rialto, path) = (typed_name(), self.config());
+        let has_card = Config::load(&path).is_ok_and(|config| {
+            let of_cluster = config.replication().port.as_ref().map(|port| port.dpdk.port());
+            let mut ports = config.network().ports().chain(&of_cluster);
+            ports.any(|port| rialto_net::device_name(&port.device).contains(':'))
+        });
+        let file = path.display();
+        let plan = format!("{rialto} hw plan --config {file}");
+        let run = format!("export {CONFIG_VARIABLE}={file}\n{rialto} run");
+        match (&self.directory, has_card) {
+            (None, false) => self.start_command(),
+            (Some(_), false) => run,
+            (None, true) => format!(
+                "# Do the manual steps of this plan first:\n{plan}\n\
+                 {plan} --format grub >> /etc/default/grub.d/rialto.cfg\nupdate-grub\n\
+                 systemctl enable rialto-hw rialto\nsystemctl reboot\n\
+                 {rialto} hw check --config {file}"
+            ),
+            (Some(_), true) => format!(
+                "# As root. Do the manual steps of this plan first:\n{plan}\n\
+                 {rialto} hw apply --config {file}\n{run}"
             ),
         }
     }
