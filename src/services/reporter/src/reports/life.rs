@@ -14,7 +14,10 @@ const LINK: &str = "SELECT account, replaces, COALESCE((
     ), order_number) AS first FROM orders WHERE order_number = $1";
 const STEPS: &str = "SELECT l.order_number, l.sequence, l.time, l.action,
         COALESCE(n.symbol, i.symbol) AS symbol, l.side, l.price, i.price_decimals, l.quantity,
-        l.leaves, l.reason, l.match_number
+        l.leaves, l.reason, l.match_number, COALESCE(
+            (SELECT receive_time FROM orders WHERE order_number = l.sequence),
+            (SELECT receive_time FROM order_events WHERE sequence = l.sequence), 0
+        ) AS receive_time
     FROM report_order_life l JOIN instruments i ON i.instrument = l.instrument
     LEFT JOIN symbols n ON n.instrument = l.instrument AND n.day = l.day
     WHERE l.order_number = $1 ORDER BY l.sequence";

@@ -104,6 +104,8 @@ fn the_life_of_an_order_has_those_that_it_replaced_and_that_replaced_it() {
             let number = order["order_number"].as_u64().unwrap();
             let steps = rows(|see| Reports::open(database)?.order(number, see));
             let first = orders[0]["order_number"].as_u64().unwrap();
+            let has_arrival = |step: usize| steps[step]["receive_time"].as_str() > Some("");
+            assert_eq!([0, 1, 3].map(has_arrival), [true, false, true], "{steps:?}");
             assert_eq!(
                 told(&steps, "action quantity leaves"),
                 format!(
