@@ -5,10 +5,13 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, Write as _};
+use std::net::SocketAddrV4;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+
+use crate::ethernet::{ETHER_TYPE_ARP, ETHER_TYPE_IPV4, EthernetHeader};
 
 use rialto_protocol::types::{LINE_BYTES, Line, Nanos};
 use rialto_runtime::agent::real_time;
@@ -47,13 +50,45 @@ counter_set! {
 pub struct Tap {
     ring: Producer,
     copy: Box<[Line]>,
-    snap_bytes: usize,
-    lost: Arc<AtomicU64>,
+    shared: Arc<Shared>,
+}
+
+#[derive(Debug, Default)]
+struct Shared {
+    /// From the highest byte: the peer's address and port, and the snap length. 0 = no capture.
+    filter: AtomicU64,
+    lost: AtomicU64,
+}
+
+/// Whether a frame is from or to a peer. ARP has no ports, and counts for all of them.
+fn concerns(frame: &[u8], address: [u8; 4], port: [u8; 2]) -> bool {
+    let Some((header, _, packet @ [first, ..])) = EthernetHeader::parse_tagged(frame) else {
+        return false;
+    };
+    let has = |at: usize, bytes: &[u8]| packet.get(at..).is_some_and(|it| it.starts_with(bytes));
+    let ports = usize::from(first & 0x0f) * 4;
+    let is_end = |ip_at, port_at| has(ip_at, &address) && (port == [0; 2] || has(port_at, &port));
+    match header.ether_type {
+        ETHER_TYPE_ARP => has(14, &address) || has(24, &address),
+        ETHER_TYPE_IPV4 => is_end(12, ports) || is_end(16, ports + 2),
+        _ => false,
+    }
 }
 
 impl Tap {
+    #[inline]
     pub(crate) fn copy(&mut self, frame: &[u8]) {
-        let kept = &frame[..frame.len().min(self.snap_bytes)];
+        if let filter @ 1.. = self.shared.filter.load(Ordering::Relaxed) {
+            self.copy_filtered(frame, filter);
+        }
+    }
+
+    fn copy_filtered(&mut self, frame: &[u8], filter: u64) {
+        let [address @ .., p0, p1, s0, s1] = filter.to_be_bytes();
+        if address != [0; 4] && !concerns(frame, address, [p0, p1]) {
+            return;
+        }
+        let kept = &frame[..frame.len().min(u16::from_be_bytes([s0, s1]).into())];
         let copy = &mut self.copy[..lines(kept.len())];
         let count = u8::try_from(copy.len()).expect("at most SNAP_BYTES_MAX");
         let bytes = Line::bytes_mut(copy);
@@ -62,7 +97,7 @@ impl Tap {
         bytes[8..PREFIX_BYTES].copy_from_slice(&real_time().0.to_le_bytes());
         bytes[PREFIX_BYTES..][..kept.len()].copy_from_slice(kept);
         if self.ring.push(copy).is_err() {
-            self.lost.fetch_add(1, Ordering::Relaxed);
+            self.shared.lost.fetch_add(1, Ordering::Relaxed);
         }
     }
 }
@@ -81,48 +116,79 @@ fn parse(copy: &[Line]) -> (Nanos, u32, &[u8]) {
 /// Writes the frames of its taps to a file. When that has half of the allowed size, it gets the
 /// suffix `.1`, replacing the one before, and a new one begins.
 #[doc(hidden)]
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Capture {
-    path: PathBuf,
-    file: BufWriter<File>,
-    file_bytes: u64,
-    file_bytes_max: u64,
-    snap_bytes: u16,
+    /// `None` while nothing is captured.
+    output: Option<Output>,
     rings: Vec<Consumer>,
     frames: u64,
-    lost: Arc<AtomicU64>,
+    shared: Arc<Shared>,
+}
+
+#[derive(Debug)]
+struct Output {
+    path: PathBuf,
+    file: BufWriter<File>,
+    bytes: u64,
+    bytes_max: u64,
+    snap_bytes: u16,
 }
 
 impl Capture {
-    /// Begins a capture of the first `snap_bytes` of each frame, in files of `bytes_max` together.
-    /// The file of an earlier capture is kept as the older one.
+    /// A capture of all peers that has begun.
+    ///
+    /// # Errors
+    /// As [`Capture::begin`].
+    pub fn create(path: &Path, bytes_max: u64, snap_bytes: u16) -> io::Result<Self> {
+        let mut capture = Self::default();
+        capture.begin(path, bytes_max, snap_bytes, None).map(|()| capture)
+    }
+
+    /// Begins to capture the first `snap_bytes` of each frame, in files of `bytes_max` together.
+    /// The file of an earlier capture is kept as the older one. A `peer`'s port 0 stands for all.
     ///
     /// # Errors
     /// The file cannot be created, or it exists and is no capture.
-    pub fn create(path: &Path, bytes_max: u64, snap_bytes: u16) -> io::Result<Self> {
+    pub fn begin(
+        &mut self,
+        path: &Path,
+        bytes_max: u64,
+        snap_bytes: u16,
+        peer: Option<SocketAddrV4>,
+    ) -> io::Result<()> {
         let snap_bytes = snap_bytes.min(SNAP_BYTES_MAX);
         if let Some(directory) = path.parent() {
             fs::create_dir_all(directory)?;
         }
-        Ok(Self {
-            path: path.to_owned(),
-            file: begin(path, snap_bytes)?,
-            file_bytes: FILE_HEADER_BYTES,
-            file_bytes_max: bytes_max / 2,
-            snap_bytes,
-            rings: Vec::new(),
-            frames: 0,
-            lost: Arc::default(),
-        })
+        let (file, path, bytes_max) = (begin(path, snap_bytes)?, path.to_owned(), bytes_max / 2);
+        self.end();
+        self.output = Some(Output { path, file, bytes: FILE_HEADER_BYTES, bytes_max, snap_bytes });
+        let peer = peer.map_or(0, |it| u64::from(it.ip().to_bits()) << 16 | u64::from(it.port()));
+        self.shared.filter.store(peer << 16 | u64::from(snap_bytes), Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Writes the last frames, and closes the file.
+    pub fn end(&mut self) {
+        self.shared.filter.store(0, Ordering::Relaxed);
+        // The next capture may have the path by now, so this one must not rotate.
+        self.output.iter_mut().for_each(|output| output.bytes_max = u64::MAX);
+        let _counted_as_lost = self.write();
+        self.output = None;
+        for ring in &mut self.rings {
+            while ring.peek().is_some() {
+                ring.pop();
+                self.shared.lost.fetch_add(1, Ordering::Relaxed);
+            }
+        }
     }
 
     /// A tap for one more thread or port.
     pub fn tap(&mut self) -> Tap {
-        let snap_bytes = usize::from(self.snap_bytes);
-        let (ring, consumer) = ring(RING_LINES, lines(snap_bytes));
+        let longest = lines(SNAP_BYTES_MAX.into());
+        let (ring, consumer) = ring(RING_LINES, longest);
         self.rings.push(consumer);
-        let copy = vec![Line::ZERO; lines(snap_bytes)].into();
-        Tap { ring, copy, snap_bytes, lost: Arc::clone(&self.lost) }
+        Tap { ring, copy: vec![Line::ZERO; longest].into(), shared: Arc::clone(&self.shared) }
     }
 
     /// Writes the waiting frames, oldest first and at most a ring's worth. Returns their number.
@@ -130,37 +196,41 @@ impl Capture {
     /// # Errors
     /// A file cannot be written. The capture must end then.
     pub fn write(&mut self) -> io::Result<usize> {
+        let Some(output) = &mut self.output else { return Ok(0) };
         let mut frames = 0;
         while frames < RING_LINES {
             let times = self.rings.iter_mut().enumerate();
             let times = times.filter_map(|(at, ring)| Some((parse(ring.peek()?).0, at)));
             let Some((_, oldest)) = times.min() else { break };
             let Some((time, length, bytes)) = self.rings[oldest].peek().map(parse) else { break };
-            let kept = length.min(self.snap_bytes.into());
+            // A tap may have made this copy with the snap length of the last capture.
+            let kept =
+                length.min(output.snap_bytes.min(bytes.len().try_into().unwrap_or(0)).into());
             let size = FRAME_HEADER_BYTES + u64::from(kept);
-            if self.file_bytes + size > self.file_bytes_max {
-                self.file.flush()?;
-                self.file = begin(&self.path, self.snap_bytes)?;
-                self.file_bytes = FILE_HEADER_BYTES;
+            if output.bytes + size > output.bytes_max {
+                output.file.flush()?;
+                output.file = begin(&output.path, output.snap_bytes)?;
+                output.bytes = FILE_HEADER_BYTES;
             }
             let [seconds, nanos] = [time.second(), time.0 % Nanos::SECOND.0]
                 .map(|part| u32::try_from(part).unwrap_or(u32::MAX));
-            self.file
+            output
+                .file
                 .write_all([seconds, nanos, kept, length].map(u32::to_le_bytes).as_flattened())?;
-            self.file.write_all(&bytes[..kept as usize])?;
+            output.file.write_all(&bytes[..kept as usize])?;
             self.rings[oldest].pop();
-            self.file_bytes += size;
+            output.bytes += size;
             self.frames += 1;
             frames += 1;
         }
-        self.file.flush()?;
+        output.file.flush()?;
         Ok(frames)
     }
 
     /// The counters' values now.
     #[must_use]
     pub fn counters(&self) -> CaptureCounters {
-        CaptureCounters { frames: self.frames, lost: self.lost.load(Ordering::Relaxed) }
+        CaptureCounters { frames: self.frames, lost: self.shared.lost.load(Ordering::Relaxed) }
     }
 }
 
@@ -241,6 +311,28 @@ mod tests {
         }
         capture.write().unwrap();
         assert_eq!(capture.counters(), CaptureCounters { frames: 923, lost: 77 });
+    }
+
+    #[test]
+    fn a_capture_of_one_peer_has_only_its_frames_between_begin_and_end() {
+        let scratch = tempfile::tempdir().unwrap();
+        let (path, mut capture) = (scratch.path().join("port.pcap"), Capture::default());
+        let mut tap = capture.tap();
+        let all =
+            [(2, 1, 7, 9), (1, 2, 9, 7), (2, 1, 8, 7), (3, 1, 7, 9)].map(|(from, to, a, b)| {
+                let ends = [10, 0, 0, from, 10, 0, 0, to, 0, a, 0, b];
+                (38, [&[2; 12][..], &[8, 0, 0x45], &[0; 11], &ends].concat())
+            });
+        for (peer, count) in [("10.0.0.2:7", 2), ("10.0.0.2:0", 3)] {
+            tap.copy(&all[0].1);
+            capture.begin(&path, 1 << 20, 64, peer.parse().ok()).unwrap();
+            (0..30).for_each(|length| tap.copy(&all[0].1[..length]));
+            for (_, frame) in &all {
+                tap.copy(frame);
+            }
+            capture.end();
+            assert_eq!(frames(&path), all[..count]);
+        }
     }
 
     #[test]

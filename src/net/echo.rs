@@ -11,6 +11,7 @@ use std::time::Instant;
 use std::{fmt, io};
 
 use rialto_protocol::types::Nanos;
+use rialto_runtime::sys::tcp::TcpInfo;
 
 use super::inbox::Inbox;
 use super::{Arrival, ConnectionId, DATAGRAM_BYTES_MAX, Dating, NetEvent, Transport};
@@ -181,6 +182,14 @@ impl<T: Transport> Transport for WithEcho<T> {
 
     fn send_room(&self, connection: ConnectionId) -> usize {
         self.transport.send_room(connection)
+    }
+
+    fn stand_by(&mut self, now: Nanos) {
+        self.transport.stand_by(now);
+    }
+
+    fn tcp_info(&mut self, connection: ConnectionId) -> Option<TcpInfo> {
+        self.transport.tcp_info(connection)
     }
 
     fn first_stamp(&self) -> Option<u64> {

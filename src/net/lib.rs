@@ -24,6 +24,7 @@ mod inbox;
 pub mod kernel;
 mod limits;
 mod packets;
+mod probes;
 pub mod stack;
 mod tail_probe;
 #[cfg(feature = "tls")]
@@ -62,7 +63,10 @@ pub use limits::recent::Lasting;
 #[doc(hidden)]
 pub use limits::recent::Recent;
 pub use packets::{arp, ethernet, igmp, ipv4, tcp, udp};
+#[doc(hidden)]
+pub use probes::Probes;
 use rialto_protocol::types::Nanos;
+use rialto_runtime::sys::tcp::TcpInfo;
 pub use stack::{
     ClientConnection, ClientHost, Counters as StackCounters, Stack, StackConfig, StackError,
 };
@@ -136,6 +140,10 @@ pub trait Transport: Send {
     /// Stops accepting connections, drops the existing ones, and no longer answers at the address.
     fn shut(&mut self) {}
 
+    /// Takes the place of [`Transport::poll`] while the user serves no connection.
+    #[doc(hidden)]
+    fn stand_by(&mut self, _now: Nanos) {}
+
     /// Says that the service is known to run on this host now. An address that moves between hosts
     /// stays here only while this is called regularly.
     fn confirm(&mut self) {}
@@ -184,6 +192,12 @@ pub trait Transport: Send {
 
     /// Number of bytes that [`Transport::send`] would take now.
     fn send_room(&self, connection: ConnectionId) -> usize;
+
+    /// The state of a connection, for operators. It may take system calls.
+    #[doc(hidden)]
+    fn tcp_info(&mut self, _connection: ConnectionId) -> Option<TcpInfo> {
+        None
+    }
 
     /// The device's timestamp of the first frame received in the last poll, if the device
     /// timestamps frames.

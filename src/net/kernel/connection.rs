@@ -8,6 +8,7 @@ use std::net::{Ipv4Addr, Shutdown, TcpStream};
 use std::time::Duration;
 
 use rialto_runtime::sys::epoll::{Hangup, Readiness};
+use rialto_runtime::sys::tcp::TcpInfo;
 use rialto_runtime::sys::timestamps;
 use socket2::SockRef;
 
@@ -176,6 +177,13 @@ impl KernelConnection {
     #[inline]
     pub(super) fn send(&mut self, bytes: &[u8]) -> bool {
         !self.is_broken && self.unsent.push(bytes)
+    }
+
+    pub(super) fn tcp_info(&self) -> Option<TcpInfo> {
+        Some(
+            TcpInfo::of(self.stream.as_ref()?)?
+                .below(self.received.content(), self.unsent.content()),
+        )
     }
 
     pub(super) fn room(&self) -> usize {

@@ -30,6 +30,7 @@ use rialto_runtime::agent::{Watch, wake};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::warn;
 use rialto_runtime::sys::epoll::Epoll;
+use rialto_runtime::sys::tcp::TcpInfo;
 
 pub use self::config::{KernelConfig, KernelError};
 use self::connection::{KernelConnection, Phase};
@@ -525,6 +526,10 @@ impl Transport for KernelTransport {
             mark_busy(open, connection.slot, &mut self.busy);
         }
         queued
+    }
+
+    fn tcp_info(&mut self, connection: ConnectionId) -> Option<TcpInfo> {
+        self.connection(connection)?.tcp_info()
     }
 
     fn send_room(&self, connection: ConnectionId) -> usize {

@@ -10,6 +10,7 @@
 use std::net::SocketAddrV4;
 
 use rialto_protocol::types::Nanos;
+use rialto_runtime::sys::tcp::TcpInfo;
 use smoltcp::iface::{SocketHandle, SocketSet, SocketStorage};
 use smoltcp::socket::tcp::{Socket, SocketBuffer, State};
 use smoltcp::wire::IpListenEndpoint;
@@ -40,6 +41,7 @@ pub(super) struct StackConnection {
     /// The sequence numbers of the last segment sent to the peer.
     pub(super) progress: Progress,
     pub(super) recovery: Recovery,
+    pub(super) retransmissions: u32,
     /// When the connection is released by force, unless it is [`Phase::Open`].
     pub(super) deadline: Nanos,
     /// Whether the connection is in the stack's queue of those that have something to send.
@@ -114,6 +116,7 @@ impl StackConnection {
             neighbour: MacAddress::default(),
             progress: Progress::default(),
             recovery,
+            retransmissions: 0,
             deadline: Nanos::MAX,
             dirty: false,
             ended: false,
@@ -126,6 +129,15 @@ impl StackConnection {
     /// Number of bytes received and not consumed.
     fn unread(&self) -> usize {
         self.straddling.content().len() + self.socket().recv_queue()
+    }
+
+    pub(super) fn tcp_info(&self) -> TcpInfo {
+        TcpInfo {
+            round_trip_us: self.recovery.round_trip_micros,
+            retransmissions: self.retransmissions,
+            unread_bytes: self.unread(),
+            unsent_bytes: self.socket().send_queue(),
+        }
     }
 
     pub(super) fn id(&self, slot: u32) -> ConnectionId {
@@ -148,6 +160,7 @@ impl StackConnection {
         socket.listen(local).expect("an aborted socket is closed, and the port is not zero");
         self.phase = Phase::HalfOpen;
         self.peer = peer;
+        self.retransmissions = 0;
         self.neighbour = from;
     }
 

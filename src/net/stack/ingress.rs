@@ -135,7 +135,7 @@ impl<D: Device> Stack<D> {
             ETHER_TYPE_IPV4 if self.membership.hears(header.destination) => {
                 self.take_multicast(header.source, payload);
             }
-            _ => self.counters.not_ours += 1,
+            _ => self.overhear(frame),
         }
     }
 

@@ -35,6 +35,7 @@ use std::time::Instant;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::Watch;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _};
+use rialto_runtime::sys::tcp::TcpInfo;
 use smoltcp::iface::{Config, Interface, SocketSet};
 use smoltcp::wire::{HardwareAddress, IpCidr};
 
@@ -66,7 +67,7 @@ use super::limits::source_limit::SourceLimit;
 use super::limits::sources::Sources;
 use super::steering::Steering;
 use super::wheel::Wheel;
-use super::{Arrival, ConnectionId, Dating, NetEvent, RateLimit, Transport};
+use super::{Arrival, ConnectionId, Dating, NetEvent, Probes, RateLimit, Transport};
 
 /// Time for a peer to finish its handshake. Shorter than the second after which an unanswered peer
 /// repeats its request.
@@ -89,14 +90,6 @@ const ARP_REPLY_BURST_MAX: u64 = 1_000;
 /// Replies to pings per second, and at once.
 const ECHOES_PER_SECOND_MAX: u64 = 1_000;
 const ECHO_BURST_MAX: u64 = 100;
-/// Number and interval of the announcements of our address after the start. There are several,
-/// because one may be lost.
-const ANNOUNCEMENTS: u8 = 2;
-const ANNOUNCE_INTERVAL: Nanos = Nanos::SECOND;
-/// Number and interval of announcements after the address has moved here from another host, which
-/// may not know yet that it has lost the address.
-const HASTY_ANNOUNCEMENTS: u8 = 10;
-const HASTY_INTERVAL: Nanos = Nanos::from_millis(100);
 
 /// TCP connections and UDP datagrams over a [`Device`].
 pub struct Stack<D> {
@@ -145,6 +138,9 @@ pub struct Stack<D> {
     arp_replies: RateLimit,
     echoes: RateLimit,
     announcing: Announcing,
+    probes: Option<Arc<Probes>>,
+    /// When a shut stack next reads its device.
+    stand_by_at: Nanos,
     /// Whether the stack is shut, because another host has the address or nobody.
     is_shut: bool,
     events: EventQueue,
@@ -223,6 +219,8 @@ impl<D: Device> Stack<D> {
             arp_replies: RateLimit::new(ARP_REPLIES_PER_SECOND_MAX, ARP_REPLY_BURST_MAX),
             echoes: RateLimit::new(ECHOES_PER_SECOND_MAX, ECHO_BURST_MAX),
             announcing: if config.shut { Announcing::OVER } else { Announcing::AT_START },
+            probes: None,
+            stand_by_at: Nanos::ZERO,
             is_shut: config.shut,
             events: EventQueue::new(slots, RX_BURST_MAX),
             inbox: Inbox::new(config.receive_port.map_or(0, |_| DATAGRAMS_WAITING_MAX)),
@@ -458,6 +456,10 @@ impl<D: Device> Transport for Stack<D> {
         self.vanish();
     }
 
+    fn stand_by(&mut self, now: Nanos) {
+        self.exchange_probes(now);
+    }
+
     fn poll(&mut self, now: Nanos) -> usize {
         self.advance(now);
         self.arrivals.clear();
@@ -519,6 +521,10 @@ impl<D: Device> Transport for Stack<D> {
             .map_or(0, StackConnection::room)
     }
 
+    fn tcp_info(&mut self, connection: ConnectionId) -> Option<TcpInfo> {
+        self.open(connection).map(|open| open.tcp_info())
+    }
+
     fn first_stamp(&self) -> Option<u64> {
         self.first_stamp
     }
@@ -558,6 +564,7 @@ impl<D: Device> Transport for Stack<D> {
         if self.published.is_due(now) {
             self.counters.connections = self.connection_count() as u64;
             self.counters.publish(&mut self.published);
+            self.send_probe();
         }
     }
 

@@ -1,41 +1,81 @@
 //! Opens and shuts the stack at its address: announces the address and the multicast groups while
-//! open, and is silent while shut.
+//! open, and sends only probes while shut.
 
 use std::hash::BuildHasher as _;
+use std::sync::Arc;
 
 use rialto_protocol::types::Nanos;
 
 use super::connection::Phase;
-use super::{
-    ANNOUNCE_INTERVAL, ANNOUNCEMENTS, HASTY_ANNOUNCEMENTS, HASTY_INTERVAL, Stack, send_arp,
-};
-use crate::device::{Device, FrameBurst};
+use super::ingress::BURSTS_MAX;
+use super::{Stack, send_arp};
+use crate::Probes;
+use crate::device::{Device, FrameBurst, RX_BURST_MAX};
 use crate::ethernet::{ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
 use crate::igmp::{Membership, Report};
 use crate::ipv4::{Ipv4Header, PROTOCOL_IGMP};
 
-/// Announcements of our address that are still to be sent.
+/// A router that misses an announcement would keep the last leader's address for hours.
+const ANNOUNCE_INTERVAL: Nanos = Nanos::SECOND;
+/// Number and interval of announcements after the address has moved here from another host, which
+/// may not know yet that it has lost the address.
+const HASTY_ANNOUNCEMENTS: u8 = 10;
+const HASTY_INTERVAL: Nanos = Nanos::from_millis(100);
+/// How often a shut stack reads a quiet device.
+const STAND_BY_INTERVAL: Nanos = Nanos::from_millis(10);
+
+/// The schedule of the announcements of our address.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Announcing {
-    left: u8,
-    /// The next announcement is sent at this time or later.
+    /// Those that are still to be sent at [`HASTY_INTERVAL`].
+    hasty: u8,
     next_at: Nanos,
-    interval: Nanos,
 }
 
 impl Announcing {
     /// After the start.
-    pub(super) const AT_START: Self =
-        Self { left: ANNOUNCEMENTS, next_at: Nanos::ZERO, interval: ANNOUNCE_INTERVAL };
+    pub(super) const AT_START: Self = Self { hasty: 0, next_at: Nanos::ZERO };
     /// After the address has moved here from another host or cable.
-    const AT_ONCE: Self =
-        Self { left: HASTY_ANNOUNCEMENTS, next_at: Nanos::ZERO, interval: HASTY_INTERVAL };
+    const AT_ONCE: Self = Self { hasty: HASTY_ANNOUNCEMENTS, next_at: Nanos::ZERO };
     /// None.
-    pub(super) const OVER: Self =
-        Self { left: 0, next_at: Nanos::MAX, interval: ANNOUNCE_INTERVAL };
+    pub(super) const OVER: Self = Self { hasty: 0, next_at: Nanos::MAX };
 }
 
 impl<D: Device> Stack<D> {
+    /// Makes the stack send and receive probes, also while it is shut.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn probing(self, probes: Option<Arc<Probes>>) -> Self {
+        Self { probes, ..self }
+    }
+
+    pub(super) fn exchange_probes(&mut self, now: Nanos) {
+        if now < self.stand_by_at || !self.is_shut || self.probes.is_none() {
+            return;
+        }
+        if (0..BURSTS_MAX).any(|_| self.ignore() < RX_BURST_MAX) {
+            self.stand_by_at = now.after(STAND_BY_INTERVAL);
+        }
+        self.send_probe();
+    }
+
+    pub(super) fn send_probe(&mut self) {
+        if let Some(probes) = &self.probes
+            && self.device.link_epoch().is_some()
+            && let Some(probe) = probes.take_due(self.mac)
+        {
+            self.device.transmit(probe.len(), |frame| frame.copy_from_slice(&probe));
+            self.flush_device();
+        }
+    }
+
+    /// Notes a frame that is neither for our address nor for our groups.
+    pub(super) fn overhear(&mut self, frame: &[u8]) {
+        let vlan = self.device.marking.vlan;
+        let is_probe = self.probes.as_ref().is_some_and(|probes| probes.hear(frame, vlan));
+        self.counters.not_ours += u64::from(!is_probe);
+    }
+
     /// Starts to receive and answer at the address.
     pub(super) fn appear(&mut self) {
         if self.is_shut {
@@ -120,10 +160,10 @@ impl<D: Device> Stack<D> {
         let mut frames = 0;
         while let Some(frame) = burst.next_frame() {
             self.device.capture(frame);
+            self.overhear(frame);
             frames += 1;
         }
         self.counters.rx_frames += frames as u64;
-        self.counters.not_ours += frames as u64;
         frames
     }
 
@@ -131,15 +171,16 @@ impl<D: Device> Stack<D> {
     /// address for it.
     pub(super) fn announce(&mut self) {
         let now = self.clock.now();
-        let Announcing { left, next_at, interval } = self.announcing;
+        let Announcing { hasty, next_at } = self.announcing;
         // A card keeps frames until its link is up, when the address may belong to another host.
         let [has_link, feed_has_link] = self.link_epochs.map(|epoch| epoch.is_some());
-        if left == 0 || now < next_at || !has_link || !self.has_room(1) {
+        if now < next_at || !has_link || !self.has_room(1) {
             return;
         }
         let packet = self.neighbours.announcement();
         if send_arp(&mut self.device, MacAddress::BROADCAST, &packet) {
-            self.announcing = Announcing { left: left - 1, next_at: now.after(interval), interval };
+            let next_at = now.after(if hasty > 1 { HASTY_INTERVAL } else { ANNOUNCE_INTERVAL });
+            self.announcing = Announcing { hasty: hasty.saturating_sub(1), next_at };
             if feed_has_link {
                 self.announce_feed();
             }

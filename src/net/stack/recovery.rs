@@ -53,7 +53,7 @@ pub(super) struct Recovery {
     pub(super) snd_una: u32,
     /// Sequence number after the bytes received in order, not counting a FIN.
     pub(super) rcv_nxt: u32,
-    round_trip_micros: u32,
+    pub(super) round_trip_micros: u32,
     /// The window field of the peer's last segment.
     pub(super) window: u16,
     options: SynOptions,

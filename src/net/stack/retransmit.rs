@@ -93,6 +93,7 @@ impl<D: Device> Stack<D> {
         let (progress, recovery) = (&connection.progress, &mut connection.recovery);
         let repeats = progress.repeats_since(&before);
         self.counters.repeated += u64::from(repeats);
+        connection.retransmissions = connection.retransmissions.saturating_add(repeats);
         if connection.phase == Phase::HalfOpen {
             recovery.answered(progress.next(), progress.expected(), now);
             return true;

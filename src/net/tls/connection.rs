@@ -8,6 +8,8 @@ use std::sync::Arc;
 
 use rustls::{ServerConfig, ServerConnection};
 
+use rialto_runtime::sys::tcp::TcpInfo;
+
 use crate::buffer::Buffer;
 use crate::{ConnectionId, Transport};
 
@@ -182,6 +184,10 @@ impl TlsConnection {
     /// Queues bytes from the user completely, or returns `false` if there is no room.
     pub(super) fn queue(&mut self, bytes: &[u8]) -> bool {
         self.unsent.push(bytes)
+    }
+
+    pub(super) fn tcp_info(&self, socket: TcpInfo) -> TcpInfo {
+        socket.below(self.received.content(), self.unsent.content())
     }
 
     pub(super) fn room(&self) -> usize {

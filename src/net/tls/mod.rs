@@ -29,6 +29,7 @@ use std::sync::Arc;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::Watch;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::sys::tcp::TcpInfo;
 use rialto_text::pem;
 use rustls::ServerConfig;
 use rustls::crypto::ring::default_provider;
@@ -518,6 +519,11 @@ impl<T: Transport> Transport for Tls<T> {
             self.send_later(connection);
         }
         queued
+    }
+
+    fn tcp_info(&mut self, connection: ConnectionId) -> Option<TcpInfo> {
+        let socket = self.transport.tcp_info(connection)?;
+        Some(self.open_one(connection)?.tcp_info(socket))
     }
 
     fn send_room(&self, connection: ConnectionId) -> usize {

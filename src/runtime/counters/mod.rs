@@ -5,6 +5,8 @@
 //!
 //! See `docs/reference/formats/counters.md`.
 
+#[doc(hidden)]
+pub mod connections;
 mod errors;
 mod file;
 mod reader;

@@ -14,7 +14,7 @@ pub struct Interface {
     mac: [u8; 6],
     /// The socket for requests to the kernel.
     netlink: Socket,
-    /// The socket for sending frames. It receives none.
+    /// The socket for raw frames.
     frames: Socket,
 }
 
@@ -110,14 +110,23 @@ impl Interface {
     /// # Errors
     /// There is no such interface, or this process lacks the capabilities.
     pub fn open(name: &str) -> io::Result<Self> {
+        Self::receiving(name, 0)
+    }
+
+    /// As [`Interface::open`], for also receiving the frames of this `EtherType`.
+    ///
+    /// # Errors
+    /// As [`Interface::open`].
+    #[doc(hidden)]
+    pub fn receiving(name: &str, ether_type: u16) -> io::Result<Self> {
         let index = index(&CString::new(name)?);
         if index == 0 {
             return Err(io::Error::last_os_error());
         }
         let frames = Socket::new(Domain::PACKET, Type::RAW, None)?;
         frames.set_nonblocking(true)?;
-        frames.bind(&link_address(index))?;
-        let mac = mac(frames.local_addr()?);
+        frames.bind(&link_address(index, ether_type))?;
+        let [mac @ .., _, _] = link_of(frames.local_addr()?).sll_addr;
         let protocol = Protocol::from(libc::NETLINK_ROUTE);
         let netlink = Socket::new(Domain::from(libc::AF_NETLINK), Type::RAW, Some(protocol))?;
         netlink.set_nonblocking(true)?;
@@ -176,6 +185,15 @@ impl Interface {
     /// An error of the operating system.
     pub fn send(&self, frame: &[u8]) -> io::Result<()> {
         self.frames.send(frame).map(drop)
+    }
+
+    /// The start of the next frame, if one waits. It is empty if the frame is for another host or
+    /// another VLAN.
+    #[doc(hidden)]
+    pub fn receive<'a>(&self, buffer: &'a mut [u8]) -> Option<&'a [u8]> {
+        let kind = link_of(self.frames.peek_sender().ok()?).sll_pkttype;
+        let length = (&self.frames).read(buffer).ok()?;
+        Some(&buffer[..if kind == libc::PACKET_OTHERHOST { 0 } else { length }])
     }
 
     /// Adds or removes an address.
@@ -251,26 +269,25 @@ impl Request {
     }
 }
 
-/// The address of a packet socket on this interface. Without a protocol, the socket receives
-/// nothing.
-fn link_address(index: u32) -> SockAddr {
+/// The address of a packet socket on this interface. With `EtherType` 0 it receives nothing.
+fn link_address(index: u32, ether_type: u16) -> SockAddr {
     let mut storage = SockAddrStorage::zeroed();
     let size = libc::socklen_t::try_from(size_of::<libc::sockaddr_ll>()).expect("20 bytes");
     // SAFETY: the storage has room for an address of any family, including this one, which consists
     // of integers, for which zeroes are valid.
     let link = unsafe { storage.view_as::<libc::sockaddr_ll>() };
     link.sll_family = libc::sa_family_t::try_from(libc::AF_PACKET).expect("a small number");
+    link.sll_protocol = ether_type.to_be();
     link.sll_ifindex = i32::try_from(index).expect("the kernel numbers interfaces by an int");
     // SAFETY: the address was initialised above in its whole length.
     unsafe { SockAddr::new(storage, size) }
 }
 
-/// The Ethernet address of the interface that a socket is bound to.
-fn mac(bound_to: SockAddr) -> [u8; 6] {
-    let mut storage = bound_to.as_storage();
+/// The fields of an address that a packet socket has returned.
+fn link_of(address: SockAddr) -> libc::sockaddr_ll {
+    let mut storage = address.as_storage();
     // SAFETY: as above: the kernel has written an address of this family, or the rest is zero.
-    let link = unsafe { storage.view_as::<libc::sockaddr_ll>() };
-    *link.sll_addr.first_chunk().expect("eight bytes")
+    *unsafe { storage.view_as::<libc::sockaddr_ll>() }
 }
 
 #[cfg(test)]

@@ -28,6 +28,8 @@ pub mod reuse_port;
 #[doc(hidden)]
 pub mod scheduling;
 #[doc(hidden)]
+pub mod tcp;
+#[doc(hidden)]
 pub mod timestamps;
 #[doc(hidden)]
 pub mod uncached;

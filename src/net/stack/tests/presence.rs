@@ -91,3 +91,17 @@ fn a_stack_that_shuts_forgets_its_connections() {
     let frames = bench.answers(SHORT);
     assert_eq!(player.hears(&frames), b"welcome");
 }
+
+#[test]
+fn a_shut_stack_exchanges_probes_without_naming_its_address() {
+    let (mut bench, ours, theirs) = (bench(shut()), Arc::new(Probes::default()), Probes::default());
+    bench.stack = bench.stack.probing(Some(Arc::clone(&ours)));
+    ours.next_round(7, 1);
+    theirs.next_round(7, 2);
+    disturb(&mut bench);
+    bench.put(&theirs.take_due(MacAddress([2; 6])).unwrap());
+    bench.stack.stand_by(bench.now);
+    let [probe] = <[_; 1]>::try_from(received(&mut bench.far)).unwrap();
+    assert!(theirs.hear(&probe, 0) && !probe.windows(4).any(|bytes| bytes == OURS.octets()));
+    assert_eq!([ours.next_round(7, 1), theirs.next_round(7, 2)], [Some(2), Some(1)]);
+}
