@@ -19,6 +19,7 @@ use super::core::{Core, Day};
 use super::feed::{Embargo, Relay};
 use super::merge::Merge;
 use super::ports::Ports;
+use super::sampler::{Sampler, Samples};
 use super::{GatewayConfig, GatewayCounters};
 
 /// Event frames read in one duty cycle.
@@ -38,6 +39,7 @@ pub struct Gateway<T: Transport> {
     progress: Arc<Progress>,
     tail: Reader,
     core: Core,
+    sampler: Sampler,
     published: CounterBlock,
 }
 
@@ -61,7 +63,8 @@ impl<T: Transport> Gateway<T> {
         core.dating = transport.report_arrivals();
         core.awaits_day = tail.position() > Position::FIRST;
         let (relay, progress) = (datagrams.map(Relay::new), Arc::default());
-        Self { transport, relay, embargo: None, progress, tail, core, published }
+        let sampler = Sampler::new(None);
+        Self { transport, relay, embargo: None, progress, tail, core, sampler, published }
     }
 
     /// Makes commands wait for a slow engine, and reports of trades for the feed. The sequencer,
@@ -149,7 +152,21 @@ impl<T: Transport> Gateway<T> {
         self
     }
 
+    /// Keeps the state of its connections in `samples`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sampled(self, samples: Option<Samples>) -> Self {
+        Self { sampler: Sampler::new(samples), ..self }
+    }
+
+    fn sample(&mut self) {
+        if self.core.now > self.sampler.due_at {
+            self.sampler.step(&mut self.core, &mut self.transport);
+        }
+    }
+
     fn publish(&mut self, now: Nanos) {
+        self.sample();
         self.transport.publish(now);
         if self.published.is_due(now) {
             self.core.counters.ring_lines = self.core.commands.ring_lines() as u64;
@@ -212,6 +229,8 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
             // its end.
             let day = self.core.day.map(|day| day.session);
             if !(is_all && self.core.leadership.may_serve(day)) {
+                self.transport.stand_by(now);
+                self.sample();
                 return Ok(work);
             }
             self.transport.open()?;

@@ -5,6 +5,7 @@ use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{DownReason, Nanos, PortId};
 use rialto_runtime::agent::{AgentError, WorkResult};
 use rialto_runtime::log::error;
+use rialto_runtime::log::tracing::field::display;
 
 use super::connection::{ClientConnection, LoginState, Turn};
 use super::core::Core;
@@ -74,8 +75,9 @@ impl Core {
         } else if let LoginState::Up { port, .. } = connection.login {
             self.counters.unreadable += 1;
             if self.lines.alarms.has_room(self.now) {
+                let name = connection.port_name(&self.ports).map(display);
                 error!(
-                    %port, %error,
+                    name, %port, %error,
                     "cannot read the port's events from the log: run `rialto log verify`"
                 );
             }

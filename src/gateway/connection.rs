@@ -3,11 +3,12 @@
 use std::net::SocketAddrV4;
 
 use rialto_protocol::types;
-use rialto_protocol::types::{Epoch, Nanos, PortId};
+use rialto_protocol::types::{Epoch, Nanos, PortId, PortName};
 use rialto_protocol::wire::soup::LoginRequest;
 
 use super::arrivals::Input;
 use super::link::Link;
+use super::ports::Ports;
 use super::replay::Outbound;
 use super::session::Session;
 use super::throttle::Throttle;
@@ -22,6 +23,8 @@ pub(super) struct ClientConnection {
     pub(super) peer: SocketAddrV4,
     pub(super) session: Session,
     pub(super) throttle: Throttle,
+    /// Times that its throttle has held it back.
+    pub(super) throttled: u32,
     pub(super) login: LoginState,
     pub(super) outbound: Outbound,
     /// The session's trading day has ended: the connection is closed once the rest of its stream is
@@ -79,6 +82,7 @@ impl ClientConnection {
             peer,
             session: Session::new(now),
             throttle,
+            throttled: 0,
             login: LoginState::None,
             outbound: Outbound::default(),
             ending: false,
@@ -86,6 +90,17 @@ impl ClientConnection {
             ended: false,
             input: Input::default(),
             turn: Turn::None,
+        }
+    }
+
+    /// The name of its port, once its login is authorized.
+    pub(super) fn port_name(&self, ports: &Ports) -> Option<PortName> {
+        match self.login {
+            LoginState::None => None,
+            LoginState::Held { login, .. } => Some(login.name),
+            LoginState::Sequencing { port, .. } | LoginState::Up { port, .. } => {
+                Some(ports.get(port)?.name)
+            }
         }
     }
 

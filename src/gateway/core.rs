@@ -13,6 +13,7 @@ use rialto_protocol::types::{
 };
 use rialto_runtime::counters::{CounterBlock, Rejects};
 use rialto_runtime::log::info;
+use rialto_runtime::log::tracing::field::display;
 use rialto_runtime::ring;
 
 use super::admission::Admission;
@@ -215,7 +216,8 @@ impl Core {
             port.slot = None;
         }
         if self.lines.sessions.has_room(self.now) {
-            info!(peer = %connection.peer, %port, ?reason, "session ended");
+            let name = connection.port_name(&self.ports).map(display);
+            info!(peer = %connection.peer, name, %port, ?reason, "session ended");
         }
         // A participant that only reads an ended day has no session in the log.
         if !epoch.is_none() {

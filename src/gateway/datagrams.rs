@@ -131,6 +131,7 @@ impl Core {
         let LoginState::Up { port, epoch } = connection.login else { return None };
         if !connection.throttle.admits(time) {
             self.counters.datagrams_throttled += 1;
+            connection.throttled = connection.throttled.saturating_add(1);
             return None;
         }
         let Ok((message, rest)) = Upstream::parse(self.arrivals.datagram(bytes)) else {
@@ -155,6 +156,7 @@ impl Core {
             }
             Upstream::Unsequenced(_) if !self.stopped.has_room(port, &self.ports, now) => {
                 self.counters.datagrams_throttled += 1;
+                connection.throttled = connection.throttled.saturating_add(1);
                 return None;
             }
             Upstream::Unsequenced(message) => {
@@ -225,6 +227,7 @@ impl Core {
         let count = u32::from(count).min(AGAIN_PER_REQUEST_MAX).min(next - sequence);
         again.limit.spend(count.into(), now);
         again.cursor.start(sequence, stream);
+        again.total = again.total.saturating_add(count);
         again.end = sequence + count;
         self.lag(slot);
     }

@@ -13,6 +13,7 @@ use rialto_protocol::types::{
 };
 use rialto_protocol::wire::inquiry::Question;
 use rialto_protocol::wire::soup::{CLIENT_HEARTBEAT, LoginRequest};
+use rialto_runtime::log::tracing::field::display;
 use rialto_runtime::log::{debug, warn};
 
 use super::arrivals::{Item, Place, length};
@@ -246,12 +247,15 @@ impl Core {
             // The session's timer lets it join again.
             Verdict::Leave { first } => {
                 self.counters.throttled += u64::from(first);
+                connection.throttled = connection.throttled.saturating_add(first.into());
                 self.arm(slot);
                 return Read::Left;
             }
             Verdict::Disconnect => {
                 if self.lines.about(connection).has_room(now) {
-                    warn!(peer = %connection.peer, "disconnected: over its message rate limit");
+                    let (peer, name) =
+                        (connection.peer, connection.port_name(&self.ports).map(display));
+                    warn!(%peer, name, "disconnected: over its message rate limit");
                 }
                 self.counters.floods += 1;
                 // Reset, because an orderly close would first have to read everything that the
@@ -354,7 +358,8 @@ impl Core {
         if let Some(connection) = &self.connections[slot as usize]
             && self.lines.about(connection).has_room(self.now)
         {
-            warn!(peer = %connection.peer, %violation, "disconnected");
+            let name = connection.port_name(&self.ports).map(display);
+            warn!(peer = %connection.peer, name, %violation, "disconnected");
         }
         self.counters.violations += 1;
         self.disconnect(slot, DownReason::Violation, transport);

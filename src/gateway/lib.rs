@@ -48,6 +48,7 @@ mod peers;
 mod ports;
 mod refusal;
 mod replay;
+mod sampler;
 pub mod session;
 mod stopped;
 mod tail;
@@ -63,6 +64,8 @@ use rialto_net::PortNetworks;
 use rialto_protocol::types::{ClusterKey, PortKind, Position, SessionId};
 use rialto_runtime::agent::{ReadyFlag, Watch};
 use rialto_runtime::counters::counter_set;
+#[doc(hidden)]
+pub use sampler::Samples;
 pub use tokens::TOKENS_BYTES_MAX;
 pub use traces::{Times, Traces};
 

@@ -61,12 +61,14 @@ pub(super) struct Again {
     /// The number after the last of these messages.
     pub(super) end: u32,
     pub(super) limit: RateLimit,
+    /// The messages of all its requests.
+    pub(super) total: u32,
 }
 
 impl Again {
     fn nothing() -> Self {
         let limit = RateLimit::new(AGAIN_PER_SECOND_MAX, AGAIN_BURST_MAX);
-        Self { cursor: Outbound::default(), end: 0, limit }
+        Self { cursor: Outbound::default(), end: 0, limit, total: 0 }
     }
 
     /// Whether some of the messages are still to be sent.

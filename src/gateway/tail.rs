@@ -13,6 +13,7 @@ use rialto_protocol::types::event::{
 use rialto_protocol::types::{
     DownReason, Epoch, Nanos, PortId, PortKind, PortName, Rules, SessionId,
 };
+use rialto_runtime::log::tracing::field::display;
 use rialto_runtime::log::{debug, info};
 
 use super::arrivals::Item;
@@ -194,11 +195,15 @@ impl Core {
         connection.session.accept(now);
         self.counters.logins += 1;
         if self.lines.sessions.has_room(now) {
+            let name = self.ports.get(port).map(|port| display(port.name));
             let ClientConnection { peer, ending, .. } = connection;
             if *ending {
-                info!(%peer, %port, next, %session, "login accepted to read the ended trading day");
+                info!(
+                    %peer, name, %port, next, %session,
+                    "login accepted to read the ended trading day"
+                );
             } else {
-                info!(%peer, %port, next, "login accepted");
+                info!(%peer, name, %port, next, "login accepted");
             }
         }
         self.arm(slot);
