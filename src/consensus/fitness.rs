@@ -122,6 +122,15 @@ pub(super) struct Report {
     pub(super) path: u64,
     /// The last event of the newest day that its host knows to be reconciled.
     pub(super) reconciled: u64,
+    /// The tag of its trading network, or 0, and the [`host_bit`]s of the hosts that it hears there.
+    pub(super) probes: [u64; 2],
+}
+
+/// A host's place in a set of hosts.
+#[doc(hidden)]
+#[must_use]
+pub const fn host_bit(host: u32) -> u64 {
+    1_u64.rotate_left(host.wrapping_sub(1))
 }
 
 impl Report {

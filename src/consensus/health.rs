@@ -13,7 +13,7 @@ use rialto_protocol::types::Nanos;
 use twox_hash::XxHash3_64;
 
 use super::codec::Body;
-use super::fitness::Report;
+use super::fitness::{Report, host_bit};
 use super::log::{Control, FrameLog};
 use super::node::Node;
 use super::path_mtu::{IS_PROBE, Paths};
@@ -52,6 +52,7 @@ pub(super) struct Health {
     /// End of the pause after the last hand-over of another node.
     others_pause: Nanos,
     reconciled: u64,
+    probes: [u64; 2],
     hand_overs: u64,
 }
 
@@ -125,8 +126,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         };
         let hosts = hash(1, &self.settings.voters) ^ hash(2, &self.settings.learners);
         settings[0] = u32::try_from(hosts >> 32).expect("32 bits") | 1;
-        let report =
-            Report { fitness, settings, reconciled: self.health.reconciled, ..Report::default() };
+        let Health { reconciled, probes, .. } = self.health;
+        let report = Report { fitness, settings, reconciled, probes, ..Report::default() };
         self.health.own = Some(report).filter(|_| !self.channels.is_earlier_release);
     }
 
@@ -201,6 +202,44 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     pub fn share_reconciled(&mut self, sequence: u64) -> u64 {
         self.health.reconciled = sequence;
         self.health.reports.values().map(|(.., report)| report.reconciled).max().unwrap_or(0)
+    }
+
+    /// Reports the tag of this host's trading network, and the hosts whose probes it hears there.
+    /// Returns whether two other hosts of that network hear each other.
+    #[doc(hidden)]
+    pub fn share_probes(&mut self, now: Nanos, probes @ [network, _]: [u64; 2]) -> bool {
+        self.health.probes = probes;
+        let others = || {
+            let peers = self.peer_reports(now).filter(|(_, report)| report.probes[0] == network);
+            peers.map(|(node, report)| (host_bit(node.host), report.probes[1]))
+        };
+        others().any(|(a, of_a)| others().any(|(b, of_b)| of_a & b != 0 && of_b & a != 0))
+    }
+
+    /// Another voter that reports no link.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unlinked_host(&self, now: Nanos) -> Option<u32> {
+        let mut voters = self.peer_reports(now).filter(|it| self.members().voters.contains(&it.0));
+        Some(voters.find(|(_, report)| report.fitness.troubles.has(Troubles::NO_LINK))?.0.host)
+    }
+
+    fn peer_reports(&self, now: Nanos) -> impl Iterator<Item = (NodeId, &Report)> {
+        let others = self.saved.members.all().filter(|node| *node != self.settings.id);
+        others.filter_map(move |node| Some((node, self.report_of(now, node)?)))
+    }
+
+    /// The leader's commit index of a moment ago, once this node has committed a frame of its term.
+    /// Heartbeats do not tell it: they name only what their receiver has.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn leaders_commit(&self, now: Nanos) -> Option<u64> {
+        self.log().header(self.committed()).filter(|it| u64::from(it.term) == self.term())?;
+        if self.is_leader() {
+            return Some(self.committed());
+        }
+        let (_, status) = self.statuses.get(&self.stand(now).hears?.host)?;
+        Some(status.committed.max(self.told_committed()))
     }
 
     /// Makes this node test its paths with packets of this size.

@@ -75,7 +75,7 @@ pub use codec::{Body, Codec, CodecError, Fetch, Packet};
 pub use command_log::{CommandLog, UNSYNCED_BYTES_MAX};
 pub use failure::NodeFailure;
 #[doc(hidden)]
-pub use fitness::{Fitness, SettingHashes, Troubles};
+pub use fitness::{Fitness, SettingHashes, Troubles, host_bit};
 #[doc(hidden)]
 pub use health::{NotHandedOver, Overview};
 pub use id::NodeId;

@@ -58,6 +58,7 @@ impl Codec {
         };
         out.extend_from_slice(payload.as_bytes());
         out.extend_from_slice(report.reconciled.as_bytes());
+        out.extend_from_slice(report.probes.as_bytes());
         out.resize(out.len() + padding, 0);
         self.sign(out);
     }
@@ -72,6 +73,7 @@ pub(super) fn read(envelope: &Envelope, payload: &[u8]) -> Option<Report> {
     let identity = (exchange != [0; 16]).then_some(identity);
     let refusals = [Stranger::OtherExchange, Stranger::OtherHistory, Stranger::EarlierRelease];
     let refusal = refusals.into_iter().find(|why| *why as u64 == refusal);
+    let (reconciled, more) = u64::read_from_prefix(more).unwrap_or_default();
     Some(Report {
         fitness: Fitness { troubles, companions: envelope.index.try_into().ok()? },
         pause: Nanos(envelope.commit),
@@ -80,7 +82,8 @@ pub(super) fn read(envelope: &Envelope, payload: &[u8]) -> Option<Report> {
         clock: Nanos(envelope.term),
         confirmed: Nanos(envelope.log_term),
         path: envelope.reject_hint,
-        reconciled: u64::read_from_prefix(more).map_or(0, |(sequence, _)| sequence),
+        reconciled,
+        probes: <[u64; 2]>::read_from_prefix(more).unwrap_or_default().0,
     })
 }
 
@@ -98,6 +101,7 @@ mod tests {
             (troubles, companions, pause, settings) in any::<(u32, u32, u64, SettingHashes)>(),
             (id, generation, committed, mark) in any::<(u128, u64, u64, u64)>(),
             (clock, confirmed, path, reconciled) in any::<(u64, u64, u64, u64)>(),
+            probes in any::<[u64; 2]>(),
             at in 0..ENVELOPE_BYTES + size_of::<Payload>(),
         ) {
             let codec = Codec::new(7, &ClusterKey::new([7; ClusterKey::BYTES]));
@@ -107,8 +111,9 @@ mod tests {
             let refusal = (mark % 2 == 0).then_some(Stranger::OtherHistory);
             let history = History { identity, committed, mark, refusal };
             let [pause, clock, confirmed] = [pause, clock, confirmed].map(Nanos);
-            let report =
-                Report { fitness, pause, settings, history, clock, confirmed, path, reconciled };
+            let report = Report {
+                fitness, pause, settings, history, clock, confirmed, path, reconciled, probes
+            };
             let (from, to, mut bytes) = (NodeId::first(1), NodeId::first(2), Vec::new());
             codec.encode_report((from, to), (&report, 0), Seal::Version1, &mut bytes);
             let contents = Contents::Report(report);
