@@ -73,6 +73,8 @@ pub struct MarketData {
     may_follow: bool,
     /// Whether to publish in every term, beginning when the end of the log is reached.
     always: bool,
+    /// That end counts only once this is set: the host may still lack days of its cluster's log.
+    pub(crate) caught_up: Option<ReadyFlag>,
     /// Position and first feed sequence number of the last frames.
     recent: VecDeque<(Position, u64)>,
     /// The same after the frames that are being repeated.
@@ -136,6 +138,7 @@ impl MarketData {
             begun: 0,
             may_follow: false,
             always: false,
+            caught_up: None,
             recent: VecDeque::new(),
             repeats_until: (Position(0), 0),
             ready: config.ready,
@@ -255,6 +258,7 @@ impl Agent for MarketData {
 
     fn do_work(&mut self, now: Nanos) -> WorkResult {
         let mut work = 0;
+        let ends_now = self.always && self.caught_up.as_ref().is_none_or(ReadyFlag::is_set);
         if matches!(self.stage, Stage::CatchingUp) && self.may_publish() {
             self.begin_to_publish();
         }
@@ -289,7 +293,7 @@ impl Agent for MarketData {
                 }
             }
         }
-        if self.always && work == 0 && matches!(self.stage, Stage::CatchingUp) {
+        if ends_now && work == 0 && matches!(self.stage, Stage::CatchingUp) {
             self.begin_to_publish();
         }
         if let Stage::Publishing { .. } = self.stage {

@@ -7,7 +7,7 @@ use rialto_event_store::{Reader, StoreError};
 use rialto_net::Datagram;
 use rialto_net::aeron::{FeedPublication, Offer};
 use rialto_protocol::types::Nanos;
-use rialto_runtime::agent::{Agent, AgentError, WorkResult, wake};
+use rialto_runtime::agent::{Agent, AgentError, ReadyFlag, WorkResult, wake};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::warn;
 use rialto_runtime::ring::Consumer;
@@ -65,6 +65,14 @@ impl AeronLine {
         let (feed, packets) = line(unused_group, price_decimals, events, of_feed)?;
         let counters = AeronLineCounters::default();
         Ok(Self { publication, feed, packets, lags_since: None, counters, published })
+    }
+
+    /// Makes it wait until its host has caught up with its cluster.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn after(mut self, caught_up: Option<ReadyFlag>) -> Self {
+        self.feed.caught_up = caught_up;
+        self
     }
 
     /// Offers the waiting packets. Returns how many were taken or dropped.

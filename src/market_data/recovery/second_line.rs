@@ -45,6 +45,14 @@ impl SecondLine {
         Ok(Self { socket, feed, datagrams })
     }
 
+    /// Makes it wait until its host has caught up with its cluster.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn after(mut self, caught_up: Option<ReadyFlag>) -> Self {
+        self.feed.caught_up = caught_up;
+        self
+    }
+
     /// Sends until `stop` is set.
     ///
     /// # Errors

@@ -22,7 +22,7 @@ use rialto_protocol::wire::soup::{
     END_OF_SESSION, LOGIN_REQUEST_BYTES_MAX, LoginAccepted, LoginReject, LoginRequest, Packet,
     parse,
 };
-use rialto_runtime::agent::StopFlag;
+use rialto_runtime::agent::{ReadyFlag, StopFlag};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::warn;
 use rialto_runtime::sys::cpu_time::thread_cpu_time;
@@ -106,6 +106,7 @@ pub struct Snapshots {
     published: CounterBlock,
     freshness: Freshness,
     lag: Option<CounterBlock>,
+    caught_up: Option<ReadyFlag>,
 }
 
 impl Snapshots {
@@ -144,8 +145,19 @@ impl Snapshots {
         follower: Follower,
         published: CounterBlock,
     ) -> Self {
-        let (images, waiting, counters, freshness, lag) = Default::default();
-        Self { listener, config, follower, images, waiting, counters, published, freshness, lag }
+        let (images, waiting, counters, freshness, lag, caught_up) = Default::default();
+        Self {
+            listener,
+            config,
+            follower,
+            images,
+            waiting,
+            counters,
+            published,
+            freshness,
+            lag,
+            caught_up,
+        }
     }
 
     /// Also publishes the counters of a reader of the log.
@@ -153,6 +165,14 @@ impl Snapshots {
     #[must_use]
     pub fn with_lag(self, lag: CounterBlock) -> Self {
         Self { lag: Some(lag), ..self }
+    }
+
+    /// Makes it wait until its host has caught up with its cluster.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn after(mut self, caught_up: Option<ReadyFlag>) -> Self {
+        self.caught_up = caught_up;
+        self
     }
 
     /// Serves until `stop` is set.
@@ -250,6 +270,11 @@ impl Snapshots {
     /// Sends one new snapshot to all waiting subscribers, if there is room in memory for another.
     fn answer(&mut self) -> Result<(), ViewError> {
         self.images.retain(|image| image.strong_count() > 0);
+        if self.caught_up.as_ref().is_some_and(|flag| !flag.is_set()) {
+            // Subscribers wait, and the oldest have given up.
+            self.waiting.drain(..self.waiting.len().saturating_sub(self.config.readers_max));
+            return Ok(());
+        }
         if self.waiting.is_empty() || self.images.len() >= IMAGES_MAX {
             return Ok(());
         }
