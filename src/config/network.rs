@@ -67,6 +67,8 @@ pub struct Capture {
     pub bytes: u64,
     /// The bytes that are kept of each frame.
     pub snap_bytes: u16,
+    /// The only peer whose frames are kept; port 0 stands for all its ports.
+    pub peer: Option<SocketAddrV4>,
 }
 
 impl Network {
@@ -112,6 +114,7 @@ struct CaptureTable {
     file: PathBuf,
     mib: Option<u32>,
     snap_bytes: Option<u16>,
+    peer: Option<String>,
 }
 
 impl DpdkTable {
@@ -251,7 +254,12 @@ impl CaptureTable {
         in_range(source, "dpdk.capture.mib", mib, &CAPTURE_MIB)?;
         in_range(source, "dpdk.capture.snap_bytes", snap_bytes, &SNAP_BYTES)?;
         let file = whole(source, "dpdk.capture.file", self.file)?;
-        Ok(Capture { file, bytes: u64::from(mib) << 20, snap_bytes })
+        let peer = self.peer.map(|text| {
+            let peer = text.parse().or_else(|_| text.parse().map(|ip| SocketAddrV4::new(ip, 0)));
+            let rule = "must be an IPv4 address, with or without its port";
+            peer.map_err(|_| source.broken("dpdk.capture.peer", quoted(&text), rule))
+        });
+        Ok(Capture { file, bytes: u64::from(mib) << 20, snap_bytes, peer: peer.transpose()? })
     }
 }
 
@@ -309,6 +317,7 @@ mod tests {
             ("eal_args = ['--no-pci']\nstandby = '03:00.1'", "is hidden by \"--no-pci\""),
             ("feed.standby = '04:00.1'", "needs dpdk.feed.device"),
             ("feed.address = '239.9.9.9'", "must be the address of a host"),
+            ("capture = { file = 'a', peer = 'ALFA01' }", "must be an IPv4 address"),
             ("capture.mib = 8", "missing field `file`"),
             ("capture = { file = 'a', mib = 0 }", "dpdk.capture.mib = 0: must be in 1..="),
         ] {

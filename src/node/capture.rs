@@ -1,57 +1,95 @@
 //! The thread that writes the capture of the ports, so that no stage waits for its disk.
 
 use std::io;
+use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use rialto_config as config;
 use rialto_net::{Capture, CaptureCounters};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
-use rialto_runtime::log::warn;
+use rialto_runtime::log::{info, warn};
+use rialto_runtime::sync::lock;
 
 /// The pause after all waiting frames are written. A ring holds ten times as many frames as a
 /// gateway handles meanwhile.
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// A capture that is being written. Its drop writes the last frames.
+/// The capture, with its settings while it runs.
+type Shared = Mutex<(Capture, Option<config::Capture>)>;
+
+/// The thread, which sleeps while nothing is captured. Its drop writes the last frames.
 #[derive(Debug)]
 pub(super) struct Capturing {
+    shared: Arc<Shared>,
     stop: StopFlag,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Capturing {
     pub(super) fn start(capture: Capture, counters: &mut CounterFile) -> io::Result<Self> {
-        let (stop, published) =
-            (StopFlag::default(), counters.block("capture", CaptureCounters::NAMES));
-        let stopped = stop.clone();
+        let published = counters.block("capture", CaptureCounters::NAMES);
+        let (shared, stop) = (Arc::new(Mutex::new((capture, None))), StopFlag::default());
+        let (written, stopped) = (Arc::clone(&shared), stop.clone());
         let thread = thread::Builder::new().name("capture".to_owned());
-        let thread = thread.spawn(move || write(capture, published, &stopped))?;
-        Ok(Self { stop, thread: Some(thread) })
+        let thread = thread.spawn(move || write(&written, published, &stopped))?;
+        Ok(Self { shared, stop, thread: Some(thread) })
+    }
+
+    /// Goes on with these settings. After an error the last ones stay.
+    pub(super) fn follow(&self, wanted: Option<&config::Capture>) -> io::Result<()> {
+        let (capture, running) = &mut *lock(&self.shared);
+        if running.as_ref() == wanted {
+            return Ok(());
+        }
+        if let Some(config::Capture { file, bytes, snap_bytes, peer, .. }) = wanted {
+            capture.begin(file, *bytes, *snap_bytes, *peer).map_err(|error| {
+                let text = format!("cannot capture into {}: {error}", file.display());
+                io::Error::new(error.kind(), text + "; change dpdk.capture.file")
+            })?;
+            info!(file = %file.display(), "the capture has begun");
+        } else {
+            capture.end();
+            info!("the capture has ended");
+        }
+        *running = wanted.cloned();
+        self.wake();
+        Ok(())
+    }
+
+    fn wake(&self) {
+        self.thread.iter().for_each(|it| it.thread().unpark());
     }
 }
 
-fn write(mut capture: Capture, mut published: CounterBlock, stop: &StopFlag) {
-    let mut works = true;
+fn write(shared: &Shared, mut published: CounterBlock, stop: &StopFlag) {
     loop {
         let is_last = stop.is_set();
-        if works && let Err(error) = capture.write() {
-            warn!(%error, "the capture has ended: dpdk.capture.file cannot be written");
-            works = false;
+        let is_running = {
+            let (capture, running) = &mut *lock(shared);
+            if let Err(error) = capture.write() {
+                warn!(%error, "the capture has ended: make dpdk.capture.file writable, and reload");
+                capture.end();
+                *running = None;
+            }
+            published.is_due(Nanos::MAX);
+            capture.counters().publish(&mut published);
+            running.is_some()
+        };
+        match (is_last, is_running) {
+            (true, _) => return,
+            (_, true) => thread::sleep(PAUSE),
+            _ => thread::park(),
         }
-        published.is_due(Nanos::MAX);
-        capture.counters().publish(&mut published);
-        if is_last {
-            return;
-        }
-        thread::sleep(PAUSE);
     }
 }
 
 impl Drop for Capturing {
     fn drop(&mut self) {
         self.stop.stop();
+        self.wake();
         // A panic has aborted the process.
         let _ = self.thread.take().map(JoinHandle::join);
     }

@@ -3,6 +3,7 @@
 //! The main thread watches their links and reads their counters, because the driver of a network
 //! card takes longer for that than an order may wait.
 
+use std::io;
 use std::sync::Mutex;
 
 use rialto_config::{Config, Dpdk};
@@ -84,6 +85,11 @@ impl Devices {
             self.ports.push(port);
         }
         Ok(devices)
+    }
+
+    /// Starts, changes or stops the capture.
+    pub(super) fn reload(&self, config: &Config) -> io::Result<()> {
+        self.capture.iter().try_for_each(|it| it.follow(config.network().capture.as_ref()))
     }
 
     /// Reads the links and publishes the counters if that is due; always at [`Nanos::MAX`].

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use rialto_config as config;
 use rialto_config::{Backend, Config, OrderEntry, Service, Stage};
 use rialto_event_store::Reader;
-use rialto_gateway::{Gateway, GatewayConfig};
+use rialto_gateway::{Gateway, GatewayConfig, Samples};
 use rialto_net as net;
 use rialto_net::ipv4::Ipv4Network;
 #[cfg(feature = "dpdk")]
@@ -16,7 +16,7 @@ use rialto_net::steering::Steering;
 use rialto_net::tls::{Identity, Tls, TlsCounters};
 #[cfg(feature = "dpdk")]
 use rialto_net::{Capture, DpdkDevice, Stack, StackConfig, StackCounters};
-use rialto_net::{KernelConfig, KernelCounters, KernelTransport, Transport};
+use rialto_net::{KernelConfig, KernelCounters, KernelTransport, Probes, Transport};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::{Agent, AgentError, Leads, Progress, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
@@ -42,6 +42,9 @@ pub(super) struct Front<'a> {
     pub(super) events: Reader,
     pub(super) entry_point: &'a EntryPoint,
     pub(super) rejects: Option<CounterBlock>,
+    pub(super) samples: Option<Samples>,
+    #[cfg_attr(not(feature = "dpdk"), expect(dead_code, reason = "the watchdog has own sockets"))]
+    pub(super) probes: Option<Arc<Probes>>,
     pub(super) progress: &'a Arc<Progress>,
     pub(super) published: CounterBlock,
     /// In a cluster: the node's role, and the stall after which the stage gives it up.
@@ -99,6 +102,7 @@ pub(super) fn order_entry(
         Backend::Dpdk => {
             let (stacks, devices) = dpdk_stacks((config, service), counters, receive_port, shut)?;
             let over = |(front, stack): (Front<'_>, Stack<DpdkDevice>)| {
+                let stack = stack.probing(front.probes.clone());
                 front.over_benched(stack.watching(Some(access.list())), bench)
             };
             let shards =
@@ -228,7 +232,7 @@ fn dpdk_stacks(
     let feed_port = network.feed.as_ref().and_then(|feed| feed.port.as_ref());
     let feed_device = feed_port.map(|port| watched.open((config, port), counters, ("feed", &[])));
     let mut feed_device = feed_device.transpose().map_err(NodeError::front)?.unwrap_or_default();
-    let mut capture = network.capture.as_ref().map(begin_capture).transpose()?;
+    let mut capture = Capture::default();
     let settings = StackConfig {
         gateway: entry.gateway,
         connections_max: entry.connections_max as usize,
@@ -246,7 +250,7 @@ fn dpdk_stacks(
     let stack = |((shard, device), part)| {
         let name = shard_name(entry, shard) + ".stack";
         let published = counters.block(&name, StackCounters::NAMES);
-        let mut tap = || capture.as_mut().map(Capture::tap);
+        let mut tap = || Some(capture.tap());
         let stack = Stack::new(settings.clone(), device, published).map_err(NodeError::front)?;
         let mut stack = stack.marked(network.marking).captured(tap());
         if let Some(mss) = network.mss {
@@ -260,18 +264,9 @@ fn dpdk_stacks(
         Ok(if entry.shards == 1 { stack } else { stack.steered(part) })
     };
     let stacks = (0..).zip(devices).zip(parts).map(stack).collect::<Result<_, NodeError>>()?;
-    let capturing = capture.map(|capture| Capturing::start(capture, counters));
-    watched.capture = capturing.transpose().map_err(NodeError::Thread)?;
+    watched.capture = Some(Capturing::start(capture, counters).map_err(NodeError::Thread)?);
+    watched.reload(config).map_err(NodeError::front)?;
     Ok((stacks, watched))
-}
-
-#[cfg(feature = "dpdk")]
-fn begin_capture(capture: &config::Capture) -> Result<Capture, NodeError> {
-    Capture::create(&capture.file, capture.bytes, capture.snap_bytes).map_err(|error| {
-        let file = capture.file.display();
-        let text = format!("cannot capture into {file}: {error}; change dpdk.capture.file");
-        NodeError::front(std::io::Error::new(error.kind(), text))
-    })
 }
 
 impl Front<'_> {
@@ -289,6 +284,7 @@ impl Front<'_> {
                 .with_day_before()
                 .with_stopped(&entry_point.stopped)
                 .counting_rejects(self.rejects)
+                .sampled(self.samples)
                 .with_history_thread()
                 .map_err(NodeError::Thread)?;
         if let Some((ring, shards)) = self.merged {

@@ -14,6 +14,7 @@ mod boot;
 #[cfg(feature = "dpdk")]
 mod capture;
 mod cluster;
+mod connections;
 mod cores;
 mod crash;
 mod data_loss;
@@ -202,7 +203,7 @@ pub struct Node {
     disk: DiskGuard,
     /// Reports to the watchdog.
     health: Health,
-    /// Publishes the age of snapshots, archive and certificates, if there are any.
+    /// Publishes the age of snapshots, archive and certificates, and the connections.
     upkeep: Vec<Ticker>,
     /// Follows the cluster keys and keeps the venue's own ports; none outside a venue.
     key_ring: Option<KeyRing>,
@@ -411,13 +412,15 @@ impl Node {
                 node.retention = Some(retention);
             }
             if let Some((events, published)) = services {
-                node.services = Services::start(config, &events, published)?;
+                let caught_up = node.role.as_ref().map(|role| role.caught_up().clone());
+                node.services = Services::start(config, &events, published, caught_up)?;
             }
             if let Some((start, published)) = shadow {
                 let shadow = Companion::start("shadow engine", start, published);
                 node.health.watch(node.shadow.insert(shadow.map_err(NodeError::Thread)?).failing());
             }
             node.upkeep = upkeep.start(config)?;
+            node.upkeep.push(connections::publish(directory.clone(), stages.samples)?);
             node.leases.extend(addresses.start(node.role.clone())?);
             Ok(())
         };

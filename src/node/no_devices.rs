@@ -13,6 +13,11 @@ impl Devices {
         Self
     }
 
+    #[expect(clippy::unnecessary_wraps, reason = "with DPDK it can fail")]
+    pub(super) fn reload(&self, _config: &rialto_config::Config) -> std::io::Result<()> {
+        Ok(())
+    }
+
     pub(super) fn look(&self, _now: Nanos) {}
 
     pub(super) fn has_link(&self) -> bool {

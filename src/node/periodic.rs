@@ -44,7 +44,7 @@ impl Node {
             night.set(self.night_from.is_some_and(|from| from <= Instant::now()));
         }
         let leads = self.role.as_ref().is_none_or(|role| role.term() != 0);
-        self.reload.look(self.access.as_mut(), &self.supervisor);
+        self.reload.look(self.access.as_mut(), &self.supervisor, &self.devices);
         self.disk.look(leads, &mut self.proposals);
         if let Some(key_ring) = &mut self.key_ring {
             key_ring.look(leads, &mut self.proposals);

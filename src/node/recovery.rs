@@ -18,7 +18,7 @@ use rialto_market_data::recovery::{
     Requests, RequestsConfig, RequestsCounters, SecondLine, Snapshots, SnapshotsConfig,
     SnapshotsCounters, open_requests, open_second_line, open_snapshots,
 };
-use rialto_runtime::agent::StopFlag;
+use rialto_runtime::agent::{ReadyFlag, StopFlag};
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
 use rialto_runtime::log::{error, info};
 
@@ -29,6 +29,8 @@ use super::NodeError;
 pub(super) struct Services {
     threads: Vec<JoinHandle<()>>,
     stop: StopFlag,
+    /// `None` without a cluster.
+    caught_up: Option<ReadyFlag>,
 }
 
 /// The counters of the services.
@@ -67,8 +69,9 @@ impl Services {
         config: &Config,
         events: &Reader,
         counters: ServiceCounters,
+        caught_up: Option<ReadyFlag>,
     ) -> Result<Self, NodeError> {
-        let mut services = Self::default();
+        let mut services = Self { caught_up, ..Self::default() };
         let started = services.start_all(config, events, counters);
         if started.is_err() {
             services.stop();
@@ -109,9 +112,11 @@ impl Services {
             let file = config.logs().directory.join("market.checkpoint");
             let config = SnapshotsConfig { allow, readers_max, price_decimals };
             let (events, published) = (events.clone(), counters.snapshots);
+            let caught_up = self.caught_up.clone();
             self.spawn("feed snapshots", move |stop| {
                 Ok(Snapshots::resume(listener, config, (events, file), published)?
                     .with_lag(lag)
+                    .after(caught_up)
                     .run(stop)?)
             })?;
             info!(%listen, "serving snapshots of the market");
@@ -120,9 +125,10 @@ impl Services {
             let socket = open_second_line(recovery.source, recovery.ttl)
                 .map_err(taken("recovery.source", SocketAddrV4::new(recovery.source, 0)))?;
             let (events, published) = (events.clone(), counters.second_line);
+            let caught_up = self.caught_up.clone();
             self.spawn("second line", move |stop| {
                 let line = SecondLine::new(socket, group, price_decimals, events, published)?;
-                line.run(stop).map_err(|error| error.to_string().into())
+                line.after(caught_up).run(stop).map_err(|error| error.to_string().into())
             })?;
             info!(%group, "publishing the second line of the feed");
         }

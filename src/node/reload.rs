@@ -1,5 +1,5 @@
 //! Reads the node's files again at SIGHUP. All of them are checked before any takes effect, so an
-//! invalid file changes nothing.
+//! invalid file changes nothing. The exception is the capture, which only its start can check.
 
 use std::error::Error;
 use std::path::PathBuf;
@@ -16,6 +16,7 @@ use rialto_runtime::log::{info, warn};
 use crate::access::{AccessFile, Renewal};
 use crate::boot::{Booted, Order};
 use crate::cluster::SharedSettings;
+use crate::devices::Devices;
 use crate::health::{RenewedCertificate, UpkeepCounters};
 
 counter_set! {
@@ -60,7 +61,12 @@ impl Reload {
     }
 
     /// Reloads if the signal has come.
-    pub(crate) fn look(&mut self, access: Option<&mut AccessFile>, supervisor: &Supervisor) {
+    pub(crate) fn look(
+        &mut self,
+        access: Option<&mut AccessFile>,
+        supervisor: &Supervisor,
+        devices: &Devices,
+    ) {
         let Some((flag, path)) = &self.source else { return };
         if !flag.swap(false, Ordering::Relaxed) {
             return;
@@ -71,6 +77,7 @@ impl Reload {
             let renewal =
                 entry.map(|service| Renewal::read(&config, &service.order_entry)).transpose()?;
             check_certificates(&config)?;
+            devices.reload(&config)?;
             supervisor.reload()?;
             if let (Some(access), Some(renewal)) = (access, renewal) {
                 access.renew(renewal);

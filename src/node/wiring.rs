@@ -6,9 +6,9 @@ use rialto_config::{Config, Service, Stage};
 use rialto_engine::Engine;
 use rialto_engine::order_manager::Instrument;
 use rialto_event_store::Durability;
-use rialto_gateway::{GatewayConfig, GatewayCounters, Traces};
+use rialto_gateway::{GatewayConfig, GatewayCounters, Samples, Traces};
 use rialto_market_data::{CapCounters, FeedCounters, MarketData, MarketDataConfig};
-use rialto_net::{DATAGRAM_LINES_MAX, KernelConfig, KernelCounters, KernelTransport};
+use rialto_net::{DATAGRAM_LINES_MAX, KernelConfig, KernelCounters, KernelTransport, Probes};
 use rialto_protocol::types::{Nanos, PortKind, Price, RECORD_LINES_MAX, Rules, SessionId};
 use rialto_protocol::wire::itch::Listing;
 use rialto_runtime::agent::{Agent, Alarm, Idle, Progress, ReadyFlag, SystemClock, Tracer};
@@ -55,6 +55,8 @@ pub(super) struct Stages {
     pub(super) ready: Vec<ReadyFlag>,
     pub(super) latency: Latency,
     pub(super) devices: Devices,
+    /// The connections of each gateway for brokers.
+    pub(super) samples: Vec<Samples>,
     /// The ring for commands that the node itself proposes.
     pub(super) proposals: Producer,
 }
@@ -116,6 +118,7 @@ fn warn_of_unfit_settings(engine: &Engine, service: &Service) {
 ///
 /// In a cluster, the replica takes the sequencer's place, and the engine reads only committed
 /// frames.
+#[allow(clippy::too_many_lines, reason = "it is the diagram above")]
 pub(super) fn wire(
     (config, service): (&Config, &Service),
     booted: Booted,
@@ -141,7 +144,7 @@ pub(super) fn wire(
     } = booted;
     let (proposals, proposed) = ring(PROPOSAL_RING_LINES, RECORD_LINES_MAX);
     inputs.extend([operators, proposed]);
-    let (tracer, alarm) = (Tracer::new(), Alarm::default());
+    let (tracer, alarm, probes) = (Tracer::new(), Alarm::default(), order.probes());
     let Ordering { agent: sequencer, term, day, role } =
         ordering(order, durability, (inputs, hashes), (&tracer, &alarm, progress), &mut counters);
 
@@ -170,12 +173,16 @@ pub(super) fn wire(
     let (times_in, times) = ring(TRACE_RING_LINES, 1);
     let latency = Latency::new(times, &mut counters);
     // The gateways are made in the order of their rings.
-    let mut rings = 0..progress.gateways.len();
+    let (mut rings, mut samples) = (0..progress.gateways.len(), Vec::new());
     let mut front = |config: GatewayConfig, commands, name: &str, role| {
         ready.push(config.ready.clone());
         let (events, published) = (events.clone(), counters.block(name, GatewayCounters::NAMES));
         let merged = rings.next().map(|ring| (ring, shards.into()));
+        let own = (config.serves != PortKind::Admin).then(Samples::default);
+        samples.extend(own.clone());
         Front {
+            samples: own,
+            probes: probes.clone(),
             config,
             commands,
             merged,
@@ -233,7 +240,7 @@ pub(super) fn wire(
         (Stage::MarketData, led(market_data, role)),
         (Stage::Admin, admin),
     ]);
-    Ok(Stages { agents: stages, ready, latency, devices, proposals })
+    Ok(Stages { agents: stages, ready, latency, devices, samples, proposals })
 }
 
 /// Makes the stages of an observer, which serves no participants: the replica follows the log, and
@@ -244,18 +251,27 @@ pub(super) fn wire_observer(booted: Booted) -> Stages {
     let (proposals, proposed) = ring(PROPOSAL_RING_LINES, RECORD_LINES_MAX);
     let (_, times) = ring(TRACE_RING_LINES, 1);
     let inputs = (vec![proposed], hashes);
-    let watched = (&Tracer::default(), &Alarm::default(), &Arc::default());
+    let progress = Arc::default();
+    let watched = (&Tracer::default(), &Alarm::default(), &progress);
     let Ordering { agent: replica, .. } =
         ordering(order, durability, inputs, watched, &mut counters);
     Stages {
         agents: vec![
             (Stage::Sequencer, replica),
-            (Stage::Engine, Box::new(engine.proposing(hashes_in))),
+            (Stage::Engine, Box::new(engine.proposing(hashes_in).sharing(progress))),
         ],
         ready: Vec::new(),
+        samples: Vec::new(),
         latency: Latency::new(times, &mut counters),
         devices: Devices::new(&mut counters),
         proposals,
+    }
+}
+
+impl Order {
+    fn probes(&self) -> Option<Arc<Probes>> {
+        let Self::Replicated(parts) = self else { return None };
+        Some(Arc::clone(&parts.peers.probes))
     }
 }
 

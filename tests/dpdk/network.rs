@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use rialto::net::{Device as _, DpdkDevice, PortSettings, Ports};
 use rialto::types::{SessionId, Side};
-use rialto_site::{Broker, credentials, eventually};
+use rialto_site::{Broker, credentials, eventually, signal, wait_for};
+use serde_json::Value;
 
 use crate::lab::{
     BESIDE_THE_SERVER, BEYOND_THE_WIRE, OURS, PATIENCE, apart, eal, require_taps, run,
@@ -25,11 +26,6 @@ fn a_pulled_cable_is_noticed_and_the_address_is_announced_when_it_is_back() {
         let files = Files::new("");
         let _node = files.start();
         reach(&files, "order_entry.link", &[("up", 1)]);
-        // The announcements of the start must be over. Nothing else is sent while no broker trades.
-        eventually("two announcements", || {
-            let counter = |name| files.counter(&format!("order_entry.stack.{name}")).unwrap();
-            counter("tx_frames") >= counter("datagrams") + 2
-        });
         run("ip link set lab0 down");
         reach(&files, "order_entry.link", &[("up", 0), ("speed_mbps", 0), ("devices_down", 1)]);
         reach(&files, "health", &[("link_up", 0), ("can_trade", 0)]);
@@ -148,6 +144,45 @@ fn orders_and_feed_cross_a_trunk_in_their_vlans_and_tshark_reads_the_capture() {
         let users = tshark("soupbintcp.username", "-e soupbintcp.username");
         assert_eq!(Vec::from_iter(users), ["ALFA01", "BETA01"], "received frames are captured too");
         assert_eq!(files.counter("capture.lost"), Some(0));
+    });
+}
+
+#[test]
+fn stat_names_the_lossy_session_and_a_reload_captures_only_that_one() {
+    as_brokers(BEYOND_THE_WIRE, || {
+        let files = Files::new("");
+        let node = files.start();
+        let [mut sound, mut lossy] = ["ALFA01", "BETA01"].map(|name| files.log_in(name, 1));
+        let rows = || -> Vec<Value> {
+            let said = files.rialto(&["stat", "--connections", "--json", "logs"]);
+            said.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+        };
+        let row = wait_for("its row", || rows().into_iter().find(|row| row["port"] == "BETA01"));
+        let peer = row["peer"].as_str().unwrap();
+        let (_, port) = peer.split_once(':').unwrap();
+        let plain = fs::read_to_string(files.0.join("node.toml")).unwrap();
+        let reload = |more: &str, count| {
+            fs::write(files.0.join("node.toml"), format!("{plain}\n{more}")).unwrap();
+            signal(node.id(), "HUP");
+            reach(&files, "node", &[("reloads", count)]);
+        };
+        reload(&format!("[dpdk.capture]\nfile = 'one.pcap'\npeer = '{peer}'"), 1);
+
+        run(&format!("ip rule add sport {port} blackhole"));
+        eventually("it comes first, for its retransmissions", || {
+            let worst = rows().swap_remove(0);
+            worst["port"] == "BETA01" && worst["retransmissions"].as_u64() > Some(2)
+        });
+        run(&format!("ip rule del sport {port} blackhole"));
+        trade(&mut sound, &mut lossy);
+        reload("", 2);
+        enter(&mut lossy, 2, Side::Buy);
+        must_hear(&mut lossy, &["accepted #2 "]);
+
+        let tshark =
+            format!("tshark -r {} -Y tcp -T fields -e tcp.srcport", files.0.file("one.pcap"));
+        assert_eq!(run(&tshark).lines().collect::<BTreeSet<_>>(), [port, "9001"].into());
+        logs(&files, "name=BETA01");
     });
 }
 

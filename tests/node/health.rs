@@ -193,3 +193,36 @@ fn a_leader_without_a_link_to_the_brokers_hands_over_to_the_voter_that_has_one()
     doctor_finds(&cluster.nodes[2], [true, false], &["successor"]);
     assert_eq!(cluster.counter(0, "replica.hand_overs"), 1);
 }
+
+#[test]
+fn a_leader_that_hears_no_probe_leads_on_for_a_broker_and_hands_over_behind_a_dead_port() {
+    if !is_in_lab() {
+        return;
+    }
+    let mut cluster = Cluster::unstarted("");
+    cluster.nodes = Node::start_cluster([1, 2, 3].map(|host| in_lab(&cluster, host)).into());
+    let set = |how: &str| succeeds(Command::new("ip").args(["link", "set"]).args(how.split(' ')));
+    let hear = |all| [0, 1, 2].map(|at| cluster.counter(at, "health.probes")) == all;
+    eventually("all hear each other", || hear([1, 1, 1]));
+    let (address, alfa) =
+        ("10.9.0.1:9001".parse().unwrap(), cluster.nodes[0].site.credentials("ALFA01"));
+    let log_in =
+        || wait_for("a login", || Broker::login_to(address, alfa, SessionId::BLANK, 0).ok());
+
+    let mut broker = log_in();
+    set("front1 type bridge_slave bcast_flood off");
+    let long_after = cluster.counter(0, "health.checked_s") + 8;
+    eventually("the leader has judged its port", || {
+        broker.bids(1, "ACME", "24.00");
+        cluster.counter(0, "health.checked_s") >= long_after
+    });
+    assert!(hear([2, 1, 1]) && cluster.counter(0, "replica.hand_overs") == 0);
+    set("front1 type bridge_slave bcast_flood on");
+    eventually("all hear each other again", || hear([1, 1, 1]));
+
+    set("front1 nomaster");
+    eventually("it hands over", || cluster.counter(0, "replica.leads") == 0);
+    must_say(&doctor_finds(&cluster.nodes[0], [true, true], &["interface"]), &["VLAN"]);
+    log_in().bids(100, "ACME", "24.00");
+    assert_eq!(cluster.counter(1, "replica.unlinked_host"), 1);
+}

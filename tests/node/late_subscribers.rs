@@ -179,3 +179,19 @@ fn slow_and_silent_readers_of_snapshots_delay_nobody() {
     assert_eq!(messages, 3 + 3 + 3 + 3);
     drop(silent);
 }
+
+#[test]
+fn a_host_that_starts_sends_its_second_line_only_once_it_has_caught_up() {
+    let mut cluster = Cluster::start_with(&Setup { recovery: true, ..Setup::default() });
+    cluster.traded();
+    cluster.nodes.iter_mut().for_each(Node::kill9);
+    cluster.nodes[0].launch(&[]);
+    let sent = |cluster: &Cluster| cluster.counter(0, "recovery.second_line.datagrams");
+    eventually("it has waited for a leader", || {
+        cluster.counter_if_any(0, "node.ready") == Some(0)
+            && cluster.counter_if_any(0, "health.commit_age_ms") > Some(1_000)
+    });
+    assert_eq!(sent(&cluster), 0);
+    cluster.nodes[1].launch(&[]);
+    eventually("it sends", || sent(&cluster) > 0);
+}

@@ -1,7 +1,10 @@
 //! The replica's part in health: gives consensus this node's fitness, publishes what the other
 //! nodes report, and logs what changes.
 
+use std::sync::Arc;
+
 use rialto_consensus::{Control, FrameLog, JumpLimit, Moment, Node, Stranger, Troubles};
+use rialto_net::Probes;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::{error, info, warn};
@@ -59,6 +62,10 @@ counter_set! {
         answering_hosts,
         /// On the leader, a host that answers and is over 3 s behind; 0 = none.
         lagging_host,
+        /// Another voter that has no link; 0 = none.
+        unlinked_host,
+        /// Whether two other hosts of this one's trading network hear each other's probes.
+        others_hear_probes,
     }
 }
 
@@ -70,6 +77,8 @@ pub(crate) struct Peers {
     pub(crate) settings: SharedSettings,
     /// The identity of the exchange, which the main thread follows.
     pub(crate) identity: KnownIdentity,
+    /// Those of the trading network, which the watchdog judges.
+    pub(crate) probes: Arc<Probes>,
     pub(super) is_manual: bool,
     pub(super) jump_limit: JumpLimit,
     last: PeerCounters,
@@ -82,6 +91,7 @@ impl Peers {
             fitness: SharedFitness::default(),
             settings,
             identity: KnownIdentity::default(),
+            probes: Arc::default(),
             is_manual: false,
             jump_limit: JumpLimit::default(),
             last: PeerCounters::default(),
@@ -195,6 +205,8 @@ impl Peers {
             voting_hosts,
             answering_hosts,
             lagging_host: node.lagging_host(now.monotonic).unwrap_or(0).into(),
+            unlinked_host: node.unlinked_host(now.monotonic).unwrap_or(0).into(),
+            others_hear_probes: node.share_probes(now.monotonic, self.fitness.probes()).into(),
         };
         self.published.is_due(Nanos::MAX);
         self.last.publish(&mut self.published);

@@ -98,6 +98,8 @@ pub struct Replica<L: FrameLog, C> {
     unwritten: Option<Unwritten>,
     /// While the night makes it wait for the disk: the last frame before that began.
     last_unsynced: Option<u64>,
+    /// The leader's commit index when the counters were last published.
+    present: Option<u64>,
     message: Vec<u8>,
     tracer: Tracer,
     progress: Arc<Progress>,
@@ -199,6 +201,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             unwritten: None,
             last_unsynced: None,
             pacing: Pacing::default(),
+            present: None,
             message: Vec::new(),
             tracer: Tracer::default(),
             progress: Arc::default(),
@@ -517,6 +520,11 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         self.parts.peers.look(&mut self.parts.node, &mut *self.parts.link, moment);
         let node = &self.parts.node;
         self.parts.role.set_durable(node.log().durable_end());
+        if self.present.is_some_and(|index| self.progress.applied.get() >= index) {
+            self.parts.role.caught_up().set();
+        } else {
+            self.present = node.leaders_commit(now);
+        }
         let (members, counted) = (node.members(), node.counters());
         self.counters = ReplicaCounters {
             host: node.id().host.into(),

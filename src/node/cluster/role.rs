@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 use rialto_protocol::types::{Nanos, Position};
-use rialto_runtime::agent::{Agent, AgentError, Leads, WorkResult};
+use rialto_runtime::agent::{Agent, AgentError, Leads, ReadyFlag, WorkResult};
 use rialto_runtime::log::warn;
 
 /// The term that this node leads, set by consensus and read by the stages, and the terms that
@@ -23,6 +23,7 @@ struct Terms {
     /// Whether no other node votes. Then none can have been elected during a stall.
     is_sole_voter: AtomicBool,
     durable: AtomicU64,
+    caught_up: ReadyFlag,
 }
 
 impl Role {
@@ -68,6 +69,11 @@ impl Role {
     /// Whether the node has led, or followed a leader, since its start.
     pub(crate) fn has_joined(&self) -> bool {
         self.0.joined.load(Ordering::Acquire)
+    }
+
+    /// Set once the event log has reached the cluster's present since the node's start.
+    pub(crate) fn caught_up(&self) -> &ReadyFlag {
+        &self.0.caught_up
     }
 
     /// Records that the node leads or follows a leader.

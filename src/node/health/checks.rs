@@ -4,6 +4,7 @@
 mod companions;
 mod failover;
 mod members;
+mod network;
 mod scrub;
 
 use std::collections::BTreeMap;
@@ -29,13 +30,14 @@ const CHECKS: &[(&str, Question, Check)] = &[
     ("voters", Question::Failover, failover::voters),
     ("successor", Question::Failover, failover::successor),
     ("behind", Question::Failover, failover::behind),
+    ("probes", Question::Failover, network::probes),
     ("settings", Question::Failover, failover::settings),
     ("access", Question::Failover, members::access),
     ("election", Question::Failover, failover::election),
     ("clock", Question::Host, clock),
-    ("mtu", Question::Host, mtu),
-    ("interface", Question::Host, interface),
-    ("cables", Question::Host, cables),
+    ("mtu", Question::Host, network::mtu),
+    ("interface", Question::Host, network::interface),
+    ("cables", Question::Host, network::cables),
     ("disk", Question::Host, disk),
     ("scrub", Question::Host, scrub::scrub),
     ("rejects", Question::Host, members::rejects),
@@ -381,49 +383,6 @@ fn clock(facts: &Facts) -> Option<Outcome> {
         warning(text, remedy)
     } else {
         ok(text)
-    })
-}
-
-fn mtu(facts: &Facts) -> Option<Outcome> {
-    let host = facts.find("replica.small_packets_for").filter(|host| *host != 0)?;
-    let remedy = "unless that line was congested, repair the MTU of that path, or lower \
-                  cluster.mtu on all hosts; then restart";
-    Some(match facts.get("replica.narrow_host") {
-        0 => warning(
-            format!("host {host} got no packets of full MTU, so smaller ones are sent"),
-            remedy,
-        ),
-        host => {
-            failed(format!("the MTU of the path to host {host} is too small for bursts"), remedy)
-        }
-    })
-}
-
-fn interface(facts: &Facts) -> Option<Outcome> {
-    let remedy = "repair the cable, the switch port or the interface";
-    let is_down = facts.find("health.link_up")? == 0;
-    let port = PORTS.iter().find(|(port, _)| facts.find(&format!("{port}.link.up")) == Some(0));
-    let what = port.map_or("the interface of order entry", |(_, what)| what);
-    is_down.then(|| failed(format!("{what} has no link"), remedy))
-}
-
-/// The DPDK ports: the prefix of their counters, and their names in findings.
-const PORTS: [(&str, &str); 3] = [
-    ("order_entry", "the port of order entry"),
-    ("feed", "the port of the feed"),
-    ("cluster", "the port of the cluster"),
-];
-
-fn cables(facts: &Facts) -> Option<Outcome> {
-    PORTS.iter().find_map(|(port, what)| {
-        let get = |name: &str| facts.get(&format!("{port}.link.{name}"));
-        let text = match (get("up") * get("devices_down"), get("on_standby"), get("crc_errors")) {
-            (0, _, 0) => return None,
-            (0, _, errors) => format!("{what} has received {errors} frames with CRC errors"),
-            (_, 0, _) => format!("the standby link of {what} is down"),
-            _ => format!("{what} runs on its standby link"),
-        };
-        Some(warning(text, "repair the cable, the transceiver or the switch port"))
     })
 }
 

@@ -16,6 +16,8 @@ pub(crate) struct SharedFitness {
     pub(super) confirmed: Arc<AtomicU64>,
     /// The last event of the newest reconciled day.
     pub(super) reconciled: Arc<AtomicU64>,
+    /// The tag of the trading network, and the hosts that are heard there.
+    probes: Arc<[AtomicU64; 2]>,
 }
 
 impl SharedFitness {
@@ -33,6 +35,14 @@ impl SharedFitness {
 
     pub(crate) fn reconciled(&self) -> u64 {
         self.reconciled.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn probes(&self) -> [u64; 2] {
+        self.probes.each_ref().map(|word| word.load(Ordering::Relaxed))
+    }
+
+    pub(super) fn set_probes(&self, probes: [u64; 2]) {
+        self.probes.iter().zip(probes).for_each(|(word, it)| word.store(it, Ordering::Relaxed));
     }
 
     pub(crate) fn renew(&self, Fitness { troubles, companions }: Fitness, until: Nanos) {

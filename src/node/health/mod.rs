@@ -8,6 +8,7 @@
 pub mod checks;
 mod file_system;
 mod lease;
+mod reachability;
 mod services;
 mod upkeep;
 
@@ -20,6 +21,7 @@ use std::time::{Duration, Instant};
 use checks::{Diagnosis, Facts};
 pub use file_system::check_file_system;
 pub(crate) use lease::SharedFitness;
+use reachability::{Reachability, Verdict};
 use rialto_config::venue::Program;
 use rialto_config::{Backend, Config, OrderEntry};
 use rialto_consensus::{Fitness, Troubles};
@@ -37,7 +39,7 @@ pub(crate) use services::Services;
 pub(crate) use services::read_status;
 pub(crate) use upkeep::{RenewedCertificate, UpkeepCounters};
 
-use crate::boot::Booted;
+use crate::boot::{Booted, Order};
 use crate::ticker::Ticker;
 use crate::{NodeError, time_jump};
 
@@ -57,6 +59,8 @@ counter_set! {
         troubles,
         /// Whether the interface of order entry has a link.
         link_up,
+        /// The [`Verdict`] on the trading network.
+        probes,
         /// How full the disk of the logs is.
         disk_percent,
         /// Whether the node refuses new orders if it leads.
@@ -144,7 +148,14 @@ impl Health {
             confirmation_file: time_jump::confirmation_file(config),
             due: Instant::now(),
         };
+        let reachability = match &booted.order {
+            Order::Alone(_) => None,
+            Order::Replicated(it) => {
+                Reachability::new(config, it.peers.identity.clone(), Arc::clone(&it.peers.probes))
+            }
+        };
         let mut watchdog = Watchdog {
+            reachability,
             inputs: Arc::clone(&health.inputs),
             fitness,
             entry: entry.filter(|entry| entry.backend == Backend::Kernel),
@@ -199,6 +210,7 @@ struct Watchdog {
     entry: Option<OrderEntry>,
     /// The interface of a venue's service address, if order entry does not hold that.
     leases_on: Option<String>,
+    reachability: Option<Reachability>,
     /// The node's own counters: all that the stages tell about themselves.
     counters: CounterReader,
     /// Only for its commit position.
@@ -222,7 +234,9 @@ impl Watchdog {
         if self.commit.0 != committed {
             self.commit = (committed, Instant::now());
         }
+        let probes = self.reachability.as_mut().map(|it| it.check(&facts, &self.fitness));
         let link_up = seen.port_has_link
+            && probes != Some(Verdict::Isolated)
             && self.entry.as_ref().is_none_or(has_link)
             && self.leases_on.as_deref().is_none_or(is_up);
         let is_behind = facts.get("replica.behind_ms") > REPLICA_LAG.millis()
@@ -257,6 +271,7 @@ impl Watchdog {
             overdue_before_s: seen.overdue_before.map_or(0, Nanos::second),
             troubles: troubles.0.into(),
             link_up: link_up.into(),
+            probes: probes.unwrap_or_default() as u64,
             disk_percent: seen.disk_percent,
             disk_low: troubles.has(Troubles::DISK_LOW).into(),
             lags: lags.into(),

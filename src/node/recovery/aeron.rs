@@ -44,12 +44,12 @@ impl Services {
         let publication = FeedPublication::open(&directory, channel, line.stream, recovery.ttl)
             .map_err(NodeError::AeronLine)?;
         let (events, decimals) = (events.clone(), recovery.price_decimals);
-        let (core, idle) = (line.core, config.placement().idle);
+        let (core, idle, caught_up) = (line.core, config.placement().idle, self.caught_up.clone());
         self.spawn("aeron line", move |stop| {
             if let Some(core) = core.filter(|core| !pin(*core)) {
                 warn!(core, "cannot pin the thread of the Aeron line to recovery.aeron.core");
             }
-            let line = AeronLine::new(publication, decimals, events, published)?;
+            let line = AeronLine::new(publication, decimals, events, published)?.after(caught_up);
             let mut agents = Composite::new(vec![Box::new(line)]).woken();
             let ended = run(&mut agents, idle, stop).and(agents.on_close());
             ended.map_err(|error| error.to_string().into())

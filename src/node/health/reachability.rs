@@ -1,0 +1,218 @@
+//! Finds a port that has a link and passes nothing, as behind a wrong VLAN.
+//!
+//! Many networks pass no broadcasts between hosts. So silence counts only while two other hosts of
+//! the same network hear each other, and a broker that gets through refutes it.
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use rialto_config::{Backend, Config};
+use rialto_consensus::host_bit;
+use rialto_net::Probes;
+use rialto_net::ethernet::{ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
+use rialto_net::ipv4::Ipv4Network;
+use rialto_runtime::log::{info, warn};
+use rialto_runtime::sys::interface::{Interface, links};
+use twox_hash::XxHash3_64;
+
+use super::SharedFitness;
+use super::checks::Facts;
+use crate::exchange::KnownIdentity;
+
+/// Rounds of the watchdog, each with one probe, for which a host counts as heard.
+const HEARD_ROUNDS: usize = 4;
+/// Further silent rounds before the verdict. They outlast the others' reports of a common outage.
+const SUSPECT_ROUNDS: u32 = 4;
+/// Rounds for which a broker's packet refutes the silence: two usual heartbeat intervals of FIX.
+const REFUTED_ROUNDS: u32 = 120;
+/// Frames that are read from a socket in one round.
+const FRAMES_MAX: usize = 256;
+/// The place of the destination address in a frame of IPv4.
+const DESTINATION_AT: usize = EthernetHeader::LEN + 16;
+
+/// The values of the counter `health.probes`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Verdict {
+    #[default]
+    Unknown,
+    Heard,
+    /// No host is heard, which proves nothing.
+    Silent,
+    Isolated,
+}
+
+#[derive(Debug, Default)]
+struct Judge {
+    /// The hosts heard in each of the last rounds.
+    rounds: [u64; HEARD_ROUNDS],
+    suspect_rounds: u32,
+    refuted_rounds: u32,
+    verdict: Verdict,
+}
+
+impl Judge {
+    fn heard(&self) -> u64 {
+        self.rounds.iter().fold(0, |all, round| all | round)
+    }
+
+    fn note(&mut self, heard: u64, others_hear: bool, has_broker: bool) {
+        self.rounds.rotate_right(1);
+        self.rounds[0] = heard;
+        let is_silent = self.heard() == 0;
+        let left = if has_broker { REFUTED_ROUNDS } else { self.refuted_rounds.saturating_sub(1) };
+        self.refuted_rounds = if is_silent { left } else { 0 };
+        // The verdict outlives its witnesses: it matters most when one of them has failed.
+        let is_suspect = others_hear || self.verdict == Verdict::Isolated;
+        self.suspect_rounds =
+            if is_silent && is_suspect { self.suspect_rounds.saturating_add(1) } else { 0 };
+        self.verdict = match is_silent {
+            false => Verdict::Heard,
+            true if self.suspect_rounds > SUSPECT_ROUNDS && left == 0 => Verdict::Isolated,
+            true => Verdict::Silent,
+        };
+    }
+}
+
+/// The watchdog's view of the trading network.
+#[derive(Debug)]
+pub(super) struct Reachability {
+    probes: Arc<Probes>,
+    identity: KnownIdentity,
+    host: u32,
+    /// With the address of order entry.
+    network: Ipv4Network,
+    /// `None` with DPDK, whose stack moves the frames.
+    sockets: Option<Sockets>,
+    /// The sum of the DPDK port's counters of input from brokers.
+    input: u64,
+    judge: Judge,
+}
+
+impl Reachability {
+    /// `None` unless the node serves brokers on one interface, other than loopback.
+    pub(super) fn new(
+        config: &Config,
+        identity: KnownIdentity,
+        probes: Arc<Probes>,
+    ) -> Option<Self> {
+        let entry = &config.service()?.order_entry;
+        let address = Some(*entry.listen.ip()).filter(|address| !address.is_loopback())?;
+        let (interface, prefix) = match (entry.backend, &entry.interface) {
+            (Backend::Dpdk, _) => (None, entry.prefix),
+            (Backend::Kernel, Some(name)) => (Some(name.clone()), entry.prefix),
+            (Backend::Kernel, None) => {
+                let link = links().ok()?.into_iter().find(|link| link.address == Some(address))?;
+                (Some(link.name), link.prefix)
+            }
+        };
+        Some(Self {
+            probes,
+            identity,
+            host: config.node().id,
+            network: Ipv4Network::new(address, prefix)?,
+            sockets: interface.map(|name| Sockets { name, probes: None, packets: None }),
+            input: 0,
+            judge: Judge::default(),
+        })
+    }
+
+    /// Sends a probe, and judges the last round.
+    pub(super) fn check(&mut self, facts: &Facts, shared: &SharedFitness) -> Verdict {
+        let Self { probes, network, judge, .. } = self;
+        let Some(identity) = self.identity.get() else { return judge.verdict };
+        let tag = XxHash3_64::oneshot_with_seed(network.range().0.into(), &identity.exchange.0);
+        let has_broker = if let Some(sockets) = &mut self.sockets {
+            sockets.exchange(probes);
+            sockets.has_packet_for(network.address(), judge.suspect_rounds > 0)
+        } else {
+            let input = facts.counters.iter().filter(|(name, _)| is_input(name));
+            std::mem::replace(&mut self.input, input.map(|(_, count)| count).sum()) != self.input
+        };
+        let (before, round) = (judge.verdict, probes.next_round(tag, host_bit(self.host)));
+        if let Some(heard) = round {
+            judge.note(heard, facts.get("replica.others_hear_probes") != 0, has_broker);
+        }
+        shared.set_probes([tag, round.map_or(0, |_| judge.heard())]);
+        match [before, judge.verdict].map(|verdict| verdict == Verdict::Isolated) {
+            [false, true] => warn!(
+                "the other hosts hear each other on the trading network, and this one hears none: \
+                 check the VLAN and the state of its switch port"
+            ),
+            [true, false] => info!("the trading network reaches this host again"),
+            _ => {}
+        }
+        judge.verdict
+    }
+}
+
+fn is_input(counter: &str) -> bool {
+    counter.starts_with("order_entry.")
+        && [".bytes_in", ".messages_in", ".datagrams_in"].iter().any(|end| counter.ends_with(end))
+}
+
+/// Packet sockets on the kernel's interface of order entry.
+#[derive(Debug)]
+struct Sockets {
+    name: String,
+    probes: Option<Interface>,
+    /// For all packets of IPv4. Counters would not do: companions connect through loopback, and FIX
+    /// and REST arrive at other processes.
+    packets: Option<Interface>,
+}
+
+impl Sockets {
+    /// A failure closes the sockets, because a restart of the network makes a bond or a VLAN anew.
+    fn exchange(&mut self, probes: &Probes) {
+        let open = || Interface::receiving(&self.name, Probes::ETHER_TYPE).ok();
+        let Some(socket) = self.probes.take().or_else(open) else { return };
+        drain(&socket, |frame| probes.hear(frame, 0));
+        match probes.take_due(MacAddress(socket.mac())).map(|probe| socket.send(&probe)) {
+            Some(Err(_)) => self.packets = None,
+            _ => self.probes = Some(socket),
+        }
+    }
+
+    /// It listens only while the port is suspect, because that costs time for every packet.
+    fn has_packet_for(&mut self, address: Ipv4Addr, is_suspect: bool) -> bool {
+        let open = || Interface::receiving(&self.name, ETHER_TYPE_IPV4).ok();
+        self.packets = is_suspect.then(|| self.packets.take().or_else(open)).flatten();
+        let is_ours = |frame: &[u8]| {
+            frame.get(DESTINATION_AT..).is_some_and(|rest| rest.starts_with(&address.octets()))
+        };
+        self.packets.as_ref().is_some_and(|socket| drain(socket, is_ours))
+    }
+}
+
+/// Reads the waiting frames, and returns whether any is wanted.
+fn drain(socket: &Interface, is_wanted: impl Fn(&[u8]) -> bool) -> bool {
+    let next = || socket.receive(&mut [0; Probes::FRAME_BYTES]).map(&is_wanted);
+    std::iter::from_fn(next).take(FRAMES_MAX).fold(false, |any, this| any | this)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Plays rounds with a probe (`p`), a broker (`b`), or neither. In all but those of `-` the
+    /// others hear each other. Returns an `X` for each in which the host is isolated.
+    fn play(rounds: &str) -> String {
+        let mut judge = Judge::default();
+        let verdicts = rounds.chars().map(|round| {
+            judge.note((round == 'p').into(), round != '-', round == 'b');
+            if judge.verdict == Verdict::Isolated { 'X' } else { ' ' }
+        });
+        verdicts.collect()
+    }
+
+    #[test]
+    fn a_host_is_isolated_until_a_probe_or_a_broker_arrives_also_without_its_witnesses() {
+        assert_eq!(play("pbb.......--p."), "        XXXX  ");
+        assert_eq!(play("......b......."), "    XX        ");
+    }
+
+    #[test]
+    fn silence_of_all_proves_nothing_and_neither_does_silence_beside_brokers() {
+        assert_eq!(play(&format!("p.....{}..p", "-".repeat(500))).trim(), "");
+        assert_eq!(play(&format!("b{}", ".".repeat(60)).repeat(10)).trim(), "");
+    }
+}
