@@ -2,13 +2,14 @@
 //! counters. Reads files of the node and does not connect to it.
 
 use std::io::{self, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto_admin::{CliError, quiet_end, units};
 use rialto_meanings::{Kind, Meaning, Meanings};
 use rialto_protocol::types::Nanos;
+use rialto_runtime::counters::connections::ConnectionRow;
 use rialto_runtime::counters::{CounterReader, LoggedError, logged_errors, sums};
 use serde_json::{Map, Value, json};
 
@@ -19,6 +20,7 @@ use serde_json::{Map, Value, json};
     rialto stat /dev/shm/rialto --watch 1 | grep messages_in\n  \
     rialto stat /dev/shm/rialto --json | jq .counters\n  \
     rialto stat /dev/shm/rialto --errors\n  \
+    rialto stat --connections | head\n  \
     rialto stat --describe | grep ring\n\n\
     Counters of a stage are at most 100 ms old, those of a network port at most 1 s. After a node \
     has stopped, its last values remain. Counters of order entry are shown for each shard, and as \
@@ -40,6 +42,10 @@ pub struct Args {
     /// that node.
     #[arg(long, conflicts_with_all = ["watch", "errors"])]
     describe: bool,
+    /// List the connections of order entry instead, those with the most trouble first: port, peer,
+    /// round trip, retransmissions, throttling, unread and unsent bytes.
+    #[arg(long, conflicts_with_all = ["describe", "errors"])]
+    connections: bool,
 }
 
 /// Prints the counters.
@@ -70,7 +76,9 @@ fn print(args: &Args, out: &mut impl Write) -> Result<(), CliError> {
         // Opened each time, because a restarted node has a new file.
         let reading = Reading::take(&CounterReader::open(directory)?);
         let rates = before.as_ref().map(|before| reading.rates_since(before));
-        if args.json {
+        if args.connections {
+            print_connections(directory, reading.running, args.json, out)?;
+        } else if args.json {
             writeln!(out, "{}", reading.json(rates.as_deref()))?;
         } else {
             reading.text(rates.as_deref(), out)?;
@@ -106,6 +114,33 @@ fn describe(args: &Args, out: &mut impl Write) -> Result<(), CliError> {
         } else {
             writeln!(out, "{name:<44} {kind:<5} {text}")?;
         }
+    }
+    Ok(())
+}
+
+fn print_connections(
+    logs: &Path,
+    is_running: bool,
+    as_json: bool,
+    out: &mut impl Write,
+) -> io::Result<()> {
+    let rows = ConnectionRow::read_all(logs).ok().filter(|_| is_running);
+    if as_json {
+        return rows.iter().flatten().try_for_each(|row| writeln!(out, "{}", json!(row)));
+    }
+    let Some(rows) = rows else {
+        return writeln!(out, "no connections: the node has stopped, or runs an earlier release");
+    };
+    if rows.is_empty() {
+        return writeln!(out, "no connections; in a cluster only the leader has any");
+    }
+    let lines = rows.iter().map(ConnectionRow::cells);
+    for cells in [ConnectionRow::COLUMNS.map(str::to_owned)].into_iter().chain(lines) {
+        let [port, peer, trip, again, held, unread, unsent] = cells;
+        writeln!(
+            out,
+            "{port:<7}{peer:<21} {trip:>7} {again:>12} {held:>10} {unread:>8} {unsent:>8}"
+        )?;
     }
     Ok(())
 }

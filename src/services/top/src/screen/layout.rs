@@ -62,7 +62,18 @@ pub fn draw(frame: &mut Frame<'_>, model: &Model, ui: &mut ViewState) {
         View::Books => (panels::books(model, ui.by_traffic), body),
         View::Sessions => (panels::sessions(model, ui.by_traffic), body),
         View::Cluster => (panels::cluster(model), body),
-        View::Network => (panels::network(model, Names::Page), body),
+        View::Network => {
+            let (totals, each) = (panels::network(model, Names::Page), panels::connections(model));
+            let height = totals.height().min(body.height / 2);
+            let areas = stack(body, [Length(height), Fill(1)]);
+            // Both scroll, each up to its end.
+            let mut offsets = [ui.offset; 2];
+            for ((table, area), offset) in [totals, each].iter().zip(areas).zip(&mut offsets) {
+                table.draw(frame, area, theme, offset);
+            }
+            ui.offset = offsets[0].max(offsets[1]);
+            return;
+        }
         View::Errors => (panels::errors(model), body),
     };
     table.draw(frame, area, theme, &mut ui.offset);
@@ -239,6 +250,7 @@ pub fn as_text(model: &Model) -> String {
         panels::sessions(model, true),
         panels::cluster(model),
         panels::network(model, Names::Counters),
+        panels::connections(model),
         panels::errors(model),
     ];
     for table in tables {

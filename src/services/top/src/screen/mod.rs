@@ -10,6 +10,7 @@ use std::path::PathBuf;
 
 pub use layout::{as_text, draw};
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
+use rialto_runtime::counters::connections::ConnectionRow;
 use rialto_runtime::counters::{LoggedError, logged_errors};
 pub use theme::Theme;
 
@@ -29,6 +30,7 @@ pub struct Model {
     span: Option<Span>,
     findings: Findings,
     errors: Vec<LoggedError>,
+    connections: Vec<ConnectionRow>,
     history: graphs::History,
 }
 
@@ -36,9 +38,10 @@ impl Model {
     /// The node with this logs directory, which `watcher` and `market` watch.
     #[must_use]
     pub fn new(logs: PathBuf, watcher: Watcher, market: Market) -> Self {
-        let (findings, errors) = (Findings::default(), Vec::new());
+        let (findings, errors, connections) = Default::default();
         let history = graphs::History::default();
-        let mut model = Self { logs, watcher, market, span: None, findings, errors, history };
+        let mut model =
+            Self { logs, watcher, market, span: None, findings, errors, connections, history };
         model.update();
         model
     }
@@ -62,6 +65,9 @@ impl Model {
         self.history.sample(self.watcher.readings().ok(), &self.market.now());
         self.findings = self.watcher.findings();
         self.errors = logged_errors(&self.logs);
+        let is_running = self.span.as_ref().is_some_and(|span| span.now.is_running);
+        self.connections =
+            ConnectionRow::read_all(&self.logs).ok().filter(|_| is_running).unwrap_or_default();
     }
 }
 

@@ -5,7 +5,7 @@ mod network;
 mod pipeline;
 
 pub(super) use market::{books, sessions};
-pub(super) use network::{cluster, network, silent_hosts};
+pub(super) use network::{cluster, connections, network, silent_hosts};
 pub(super) use pipeline::{latency, queues, readers, threads, traffic};
 
 use super::Model;

@@ -1,5 +1,7 @@
 //! The panels of the cluster and of network traffic.
 
+use rialto_runtime::counters::connections::ConnectionRow;
+
 use super::Names;
 use crate::format::count;
 use crate::reading::Reading;
@@ -52,6 +54,15 @@ pub(in crate::screen) fn cluster(model: &Model) -> Table {
 pub(in crate::screen) fn silent_hosts(now: &Reading) -> impl Iterator<Item = u32> {
     let silent = now.get("replica.member_hosts") & !now.get("replica.answering_hosts");
     (1..=u64::BITS).filter(move |host| silent >> (host - 1) & 1 == 1)
+}
+
+/// The connections of order entry, those with the most trouble first.
+pub(in crate::screen) fn connections(model: &Model) -> Table {
+    let mut columns = ConnectionRow::COLUMNS.map(|name| (name, Align::Right));
+    (columns[0].1, columns[1].1) = (Align::Left, Align::Left);
+    let mut table = Table::new("Connections", &columns).or("none on this host");
+    model.connections.iter().for_each(|row| table.row(row.cells()));
+    table
 }
 
 /// Throughput counters.
