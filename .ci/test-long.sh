@@ -78,7 +78,7 @@ part() {
             cargo test "${ALL[@]}" --no-run --quiet
             # The bursts come last, because a restarted or restored host would read them again.
             check_alerts --faults destroy-leader,outage,power-cut,restore,pause-leader,lose-quorum \
-                --faults cut-hosts,cut-brokers,fill-disk,wrong-clock,clock-forward,clock-back \
+                --faults cut-hosts,cut-brokers,dead-port,fill-disk,wrong-clock,clock-forward,clock-back \
                 --faults pause-companion,slow-line,slow-fix,slow-api,slow-reporter
             check_alerts --file-system xfs --durability disk \
                 --faults hang-leader-disk,hang-follower-disk,slow-one-disk,slow-all-disks

@@ -43,7 +43,7 @@ const fn fitting(fault: Fault) -> &'static [&'static str] {
         F::LoseQuorum => &["CannotTrade", "NoLeader"],
         F::PowerCut => &["NoLeader", "VenueDown"],
         F::CutHosts => &["LogStalled", "NoLeader"],
-        F::CutBrokers | F::UnplugLeader => &["NoLink"],
+        F::CutBrokers | F::DeadPort | F::UnplugLeader => &["NoLink"],
         F::FillDisk => &["DiskFilling"],
         F::Restore => &["RestoreNotReleased"],
         F::PauseCompanion | F::SlowFix | F::SlowApi => &["ReaderLags"],

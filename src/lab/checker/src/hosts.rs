@@ -277,6 +277,13 @@ impl Hosts {
         switches.iter().try_for_each(|it| tool(&format!("ip link set {it}{host} {state}"), &[]))
     }
 
+    /// Makes the switch of order entry forward a host's frames or not. The link stays up.
+    pub(crate) fn forward(host: u32, forwards: bool) -> Result<(), Failure> {
+        let switch = if HAS_CARDS.load(Ordering::Relaxed) { "trading" } else { "front" };
+        let master = if forwards { format!("master {switch}") } else { "nomaster".to_owned() };
+        tool(&format!("ip link set {switch}{host} {master}"), &[])
+    }
+
     /// Starts the service.
     pub(crate) fn start(&mut self, host: u32) -> Result<(), Failure> {
         let line = UNIT.lines().find_map(|line| line.strip_prefix("ExecStart=rialto "));

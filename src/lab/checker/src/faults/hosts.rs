@@ -182,6 +182,13 @@ impl Run {
         plug(true)
     }
 
+    pub(super) fn kill_switch_port(&mut self) -> Result<(), Failure> {
+        let leader = self.venue.leader()?;
+        Hosts::forward(leader, false)?;
+        self.lost(now(), leader, Loss::OF_LINK)?;
+        Hosts::forward(leader, true)
+    }
+
     pub(super) fn fill_disk(&mut self) -> Result<(), Failure> {
         let leader = self.venue.leader()?;
         if self.watch.is_some() {

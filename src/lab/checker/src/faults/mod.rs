@@ -44,6 +44,8 @@ pub(crate) enum Fault {
     CutHosts,
     /// The leader loses its link to the brokers.
     CutBrokers,
+    /// The leader's switch port to the brokers keeps its link, and passes nothing.
+    DeadPort,
     /// The leader loses both links.
     UnplugLeader,
     /// The disk of the leader's logs fills up.
@@ -161,6 +163,7 @@ impl Run {
             Fault::CutHosts => self.cut(&[Network::Hosts], "cut off from the hosts"),
             Fault::CutBrokers => self.cut(&[Network::Brokers], Loss::OF_LINK),
             Fault::UnplugLeader => self.cut(&[Network::Hosts, Network::Brokers], "unplugged"),
+            Fault::DeadPort => self.kill_switch_port(),
             Fault::FillDisk => self.fill_disk(),
             Fault::DamageJournal => self.damage_journal(),
             Fault::Image => self.force_image(),
