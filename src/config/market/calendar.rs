@@ -395,10 +395,13 @@ fn spans(source: &Source<'_>, key: &str, texts: &[String]) -> Result<Vec<(u64, u
     let mut hours: Vec<(u64, u64)> = Vec::new();
     for text in texts {
         let time = |text: &str| match text.trim() {
-            "00:00:00" => Some(0),
-            text => parse_time(text).map(Nanos::second),
+            "00:00" | "00:00:00" => Some(0),
+            text => {
+                parse_time(text).or_else(|| parse_time(&format!("{text}:00"))).map(Nanos::second)
+            }
         };
-        let both = text.split_once('-').and_then(|(start, end)| Some((time(start)?, time(end)?)));
+        let both = text.split_once(['-', '\u{2013}']);
+        let both = both.and_then(|(start, end)| Some((time(start)?, time(end)?)));
         let rule = "must be two times below 48:00:00, as in \"07:00:00-17:30:00\"";
         let (start, end) = both.ok_or_else(|| source.broken(key, quoted(text), rule))?;
         let rule = "must end after its start; write 26:00:00 for 02:00:00 of the next date";

@@ -104,6 +104,8 @@ mod tests {
     #[test]
     fn a_break_outside_the_hours_or_in_an_auction_is_refused() {
         for (span, cause) in [
+            ("12-13", "must be two times"),
+            ("12:00-12:60", "must be two times"),
             ("lunch", "must be two times"),
             ("17:00:00-18:00:00", "inside one entry of calendar.hours"),
             ("09:00:00-09:30:00", "must not touch"),
@@ -111,6 +113,15 @@ mod tests {
         ] {
             let error = calendar(&format!("{USUAL}breaks = ['{span}']")).unwrap_err();
             assert!(error.contains("calendar.breaks") && error.contains(cause), "{error}");
+        }
+    }
+
+    #[test]
+    fn a_span_needs_no_seconds_and_may_have_an_en_dash() {
+        let full = calendar(&format!("hours = ['00:00:00-17:30:00']\n{LUNCH}")).unwrap();
+        for dash in ["-", "\u{2013}", " \u{2013} "] {
+            let keys = format!("hours = ['00:00{dash}17:30']\nbreaks = ['12:00{dash}13:00']");
+            assert_eq!(calendar(&keys).unwrap(), full);
         }
     }
 
