@@ -10,11 +10,11 @@ use rialto_event_store::checkpoint::{Raw, raw};
 use rialto_protocol::events;
 use rialto_protocol::types::event::{
     DayStarted, Event, EventHeader, Indication, InstrumentDefined, LogEvent, Rested, ShortSalesSet,
-    SystemMessage, TradingAction,
+    SystemMessage, TimeZoneSet, TradingAction,
 };
 use rialto_protocol::types::{
     ActionState, ActionTerms, AuctionCollar, FirmCode, FirmId, InstrumentId, Isin, Lei, Line,
-    Nanos, Rules, SessionId, Symbol, TickTable, Ticks,
+    Nanos, Rules, SessionId, Symbol, Table, TickTable, Ticks,
 };
 use rialto_protocol::wire::itch::Listing;
 use serde::{Deserialize, Serialize};
@@ -46,6 +46,9 @@ pub struct MarketView {
     /// The corporate actions that wait, by date and kind.
     actions: HashMap<InstrumentId, BTreeMap<(u32, u8), ActionTerms>>,
     collars: HashMap<InstrumentId, Raw<Indication>>,
+    /// Key and value of the last write to the registry's calendar table, which has one row.
+    calendar: Vec<u8>,
+    zone: Option<Raw<TimeZoneSet>>,
     firms: Firms,
     rules: Rules,
     /// While a day starts, the orders that the current command has carried.
@@ -139,6 +142,8 @@ impl MarketView {
             leis: HashMap::new(),
             actions: HashMap::new(),
             collars: HashMap::new(),
+            calendar: Vec::new(),
+            zone: None,
             firms: Firms::new(),
             rules: Rules::FIRST,
             carried: None,
@@ -192,6 +197,11 @@ impl MarketView {
                 self.names.insert(e.header.instrument, e.text().into());
             }
             LogEvent::IssueDefined(e) => drop(self.isins.insert(e.header.instrument, e.isin)),
+            LogEvent::TimeZoneSet(e) => self.zone = Some(Raw(**e)),
+            LogEvent::RowPut(e) if e.table() == Table::CALENDAR => {
+                self.calendar.truncate(e.offset.into());
+                self.calendar.extend_from_slice(e.part());
+            }
             LogEvent::RowPut(e) => self.leis.extend(e.lei()),
             LogEvent::ActionNoted(e) => {
                 let waiting = self.actions.entry(e.header.instrument).or_default();
@@ -203,7 +213,7 @@ impl MarketView {
                 TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
                 StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined
                 AccountDefined BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet
-                CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp
+                CalendarSet PriceBandSet SharesSplit FeeRemoved ShortSalesSet PortWentUp
                 PortWentDown EntrySwitched AccountAnswered Modified Accepted Rested Executed
                 Canceled Rejected Replaced Reduced Restated SelfMatchCanceled MassCanceled
                 CrossTraded Indication TradeBusted TradeCorrected CancelRejected FillBusted
@@ -349,6 +359,13 @@ impl MarketView {
     #[must_use]
     pub fn collar(&self, instrument: &Instrument) -> Option<AuctionCollar> {
         self.collars.get(&instrument.id())?.0.collar()
+    }
+
+    /// The calendar's row, as its key followed by its value, and the time zone if one was set.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn calendar(&self) -> (&[u8], Option<&TimeZoneSet>) {
+        (&self.calendar, self.zone.as_ref().map(|zone| &zone.0))
     }
 
     /// The prices that are on the ticks of an instrument.

@@ -5,6 +5,8 @@
 //! from the event log, which has them even if the session is lost: [`ledger`] folds the log into
 //! orders and balances.
 
+#[doc(hidden)]
+pub mod breaks;
 pub mod failure;
 pub mod ledger;
 pub mod levels;

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use rialto_broker::breaks::break_end;
 use rialto_market_data::views::{Candle, Instrument, Resolution};
 use rialto_protocol::types::{Nanos, Price, Symbol, TickStep};
 use serde_json::{Map, Value, json};
@@ -95,6 +96,7 @@ fn row(state: &Books, instrument: &Instrument) -> Map<String, Value> {
     let action = instrument.action.as_ref().filter(|_| !state.is_day_over());
     let reason = action.and_then(|it| str::from_utf8(it.event.reason.trim_ascii()).ok());
     let indication = action.and(instrument.indication.as_ref());
+    let ends = break_end(state.view(), [instrument]).or_else(|| indication?.event.end());
     let row = json!({
         "symbol": instrument.symbol().text(),
         "name": name(state, instrument),
@@ -108,7 +110,7 @@ fn row(state: &Books, instrument: &Instrument) -> Map<String, Value> {
         "isTest": defined.rules().is_test,
         "phase": phase.map(phase_name),
         "reason": reason.filter(|code| !code.is_empty()),
-        "ends": indication.and_then(|it| it.event.end()).map(millis),
+        "ends": ends.map(millis),
         "indicative": indicative(state, instrument).map(auction),
         "last": of_day(|day| day.close),
         "previous": price(previous(state, instrument)),

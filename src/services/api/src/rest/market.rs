@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use axum::http::{Extensions, StatusCode};
+use rialto_broker::breaks::break_end;
 use rialto_engine::matching::BookSide;
 use rialto_market_data::views::Instrument;
 use rialto_protocol::types::event::TradingAction;
@@ -58,6 +59,9 @@ pub(crate) struct Status {
     session: Option<String>,
     /// Whether the day has ended.
     ended: bool,
+    /// When the current scheduled break ends, in Unix milliseconds. Null outside a break, and in an
+    /// operator's halt.
+    break_ends: Option<u64>,
     /// Sequence number of the last feed message that this server has applied.
     feed_sequence: u64,
     /// Whether this server accepts orders now, also by forwarding them to the leader's server.
@@ -83,6 +87,7 @@ pub(crate) async fn status(State(app): State<Arc<App>>, request: Extensions) -> 
         }),
         session: day.map(|day| day.session.text()),
         ended: day.is_some_and(|day| day.is_over),
+        break_ends: break_end(state.view(), state.view().instruments()).map(millis),
         feed_sequence: day.map_or(0, |day| day.feed_sequence),
         trading,
     })

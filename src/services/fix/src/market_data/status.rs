@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ironfix_core::message::{MsgType, RawMessage};
+use rialto_broker::breaks::break_end;
 use rialto_broker::number::Scale;
 use rialto_market_data::views::{Instrument, MarketView};
 use rialto_protocol::types::{InstrumentId, Nanos, Phase, Symbol};
@@ -90,7 +91,7 @@ impl Request {
     /// The fields of the answer, or why the subscription ends.
     fn status(&mut self, view: &MarketView) -> Result<Echo, String> {
         if !self.is_of_security && self.symbol == MARKET {
-            return Ok(self.of_session(market_phase(view)));
+            return Ok(self.of_session(market_phase(view), break_end(view, view.instruments())));
         }
         let named = || view.find(Symbol::new(&self.symbol)?).map(|it| (it.id(), it.symbol()));
         self.instrument = self.instrument.or_else(named);
@@ -102,11 +103,11 @@ impl Request {
         Ok(if self.is_of_security {
             self.of_security(instrument, phase)
         } else {
-            self.of_session(phase)
+            self.of_session(phase, break_end(view, instrument))
         })
     }
 
-    fn of_session(&self, phase: Option<(Phase, Nanos)>) -> Echo {
+    fn of_session(&self, phase: Option<(Phase, Nanos)>, break_end: Option<Nanos>) -> Echo {
         let (status, _, why) = codes(phase);
         let mut fields = vec![(335, self.id.clone())];
         if self.version == Version::Fix50Sp2 {
@@ -117,7 +118,9 @@ impl Request {
         }
         fields.push((340, status.to_string()));
         fields.extend(phase.map(|(_, since)| (341, fields::time(since))));
-        fields.push((58, why.to_owned()));
+        // A broker that validates with a released dictionary would reject `TradSesEndTime`.
+        let end = break_end.filter(|_| matches!(phase, Some((Phase::Halted, _)))).map(fields::time);
+        fields.push((58, end.map_or_else(|| why.to_owned(), |end| format!("{why} until {end}"))));
         fields
     }
 

@@ -261,7 +261,7 @@ pub(super) const RULES: &[Rule] = &[
                 "`0` unknown symbol or no trading day, `1` halted, `2` open, `3` closed, `4` pre-open, `5` pre-close",
             ),
             tag(341, Optional, "start of that status"),
-            tag(58, Optional, "the trading phase as text"),
+            tag(58, Optional, "the trading phase as text; in a break, `until` and its end in UTC"),
         ],
     },
     Rule {

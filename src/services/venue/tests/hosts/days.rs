@@ -4,10 +4,14 @@
 use std::fs;
 
 use rialto_config::Zone;
-use rialto_config::venue::Program;
+use rialto_config::venue::{Endpoint, Program};
 use rialto_protocol::types::{Date, Nanos};
 use rialto_runtime::agent::real_time;
+use rialto_site::fix::{self, Session};
+use rialto_site::http::Caller;
+use rialto_site::websocket::{ask, hear, open};
 use rialto_site::{SMALL_MARKET, Venue, VenuePlan, eventually, must_say};
+use serde_json::json;
 
 const HOUR: u64 = 3_600;
 const DAY: u64 = 24 * HOUR;
@@ -190,6 +194,41 @@ fn a_break_keeps_day_orders_takes_cancels_and_ends_by_auction() {
     fs::write(&two, clock.market(&[15 * HOUR], "")).unwrap();
     let said = venue.run(1, &["config", "check", "--market", two.to_str().unwrap()]).1;
     must_say(&said, &["each entry of calendar.hours ends all day orders"]);
+}
+
+#[test]
+fn rest_its_stream_and_fix_have_the_end_of_a_break_but_not_of_a_halt() {
+    let clock = Clock::new();
+    let plan = VenuePlan::new(1).only(&[Program::Days, Program::Api, Program::Fix]);
+    let file = |end| clock.market(&[], &format!("breaks = ['11:00-{end}:00']"));
+    let venue = Venue::start(&plan.settings("api.rate = 0").market(file(15)));
+    let (caller, secret) = (Caller::new(venue.public(Endpoint::Api), None), venue.secret("ALFA01"));
+    let mut broker: Session =
+        Session::log_on_soon(venue.public(Endpoint::Fix), "FIX.4.4", "ALFA01", &secret);
+    let mut await_end = |hour: Option<u64>| {
+        let end = hour.map(|hour| Nanos::from_secs(clock.midnight() + hour * HOUR));
+        let millis = json!(end.map(|end| end.second() * 1_000));
+        eventually("the status has the end", || {
+            let status = caller.try_get("/v1/status");
+            status.is_some_and(|it| it.json["live"] == true && it.json["breakEnds"] == millis)
+        });
+        eventually("the stream has the end", || {
+            let mut socket = open(&caller);
+            ask(&mut socket, &json!({ "op": "subscribe", "channel": "instruments" }));
+            hear(&mut socket)["rows"][0].get("ends") == Some(&millis)
+        });
+        let until = end.map(|end| format!(" until {}000", fix::time(end))).unwrap_or_default();
+        for request in ["g 335=all 263=0", "g 335=one 336=ACME 263=0"] {
+            eventually("FIX has the end", || {
+                broker.ask(request).get(58) == format!("trading is halted{until}")
+            });
+        }
+    };
+    await_end(Some(15));
+    apply(&venue, 1, &file(16));
+    await_end(Some(16));
+    venue.operate(&["halt"]);
+    await_end(None);
 }
 
 #[test]
