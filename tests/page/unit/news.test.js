@@ -177,4 +177,7 @@ test('a canceled stop order is more urgent than a dividend, and has its limit if
   assert.deepEqual([stop, dividend, FILLED].sort(byUrgency), [FILLED, dividend, stop]);
   assert.match(noticeOf(stop), /stop 26.00. Canceled/);
   assert.match(noticeOf({ ...stop, triggered: true }), /stop 26.00, limit 28.60. Canceled/);
+  for (const triggered of [false, true]) {
+    assert.doesNotMatch(noticeOf({ ...stop, triggered }), /market/);
+  }
 });

@@ -221,9 +221,11 @@ export function termsOf(instrument, { quantity, price, stopPrice }) {
  */
 export function describe({ side, quantity, price, stopPrice, protectionPrice }) {
   const stop = stopPrice === undefined ? '' : `, stop ${exact(stopPrice || null)}`;
-  const limit = price == null ? 'market' : exact(price || null);
+  // The exchange gives a stop order a limit, also where the page does not know it.
+  const unpriced = stop ? '' : ' at market';
+  const limit = price == null ? unpriced : ` at ${exact(price || null)}`;
   const protection = protectionPrice ? `, limit ${exact(protectionPrice)}` : '';
-  return `${words(side)} ${exact(quantity || null)} at ${limit}${stop}${protection}`;
+  return `${words(side)} ${exact(quantity || null)}${limit}${stop}${protection}`;
 }
 
 /** @param {Order} order */

@@ -23,7 +23,8 @@ export function fillOrderRow(cells, item, name, today) {
   cells.name.title = name;
   write(cells.side, words(side));
   cells.side.className = side === 'BUY' ? 'buys' : 'sells';
-  write(cells.price, price === null ? 'market' : exact(price));
+  const unpriced = !isFill && item.stopPrice ? 'stop' : 'market';
+  write(cells.price, price === null ? unpriced : exact(price));
   write(
     cells.terms,
     stop + limit + (!isFill && item.timeInForce?.startsWith('GT') ? item.timeInForce : ''),
