@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from typing import NamedTuple
 
+from . import _reasons
 from ._codec import Unknown, decoder
 
 
@@ -59,6 +60,11 @@ class Canceled(NamedTuple):
     shares: int
     reason: str
 
+    @property
+    def reason_text(self) -> str:
+        """The reason in words, for people. Programs compare `reason`."""
+        return _reasons.CANCELED.get(self.reason, f"reason {self.reason}")
+
 
 class Modified(NamedTuple):
     """So many shares are left."""
@@ -75,6 +81,11 @@ class Rejected(NamedTuple):
     time: int
     number: int
     reason: int
+
+    @property
+    def reason_text(self) -> str:
+        """The reason in words, for people. Programs compare `reason`."""
+        return _reasons.REJECTED.get(self.reason, f"reason 0x{self.reason:02X}")
 
 
 class CancelRejected(NamedTuple):

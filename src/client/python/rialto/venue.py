@@ -29,8 +29,11 @@ _REPLACE = struct.Struct(">cIIIQccc14sH")
 _CANCEL = struct.Struct(">cII")
 _MARKET = 0x7FFFFFFF
 _TIMES_IN_FORCE = {"day": b"0", "gtc": b"1", "ioc": b"3"}
+_CROSS_TYPES = {None: b"N", "open": b"O", "close": b"C", "halt": b"H"}
 _SYMBOL = re.compile("[!-~][ -~]{0,7}")
-_POST_ONLY, _KEEP_ORIGINAL, _KEEP_PLACE, _STOP_PRICE = 12, 0x84, 0x86, 0x87
+_MAX_FLOOR, _POST_ONLY, _KEEP_ORIGINAL, _KEEP_PLACE, _STOP_PRICE = 5, 12, 0x84, 0x86, 0x87
+# Where the options of a Replaced begin.
+_REPLACED_BYTES = 68
 
 
 class _Price(Enum):
@@ -107,6 +110,19 @@ def _appendage(options: Mapping[int, bytes]) -> bytes:
     return b"".join(bytes([1 + len(value), tag]) + value for tag, value in options.items())
 
 
+def _tags(appendage: bytes) -> Iterator[int]:
+    while len(appendage) > 1:
+        yield appendage[1]
+        appendage = appendage[1 + appendage[0] :]
+
+
+def _forget_trigger(order: Order) -> None:
+    """A stop order that has been triggered is replaced as a limit order."""
+    if order._terms and _STOP_PRICE in order._terms[2]:
+        lasts, display, options = order._terms
+        order._terms = lasts, display, {k: v for k, v in options.items() if k != _STOP_PRICE}
+
+
 class Venue:
     """Iterates over feed messages, answers and timers, until the record or the day ends.
 
@@ -134,7 +150,7 @@ class Venue:
                     self.books.apply(event := itch.decode(message))
                     opening.append(event)
                 else:
-                    opening.append(self._learn(ouch.decode(message)))
+                    opening.append(self._learn(message))
             # Ctrl-C ends the replay too, so no event pays for the guard.
             self._events = itertools.chain(filter(None, self._run(opening)), self._after_run())
         else:
@@ -169,21 +185,32 @@ class Venue:
         time_in_force: str = "day",
         hidden: bool = False,
         post_only: bool = False,
+        stop_price: int | None = None,
+        display_shares: int | None = None,
+        auction: str | None = None,
         options: Mapping[int, bytes] | None = None,
     ) -> Order:
         """Sends an order: side B buys, S sells, T sells short. The price may be `MARKET`.
 
-        `time_in_force` is day, ioc or gtc. `options` are further ones of OUCH, by their tags.
+        `time_in_force` is day, ioc or gtc. A `stop_price` makes a stop order, and `display_shares`
+        an iceberg that shows so many at a time. `auction` is open, close or halt: the order trades
+        only in that auction. `options` are further ones of OUCH, by their tags.
         """
         if side not in ("B", "S", "T", "E"):
             raise ValueError(f"side must be B, S, T or E, not {side!r}")
         if time_in_force not in _TIMES_IN_FORCE:
             raise ValueError(f"time_in_force must be day, ioc or gtc, not {time_in_force!r}")
+        if auction not in _CROSS_TYPES:
+            raise ValueError(f"auction must be open, close or halt, not {auction!r}")
         if not _SYMBOL.fullmatch(symbol):
             raise ValueError(f"a symbol has 1 to 8 ASCII characters, not {symbol!r}")
         options = {**(options or {}), **({_POST_ONLY: b"P"} if post_only else {})}
-        price = _limit(price)
-        is_immediate = price is None and _STOP_PRICE not in options
+        options |= self._stop_option(symbol, stop_price)
+        if display_shares is not None:
+            shown = _whole("display_shares", display_shares, 1_000_000)
+            options[_MAX_FLOOR] = shown.to_bytes(4, "big")
+        price, flags = _limit(price), b"AN" + _CROSS_TYPES[auction]
+        is_immediate = price is None and _STOP_PRICE not in options and not auction
         if is_immediate and time_in_force == "gtc":
             raise ValueError("a market order never rests: gtc needs a price or a stop price")
         lasts = _TIMES_IN_FORCE["ioc" if is_immediate else time_in_force]
@@ -191,25 +218,36 @@ class Venue:
         shares = _whole("shares", shares, 1_000_000)
         terms = side.encode(), shares, symbol.encode().ljust(8), self._to_ouch(symbol, price)
         request = _ENTER.pack(
-            b"O", self._number, *terms, lasts, display, b"ANN", b" " * 14, len(more)
+            b"O", self._number, *terms, lasts, display, flags, b" " * 14, len(more)
         )
         order = Order(self._number, side, symbol, price, shares, _terms=(lasts, display, options))
         return self._send(order, request + more)
 
-    def replace(self, order: Order, shares: int, price: int | _Price) -> Order:
+    def replace(
+        self, order: Order, shares: int, price: int | _Price, *, stop_price: int | None = None
+    ) -> Order:
         """Returns the order's successor. `shares` includes those that are filled.
 
+        `price` is the limit. A waiting stop order keeps its trigger, unless `stop_price` moves it.
         If the replace is rejected or too late, the successor ends, and the order stays as it is.
         """
         if order._terms is None:
             raise ValueError("an earlier run entered this order; cancel it, and enter another")
         (lasts, display, options), limit = order._terms, _limit(price)
+        if _STOP_PRICE in options and order.price is None and limit and stop_price is None:
+            warnings.warn(
+                "the trigger of this stop-market order stays, and the price becomes its limit; "
+                "to move the trigger, pass rialto.MARKET and stop_price",
+                stacklevel=2,
+            )
+        options = {**options, **self._stop_option(order.symbol, stop_price)}
         more = _appendage({**options, _KEEP_ORIGINAL: b"Y", _KEEP_PLACE: b"Y"})
         terms = _whole("shares", shares, 1_000_000), self._to_ouch(order.symbol, limit), lasts
         request = _REPLACE.pack(
             b"U", order.number, self._number, *terms, display, b"N", b" " * 14, len(more)
         )
-        new = Order(self._number, order.side, order.symbol, limit, 0, _terms=order._terms)
+        new = Order(self._number, order.side, order.symbol, limit, 0)
+        new._terms = lasts, display, options
         if order._successor and order._successor.open and order.open:
             raise ValueError("this order is being replaced; replace its successor")
         new._chain = chain = order._chain
@@ -286,7 +324,7 @@ class Venue:
                 apply(event := decode(message))
                 yield event
             elif kind == OUCH:
-                yield self._learn(ouch.decode(message))
+                yield self._learn(message)
                 self._forget()
             elif kind == TIMER:
                 yield Timer(time, heapq.heappop(timers)[2])
@@ -350,6 +388,11 @@ class Venue:
                 requests.append((order._canceled_before, 0, _CANCEL.pack(b"X", order.number, 0)))
         return [request for _, _, request in sorted(requests)]
 
+    def _stop_option(self, symbol: str, price: int | None) -> dict[int, bytes]:
+        if price is None:
+            return {}
+        return {_STOP_PRICE: self._to_ouch(symbol, price).to_bytes(8, "big")}
+
     def _to_ouch(self, symbol: str, price: int | None) -> int:
         if price is None:
             return _MARKET
@@ -364,14 +407,19 @@ class Venue:
         return int(price * 10 ** max(-scale, 0) // 10 ** max(scale, 0)) if scale else price
 
     def _learn_unseen(self, message: bytes) -> None:
-        self._learn(ouch.decode(message))
+        self._learn(message)
         self._forget()
 
-    def _learn(self, it: ouch.Message) -> ouch.Message:
+    def _learn(self, message: bytes) -> ouch.Message:
         """Applies an answer, and returns it with its price in the feed's unit."""
+        it = ouch.decode(message)
         if isinstance(it, (ouch.Accepted, ouch.Replaced)):
             it = it._replace(price=self._to_feed(it.symbol, it.price))
             self._accept(it)
+            if isinstance(it, ouch.Replaced) and _STOP_PRICE not in _tags(
+                message[_REPLACED_BYTES:]
+            ):
+                _forget_trigger(self.orders[it.number])
         elif isinstance(it, (ouch.BrokenTrade, ouch.TradeCorrection)):
             if fill := self._fills.get((it.match, it.number)):
                 if isinstance(it, ouch.TradeCorrection):
