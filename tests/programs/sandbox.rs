@@ -14,6 +14,7 @@ use rialto_site::process::{children, read};
 use rialto_site::{Broker, SOON, Scratch, eventually, fails, must_say, rialto, succeeds, wait_for};
 
 use crate::replay::{MESSAGES, Place, Started};
+use crate::strategies::{ROOT, within};
 
 fn stop(mut sandbox: Started) {
     rialto::sys::process::terminate(&mut sandbox.process).unwrap();
@@ -91,6 +92,24 @@ fn each_fault_reaches_the_client() {
     must_say(&fails(&mut fault("cut WEB")), &["WEB is not connected"]);
     log_in("USER");
     stop(sandbox);
+}
+
+/// Runs a file of tests that start their own sandboxes.
+fn pytest(file: &str) {
+    let place = Place::new();
+    let mut python = within(&place, rialto_site::python());
+    python.env("RIALTO_PROGRAM", rialto().get_program()).env("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1");
+    succeeds(python.args(["-m", "pytest", "-p", "no:cacheprovider", &format!("{ROOT}/{file}")]));
+}
+
+#[test]
+fn the_example_suite_of_a_bot_passes() {
+    pytest("examples/bot/test_bot.py");
+}
+
+#[test]
+fn python_starts_sandboxes_as_fixtures() {
+    pytest("tests/programs/python/fixture.py");
 }
 
 #[test]

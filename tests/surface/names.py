@@ -88,13 +88,14 @@ def parameters(of: ast.arguments) -> Iterator[str]:
 def definitions(owner: str, scope: ast.Module | ast.ClassDef, found: dict[str, set[str]]) -> None:
     """Adds the public names of a module or class, and those within them."""
     names: list[str] = []
+    properties: list[str] = []
     for node in scope.body:
         match node:
             case ast.ClassDef(name=name) if not name.startswith("_"):
                 definitions(f"{owner}.{name}", node, found)
             case ast.FunctionDef(name=name) if not name.startswith("_") or name.endswith("__"):
                 if "property" in map(ast.unparse, node.decorator_list):
-                    names.append(name)
+                    properties.append(name)
                 else:
                     found[f"{owner}.{name}()"] = set(parameters(node.args))
             case ast.Assign(targets=[ast.Name(id="__all__")]):
@@ -110,7 +111,7 @@ def definitions(owner: str, scope: ast.Module | ast.ClassDef, found: dict[str, s
             match node:
                 case ast.Attribute(value=ast.Name(id="self"), ctx=ast.Store()):
                     names.append(node.attr)
-    found[owner] = {name for name in names if not name.startswith("_")}
+    found[owner] = {name for name in names + properties if not name.startswith("_")}
 
 
 def python() -> list[str]:

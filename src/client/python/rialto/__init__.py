@@ -1,10 +1,11 @@
-"""Client of the Rialto stock exchange. Start with `connect` or `Rest`."""
+"""Client of the Rialto stock exchange. Start with `connect`, `Rest` or `Sandbox`."""
 
 from . import itch, ouch
 from ._errors import RestError, RialtoError
 from .book import Book, Books
 from .feed import Feed
 from .rest import Rest
+from .sandbox import Sandbox
 from .venue import MARKET, Event, Order, Timer, Venue, connect
 
 __all__ = [
@@ -17,6 +18,7 @@ __all__ = [
     "Rest",
     "RestError",
     "RialtoError",
+    "Sandbox",
     "Timer",
     "Venue",
     "connect",

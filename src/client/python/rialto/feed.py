@@ -5,13 +5,14 @@ import select
 import socket
 import struct
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
 
 from . import itch
 from ._credentials import Credentials, Source
 from ._errors import RialtoError
 from ._events import Events, Guard
+from ._faults import Stream
 from ._soup import Soup
 from .book import Books
 
@@ -39,8 +40,21 @@ class Feed:
             self.sockets = [
                 opened.enter_context(socket.socket(type=socket.SOCK_DGRAM)) for _ in range(2)
             ]
+            self._receive: list[Callable[[int], bytes]] = [it.recv for it in self.sockets]
+            self._remedy = ""
+            if given.text("faults", "feed", "") == "True":
+                try:
+                    stream = Stream(given)
+                    self.sockets[0] = opened.enter_context(stream.socket)
+                    self._receive[0] = stream.recv
+                except RialtoError as why:
+                    # Multicast may still reach this host.
+                    self._remedy = f"; {why}"
             try:
-                self._join(group, given.text("feed", "interface", "0.0.0.0"))
+                if self.sockets[0].type == socket.SOCK_DGRAM:
+                    self._join(group, given.text("feed", "interface", "0.0.0.0"))
+                for each in self.sockets:
+                    each.setblocking(False)
                 soup = Soup(snapshots, ("FEED", ""), "", 1)
                 self.snapshot: list[itch.Message] = []
                 with soup.socket:
@@ -49,7 +63,7 @@ class Feed:
                         self.books.apply(self.snapshot[-1])
             except (OSError, ValueError) as why:
                 is_refused = isinstance(why, ConnectionRefusedError)
-                remedy = "; the venue needs a [recovery] table" if is_refused else ""
+                remedy = "; the venue needs a [recovery] table" if is_refused else self._remedy
                 raise RialtoError(
                     f"cannot join {group} or read a snapshot at {snapshots}: {why}{remedy}"
                 ) from None
@@ -65,7 +79,7 @@ class Feed:
         self._is_complete, self._asked, self._moved = False, (0, 0.0), time.monotonic()
 
     def _join(self, group: tuple[str, int], interface: str) -> None:
-        member, requester = self.sockets
+        member = self.sockets[0]
         member.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         with suppress(OSError):
             member.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 64 << 20)
@@ -73,17 +87,14 @@ class Feed:
         if ipaddress.ip_address(group[0]).is_multicast:
             membership = socket.inet_aton(group[0]) + socket.inet_aton(interface)
             member.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, membership)
-        member.setblocking(False)
-        requester.setblocking(False)
 
     def poll(self) -> list[bytes]:
         """The raw messages that are in order by now. It neither waits nor updates `books`."""
         now, messages = time.monotonic(), []
         self._is_drained = False
-        for each in self.sockets:
-            is_group = each is self.sockets[0]
+        for receive, is_group in zip(self._receive, (True, False)):
             try:
-                self._take(each.recv(1 << 16), now, is_group)
+                self._take(receive(1 << 16), now, is_group)
             except BlockingIOError:
                 if is_group:
                     self._drained_at, self._is_drained = now, True
@@ -104,7 +115,7 @@ class Feed:
             cause = (
                 "feed.requests does not answer"
                 if missing
-                else "check feed.group and feed.interface"
+                else f"check feed.group and feed.interface{self._remedy}"
             )
             raise RialtoError(f"the feed stands still for {self._patience} s: {cause}")
         return messages

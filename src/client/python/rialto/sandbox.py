@@ -1,0 +1,105 @@
+"""A whole exchange as a test fixture."""
+
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from ._credentials import Credentials
+from ._errors import RialtoError
+from ._faults import request
+from .venue import Venue, connect
+
+_PATIENCE_SECONDS = 60
+
+
+class Sandbox:
+    """Starts `rialto sandbox` on free ports, and waits until it is ready.
+
+    `market` is a market file. `rate` is the traders' orders a second; 0 leaves the books empty.
+    `options` are further words of the command. `program` is the path of `rialto`: by default that
+    in RIALTO_PROGRAM, or else the one on the PATH.
+
+    It ends with `close`, or with this process, even if that is killed.
+    """
+
+    # The file for `rialto.connect`, `Feed`, `Rest` and RIALTO_CREDENTIALS.
+    credentials: Path
+    # The venue's files, such as node.toml and node.log.
+    directory: Path
+
+    def __init__(
+        self,
+        *options: str | os.PathLike[str],
+        market: str | os.PathLike[str] | None = None,
+        rate: int | None = None,
+        program: str | os.PathLike[str] | None = None,
+    ) -> None:
+        program = program or os.environ.get("RIALTO_PROGRAM") or "rialto"
+        command = [os.fspath(it) for it in (program, "sandbox", "--until-eof", *options)]
+        if not any(it.startswith("--port-base") for it in command):
+            command.append("--port-base=0")
+        if market is not None:
+            command.append(f"--market={os.fspath(market)}")
+        if rate is not None:
+            command.append(f"--rate={rate}")
+        with tempfile.TemporaryDirectory(prefix="rialto-") as folder:
+            file = Path(folder, "venue.json")
+            try:
+                # Ctrl-C must not reach it, so that a strategy can still wind down.
+                self._process = subprocess.Popen(
+                    [*command, f"--credentials={file}"],
+                    stdin=subprocess.PIPE,
+                    stdout=subprocess.PIPE,
+                    stderr=subprocess.PIPE,
+                    errors="replace",
+                    start_new_session=True,
+                )
+            except OSError as why:
+                raise RialtoError(
+                    f"cannot run {program}: {why.strerror}; put the program rialto on the PATH, "
+                    "or set RIALTO_PROGRAM to its path"
+                ) from None
+            try:
+                if not any(line.startswith("ready") for line in self._process.stdout or ()):
+                    raise RialtoError(f"the sandbox did not start: {self._stop().strip()}")
+                self._given = Credentials(file)
+                self.directory = Path(self._given.text("sandbox", "directory"))
+                self.credentials = self.directory / file.name
+                shutil.move(file, self.credentials)
+            except BaseException:
+                self._stop()
+                raise
+
+    def connect(self, user: str | None = None, *, patience: float = 30) -> Venue:
+        """Logs in as USER, or to another port such as USR2."""
+        return connect(self.credentials, user=user, patience=patience)
+
+    def fault(self, *words: object) -> str:
+        """Causes a fault such as `fault("cut USER")`, and returns the sandbox's answer."""
+        link, answer = request(self._given, " ".join(map(str, words)), _PATIENCE_SECONDS)
+        link.close()
+        return answer
+
+    def close(self) -> None:
+        """Stops the exchange, removes its temporary files, and prints its warnings and errors."""
+        sys.stderr.write(self._stop())
+
+    def _stop(self) -> str:
+        """Returns the standard error."""
+        if self._process.returncode is not None:
+            return ""
+        self._process.terminate()
+        try:
+            return self._process.communicate(timeout=_PATIENCE_SECONDS)[1]
+        except subprocess.TimeoutExpired:
+            self._process.kill()
+            return self._process.communicate()[1]
+
+    def __enter__(self) -> "Sandbox":  # noqa: PYI034 (Python 3.10 lacks Self)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()

@@ -1,0 +1,170 @@
+"""Tests of `rialto.Sandbox` and of the order types, for pytest."""
+
+import json
+import os
+import re
+import select
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+import rialto
+from rialto import MARKET, RialtoError, Sandbox, ouch
+
+ROOT = Path(__file__).parents[3]
+# Another currency, fewer decimals, lots, a tick table, and a limit that no quote would pass.
+EURO_MARKET = """
+currency = [{ code = "EUR", cash_decimals = 2 }]
+limit = [{ order_quantity_max = 90 }]
+[[tick_table]]
+name = "steps"
+steps = [{ from = "0", tick = "0.01" }, { from = "10", tick = "0.05" }]
+[[instrument]]
+symbol = "VINO"
+currency = "EUR"
+price_decimals = 2
+lot_size = 30
+tick_table = "steps"
+reference_price = "50.00"
+issued_shares = 1000
+"""
+
+pytestmark = pytest.mark.filterwarnings("error")
+
+
+@pytest.fixture(scope="module")
+def sandbox() -> Iterator[Sandbox]:
+    with Sandbox("--no-page", rate=0) as sandbox:
+        yield sandbox
+
+
+def until(venue: rialto.Venue, is_true: Callable[[rialto.Event], object]) -> rialto.Event:
+    venue.after(60)
+    event = next(it for it in venue if isinstance(it, rialto.Timer) or is_true(it))
+    assert not isinstance(event, rialto.Timer), "it did not happen"
+    return event
+
+
+def test_the_test_of_the_readme_passes() -> None:
+    names: dict[str, Callable[[], None]] = {}
+    code = (ROOT / "README.md").read_text().split("```python\n")[1].split("```")[0]
+    exec(code, names)  # noqa: S102
+    names["test_a_market_order_fills"]()
+
+
+def test_several_start_at_once_and_each_has_its_own_quoted_books() -> None:
+    def start(_: int) -> Sandbox:
+        return Sandbox("--no-page", market=ROOT / "hwconfig/market-small.toml", rate=1)
+
+    with ExitStack() as opened, ThreadPoolExecutor() as pool:
+        sandboxes = [opened.enter_context(it) for it in pool.map(start, range(3))]
+        venues = [opened.enter_context(it.connect("ALFA01")) for it in sandboxes]
+        for shares, venue in enumerate(venues, 1):
+            assert [bool(it.bid and it.ask) for it in venue.books.values()] == [True] * 3
+            venue.enter("B", shares, "ACME", 200_000)
+        for shares, venue in enumerate(venues, 1):
+            bids = venue.books["ACME"].bids
+            until(venue, lambda _, bids=bids: 200_000 in bids)
+            assert bids[200_000] == shares
+        assert sandboxes[0].fault("delay ALFA01", 0) == "ALFA01 is delayed by 0 ms"
+    assert not any(it.directory.exists() for it in sandboxes)
+
+
+def test_a_market_file_needs_only_instruments_and_its_rules_apply(tmp_path: Path) -> None:
+    (file := tmp_path / "market.toml").write_text(EURO_MARKET)
+    with Sandbox("--no-page", market=file, rate=1) as sandbox, sandbox.connect() as venue:
+        assert len(venue.books["VINO"].asks) > 4
+        orders = [venue.enter("B", shares, "VINO", MARKET) for shares in (30, 31, 120)]
+        stop = venue.enter("S", 30, "VINO", MARKET, stop_price=400_000)
+    assert [it.filled for it in orders] == [30, 0, 0] and stop.open
+
+
+def test_bad_input_raises_its_cause(sandbox: Sandbox, tmp_path: Path) -> None:
+    with pytest.raises(RialtoError, match="No such file.*RIALTO_PROGRAM"):
+        Sandbox(program=tmp_path / "rialto")
+    with pytest.raises(RialtoError, match="market.toml: No such file"):
+        Sandbox(market=tmp_path / "market.toml")
+    for text, cause in ("", "nothing to trade"), (EURO_MARKET.replace("50.00", "50.01"), "50.01"):
+        (file := tmp_path / "market.toml").write_text(text)
+        with pytest.raises(RialtoError, match=f"market.toml.*{cause}"):
+            Sandbox(market=file)
+    with pytest.raises(RialtoError, match="one of USER"):
+        sandbox.fault("delay NOBODY 1")
+
+
+def test_a_second_sandbox_on_a_group_is_refused(sandbox: Sandbox) -> None:
+    group = json.loads(sandbox.credentials.read_text())["feed"]["group"]
+    with pytest.raises(RialtoError, match=f"already sends a feed to {group},\n.*--feed"):
+        Sandbox("--no-page", "--feed", group, rate=0)
+
+
+def family(process: int) -> list[int]:
+    lists = Path(f"/proc/{process}/task").glob("*/children")
+    children = [int(it) for file in lists for it in file.read_text().split()]
+    return [process, *(it for child in children for it in family(child))]
+
+
+def test_a_killed_run_leaves_no_process_and_no_file() -> None:
+    code = "import rialto; it = rialto.Sandbox('--no-page'); print(it.directory); input()"
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+    with subprocess.Popen([sys.executable, "-uc", code], **pipes) as run:
+        directory = Path(run.stdout.readline().strip())
+        processes = [os.pidfd_open(it) for it in family(run.pid)]
+        run.kill()
+    assert len(processes) >= 5
+    assert all(select.select([it], [], [], 60)[0] for it in processes)
+    assert not directory.exists()
+
+
+def test_several_clients_follow_the_feed_without_multicast(sandbox: Sandbox) -> None:
+    given = json.loads(sandbox.credentials.read_text())
+    given["faults"]["feed"], given["feed"]["group"] = True, "127.0.0.1:0"
+    with rialto.connect(given) as buyer, rialto.connect(given, user="USR2") as seller:
+        sandbox.fault("drop 1")
+        buyer.enter("B", 1, "SILK", 1_300_000)
+        seller.enter("S", 1, "SILK", 1_400_000)
+        for venue in buyer, seller:
+            book = venue.books["SILK"]
+            until(venue, lambda _, it=book: (it.bid, it.ask) == (1_300_000, 1_400_000))
+
+
+def test_a_stop_moves_and_is_a_limit_order_once_triggered(sandbox: Sandbox) -> None:
+    with sandbox.connect() as venue:
+        stop = venue.enter("S", 100, "GLAS", MARKET, stop_price=800_000)
+        stop = venue.replace(stop, 100, MARKET, stop_price=830_000)
+        until(venue, lambda _: stop.reference)
+        with pytest.warns(UserWarning, match="trigger of this stop-market order stays"):
+            stop = venue.replace(stop, 100, 810_000)
+        until(venue, lambda _: stop.reference)
+        with sandbox.connect("USR2") as other:
+            other.enter("B", 41, "GLAS", 820_000)
+            other.enter("S", 1, "GLAS", 820_000)
+        until(venue, lambda _: stop.filled == 40)
+        venue.replace(stop, 100, 850_000)
+        until(venue, lambda _: venue.books["GLAS"].levels("S") == [(850_000, 60)])
+
+
+def test_an_iceberg_shows_a_part_and_an_auction_order_waits(sandbox: Sandbox) -> None:
+    with sandbox.connect() as venue:
+        on_close = venue.enter("B", 300, "SALT", MARKET, auction="close")
+        venue.enter("S", 1000, "SALT", 213_500, display_shares=100)
+        until(venue, lambda _: venue.books["SALT"].ask)
+        assert venue.books["SALT"].levels("S") == [(213_500, 100)]
+        for phase in "closing-auction", "closed":
+            command = [os.environ["RIALTO_PROGRAM"], "market", "phase", phase, "--symbol=SALT"]
+            subprocess.run([*command, f"--config={sandbox.directory}/node.toml"], check=True)
+        assert until(venue, lambda _: on_close.filled == 300).liquidity == "C"
+
+
+def test_each_documented_reason_has_a_text() -> None:
+    page = (ROOT / "docs/connecting/order-entry.md").read_text()
+    canceled, _, rejected = page.split("| `C` reason")[1].split("\n\n")[:3]
+    answers = [ouch.Canceled(0, 1, 1, it) for it in re.findall(r"\| `(.)` \|", canceled)]
+    answers += [ouch.Rejected(0, 1, int(it, 16)) for it in re.findall("0x..", rejected)]
+    assert len(answers) > 40
+    assert [it for it in answers if it.reason_text.startswith("reason ")] == []
+    assert ouch.Rejected(0, 1, 0xFF).reason_text == "reason 0xFF"
