@@ -247,7 +247,7 @@ impl Core {
             // The session's timer lets it join again.
             Verdict::Leave { first } => {
                 self.counters.throttled += u64::from(first);
-                connection.throttled = connection.throttled.saturating_add(first.into());
+                connection.throttled = connection.throttled.saturating_add(1);
                 self.arm(slot);
                 return Read::Left;
             }

@@ -22,7 +22,7 @@ use super::link::{Link, Unanswered};
 use super::recovery::Retransmit;
 use crate::device::Device;
 use crate::ethernet::MacAddress;
-use crate::tcp::{Acknowledgment, bare_ack};
+use crate::tcp::{Acknowledgment, bare_ack, is_before};
 
 impl<D: Device> Stack<D> {
     /// Passes a packet to smoltcp, which may answer it.
@@ -58,6 +58,9 @@ impl<D: Device> Stack<D> {
         let (snd_nxt, now) = (connection.progress.next(), self.clock.now());
         let recovery = &mut connection.recovery;
         recovery.rcv_nxt = recovery.rcv_nxt.wrapping_add(now_unread.saturating_sub(unread));
+        if !ack.is_bare && is_before(recovery.rcv_nxt, ack.sequence) {
+            connection.retransmissions = connection.retransmissions.saturating_add(1);
+        }
         if now_queued < queued {
             recovery.advanced(queued - now_queued, snd_nxt, now);
         }
@@ -93,7 +96,10 @@ impl<D: Device> Stack<D> {
         let (progress, recovery) = (&connection.progress, &mut connection.recovery);
         let repeats = progress.repeats_since(&before);
         self.counters.repeated += u64::from(repeats);
-        connection.retransmissions = connection.retransmissions.saturating_add(repeats);
+        // Probes of a closed window are no sign of a loss.
+        if repeats > 0 && recovery.window > 0 {
+            connection.retransmissions = connection.retransmissions.saturating_add(repeats);
+        }
         if connection.phase == Phase::HalfOpen {
             recovery.answered(progress.next(), progress.expected(), now);
             return true;

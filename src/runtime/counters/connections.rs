@@ -18,7 +18,7 @@ pub struct ConnectionRow {
     pub peer: SocketAddrV4,
     /// `None` over UDP.
     pub round_trip_us: Option<u32>,
-    /// Segments of TCP, or messages that a peer over UDP has requested.
+    /// Segments of TCP in both directions, or messages that a peer over UDP has requested.
     pub retransmissions: u32,
     /// Times that it was left unread for its rate, or datagrams that were dropped for it.
     pub throttled: u32,

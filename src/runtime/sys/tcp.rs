@@ -8,7 +8,8 @@ use super::datagrams::c_size_of;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TcpInfo {
     pub round_trip_us: u32,
-    /// Segments that this end has sent again.
+    /// Segments that this end has sent again, and those that arrived behind a gap, which the peer
+    /// must fill.
     pub retransmissions: u32,
     pub unread_bytes: usize,
     /// Also those that are sent and not acknowledged.
@@ -34,8 +35,8 @@ impl TcpInfo {
             unsafe { libc::ioctl(socket, queue, &raw mut bytes) };
             usize::try_from(bytes).unwrap_or(0)
         });
-        let (round_trip_us, retransmissions) = (info.tcpi_rtt, info.tcpi_total_retrans);
-        Some(Self { round_trip_us, retransmissions, unread_bytes, unsent_bytes })
+        let retransmissions = info.tcpi_total_retrans.saturating_add(info.tcpi_rcv_ooopack);
+        Some(Self { round_trip_us: info.tcpi_rtt, retransmissions, unread_bytes, unsent_bytes })
     }
 
     /// Adds the bytes in the buffers of a layer above.

@@ -278,3 +278,15 @@ fn a_unicast_datagram_is_refused_until_the_neighbours_address_is_known() {
         assert_eq!(header.destination, bench.far.mac());
     }
 }
+
+#[test]
+fn an_order_behind_a_lost_one_counts_for_its_connection() {
+    let (mut lost, mut bench) = (bench(config()), bench(config()));
+    let (mut player, id) = Player::connect(&mut bench, peer(2, 10));
+    let counts = [false, true, false].map(|is_lost| {
+        player.says(if is_lost { &mut lost } else { &mut bench }, b"order");
+        bench.cycle();
+        bench.stack.tcp_info(id).map(|it| (it.retransmissions, it.unread_bytes)).unwrap()
+    });
+    assert_eq!(counts, [(0, 5), (0, 5), (1, 5)]);
+}
