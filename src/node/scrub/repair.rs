@@ -38,7 +38,7 @@ impl Unrepaired {
                 "start or upgrade the others; if they all run and have retired that segment, \
                  empty this host and let it join",
             ),
-            Self::Everywhere => ("so are the other hosts' copies", from_backup),
+            Self::Everywhere => ("so are the copies of the hosts that answer", from_backup),
             Self::Unwritable => (
                 "its repair cannot be written",
                 "make room on the disk of the logs, or replace it and let this host join",
@@ -126,7 +126,8 @@ impl Repairer {
         }
         Err(match self.hosts.len() {
             0 => Unrepaired::Alone,
-            all if all == damaged => Unrepaired::Everywhere,
+            // A host that does not answer may not start, for the same damage.
+            _ if damaged > 0 => Unrepaired::Everywhere,
             _ => Unrepaired::NoCopy,
         })
     }

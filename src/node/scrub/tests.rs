@@ -109,7 +109,8 @@ fn nothing_is_written_without_a_sound_copy_of_the_same_history() {
     let damaged = own.bytes();
     assert_eq!(own.repair_from(&[]), Err(Unrepaired::Alone));
     assert_eq!(own.repair_from(&[&as_bad]), Err(Unrepaired::Everywhere));
-    assert_eq!(own.repair_from(&[&as_bad, &foreign]), Err(Unrepaired::NoCopy));
+    assert_eq!(own.repair_from(&[&as_bad, &foreign]), Err(Unrepaired::Everywhere));
+    assert_eq!(own.repair_from(&[&foreign]), Err(Unrepaired::NoCopy));
     assert!(own.bytes() == damaged);
 }
 
