@@ -81,12 +81,13 @@ impl Originals {
                 keys.as_table_mut().expect("just made").insert(key.to_owned(), value);
             }
         }
-        // The node renews the certificate of order entry itself.
+        // The node renews the certificate of order entry and the capture itself.
         let section = |table: &Table, name: &str| {
             let mut keys = table.get(name).and_then(Value::as_table).cloned().unwrap_or_default();
             for key in ["certificate", "key"] {
                 take(&mut keys, "tls", key);
             }
+            keys.remove("capture");
             keys
         };
         let mut waiting: Vec<_> = old.node.keys().chain(new.node.keys()).cloned().collect();
