@@ -241,14 +241,15 @@ fn errors_name_the_cause_and_have_their_exit_status() {
 
 #[test]
 fn a_connectx_port_for_dpdk_with_a_route_of_the_kernel_is_warned_of() {
-    let scratch = tempfile::tempdir().unwrap();
+    let scratch = Path::new(env!("CARGO_TARGET_TMPDIR")).join("connectx");
+    fs::create_dir_all(&scratch).unwrap();
     let changed = |from: &str, name: &str, old: &str, new: &str| {
         let text = fs::read_to_string(fixtures().join(from)).unwrap();
-        fs::write(scratch.path().join(name), text.replace(old, new)).unwrap();
+        fs::write(scratch.join(name), text.replace(old, new)).unwrap();
     };
     changed("hosts/connectx-epyc.txt", "host.txt", "eno1\t000200C0", "ens2f0np0\t0000090A");
     changed("dpdk.toml", "node.toml", "0000:ca:", "0000:c1:");
-    let folder = scratch.path().display();
+    let folder = scratch.display();
     let check = format!("check --config {folder}/node.toml --only host-network --strict");
     assert_eq!(hw("connectx-epyc", &check).1, 0);
     let (said, status) = hw(&format!("{folder}/host"), &check);
