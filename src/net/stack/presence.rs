@@ -15,7 +15,9 @@ use crate::ethernet::{ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
 use crate::igmp::{Membership, Report};
 use crate::ipv4::{Ipv4Header, PROTOCOL_IGMP};
 
-/// A router that misses an announcement would keep the last leader's address for hours.
+/// Number and interval of the announcements of our address after the start. There are several,
+/// because one may be lost.
+pub(super) const ANNOUNCEMENTS: u8 = 2;
 const ANNOUNCE_INTERVAL: Nanos = Nanos::SECOND;
 /// Number and interval of announcements after the address has moved here from another host, which
 /// may not know yet that it has lost the address.
@@ -24,21 +26,25 @@ const HASTY_INTERVAL: Nanos = Nanos::from_millis(100);
 /// How often a shut stack reads a quiet device.
 const STAND_BY_INTERVAL: Nanos = Nanos::from_millis(10);
 
-/// The schedule of the announcements of our address.
+/// Announcements of our address that are still to be sent.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Announcing {
-    /// Those that are still to be sent at [`HASTY_INTERVAL`].
-    hasty: u8,
+    left: u8,
+    /// The next announcement is sent at this time or later.
     next_at: Nanos,
+    interval: Nanos,
 }
 
 impl Announcing {
     /// After the start.
-    pub(super) const AT_START: Self = Self { hasty: 0, next_at: Nanos::ZERO };
+    pub(super) const AT_START: Self =
+        Self { left: ANNOUNCEMENTS, next_at: Nanos::ZERO, interval: ANNOUNCE_INTERVAL };
     /// After the address has moved here from another host or cable.
-    const AT_ONCE: Self = Self { hasty: HASTY_ANNOUNCEMENTS, next_at: Nanos::ZERO };
+    const AT_ONCE: Self =
+        Self { left: HASTY_ANNOUNCEMENTS, next_at: Nanos::ZERO, interval: HASTY_INTERVAL };
     /// None.
-    pub(super) const OVER: Self = Self { hasty: 0, next_at: Nanos::MAX };
+    pub(super) const OVER: Self =
+        Self { left: 0, next_at: Nanos::MAX, interval: ANNOUNCE_INTERVAL };
 }
 
 impl<D: Device> Stack<D> {
@@ -171,16 +177,20 @@ impl<D: Device> Stack<D> {
     /// address for it.
     pub(super) fn announce(&mut self) {
         let now = self.clock.now();
-        let Announcing { hasty, next_at } = self.announcing;
+        let Announcing { left, next_at, interval } = self.announcing;
         // A card keeps frames until its link is up, when the address may belong to another host.
         let [has_link, feed_has_link] = self.link_epochs.map(|epoch| epoch.is_some());
-        if now < next_at || !has_link || !self.has_room(1) {
+        if left == 0 || now < next_at || !has_link || !self.has_room(1) {
             return;
         }
         let packet = self.neighbours.announcement();
         if send_arp(&mut self.device, MacAddress::BROADCAST, &packet) {
-            let next_at = now.after(if hasty > 1 { HASTY_INTERVAL } else { ANNOUNCE_INTERVAL });
-            self.announcing = Announcing { hasty: hasty.saturating_sub(1), next_at };
+            // An address that moves is announced for ever: a router that has missed the move would
+            // keep the last leader for hours.
+            let goes_on = left == 1 && self.config.shut;
+            let (left, interval) =
+                if goes_on { (1, ANNOUNCE_INTERVAL) } else { (left - 1, interval) };
+            self.announcing = Announcing { left, next_at: now.after(interval), interval };
             if feed_has_link {
                 self.announce_feed();
             }

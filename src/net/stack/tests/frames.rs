@@ -126,12 +126,12 @@ fn a_ping_is_answered() {
 }
 
 #[test]
-fn our_address_is_announced_at_once_and_then_every_second() {
+fn our_address_is_announced_at_once_and_again_a_second_later() {
     let mut bench = bench(config());
     let start = bench.now;
     assert!(bench.answers(Nanos::from_secs(3)).is_empty());
     let after: Vec<_> = bench.announced.iter().map(|at| at.since(start)).collect();
-    assert_eq!(after, [0, 1, 2].map(|seconds| STEP.after(Nanos::from_secs(seconds))));
+    assert_eq!(after, [STEP, STEP.after(Nanos::SECOND)]);
 }
 
 #[test]

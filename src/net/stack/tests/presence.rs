@@ -38,6 +38,7 @@ fn a_stack_that_opens_announces_its_address_and_resets_unknown_connections() {
     let after: Vec<_> = bench.announced.iter().map(|at| at.since(start)).collect();
     assert!(after[0] <= STEP && after.len() >= 10, "{after:?}");
     assert!(after[9] < Nanos::SECOND, "{after:?}");
+    assert_eq!(after[10..], [1, 2].map(|seconds| after[9].after(Nanos::from_secs(seconds))));
     // A segment of a connection that another leader had.
     let unknown = smoltcp::wire::TcpRepr {
         control: smoltcp::wire::TcpControl::None,
@@ -100,6 +101,7 @@ fn a_shut_stack_exchanges_probes_without_naming_its_address() {
     theirs.next_round(7, 2);
     disturb(&mut bench);
     bench.put(&theirs.take_due(MacAddress([2; 6])).unwrap());
+    bench.far.flush();
     bench.stack.stand_by(bench.now);
     let [probe] = <[_; 1]>::try_from(received(&mut bench.far)).unwrap();
     assert!(theirs.hear(&probe, 0) && !probe.windows(4).any(|bytes| bytes == OURS.octets()));

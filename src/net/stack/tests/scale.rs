@@ -101,8 +101,7 @@ fn ten_thousand_idle_sessions_cost_nothing() {
     bench.announced.clear();
     let frames = bench.answers_at(Nanos::from_secs(60), Nanos::from_millis(1));
     assert!(frames.is_empty());
-    let tx_frames = before.tx_frames + bench.announced.len() as u64;
-    assert_eq!(bench.stack.counters, Counters { tx_frames, ..before });
+    assert_eq!(bench.stack.counters, before);
     assert_eq!((bench.stack.connection_count(), bench.stack.next_event()), (SESSIONS, None));
 }
 

@@ -205,7 +205,7 @@ fn only_the_first_shard_announces_the_address() {
             announced += frames(queue).len();
         }
     }
-    assert_eq!(announced, 2, "one in each second");
+    assert_eq!(announced, usize::from(crate::stack::presence::ANNOUNCEMENTS));
 }
 
 #[test]
