@@ -50,7 +50,8 @@ impl ConnectionRow {
     /// The file cannot be read. Earlier releases write none.
     pub fn read_all(logs: &Path) -> io::Result<Vec<Self>> {
         let file = File::open(logs.join(FILE))?;
-        file.lock_shared()?;
+        // A node that hangs may hold the lock. Without it, a row may be missing or appear twice.
+        let _best_effort = file.try_lock_shared();
         let text = io::read_to_string(file)?;
         let mut rows: Vec<Self> = text.lines().flat_map(serde_json::from_str).collect();
         rows.sort_by_cached_key(|row| (Reverse(row.trouble()), row.port.clone()));
