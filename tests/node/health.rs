@@ -204,12 +204,13 @@ fn a_leader_that_hears_no_probe_leads_on_for_a_broker_and_hands_over_behind_a_de
     let set = |how: &str| succeeds(Command::new("ip").args(["link", "set"]).args(how.split(' ')));
     let hear = |all| [0, 1, 2].map(|at| cluster.counter(at, "health.probes")) == all;
     eventually("all hear each other", || hear([1, 1, 1]));
-    let (address, alfa) =
-        ("10.9.0.1:9001".parse().unwrap(), cluster.nodes[0].site.credentials("ALFA01"));
-    let log_in =
-        || wait_for("a login", || Broker::login_to(address, alfa, SessionId::BLANK, 0).ok());
+    let log_in = |port| {
+        let (address, login) =
+            ("10.9.0.1:9001".parse().unwrap(), cluster.nodes[0].site.credentials(port));
+        wait_for("a login", || Broker::login_to(address, login, SessionId::BLANK, 0).ok())
+    };
 
-    let mut broker = log_in();
+    let mut broker = log_in("ALFA01");
     set("front1 type bridge_slave bcast_flood off");
     let long_after = cluster.counter(0, "health.checked_s") + 8;
     eventually("the leader has judged its port", || {
@@ -223,6 +224,6 @@ fn a_leader_that_hears_no_probe_leads_on_for_a_broker_and_hands_over_behind_a_de
     set("front1 nomaster");
     eventually("it hands over", || cluster.counter(0, "replica.leads") == 0);
     must_say(&doctor_finds(&cluster.nodes[0], [true, true], &["interface"]), &["VLAN"]);
-    log_in().bids(100, "ACME", "24.00");
+    log_in("BETA01").bids(100, "ACME", "24.00");
     assert_eq!(cluster.counter(1, "replica.unlinked_host"), 1);
 }
