@@ -122,7 +122,7 @@ pub(super) struct Report {
     pub(super) path: u64,
     /// The last event of the newest day that its host knows to be reconciled.
     pub(super) reconciled: u64,
-    /// The tag of its trading network, or 0, and the [`host_bit`]s of the hosts that it hears there.
+    /// The tag of its trading network, or 0, and the [`host_bit`]s of the hosts heard there.
     pub(super) probes: [u64; 2],
 }
 
