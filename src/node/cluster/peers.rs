@@ -77,7 +77,7 @@ pub(crate) struct Peers {
     pub(crate) settings: SharedSettings,
     /// The identity of the exchange, which the main thread follows.
     pub(crate) identity: KnownIdentity,
-    /// Those of the trading network, which the watchdog judges.
+    /// The probes of the trading network. The DPDK port and the watchdog share them.
     pub(crate) probes: Arc<Probes>,
     pub(super) is_manual: bool,
     pub(super) jump_limit: JumpLimit,
