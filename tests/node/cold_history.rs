@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 
 use rialto::sys::file::drop_cached;
-use rialto_site::{Broker, Logs, Node, Setup};
+use rialto_site::{Broker, Logs, Node, Setup, wait_for};
 
 /// How often the node's threads with this name have waited for the disk.
 fn major_faults(node: &Node, name: &str) -> u64 {
@@ -33,6 +33,8 @@ fn the_history_thread_waits_for_the_disk_for_replays_retransmissions_and_drop_co
     ];
     for login in logins {
         node.start_again();
+        // The feed maps the old segment to repeat its messages, and mapped pages stay cached.
+        wait_for("the repeated bids", || (node.stat("market_data.messages") >= 300).then_some(()));
         for file in fs::read_dir(node.site.events()).unwrap() {
             let file = File::open(file.unwrap().path()).unwrap();
             file.sync_data().and_then(|()| drop_cached(&file)).unwrap();
