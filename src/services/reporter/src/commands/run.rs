@@ -212,6 +212,10 @@ fn store(
             {
                 return Err(ReportError::OtherLog { path, database });
             }
+            // A new venue starts its companions while it writes its first events.
+            (Err(ReportError::EmptyLog { .. }), Some(_)) if args.venue.is_some() => {
+                thread::sleep(RETRY.0);
+            }
             (Err(error), Some(_)) if error.may_pass() => failures.wait(&error),
             (Err(error), _) => return Err(error),
         }
