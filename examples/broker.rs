@@ -9,10 +9,10 @@ use std::net::Ipv4Addr;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use rialto::client::{Credentials, FeedItem, FeedOrder, FeedSocket, Incoming, SessionClient};
-use rialto::types::{Price, Quantity, SessionId, Side, Symbol, TimeInForce, UserRefNum};
-use rialto::wire::itch::{AddOrder, Message};
-use rialto::wire::ouch::{AccountQuery, Cancel, Enter, Options, Outbound};
+use rialto_client::{Credentials, FeedItem, FeedOrder, FeedSocket, Incoming, SessionClient};
+use rialto_protocol::types::{Price, Quantity, SessionId, Side, Symbol, TimeInForce, UserRefNum};
+use rialto_protocol::wire::itch::{AddOrder, Message};
+use rialto_protocol::wire::ouch::{AccountQuery, Cancel, Enter, Options, Outbound};
 
 const ORDER_ENTRY: &str = "127.0.0.1:9001";
 const FEED_GROUP: &str = "239.9.9.9:9100";

@@ -33,7 +33,7 @@ fn the_example_trades_twice_on_one_day() {
     let [build, init, node, example, sell] =
         commands.lines().collect::<Vec<_>>().try_into().unwrap();
     assert_eq!(build, "make build");
-    let secret = example.strip_suffix(" cargo run --no-default-features --example broker").unwrap();
+    let secret = example.strip_suffix(" cargo run -p rialto-client --example tutorial").unwrap();
     let example = format!(
         "env {secret} {AS_EXAMPLE}=1 '{}' --exact tutorial::the_example_trades_twice_on_one_day \
          --nocapture --quiet",
