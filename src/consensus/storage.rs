@@ -17,6 +17,7 @@ pub(super) struct LogStorage<L> {
     pub(super) log: L,
     pub(super) images: Box<dyn Images>,
     initial: (HardState, ConfState),
+    committed_at_start: u64,
 }
 
 impl<L: FrameLog> LogStorage<L> {
@@ -32,7 +33,12 @@ impl<L: FrameLog> LogStorage<L> {
         hard.term = control.term.max(log.chain().term.into());
         hard.vote = if hard.term == control.term { control.vote } else { 0 };
         hard.commit = proven_commit(&log, applied);
-        Self { log, images, initial: (hard, control.members.to_raft()) }
+        Self {
+            committed_at_start: log.committed(),
+            log,
+            images,
+            initial: (hard, control.members.to_raft()),
+        }
     }
 }
 
@@ -108,14 +114,21 @@ impl<L: FrameLog> Storage for LogStorage<L> {
         }
         let mut entries = Vec::new();
         for index in low..high {
-            let header = self.log.header(index).ok_or_else(|| match self.lacks(low) {
+            entries.push(match self.log.header(index).ok_or_else(|| self.lacks(low)) {
+                Ok(header) => entry_with(&header, PLACEHOLDER.into()),
                 // Damaged. Raft would panic at any other answer.
-                StorageError::Unavailable if context.can_async() => {
-                    StorageError::LogTemporarilyUnavailable
+                Err(StorageError::Unavailable) if context.can_async() => {
+                    return Err(StorageError::LogTemporarilyUnavailable.into());
                 }
-                lacking => lacking,
-            })?;
-            entries.push(entry_with(&header, PLACEHOLDER.into()));
+                // A leader has committed it ahead of its disk, so it changes no membership. Raft
+                // wants to know no more of an entry that it does not send.
+                Err(StorageError::Unavailable)
+                    if (self.committed_at_start + 1..=self.log.committed()).contains(&index) =>
+                {
+                    Entry { index, data: PLACEHOLDER.into(), ..Entry::default() }
+                }
+                Err(lacking) => return Err(lacking.into()),
+            });
         }
         Ok(entries)
     }

@@ -49,6 +49,19 @@ fn a_leader_with_a_stalled_disk_trades_on_and_a_power_loss_of_all_loses_nothing(
 }
 
 #[test]
+fn a_leader_survives_damage_to_frames_that_it_committed_ahead_of_its_disk() {
+    let (mut world, leader) = on_disks();
+    stall(&mut world, leader, 3);
+    acknowledged_in(&mut world, 2);
+    let node = world.host_mut(leader).node_mut().unwrap();
+    let first = node.committed() - 20;
+    assert!(first > node.log().synced());
+    node.log_mut().damaged = (first..first + 5, true);
+    assert!(acknowledged_in(&mut world, 3) > 100);
+    assert!(world.host(leader).node().unwrap().log().synced() > first);
+}
+
+#[test]
 fn nothing_commits_while_most_disks_are_stalled() {
     let (mut world, leader) = on_disks();
     stall(&mut world, leader, 3);
