@@ -70,7 +70,11 @@ fn simulate(seeds: impl Iterator<Item = u64>) {
         let replay = format!("rialto sim --first {seed} --seeds 1 --seconds {SECONDS}");
         let outcome = std::panic::catch_unwind(|| run(&Plan::new(seed, SECONDS)));
         let outcome = outcome.unwrap_or_else(|_| panic!("{replay}: panicked"));
-        assert!(outcome.acknowledged > 0, "{replay}: nothing was acknowledged");
+        assert!(
+            outcome.acknowledged > 0,
+            "{replay}: nothing was acknowledged: {:?}",
+            outcome.violations
+        );
         if !outcome.violations.is_empty() || !outcome.converged {
             failed.push(format!("{replay}: {:?} {:#?}", outcome.violations, outcome.nodes));
         }

@@ -85,6 +85,11 @@ impl SimLog {
         }
     }
 
+    /// The process has ended, and with it the sync that it had begun.
+    pub(super) const fn abandon_sync(&mut self) {
+        (self.syncing, self.wants_sync) = (None, false);
+    }
+
     fn make_durable(&mut self, end: usize) {
         if end > self.clean {
             self.disk.truncate(self.clean);
@@ -163,7 +168,7 @@ impl SimLog {
         self.clean = 0;
         self.chain = chain;
         self.committed = self.committed.min(chain.index);
-        (self.syncing, self.wants_sync) = (None, false);
+        self.abandon_sync();
         self.sync_now();
     }
 

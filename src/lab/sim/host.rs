@@ -24,6 +24,8 @@ pub(super) struct Process {
     pub(super) night: Option<Night>,
     /// Index and term of the last frame that it has acknowledged.
     pub(super) acknowledged: Option<(u64, u32)>,
+    /// The index of the last change of members that it has applied, and its log's end at that time.
+    pub(super) last_change: (u64, u64),
 }
 
 /// What has happened to a disk since its node last ran, the worst last.

@@ -21,6 +21,9 @@ impl World {
         let Some(process) = &mut self.hosts[host as usize - 1].process else { return };
         let node = process.replica.node();
         let (id, log, file) = (node.id(), node.log(), node.control());
+        if process.last_change.0 != node.members_index() {
+            process.last_change = (node.members_index(), log.chain().index);
+        }
         for (_, message) in sent {
             let Some([to, term, index]) = granted(message) else { continue };
             let is_stored =
@@ -40,13 +43,15 @@ impl World {
         }
     }
 
-    /// Checks that a quorum keeps the frames that `host` has just committed after `before`: each on
-    /// its disk, if its control file promises that.
-    pub(super) fn check_commit(&mut self, host: u32, before: u64) {
-        // The quorum may have been that of earlier members.
-        let node =
-            self.host(host).node().filter(|it| it.is_leader() && it.members_index() < before);
-        let Some(node) = node.filter(|_| !self.has_old_image) else { return };
+    /// Checks that a quorum keeps the frames that `host` has just committed: each on its disk,
+    /// if its control file promises that.
+    pub(super) fn check_commit(&mut self, host: u32) {
+        let Some(process) = &self.host(host).process else { return };
+        let node = process.replica.node();
+        // Until a leader applies a change, it counts the quorum of the earlier members.
+        if !node.is_leader() || node.committed() <= process.last_change.1 || self.has_old_image {
+            return;
+        }
         let (index, voters) = (node.committed(), &node.members().voters);
         let keeps = |voter: &&NodeId| {
             let host = self.host(voter.host);

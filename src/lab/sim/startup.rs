@@ -31,6 +31,7 @@ impl World {
         (log.is_full, log.fuse, file.fuse) = (false, target.fuse.clone(), target.fuse.clone());
         // A node that cannot start is repaired first.
         log.damaged.0 = 0..0;
+        log.abandon_sync();
         if self.plan.durability == Durability::Disk || file.durability == Durability::Disk {
             log.sync_now();
         }
@@ -143,7 +144,16 @@ impl World {
             (input, hashes),
             night.clone(),
         );
-        Process { replica, link, commands, samples, login_term: 0, night, acknowledged: None }
+        Process {
+            replica,
+            link,
+            commands,
+            samples,
+            login_term: 0,
+            night,
+            acknowledged: None,
+            last_change: (0, 0),
+        }
     }
 
     /// After an image was received, the node's log begins after the image.

@@ -329,7 +329,7 @@ impl World {
         self.observe(host);
         if self.checks.committed() > committed {
             self.note_commit(host);
-            self.check_commit(host, committed);
+            self.check_commit(host);
         }
         match result
             .as_ref()
