@@ -159,7 +159,14 @@ impl Control {
                 .to_owned()
                 .into());
         }
-        if words.clone().eq(["feed"]) {
+        let mut words: Vec<_> = words.map(str::to_owned).collect();
+        if let [fault, symbol @ ..] = &words[..]
+            && symbol.len() > 1
+            && ["halt", "resume"].contains(&fault.as_str())
+        {
+            words = vec![fault.clone(), symbol.join(" ")];
+        }
+        if words == ["feed"] {
             self.subscribers.serve(stream)?;
             return Ok(String::new());
         }

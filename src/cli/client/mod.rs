@@ -151,8 +151,12 @@ fn credentials(args: &Args) -> Result<Credentials, CliError> {
 /// The orders on the command line, read before anything is sent. One order may be given without
 /// quotes.
 fn given_actions(args: &Args) -> Result<Vec<Action>, CliError> {
-    let quoted = args.orders.iter().any(|order| order.contains(' '));
-    let joined = [args.orders.join(" ")];
+    // The shell has removed the quotes around a symbol such as "BRK A".
+    let quote =
+        |word: &String| if word.contains(' ') { format!("\"{word}\"") } else { word.clone() };
+    let joined = [args.orders.iter().map(quote).collect::<Vec<_>>().join(" ")];
+    let is_order = |order: &String| order.contains(' ') || action::parse(order).is_ok();
+    let quoted = args.orders.iter().any(|order| order.contains(' ')) && is_order(&args.orders[0]);
     let orders = if quoted || args.orders.is_empty() { args.orders.as_slice() } else { &joined };
     let parse = |order: &String| {
         let action = action::parse(order).map_err(|error| invalid(error.to_string()))?;

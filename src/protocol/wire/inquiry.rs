@@ -75,15 +75,12 @@ impl Question {
     #[doc(hidden)]
     #[must_use]
     pub fn parse(text: &[u8]) -> Option<Self> {
-        let mut words = str::from_utf8(text).ok()?.split(' ');
-        let question = match words.next()? {
+        Some(match str::from_utf8(text).ok()? {
             "?refusal" => Self::Refusal,
             "?session" => Self::Session,
             "?version" => Self::Version,
-            "?instrument" => Self::Instrument(Symbol::new(words.next()?)?),
-            _ => return None,
-        };
-        words.next().is_none().then_some(question)
+            other => Self::Instrument(Symbol::new(other.strip_prefix("?instrument ")?)?),
+        })
     }
 }
 
@@ -116,12 +113,17 @@ impl Answer {
                 grace_ms: value(words.next(), "grace_ms=")?.parse().ok()?,
             }),
             "instrument" => {
-                let symbol = Symbol::new(words.next()?)?;
-                let price_decimals = match words.next()? {
-                    "unknown" => None,
-                    known => Some(value(Some(known), "price_decimals=")?.parse().ok()?),
+                // A symbol may have spaces, as `BRK A` does.
+                let mut symbol = words.next()?.to_owned();
+                let price_decimals = loop {
+                    let word = words.next()?;
+                    match word.strip_prefix("price_decimals=") {
+                        Some(decimals) => break Some(decimals.parse().ok()?),
+                        None if word == "unknown" => break None,
+                        None => symbol.extend([" ", word]),
+                    }
                 };
-                Some(Self::Instrument { symbol, price_decimals })
+                Some(Self::Instrument { symbol: Symbol::new(&symbol)?, price_decimals })
             }
             "version" => Some(Self::Version(words.next()?.parse().ok()?)),
             _ => None,
@@ -160,12 +162,13 @@ mod tests {
 
     #[test]
     fn questions_and_answers_are_parsed_back_and_other_text_is_neither() {
-        let symbol = Symbol::new("ACME").unwrap();
+        let [symbol, class] = ["ACME", "BRK A"].map(|text| Symbol::new(text).unwrap());
         for (question, text) in [
             (Question::Refusal, "?refusal"),
             (Question::Session, "?session"),
             (Question::Version, "?version"),
             (Question::Instrument(symbol), "?instrument ACME"),
+            (Question::Instrument(class), "?instrument BRK A"),
         ] {
             assert_eq!(question.to_string(), text);
             assert_eq!(Question::parse(text.as_bytes()), Some(question));
@@ -182,6 +185,10 @@ mod tests {
                 "instrument ACME price_decimals=2",
             ),
             (Answer::Instrument { symbol, price_decimals: None }, "instrument ACME unknown"),
+            (
+                Answer::Instrument { symbol: class, price_decimals: Some(0) },
+                "instrument BRK A price_decimals=0",
+            ),
         ] {
             assert_eq!(answer.to_string(), text);
             assert_eq!(Answer::parse(text.as_bytes()), Some(answer));

@@ -20,6 +20,8 @@ CLOSE_SECONDS = 1
 MISSED_NANOS = 50_000_000
 # How long the strategy works on the backlog before the sockets are read again.
 TURN_NANOS = 1_000_000
+# Connections on which a question may go unanswered.
+QUESTIONS_MAX = 3
 # Datagrams that are read in one turn.
 READS_MAX = 1024
 
@@ -141,11 +143,17 @@ class Live:
 
     def scale(self, symbol: str) -> int:
         """How many more decimals the symbol's prices have in OUCH than in the feed."""
+        symbol, failures = symbol.rstrip(), 0
         while symbol not in self._scales and not self.session.has_ended:
             self.reconnect()
             with self._guard:
                 answer = self.session.ask(f"instrument {symbol}")
             if answer is None:
+                # Releases up to 0.1.5 never answer for a symbol with a space.
+                if " " in symbol and (failures := failures + 1) == QUESTIONS_MAX:
+                    raise RialtoError(
+                        f"the venue does not tell the decimals of {symbol}: upgrade it"
+                    )
                 continue
             if "price_decimals" not in answer:
                 return 0
