@@ -83,6 +83,26 @@ def test_a_market_file_needs_only_instruments_and_its_rules_apply(tmp_path: Path
     assert [it.filled for it in orders] == [30, 0, 0] and stop.open
 
 
+def test_a_symbol_may_have_a_space(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (file := tmp_path / "market.toml").write_text(EURO_MARKET.replace("VINO", "VINO A"))
+    with Sandbox(market=file, rate=1) as sandbox:
+        with sandbox.connect() as venue:
+            orders = [venue.enter("B", 30, it, 520_000) for it in ("VINO A", "VINO A  ")]
+        assert [it.filled for it in orders] == [30, 30]
+        given = json.loads(sandbox.credentials.read_text())
+        command = [os.environ["RIALTO_PROGRAM"], "client", "--user=USR2"]
+        command += [
+            f"--connect={given['ouch']['address']}",
+            f"--secrets={sandbox.directory}/secrets",
+        ]
+        assert b"executed" in subprocess.check_output([*command, "buy", "30", "VINO A", "52"])
+        assert sandbox.fault("halt VINO A").startswith("halt")
+        monkeypatch.setenv("http_proxy", f"http://{given['faults']['address']}")
+        monkeypatch.setenv("no_proxy", "")
+        book = rialto.Rest(given).get("/v1/marketdata/orderBook/L2", symbol="VINO A")
+        assert book["symbol"] == "VINO A"
+
+
 def test_bad_input_raises_its_cause(sandbox: Sandbox, tmp_path: Path) -> None:
     with pytest.raises(RialtoError, match="No such file.*RIALTO_PROGRAM"):
         Sandbox(program=tmp_path / "rialto")
@@ -109,15 +129,20 @@ def family(process: int) -> list[int]:
 
 
 def test_a_killed_run_leaves_no_process_and_no_file() -> None:
-    code = "import rialto; it = rialto.Sandbox('--no-page'); print(it.directory); input()"
+    # The forked child outlives the run, as a worker of multiprocessing can.
+    code = """import os, rialto, sys
+it = rialto.Sandbox('--no-page')
+if child := os.fork():
+    print(child, it.directory)
+sys.stdin.read()"""
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
     with subprocess.Popen([sys.executable, "-uc", code], **pipes) as run:
-        directory = Path(run.stdout.readline().strip())
-        processes = [os.pidfd_open(it) for it in family(run.pid)]
+        child, directory = run.stdout.readline().strip().split(" ", 1)
+        processes = [os.pidfd_open(it) for it in family(run.pid) if it != int(child)]
         run.kill()
-    assert len(processes) >= 5
-    assert all(select.select([it], [], [], 60)[0] for it in processes)
-    assert not directory.exists()
+        assert len(processes) >= 5
+        assert all(select.select([it], [], [], 60)[0] for it in processes)
+    assert not Path(directory).exists()
 
 
 def test_several_clients_follow_the_feed_without_multicast(sandbox: Sandbox) -> None:
@@ -144,8 +169,11 @@ def test_a_stop_moves_and_is_a_limit_order_once_triggered(sandbox: Sandbox) -> N
             other.enter("B", 41, "GLAS", 820_000)
             other.enter("S", 1, "GLAS", 820_000)
         until(venue, lambda _: stop.filled == 40)
-        venue.replace(stop, 100, 850_000)
-        until(venue, lambda _: venue.books["GLAS"].levels("S") == [(850_000, 60)])
+        limit = venue.replace(stop, 100, 850_000)
+        until(venue, lambda _: limit.reference and venue.books["GLAS"].ask == 850_000)
+        assert venue.books["GLAS"].levels("S") == [(850_000, 60)]
+        with pytest.warns(UserWarning, match="no waiting stop order"):
+            venue.replace(limit, 100, 860_000, stop_price=800_000)
 
 
 def test_an_iceberg_shows_a_part_and_an_auction_order_waits(sandbox: Sandbox) -> None:

@@ -1,5 +1,6 @@
 """Signed requests to the REST API: docs/connecting/api.md has its routes."""
 
+import functools
 import hmac
 import json
 import ssl
@@ -27,7 +28,11 @@ class Rest:
         given = Credentials(credentials)
         self._url = given.text("rest", "url").rstrip("/").removesuffix("/v1")
         self._key, self._secret = given.text("rest", "key"), given.text("rest", "secret").encode()
-        self._timeout, self._tls, self._last, self._lock = timeout, tls, 0, threading.Lock()
+        self._timeout, self._last, self._lock = timeout, 0, threading.Lock()
+        self._open = functools.partial(urllib.request.urlopen, context=tls)
+        # A proxy from the environment cannot reach a sandbox on this host.
+        if self._url.startswith(("http://127.0.0.1:", "http://localhost:")):
+            self._open = urllib.request.build_opener(urllib.request.ProxyHandler({})).open
 
     def get(self, path: str, **query: object) -> Any:
         return self.request("GET", path, query)
@@ -59,9 +64,7 @@ class Rest:
         }
         request = urllib.request.Request(self._url + path, data or None, headers, method=method)
         try:
-            with urllib.request.urlopen(
-                request, timeout=self._timeout, context=self._tls
-            ) as answer:
+            with self._open(request, timeout=self._timeout) as answer:
                 is_json = answer.headers.get_content_subtype() == "json"
                 return json.load(answer) if is_json else answer.read().decode()
         except urllib.error.HTTPError as refusal:

@@ -6,6 +6,8 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from typing import IO
+from weakref import WeakSet
 
 from ._credentials import Credentials
 from ._errors import RialtoError
@@ -13,6 +15,10 @@ from ._faults import request
 from .venue import Venue, connect
 
 _PATIENCE_SECONDS = 60
+# A sandbox ends when its standard input closes, so no forked child may keep that open.
+_inputs: WeakSet[IO[str]] = WeakSet()
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=lambda: [it.close() for it in _inputs])
 
 
 class Sandbox:
@@ -62,6 +68,7 @@ class Sandbox:
                     f"cannot run {program}: {why.strerror}; put the program rialto on the PATH, "
                     "or set RIALTO_PROGRAM to its path"
                 ) from None
+            _inputs.update(filter(None, [self._process.stdin]))
             try:
                 if not any(line.startswith("ready") for line in self._process.stdout or ()):
                     raise RialtoError(f"the sandbox did not start: {self._stop().strip()}")

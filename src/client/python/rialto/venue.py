@@ -240,7 +240,10 @@ class Venue:
                 "to move the trigger, pass rialto.MARKET and stop_price",
                 stacklevel=2,
             )
-        options = {**options, **self._stop_option(order.symbol, stop_price)}
+        if _STOP_PRICE in options:
+            options = {**options, **self._stop_option(order.symbol, stop_price)}
+        elif stop_price is not None:
+            warnings.warn("stop_price is ignored: this is no waiting stop order", stacklevel=2)
         more = _appendage({**options, _KEEP_ORIGINAL: b"Y", _KEEP_PLACE: b"Y"})
         terms = _whole("shares", shares, 1_000_000), self._to_ouch(order.symbol, limit), lasts
         request = _REPLACE.pack(
