@@ -3,6 +3,7 @@
 
 mod feed;
 mod market;
+mod text;
 mod trials;
 
 use std::path::PathBuf;
@@ -10,15 +11,11 @@ use std::process::ExitCode;
 
 use rialto_admin::CliError;
 use rialto_control_plane::operator;
-use rialto_manual::help::wrapped;
 use rialto_manual::version::{IS_TRIAL, TRIAL, TRIAL_REMEDY};
 use rialto_node::checks::{Diagnosis, Facts, Finding, Level, Question};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::{CounterReader, CountersError};
 use serde_json::json;
-
-/// The indentation of remedies and of continued lines.
-const MARGIN: usize = 13;
 
 /// Arguments of `rialto doctor`.
 #[derive(Debug, clap::Args)]
@@ -43,8 +40,13 @@ pub struct Args {
 pub fn run(args: &Args) -> Result<ExitCode, CliError> {
     let file = rialto_config::locate(args.config.as_deref())?;
     let config = operator::load(Some(&file))?;
+    let mut is_break = false;
     let mut diagnosis = match CounterReader::open(&config.logs().directory) {
-        Ok(counters) if counters.is_running() => Diagnosis::of(&Facts::new(&counters, real_time())),
+        Ok(counters) if counters.is_running() => {
+            let facts = Facts::new(&counters, real_time());
+            is_break = facts.is_break();
+            Diagnosis::of(&facts)
+        }
         Ok(_) | Err(CountersError::Missing { .. }) => Diagnosis::without_node(
             "the node of this host does not run",
             "start it, or see its log; in a cluster, another host can tell whether brokers trade",
@@ -78,37 +80,7 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
     if args.json {
         println!("{}", json!(diagnosis));
     } else {
-        print(&diagnosis);
+        text::print(&diagnosis, is_break);
     }
     Ok(if diagnosis.ok { ExitCode::SUCCESS } else { ExitCode::FAILURE })
-}
-
-/// Prints the passed checks, the warnings, the failures and the verdict, so that a small terminal
-/// keeps what matters most.
-fn print(diagnosis: &Diagnosis) {
-    let word = |level| match level {
-        Level::Ok => "ok",
-        Level::Warning => "warning",
-        _ => "FAILED",
-    };
-    for level in ["ok", "warning", "FAILED"] {
-        let findings = diagnosis.findings.iter().filter(|found| word(found.level) == level);
-        for Finding { check, text, remedy, .. } in findings {
-            println!("{}", wrapped(&format!("  {level:<7}  {check:<12}  {text}"), MARGIN));
-            if let Some(remedy) = remedy {
-                println!("{}", wrapped(&format!("{:MARGIN$}remedy: {remedy}", ""), MARGIN));
-            }
-        }
-    }
-    let of = |question| diagnosis.findings.iter().filter(move |found| found.question == question);
-    let is_in_order = of(Question::Host).all(|found| found.level != Level::Failed);
-    for (question, words, answer) in [
-        (Question::Now, "Can a broker trade now?", diagnosis.can_trade),
-        (Question::Failover, "After a failover?", diagnosis.can_fail_over),
-        (Question::Host, "Is this host in order?", is_in_order),
-    ] {
-        if of(question).next().is_some() {
-            println!("{words} {}", if answer { "yes" } else { "no" });
-        }
-    }
 }

@@ -85,6 +85,13 @@ impl Facts {
         Self { counters: counters.counters().collect(), now: now.second() }
     }
 
+    /// Whether the calendar's next step ends a break.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_break(&self) -> bool {
+        self.get("health.calendar_break") == 2
+    }
+
     fn find(&self, name: &str) -> Option<u64> {
         self.counters.get(name).copied()
     }
@@ -360,6 +367,7 @@ fn entry(facts: &Facts) -> Option<Outcome> {
     let remedy = "free space on the leader's disk, or set [retention]; orders are accepted again 5 \
                   points below logs.refuse_orders_percent";
     Some(match facts.find("health.entry_refused")? {
+        0 if facts.is_break() => ok("new orders are accepted after the break"),
         0 => ok("new orders are accepted"),
         _ => failed("new orders are refused, because the disk is nearly full", remedy),
     })

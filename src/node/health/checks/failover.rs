@@ -12,8 +12,12 @@ pub(super) fn voters(facts: &Facts) -> Option<Outcome> {
         return Some(warning("no other node can take over", remedy));
     }
     let text = format!("{reachable} of {voters} voters answer");
-    let remedy = "start the missing nodes, which `rialto cluster status` names, or replace them; \
-                  one whose disk hangs is missing too";
+    let remedy = if reachable < voters {
+        "start the missing nodes, which `rialto cluster status` names, or replace them; one whose \
+         disk hangs is missing too"
+    } else {
+        "a failover needs three voters: start or join another host, and let it catch up"
+    };
     let left = reachable.saturating_sub(facts.is("replica.leader").into());
     Some(if left <= voters / 2 {
         failed(format!("{text}: no quorum would remain to replace a failed leader"), remedy)
