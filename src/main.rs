@@ -126,7 +126,7 @@ fn main() -> ExitCode {
     }
     let done = run(arguments.command).and_then(|status| cli::written().map(|()| status));
     done.unwrap_or_else(|error| {
-        fail("rialto", error);
+        fail("rialto", cli::manual::wrapped_error(error));
         ExitCode::FAILURE
     })
 }

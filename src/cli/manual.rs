@@ -7,7 +7,7 @@ use std::process::Command;
 use rialto_admin::CliError;
 use rialto_control_plane::programs::{PROGRAMS, VENUE};
 #[doc(hidden)]
-pub use rialto_manual::help::try_parse;
+pub use rialto_manual::help::{try_parse, wrapped_error};
 
 /// Arguments of `rialto manual`.
 #[derive(Debug, clap::Args)]

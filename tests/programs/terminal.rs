@@ -48,6 +48,9 @@ fn init_sandbox_and_doctor_break_no_word_and_the_verdict_comes_last() {
     let market = concat!(env!("CARGO_MANIFEST_DIR"), "/hwconfig/market-small.toml");
     let said = shown(&format!(
         "cd '{}'; PATH=$OLDPWD:$PATH
+         printf '[[instrument]]\\nlot = 1' >wrong.toml
+         ! rialto init --market wrong.toml --directory venue &&
+         ! rialto sandbox --market wrong.toml --port-base 0 &&
          rialto init --market '{market}' --directory venue &&
          rialto sandbox --port-base 0 --rate 0 --until-eof </dev/null &&
          ! rialto doctor --config venue/node.toml",

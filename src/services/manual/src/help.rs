@@ -4,6 +4,7 @@
 //! Clap wraps sentences well. But it leaves usage lines too long, and would break tables, and
 //! examples so that they cannot be pasted.
 
+use std::fmt::Display;
 use std::io::{IsTerminal as _, stderr, stdout};
 
 use clap::builder::StyledStr;
@@ -53,6 +54,20 @@ pub fn wrapped(text: &str, margin: usize) -> String {
 #[must_use]
 pub fn wrapped_command(line: &str, margin: usize) -> String {
     on_terminal(line, |columns| continued(line, columns, &" ".repeat(margin)))
+}
+
+/// An error that follows `rialto: ` on standard error. On a terminal it breaks between words.
+#[must_use]
+pub fn wrapped_error(error: impl Display) -> String {
+    const NAME: &str = "rialto:";
+    if !stderr().is_terminal() {
+        return error.to_string();
+    }
+    let (text, (columns, _)) = (format!("{NAME} {error}"), size(stderr()));
+    // An indented line is a quotation or a command, which must stay as it is.
+    let columns = |line: &str| if line.starts_with(' ') { usize::MAX } else { columns };
+    let lines = text.lines().map(|line| fill(line.split(' '), columns(line), "", ""));
+    lines.collect::<Vec<_>>().join("\n")[NAME.len()..].trim_start_matches(' ').to_owned()
 }
 
 fn on_terminal(text: &str, wrap: impl Fn(usize) -> String) -> String {

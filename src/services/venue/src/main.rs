@@ -58,7 +58,7 @@ enum Command {
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-venue");
     run(rialto_manual::help::parse::<Arguments>()).unwrap_or_else(|error| {
-        fail("rialto", error);
+        fail("rialto", rialto_manual::help::wrapped_error(error));
         ExitCode::FAILURE
     })
 }
