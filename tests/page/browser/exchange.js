@@ -11,7 +11,7 @@ import { servePage } from './server.js';
  */
 /** @import { IncomingMessage, ServerResponse } from 'node:http' */
 
-const NOON = Date.UTC(2026, 0, 14, 12);
+export const NOON = Date.UTC(2026, 0, 14, 12);
 
 /**
  * @param {string} symbol

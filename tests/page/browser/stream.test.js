@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { TestExchange } from './exchange.js';
+import { NOON, TestExchange } from './exchange.js';
 import { SESSION_ENDS, sees, useBrowser } from './visitor.js';
 
 const visit = useBrowser();
@@ -145,6 +145,18 @@ test('a read-only key is told so before it tries to trade', async (context) => {
     assert.ok(await page.locator('#send').isDisabled());
   });
 });
+
+test('a break says how long it still lasts', () =>
+  visit(address, async (page) => {
+    await sees(page, '#send', 'Buy 100');
+    const ends = NOON + 3_600_000;
+    exchange.send({
+      channel: 'instruments',
+      type: 'change',
+      rows: [{ symbol: 'ACME', phase: 'HALTED', reason: 'BRK', ends }],
+    });
+    await sees(page, '#phase', /Scheduled break[^]*(5\d|60) min left/);
+  }));
 
 test('a phase that begins is shown and announced; orders stop while the symbol is halted', () =>
   visit(address, async (page) => {
