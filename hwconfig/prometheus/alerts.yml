@@ -65,7 +65,8 @@ groups:
         annotations:
           summary: "new orders are refused because the leader's disk is nearly full"
       - alert: RialtoNodeLags
-        expr: rialto_health_lags == 1
+        # With a slow disk the node catches up for a moment, again and again.
+        expr: rialto_health_lags == 1 or avg_over_time(rialto_health_lags[1m]) > 0.5
         for: 30s
         annotations:
           summary: "the node does not catch up with the log, or a thread hangs"

@@ -148,6 +148,10 @@ fn each_alert_of_health_fires_for_its_fault_alone(prometheus: SocketAddr) {
             let rule = rule.replace(r#"up{job="rialto"}"#, "vector(1)");
             let query = metrics.iter().fold(rule, |query, &(name, good, bad, _)| {
                 let value = if name == faulty { bad } else { good };
+                let query = query.replace(
+                    &format!("avg_over_time(rialto_{name}[1m])"),
+                    &format!("vector({value})"),
+                );
                 [' ', ')'].iter().fold(query, |query, end| {
                     query.replace(&format!("rialto_{name}{end}"), &format!("vector({value}){end}"))
                 })
