@@ -159,14 +159,15 @@ impl<T: Transport> Gateway<T> {
         Self { sampler: Sampler::new(samples), ..self }
     }
 
-    fn sample(&mut self) {
+    /// Ends a duty cycle that has done `work`.
+    fn sample(&mut self, work: usize) -> usize {
         if self.core.now > self.sampler.due_at {
-            self.sampler.step(&mut self.core, &mut self.transport);
+            self.sampler.step(&mut self.core, &mut self.transport, work == 0);
         }
+        work
     }
 
     fn publish(&mut self, now: Nanos) {
-        self.sample();
         self.transport.publish(now);
         if self.published.is_due(now) {
             self.core.counters.ring_lines = self.core.commands.ring_lines() as u64;
@@ -230,8 +231,7 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
             let day = self.core.day.map(|day| day.session);
             if !(is_all && self.core.leadership.may_serve(day)) {
                 self.transport.stand_by(now);
-                self.sample();
-                return Ok(work);
+                return Ok(self.sample(work));
             }
             self.transport.open()?;
             self.core.begin_to_serve();
@@ -271,7 +271,7 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
         let read = self.core.read_arrivals(&mut self.transport);
         let polled = (self.core.dating, self.transport.watermark());
         self.core.merge.publish(&self.core.arrivals, polled, received + read, now);
-        Ok(work + read)
+        Ok(self.sample(work + read))
     }
 
     fn on_close(&mut self) -> Result<(), AgentError> {

@@ -13,8 +13,10 @@ use super::link::Link;
 
 /// The time for each slot. A sample of a kernel socket takes three system calls.
 const SLOT_TIME: Nanos = Nanos::from_micros(500);
-/// Slots of one duty cycle, after the thread has slept.
+/// Slots of one idle duty cycle, after the thread has slept.
 const SLOTS_MAX: u64 = 32;
+/// Duty cycles with work that a due sample lets pass, so that a single order never waits for it.
+const BUSY_CYCLES: u32 = 8;
 /// The pause after a pass over all slots.
 const PAUSE: Nanos = Nanos::SECOND;
 
@@ -54,6 +56,8 @@ pub(super) struct Sampler {
     shared: Samples,
     pass: Vec<Sample>,
     next_slot: u32,
+    /// Since the sample fell due.
+    busy_cycles: u32,
     pub(super) due_at: Nanos,
 }
 
@@ -61,12 +65,19 @@ impl Sampler {
     /// Without `shared` it is never due.
     pub(super) fn new(shared: Option<Samples>) -> Self {
         let due_at = shared.as_ref().map_or(Nanos::MAX, |_| Nanos::ZERO);
-        Self { shared: shared.unwrap_or_default(), pass: Vec::new(), next_slot: 0, due_at }
+        let shared = shared.unwrap_or_default();
+        Self { shared, pass: Vec::new(), next_slot: 0, busy_cycles: 0, due_at }
     }
 
     #[cold]
-    pub(super) fn step(&mut self, core: &mut Core, transport: &mut impl Transport) {
-        for _ in 0..SLOTS_MAX.min(1 + core.now.since(self.due_at).0 / SLOT_TIME.0) {
+    pub(super) fn step(&mut self, core: &mut Core, transport: &mut impl Transport, is_idle: bool) {
+        if !is_idle && self.busy_cycles < BUSY_CYCLES {
+            self.busy_cycles += 1;
+            return;
+        }
+        self.busy_cycles = 0;
+        let missed = if is_idle { core.now.since(self.due_at).0 / SLOT_TIME.0 } else { 0 };
+        for _ in 0..SLOTS_MAX.min(1 + missed) {
             self.pass.extend(sample(core, self.next_slot, transport));
             self.next_slot += 1;
         }
