@@ -16,6 +16,8 @@ use rialto_runtime::sync::lock;
 /// The pause after all waiting frames are written. A ring holds ten times as many frames as a
 /// gateway handles meanwhile.
 const PAUSE: Duration = Duration::from_millis(5);
+/// A second of such pauses.
+const LOCK_TRIES: u32 = 200;
 
 /// The capture, with its settings while it runs.
 type Shared = Mutex<(Capture, Option<config::Capture>)>;
@@ -40,7 +42,12 @@ impl Capturing {
 
     /// Goes on with these settings. After an error the last ones stay.
     pub(super) fn follow(&self, wanted: Option<&config::Capture>) -> io::Result<()> {
-        let (capture, running) = &mut *lock(&self.shared);
+        // The node's main thread must not hang with the capture's disk: it would hand over.
+        let try_lock = |_| self.shared.try_lock().inspect_err(|_| thread::sleep(PAUSE)).ok();
+        let mut shared = (0..LOCK_TRIES).find_map(try_lock).ok_or_else(|| {
+            io::Error::other("the capture waits for the disk of dpdk.capture.file; repair that")
+        })?;
+        let (capture, running) = &mut *shared;
         if running.as_ref() == wanted {
             return Ok(());
         }
@@ -92,5 +99,20 @@ impl Drop for Capturing {
         self.wake();
         // A panic has aborted the process.
         let _ = self.thread.take().map(JoinHandle::join);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reload_is_refused_while_the_writer_hangs() {
+        let capturing =
+            Capturing { shared: Arc::default(), stop: StopFlag::default(), thread: None };
+        let writer = lock(&capturing.shared);
+        assert!(capturing.follow(None).unwrap_err().to_string().contains("waits for the disk"));
+        drop(writer);
+        capturing.follow(None).unwrap();
     }
 }
