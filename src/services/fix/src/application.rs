@@ -378,7 +378,7 @@ impl Handler<'_, '_> {
     /// Whether the session may have entered orders since the message's `TransactTime`.
     fn has_later_orders(&self) -> bool {
         let made = self.without_skew(text(self.message, 60).and_then(time_of));
-        self.session.session_state().requests.awaits_exchange()
+        self.session.session_state().requests.awaits_orders()
             || self.state.reports.has_open_order(self.session, |order| order.time > made)
     }
 

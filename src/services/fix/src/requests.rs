@@ -218,6 +218,12 @@ impl Requests {
         !self.unanswered.is_empty()
     }
 
+    /// Whether a request that waits for the exchange may leave a new order in the book.
+    pub(crate) fn awaits_orders(&self) -> bool {
+        let mut waiting = self.unanswered.iter().filter_map(|key| self.get(*key));
+        waiting.any(|it| matches!(it.request, Request::Enter(..) | Request::Replace(..)))
+    }
+
     /// The request with this `ClOrdID` that waits for the exchange.
     pub(crate) fn under_way(&self, id: ClientOrderId) -> Option<(RequestKey, &PendingRequest)> {
         let key = *self.by_id.get(&id)?;
@@ -263,7 +269,8 @@ impl Requests {
         }
         let pending = self.all.get_mut(&key)?;
         (pending.target, pending.sent) = (target, Some(Instant::now()));
-        if !pending.is_resend {
+        // A cancel that overtakes deferred resends is not past them.
+        if !pending.is_resend && self.deferred.is_empty() {
             self.mass_cancels.pass(u64::MAX);
         }
         if matches!(pending.request, Request::Cancel) {
@@ -440,9 +447,10 @@ impl Requests {
 
 #[cfg(test)]
 mod tests {
-    use rialto_protocol::types::UserRefNum;
+    use rialto_protocol::types::{Nanos, UserRefNum};
 
     use super::*;
+    use crate::report::MassCancelReport;
 
     const ORDER: Option<Target> = Some(Target { channel: 0, number: 7 });
 
@@ -461,6 +469,27 @@ mod tests {
         assert_eq!(requests.next_unsent(), Some(key));
         assert!(requests.mark_sent(key, next, target).is_some());
         key
+    }
+
+    #[test]
+    fn a_cancel_that_overtakes_a_resent_mass_cancel_neither_forbids_nor_repeats_it() {
+        let (mut requests, request) = (Requests::default(), ClientOrderId::NONE);
+        let ran = MassCancelReport {
+            event: 5,
+            time: Nanos::ZERO,
+            request,
+            kind: b'7',
+            affected: Some(1),
+            is_repeated: false,
+            text: "".into(),
+        };
+        requests.mass_cancels.add_unclaimed((Symbol::BLANK, Options::default().side), ran);
+        let placeholder = add(&mut requests, Request::Local);
+        requests.deferred.push((placeholder, Vec::new()));
+        let cancel = add(&mut requests, Request::Cancel);
+        requests.mark_sent_early(cancel, ORDER.unwrap());
+        assert!(requests.awaits_exchange() && !requests.awaits_orders());
+        assert_eq!(requests.mass_cancels.outcome(request, &mass_cancel()).unwrap().event, 5);
     }
 
     #[test]
