@@ -275,7 +275,9 @@ impl Reporter {
         let [events, commands] = position
             .starts()
             .map(|start| (start.after, (start.frame, start.hash.unwrap_or_default())));
-        let told = write_reported(&self.told_in, &reported_text(events, commands));
+        // A power cut may empty the file. While days are held, the next one comes only tomorrow.
+        let must_last = self.held.is_some();
+        let told = write_reported(&self.told_in, &reported_text(events, commands), must_last);
         self.is_node_told = told.is_ok();
         self.told = told.is_ok().then_some(position.event_sequence);
     }
@@ -283,7 +285,7 @@ impl Reporter {
 
 /// A reporter may run as another user than the node, also as root: a server may know it by that
 /// user. The node must still read its file, and the next reporter replace an unfinished one.
-fn write_reported(directory: &Path, text: &str) -> io::Result<()> {
+fn write_reported(directory: &Path, text: &str, must_last: bool) -> io::Result<()> {
     let path = directory.join(REPORTED_FILE);
     let unfinished = path.with_extension("new");
     let _usually_absent = fs::remove_file(&unfinished);
@@ -292,5 +294,8 @@ fn write_reported(directory: &Path, text: &str) -> io::Result<()> {
         file.set_permissions(Permissions::from_mode(0o644))?;
     }
     file.write_all(text.as_bytes())?;
+    if must_last {
+        file.sync_data()?;
+    }
     fs::rename(unfinished, path)
 }
