@@ -208,7 +208,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             return;
         }
         let decided = self.committed + 1..=self.raft.status().hs.commit;
-        if let Some(last) = decided.take_while(|index| !is_change(self.log(), *index)).last() {
+        // A frame with a damaged header may be such a change.
+        let is_plain = |&at: &u64| self.log().header(at).is_some() && !is_change(self.log(), at);
+        if let Some(last) = decided.take_while(is_plain).last() {
             self.commit(last);
         }
     }
