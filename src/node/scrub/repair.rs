@@ -28,9 +28,9 @@ impl Unrepaired {
 
     /// The cause and its remedy.
     pub(crate) const fn words(self) -> (&'static str, &'static str) {
-        let from_backup = "get a copy of the log, such as that of a backup restored off the \
-                           venue's network. Only then stop the node, which may not start \
-                           unrepaired, and run `rialto log repair`";
+        let from_backup = "unless another host can be started, get a copy of the log, such as \
+                           that of a backup restored off the venue's network. Only then stop the \
+                           node, which may not start unrepaired, and run `rialto log repair`";
         match self {
             Self::Alone => ("this host is in no cluster", from_backup),
             Self::NoCopy => (
