@@ -112,7 +112,7 @@ fn with_record(args: &Args) -> Result<()> {
     rules::add(&mut playback.market, &args.with);
     let (local, node, failovers) = open(args, &playback.market, playback.log_bytes)?;
     playback.play(&local, node.into(), &stop)?;
-    stay(local, &failovers, &stop, Duration::MAX)
+    stay(local, &allow(&failovers), &stop, Duration::MAX)
 }
 
 fn with_traders(args: &Args) -> Result<()> {
@@ -143,8 +143,9 @@ fn with_traders(args: &Args) -> Result<()> {
         }
         local.run_trader(&format!("broker-{}", broker + 1), command)?;
     }
+    let asked = allow(&failovers);
     println!("ready");
-    stay(local, &failovers, &stop, seconds.map_or(Duration::MAX, Duration::from_secs))
+    stay(local, &asked, &stop, seconds.map_or(Duration::MAX, Duration::from_secs))
 }
 
 fn traders_market(args: &Args) -> Result<Market> {
@@ -171,11 +172,19 @@ fn watch_for_stop(args: &Args) -> Result<Arc<AtomicBool>> {
     Ok(stop)
 }
 
-/// Keeps the venue open until the flag is set, or for as long as its logs have room.
-fn stay(mut local: Local, failovers: &Failovers, stop: &AtomicBool, room: Duration) -> Result<()> {
-    let start = Instant::now();
+/// The requests for a failover, each with the channel for its answer.
+type Asked = mpsc::Receiver<mpsc::Sender<Option<String>>>;
+
+/// Lets the port for faults accept failovers from now on.
+fn allow(failovers: &Failovers) -> Asked {
     let (ask, asked) = mpsc::channel();
     failovers.get_or_init(|| ask);
+    asked
+}
+
+/// Keeps the venue open until the flag is set, or for as long as its logs have room.
+fn stay(mut local: Local, asked: &Asked, stop: &AtomicBool, room: Duration) -> Result<()> {
+    let start = Instant::now();
     while !stop.load(Ordering::Relaxed) {
         if start.elapsed() > room {
             local.stop()?;

@@ -11,7 +11,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto_admin::error::BrokerError;
-use rialto_client::{Credentials, Incoming, SessionClient};
+use rialto_client::{ClientError, Credentials, Incoming, SessionClient};
 use rialto_config::secrets::PortSecrets;
 use rialto_protocol::types::{
     Liquidity, OrderState, PortName, Quantity, SessionId, Symbol, UserRefNum,
@@ -19,6 +19,7 @@ use rialto_protocol::types::{
 use rialto_protocol::wire::ouch::{
     Cancel, Enter, MassCancel, Options, Outbound, REQUEST_BYTES_MAX,
 };
+use rialto_protocol::wire::soup::LoginReject;
 
 use super::market::{DemoMarket, instruments_in};
 use super::report::{self, Counts, Latencies};
@@ -110,7 +111,9 @@ pub fn run(args: &Args) -> Result<(), BrokerError> {
     };
     let session = match log_in() {
         // The market's calendar has no open day now.
-        Err(_) if args.market.is_some() => say(READY).map(|()| await_day())?,
+        Err(ClientError::Refused(LoginReject::SessionNotAvailable)) if args.market.is_some() => {
+            say(READY).map(|()| await_day())?
+        }
         session => Some(session?),
     };
     let Some(session) = session else { return Ok(()) };
