@@ -68,7 +68,7 @@ soak: setup-test setup-lab ## build, then a whole venue under all faults, checke
 		$(if $(SEED),--seed $(SEED)) $(if $(RELEASED),--released $(RELEASED),$(if $(filter dpdk,$(BACKEND)),--dpdk-aeron))
 
 # All programs, so that none of the demo's build is measured.
-bench: setup-bench ## build, then the benchmarks for a short time, in some ten minutes
+bench: setup-bench ## build (up to half an hour), then the benchmarks for some minutes
 	@$(BUILD) --bins
 	@$(RIALTO) bench all --quick
 

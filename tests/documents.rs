@@ -80,8 +80,10 @@ fn the_readme_is_short_and_has_the_figures_of_the_performance_page() {
     let highest = ["day-highest.highest_per_s", "day-cluster.highest_per_s"];
     let parts = ["cluster-long.gap_ms.p50", "engine.ordinary"];
     let rows = [(single, 0..4), (rates, 0..4), (highest, 0..1), (parts, 0..1)];
+    let crowd = "api-crowd.crowd.phases.3";
+    let more = [("day-highest.highest", 2..3), ("day-cluster.full_load", 0..1)];
     let rows = rows.into_iter().flat_map(|(keys, cells)| keys.map(|key| (key, cells.clone())));
-    for (key, cells) in rows.chain([("day-highest.highest", 2..3)]) {
+    for (key, cells) in rows.chain(more).chain([(crowd, 0..1), (crowd, 2..3)]) {
         let (_, row) = page.split_once(&format!("`{key}` |")).unwrap();
         let figures = row.split('|').collect::<Vec<_>>()[cells].join("|");
         assert!(readme.contains(&figures), "for {key} the README must have{figures}");

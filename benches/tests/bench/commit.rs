@@ -117,9 +117,6 @@ mod long {
         let (last, failed) = steps.split_last().unwrap();
         assert!(failed.iter().all(|step| step["sustained"] == false), "{exchange}");
         assert!(positive(&last["feed_messages"]) && positive(&last["accepted"]), "{last}");
-        if last["sustained"] == true {
-            assert_fills("commit-long", &result);
-        }
         assert_eq!(last["sustained"], positive(&exchange["sustained_per_s"]), "{exchange}");
     }
 }

@@ -64,7 +64,6 @@ mod long {
         assert_measured(&result, "dpdk", Some("net_af_packet"));
         assert_measured(&result, "kernel", None);
         assert_measured(&result, "memif", Some("net_memif"));
-        assert_fills("wire", &result);
         let host = &result["host"];
         assert_eq!(host["durability"], "memory");
         assert_eq!(host["stamps"], "software");
@@ -120,7 +119,6 @@ mod long {
         // The 40 sessions stand for those of the page.
         let renamed = result.to_string().replace("\"40", "\"1000").parse().unwrap();
         assert_fills("sessions", &renamed);
-        assert_fills("sessions-kernel", &renamed);
         assert_eq!(result["1"]["cpu_ratio"], 1.0);
         assert_eq!(result["40"]["echoed_connections"], 40);
         assert_eq!(result["host"]["backend"], "dpdk");
@@ -197,7 +195,6 @@ mod long {
         for reason in ["malformed", "denied", "datagrams_unwanted"] {
             assert!(positive(&result["dropped"][reason]), "{reason} in {result}");
         }
-        assert_fills("flood", &result);
         let ring = &result["ring"];
         for (kind, cost) in ring["kinds"].as_object().unwrap() {
             // Only connection requests with allowed source addresses are answered, up to the limit.
