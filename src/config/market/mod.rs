@@ -5,6 +5,7 @@
 mod calendar;
 mod defined;
 mod export;
+mod feed_prices;
 mod fees;
 mod instrument;
 mod keys;
@@ -33,9 +34,8 @@ use rialto_protocol::types::command::{
 };
 use rialto_protocol::types::{
     AccountId, AccountStatus, AssetKind, ClusterKey, CurrencyCode, DisconnectPolicy, FirmCode, Lei,
-    Line, Nanos, OuchVersion, PortKind, PortName, Price, SelfMatchKey, Symbol,
+    Line, Nanos, OuchVersion, PortKind, PortName, SelfMatchKey, Symbol,
 };
-use rialto_protocol::wire::itch;
 use twox_hash::XxHash3_64;
 use zerocopy::FromZeros as _;
 
@@ -189,71 +189,6 @@ impl Market {
         let Some(service) = config.service() else { return Ok(()) };
         self.rates_are_heard(service.order_entry.messages_per_second_max)?;
         self.prices_are_told(service.feed.price_decimals)
-    }
-
-    /// Checks that the feed can represent the prices of every instrument with `feed_decimals`
-    /// decimals.
-    fn prices_are_told(&self, feed_decimals: u8) -> Result<(), ConfigError> {
-        let source = Source::new(&self.path);
-        for &InstrumentDefine { symbol, price_decimals, tick_size, reference_price, .. } in
-            &self.instruments
-        {
-            let listing =
-                itch::Listing { symbol, price_decimals, feed_decimals, ..itch::Listing::NONE };
-            for (key, price) in
-                [("tick_size", Price(tick_size)), ("reference_price", reference_price)]
-            {
-                let key = format_args!("instrument {symbol}: {key}");
-                let rule = format_args!(
-                    "must be a multiple of {} and at most {}: the feed cannot represent other \
-                     prices with the node's feed.price_decimals = {feed_decimals}",
-                    decimal::show(1, feed_decimals),
-                    decimal::show(u32::MAX.into(), feed_decimals),
-                );
-                let value = quoted(&decimal::show(price.0, price_decimals));
-                source.rule(listing.is_exact(price), key, value, rule)?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Checks that every reference price can double before it is too high for the node's feed. A
-    /// node does not require this, so that a market whose prices have risen still starts.
-    ///
-    /// # Errors
-    /// [`ConfigError::Rule`], which names the price and the number of decimals that suits it.
-    #[doc(hidden)]
-    pub fn prices_can_rise(&self, config: &Config) -> Result<(), ConfigError> {
-        config.service().map_or(Ok(()), |service| self.has_headroom(service.feed.price_decimals))
-    }
-
-    fn has_headroom(&self, feed_decimals: u8) -> Result<(), ConfigError> {
-        let is_high = |instrument: &InstrumentDefine, feed_decimals| {
-            let &InstrumentDefine { price_decimals, reference_price, .. } = instrument;
-            let listing = itch::Listing { price_decimals, feed_decimals, ..itch::Listing::NONE };
-            listing.feed_price(reference_price) > u32::MAX / 2
-        };
-        let first_high = |decimals| self.instruments.iter().find(|row| is_high(row, decimals));
-        let Some(high) = first_high(feed_decimals) else { return Ok(()) };
-        let suits = |&decimals: &u8| {
-            first_high(decimals).is_none() && self.prices_are_told(decimals).is_ok()
-        };
-        let remedy = match (0..feed_decimals).rev().find(suits) {
-            Some(decimals) => format!("set feed.price_decimals = {decimals}"),
-            None => {
-                "lower feed.price_decimals and raise the tick sizes that are finer than it, or \
-                     split the shares"
-                    .to_owned()
-            }
-        };
-        let key = format_args!("instrument {}: reference_price", high.symbol);
-        let rule = format_args!(
-            "must be at most {}, half of the highest price that the feed can show with the node's \
-             feed.price_decimals = {feed_decimals}, so that the price can rise: {remedy}",
-            decimal::show((u32::MAX / 2).into(), feed_decimals),
-        );
-        let value = quoted(&decimal::show(high.reference_price.0, high.price_decimals));
-        Err(Source::new(&self.path).broken(key, value, rule))
     }
 
     /// Checks that a node with this capacity has room for the market.

@@ -57,6 +57,11 @@ impl Market {
             .map(|count| u32::try_from(count).unwrap_or(0));
         market.capacity.instruments = instruments;
         market.capacity.accounts += accounts;
+        market.feed_decimals = given.feed_decimals().ok_or_else(|| {
+            let why = "the feed's 32-bit prices cannot show both the finest tick and twice the \
+                       highest reference price; raise that tick, or split those shares";
+            Error::in_file(path, why)
+        })?;
         market.custom_ports = given.port_names().map(|port| port.text()).collect();
         Ok(market)
     }

@@ -1,6 +1,7 @@
 //! The market of a local venue, with funded accounts for its users.
 
 use rialto_config::Capacity;
+use rialto_protocol::wire::itch;
 
 use crate::network::files::MarketFile;
 
@@ -38,6 +39,7 @@ pub struct Market {
     pub capacity: Capacity,
     /// The ports that a user's own market file defines.
     pub custom_ports: Vec<String>,
+    pub(super) feed_decimals: u8,
     pub(super) first_symbol: String,
 }
 
@@ -67,6 +69,7 @@ impl Market {
             text: file.0,
             capacity,
             custom_ports: Vec::new(),
+            feed_decimals: itch::PRICE_DECIMALS,
             first_symbol: symbols.first().cloned().unwrap_or_default(),
         }
     }

@@ -30,6 +30,7 @@ use rialto_control_plane::init::{self, Place, private_directory};
 use rialto_event_store::Reader;
 use rialto_manual::help::{wrapped, wrapped_command};
 use rialto_protocol::types::PortName;
+use rialto_protocol::wire::itch::PRICE_DECIMALS;
 use rialto_runtime::counters::CounterReader;
 use rialto_runtime::sys::file::free_bytes;
 use serde_json::{Value, json};
@@ -202,6 +203,9 @@ impl Local {
             "  feed   {} on {}  requests {requests}  snapshots {snapshots}",
             at.feed, at.source
         ));
+        if market.feed_decimals != PRICE_DECIMALS {
+            println!("         its prices have {} decimals", market.feed_decimals);
+        }
         if at.order_entry.ip().is_unspecified() {
             println!("  hosts  others put this host's address in the place of 127.0.0.1");
             if at.source.is_loopback() {
@@ -234,6 +238,7 @@ impl Local {
         }
         all["feed"] = json!({
             "group": at.feed, "interface": at.source, "requests": requests, "snapshots": snapshots,
+            "price_decimals": self.config.service().map(|service| service.feed.price_decimals),
         });
         if let Some([key, secret]) = &self.key {
             all["rest"] = json!({"url": format!("http://{api}"), "key": key, "secret": secret});

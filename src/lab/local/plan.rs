@@ -65,6 +65,7 @@ impl Plan<'_> {
     pub(super) fn node_file(&self, dir: &Path, control: &Path, programs: &[Program]) -> String {
         let Addresses { order_entry, admin, feed, source, requests, snapshots, api } = self.at;
         let rialto_config::Capacity { orders, accounts, instruments, .. } = self.market.capacity;
+        let decimals = self.market.feed_decimals;
         let without = Program::ALL.into_iter().filter(|program| !programs.contains(program));
         let without: Vec<_> = without.map(Program::name).collect();
         let allow = if self.site.listen.is_loopback() { "127.0.0.0/8" } else { "0.0.0.0/0" };
@@ -83,7 +84,7 @@ impl Plan<'_> {
              [order_entry]\nlisten = \"{order_entry}\"\nallow = [\"{allow}\"]\nconnections_max = 256\n\
              connections_per_source_max = 256\nmessages_per_second_max = 1000000\n\
              [admin]\nlisten = \"{admin}\"\n\
-             [feed]\ngroup = \"{feed}\"\nsource = \"{source}\"\n\
+             [feed]\ngroup = \"{feed}\"\nsource = \"{source}\"\nprice_decimals = {decimals}\n\
              [recovery]\nrequests = \"{requests}\"\nsnapshots = \"{snapshots}\"\nallow = [\"{allow}\"]\n\
              [api]\nlisten = \"{api}\"\nnames = {names}\n\
              arguments = [\"--connect={connect}\", \"--user={}\", \"--sign-in={}\", \

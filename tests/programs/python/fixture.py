@@ -83,6 +83,28 @@ def test_a_market_file_needs_only_instruments_and_its_rules_apply(tmp_path: Path
     assert [it.filled for it in orders] == [30, 0, 0] and stop.open
 
 
+@pytest.mark.parametrize(
+    ("decimals", "tick", "reference", "near"),
+    [(0, "1000", "900000", 900_000_000), (8, "0.000001", "0.0005", 500)],
+)
+def test_the_feed_has_the_decimals_that_the_prices_need(
+    tmp_path: Path, decimals: int, tick: str, reference: str, near: int
+) -> None:
+    (file := tmp_path / "market.toml").write_text(f"""
+        currency = [{{ code = "KRW", cash_decimals = {decimals} }}]
+        [[instrument]]
+        symbol = "CHIP"
+        currency = "KRW"
+        price_decimals = {decimals}
+        tick_size = "{tick}"
+        reference_price = "{reference}"
+    """)
+    with Sandbox("--no-page", market=file, rate=1) as sandbox, sandbox.connect() as venue:
+        assert venue.books["CHIP"].ask == pytest.approx(near, rel=0.05)
+        order = venue.enter("B", 1, "CHIP", venue.books["CHIP"].ask * 2)
+    assert order.filled == 1
+
+
 def test_a_symbol_may_have_a_space(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (file := tmp_path / "market.toml").write_text(EURO_MARKET.replace("VINO", "VINO A"))
     with Sandbox(market=file, rate=1) as sandbox:
@@ -155,6 +177,22 @@ def test_several_clients_follow_the_feed_without_multicast(sandbox: Sandbox) -> 
         for venue in buyer, seller:
             book = venue.books["SILK"]
             until(venue, lambda _, it=book: (it.bid, it.ask) == (1_300_000, 1_400_000))
+
+
+def test_a_sandbox_that_listens_on_all_addresses_offers_its_feed_over_tcp() -> None:
+    code = """import json, rialto
+with rialto.Sandbox('--no-page', '--listen=0.0.0.0', rate=1) as it, it.connect() as venue:
+    print(json.loads(it.credentials.read_text())['faults']['feed'], bool(venue.books['GLAS'].ask))"""
+    container = [
+        "unshare",
+        "--map-root-user",
+        "--net",
+        "sh",
+        "-c",
+        'ip link set lo up && "$@"',
+        "-",
+    ]
+    assert subprocess.check_output([*container, sys.executable, "-c", code]) == b"True True\n"
 
 
 def test_a_stop_moves_and_is_a_limit_order_once_triggered(sandbox: Sandbox) -> None:
