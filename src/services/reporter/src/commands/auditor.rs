@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
+use std::time::{Duration, Instant};
 
 use rialto_config::venue::{Program, Venue};
 use rialto_reporter::{
@@ -19,6 +20,9 @@ use super::{now, say};
 const SAID_MAX: u64 = 20;
 /// The rows of the open day are compared after so many events.
 const STEP: u64 = 1 << 18;
+/// The first pause after an error, such as damage that the node then repairs. Each further one is
+/// twice as long, because an attempt may read a whole day.
+const RETRY: Duration = Duration::from_secs(10);
 
 /// The thread, which ends with this.
 #[derive(Debug)]
@@ -79,10 +83,21 @@ impl Work {
         // If this fails, the comparison only takes more of the machine.
         let _ = give_way();
         let (mut day, mut check, mut sums, mut has_failed) = (0, None, None, false);
-        while let Ok(at) = told.recv() {
-            let at = told.try_iter().last().unwrap_or(at);
+        let (mut retry_at, mut pause) = (None::<Instant>, RETRY);
+        loop {
+            let wait = retry_at.map(|at| at.saturating_duration_since(Instant::now()));
+            let at = match told.recv_timeout(wait.unwrap_or(Duration::MAX)) {
+                Ok(at) => told.try_iter().last().unwrap_or(at),
+                Err(RecvTimeoutError::Timeout) => {
+                    pause *= 2;
+                    retry_at = self.close(None, None).then(|| Instant::now() + pause);
+                    continue;
+                }
+                Err(RecvTimeoutError::Disconnected) => return,
+            };
             if at.0 > day {
-                self.close(check.take(), sums.take());
+                pause = RETRY;
+                retry_at = self.close(check.take(), sums.take()).then(|| Instant::now() + pause);
                 (day, has_failed) = (at.0, false);
             } else if !has_failed {
                 let advance = || Check::advance(check, self.places(), at);
@@ -96,7 +111,9 @@ impl Work {
         }
     }
 
-    fn close(&self, mut check: Option<Check>, mut sums: Option<DateSums>) {
+    /// Reconciles the days that are due. Returns whether an error kept it from comparing one.
+    fn close(&self, mut check: Option<Check>, mut sums: Option<DateSums>) -> bool {
+        let mut has_error = false;
         let days = due_days(&self.database).unwrap_or_else(|error| {
             say(&format!("cannot reconcile: {error}"));
             Vec::new()
@@ -133,11 +150,13 @@ impl Work {
                 Ok(Err(error)) => {
                     let error = error.given(self.archive.as_deref());
                     say(&format!("cannot reconcile a day: {error}"));
+                    has_error = true;
                 }
                 // The logs of this day are kept to find out why.
                 _ => break,
             }
         }
+        has_error
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tests the program: killed at any moment, with a server that crashes, and with bad input.
 
 use std::fs;
+use std::os::unix::fs::FileExt as _;
 use std::process::Command;
 use std::thread;
 use std::time::Duration;
@@ -258,6 +259,24 @@ fn each_day_is_reconciled_at_its_end_and_the_node_keeps_its_logs_until_then() {
     until("both days are reconciled", || reconciled().unwrap().0 == 2);
     assert!(reconciled().unwrap().2 > 0);
     assert_eq!(fs::read(&reported).unwrap(), told);
+}
+
+#[test]
+fn a_day_is_reconciled_once_its_damaged_log_is_repaired() {
+    let (scratch, _exchange) = ended_day(200);
+    let segment = scratch.logs().join("commands/00000000.seg");
+    let file = fs::File::options().read(true).write(true).open(segment).unwrap();
+    let flip = || {
+        let mut byte = [0];
+        file.read_exact_at(&mut byte, 150).unwrap();
+        file.write_all_at(&[byte[0] ^ 1], 150).unwrap();
+    };
+    flip();
+    let (mut command, said) = (run(&scratch, &address(&scratch.file())), scratch.join("said"));
+    let _reporter = Running::spawn(command.arg("--reconcile"), &said).unwrap();
+    until("it fails", || fs::read_to_string(&said).unwrap().contains("cannot reconcile a day"));
+    flip();
+    until("the day is reported", || scratch.logs().join("reported").exists());
 }
 
 #[test]
