@@ -11,6 +11,7 @@ use rialto_net::dpdk::DpdkError;
 use rialto_net::{DpdkDevice, PortCounters, PortSettings, Ports};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::CounterFile;
+use rialto_runtime::log::warn;
 use rialto_runtime::sync::lock;
 
 use super::capture::Capturing;
@@ -89,7 +90,11 @@ impl Devices {
 
     /// Starts, changes or stops the capture.
     pub(super) fn reload(&self, config: &Config) -> io::Result<()> {
-        self.capture.iter().try_for_each(|it| it.follow(config.network().capture.as_ref()))
+        let wanted = config.network().capture.as_ref();
+        if wanted.is_some() && self.capture.is_none() {
+            warn!("dpdk.capture has no effect without a DPDK port: use tcpdump");
+        }
+        self.capture.iter().try_for_each(|it| it.follow(wanted))
     }
 
     /// Reads the links and publishes the counters if that is due; always at [`Nanos::MAX`].

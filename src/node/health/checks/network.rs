@@ -12,6 +12,11 @@ pub(super) fn probes(facts: &Facts) -> Option<Outcome> {
         it if it == Verdict::Heard as u64 => {
             Some(ok("other hosts are heard on the trading network"))
         }
+        it if it == Verdict::Silent as u64 && facts.get("replica.others_hear_probes") != 0 => {
+            let text = "the other hosts hear each other on the trading network, and this one \
+                        hears none; a dead switch port would be seen late";
+            Some(warning(text, "check that its switch port passes broadcasts"))
+        }
         it if it == Verdict::Silent as u64 => {
             Some(ok("no host is heard on the trading network: a dead switch port may go unseen"))
         }

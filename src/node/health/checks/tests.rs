@@ -122,6 +122,13 @@ fn the_remedy_for_a_missing_leader_depends_on_the_quorum_and_the_kind_of_failove
 }
 
 #[test]
+fn silent_probes_are_a_warning_only_while_the_other_hosts_hear_each_other() {
+    let silent = ("health.probes", crate::health::Verdict::Silent as u64);
+    assert_eq!(summary(&[silent]), "true true");
+    assert_eq!(summary(&[silent, ("replica.others_hear_probes", 1)]), "true true probes:Warning");
+}
+
+#[test]
 fn five_voters_can_fail_over_while_one_is_missing() {
     let five = |reachable| {
         let reachable = ("replica.reachable_voters", reachable);
