@@ -115,6 +115,17 @@ fn nothing_is_written_without_a_sound_copy_of_the_same_history() {
 }
 
 #[test]
+fn a_repair_without_room_says_so_and_succeeds_once_there_is_some() {
+    let [own, other] = [7, 7].map(Host::new);
+    fs::remove_file(own.path()).unwrap();
+    std::os::unix::fs::symlink("/dev/full", own.path()).unwrap();
+    assert_eq!(own.repair_from(&[&other]), Err(Unrepaired::Unwritable));
+    fs::remove_file(own.path()).unwrap();
+    assert_eq!(own.repair_from(&[&other]), Ok(true));
+    assert!(own.bytes() == other.bytes());
+}
+
+#[test]
 fn a_place_that_keeps_failing_is_given_up_also_across_restarts() {
     let [own, other] = [7, 7].map(Host::new);
     let outcomes = [(); 4].map(|()| {

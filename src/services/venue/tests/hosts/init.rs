@@ -57,6 +57,14 @@ fn a_dpdk_card_needs_a_usable_address_of_its_own() {
 }
 
 #[test]
+fn the_steps_that_bind_a_card_come_before_the_first_start() {
+    let folder = with_market(SMALL_MARKET);
+    let said = succeeds(&mut init(&folder, "--directory venue --dpdk 0000:81:00.0@10.9.5.1/24"));
+    let steps = ["hw plan --config", "hw apply --config", "rialto run"].map(|it| said.rfind(it));
+    assert!(steps[0].is_some() && steps.is_sorted(), "{said}");
+}
+
+#[test]
 fn replication_gets_its_dpdk_port_with_every_transport() {
     for transport in ["udp", "udp-multicast", "aeron"] {
         let folder = with_market(SMALL_MARKET);

@@ -220,7 +220,28 @@ fn a_new_host_fetches_the_archive_and_refuses_a_damaged_copy() {
 }
 
 mod long {
+    use rialto_event_store::manifest::sessions;
+
     use super::*;
+
+    #[test]
+    fn the_scrub_finds_a_flipped_bit_of_the_archive_and_the_host_fetches_that_day() {
+        let settings = "logs.scrub_pause_s = 1\ncluster.election_ms = 5000";
+        let venue = Venue::start(&VenuePlan::new(3).only(&[Program::Days]).settings(settings));
+        burst(&mut venue.broker("BETA01"));
+        done(&venue, 2, "market day-end");
+        let archived = |host| {
+            let days = sessions(&venue.directory(host).join("archive")).ok()?;
+            Some(days.first()?.1.join("events-0000.frames.zst"))
+        };
+        let [_, _, file] = [1, 2, 3].map(|host| wait_for("the archive", || archived(host)));
+        let mut bytes = fs::read(&file).unwrap();
+        bytes[20] ^= 1;
+        fs::write(&file, bytes).unwrap();
+        eventually("the day is sound again", || venue.log_text(3).contains("no longer damaged"));
+        must_say(&venue.log_text(3), &["events-0000.frames.zst does not match"]);
+        succeeds(rialto().args(["archive", "verify"]).arg(file.parent().unwrap()));
+    }
 
     #[test]
     fn a_host_that_begins_with_an_image_fetches_the_days_before_it() {
