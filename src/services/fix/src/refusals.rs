@@ -26,7 +26,7 @@ const MAYBE_REJECTED: Rejection = Rejection::new(
 );
 const NOT_ENTERED: Rejection = Rejection::new(
     reject::OTHER,
-    "not entered: the session has moved to another gateway since; send a new request if needed",
+    "not entered: the session has moved to another gateway today; send a new request if needed",
 );
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -189,7 +189,7 @@ pub(super) const RULES: &[Rule] = &[
             tag(530, Required, "`1` the orders in Symbol, `7` all orders of the session's port"),
             tag(55, Optional, "symbol, with `1`"),
             tag(54, Optional, "only orders of this side"),
-            tag(60, Optional, "not used; FIX asks for it"),
+            tag(60, Optional, "decides whether a PossResend is carried out"),
             tag(
                 58,
                 Optional,
