@@ -182,7 +182,8 @@ def test_several_clients_follow_the_feed_without_multicast(sandbox: Sandbox) -> 
 def test_a_sandbox_that_listens_on_all_addresses_offers_its_feed_over_tcp() -> None:
     code = """import json, rialto
 with rialto.Sandbox('--no-page', '--listen=0.0.0.0', rate=1) as it, it.connect() as venue:
-    print(json.loads(it.credentials.read_text())['faults']['feed'], bool(venue.books['GLAS'].ask))"""
+    given = json.loads(it.credentials.read_text())
+    print(given['faults']['feed'], bool(venue.books['GLAS'].ask))"""
     container = [
         "unshare",
         "--map-root-user",
