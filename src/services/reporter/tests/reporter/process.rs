@@ -264,19 +264,20 @@ fn each_day_is_reconciled_at_its_end_and_the_node_keeps_its_logs_until_then() {
 #[test]
 fn a_day_is_reconciled_once_its_damaged_log_is_repaired() {
     let (scratch, _exchange) = ended_day(200);
-    let segment = scratch.logs().join("commands/00000000.seg");
-    let file = fs::File::options().read(true).write(true).open(segment).unwrap();
-    let flip = || {
-        let mut byte = [0];
-        file.read_exact_at(&mut byte, 150).unwrap();
-        file.write_all_at(&[byte[0] ^ 1], 150).unwrap();
-    };
-    flip();
+    let [segment, reported] =
+        ["commands/00000000.seg", "reported"].map(|name| scratch.logs().join(name));
+    catch_up(&scratch, &scratch.file());
+    fs::remove_file(&reported).unwrap();
+    // Only the comparison reads the middle of the day again.
+    let bytes = fs::read(&segment).unwrap();
+    let at = bytes.iter().rposition(|byte| *byte != 0).unwrap() / 2;
+    let file = fs::File::options().write(true).open(segment).unwrap();
+    file.write_all_at(&[bytes[at] ^ 1], at as u64).unwrap();
     let (mut command, said) = (run(&scratch, &address(&scratch.file())), scratch.join("said"));
     let _reporter = Running::spawn(command.arg("--reconcile"), &said).unwrap();
     until("it fails", || fs::read_to_string(&said).unwrap().contains("cannot reconcile a day"));
-    flip();
-    until("the day is reported", || scratch.logs().join("reported").exists());
+    file.write_all_at(&[bytes[at]], at as u64).unwrap();
+    until("the day is reported", || reported.exists());
 }
 
 #[test]
