@@ -50,7 +50,7 @@ pub(super) fn halt(operator: &Operator, on: &Instruments) -> Result<(), CliError
         reason: on.reason,
         ..Halt::new_zeroed()
     };
-    give(operator, &halt, |_| String::new()).map_err(|error| match (&error, on.symbol) {
+    give(operator, on, &halt, |_| String::new()).map_err(|error| match (&error, on.symbol) {
         (CliError::Refused(Some(Refusal::Phase)), None) => refused(
             "the instrument's phase does not allow this: the market is already halted or closed. \
              A break of the calendar still ends on time; to stay halted, run \
@@ -69,7 +69,7 @@ pub(super) fn resume(
     let mut units = 0;
     if let Some((price, symbol)) = price.zip(on.symbol) {
         let defined = read_defined(&operator.current_config()?)?;
-        let row = defined.instrument(symbol).ok_or(CliError::Refused(Some(Refusal::Unknown)))?;
+        let row = defined.instrument(symbol).ok_or_else(|| unknown(symbol))?;
         units = decimal::parse(price, row.price_decimals).map_err(CliError::Price)?;
     }
     let resume = Resume {
@@ -79,7 +79,7 @@ pub(super) fn resume(
         auction_ms,
         ..Resume::new_zeroed()
     };
-    let done = give(operator, &resume.with_price(Price(units)), |action| {
+    let done = give(operator, on, &resume.with_price(Price(units)), |action| {
         let cause = action.halt_causes().next().map(HaltCause::name);
         cause
             .map(|it| format!("; {} keeps the halt of the {it}", action.symbol))
@@ -159,7 +159,7 @@ pub(super) fn set(
         phase: Phase::from(phase).byte(),
         ..SetPhase::new_zeroed()
     };
-    give(operator, &set, |action| {
+    give(operator, on, &set, |action| {
         let is_extended = action.phase != set.phase && action.halt_causes().next().is_none();
         let remark = format!("; the auction of {} is extended by its collar", action.symbol);
         if is_extended { remark } else { String::new() }
@@ -168,6 +168,7 @@ pub(super) fn set(
 
 fn give(
     operator: &Operator,
+    on: &Instruments,
     command: &impl Record,
     remark: impl Fn(&TradingAction) -> String,
 ) -> Result<(), CliError> {
@@ -184,11 +185,18 @@ fn give(
              revoke it, or mend its cause and resume after the next session has carried it out",
         ));
     }
+    if let (Err(CliError::Refused(Some(Refusal::Unknown))), Some(symbol)) = (&answer, on.symbol) {
+        return Err(unknown(symbol));
+    }
     match answer? {
         Answer::Done => println!("done{left}"),
         Answer::SessionOver => return Err(CliError::DayRolled),
     }
     Ok(())
+}
+
+fn unknown(symbol: Symbol) -> CliError {
+    refused(format!("the instrument {symbol} does not exist; `rialto market show` lists them"))
 }
 
 pub(super) fn symbol(text: &str) -> Result<Symbol, &'static str> {

@@ -8,6 +8,7 @@ use rialto_protocol::types::event::{CalendarSet, PriceBandSet};
 use rialto_protocol::types::{Nanos, Safeguards, Symbol};
 use zerocopy::FromZeros as _;
 
+use super::calendar::clock;
 use super::table::{InstrumentTable, ScheduleTable};
 use super::{Keys, Market, quoted};
 use crate::error::ConfigError;
@@ -44,6 +45,26 @@ impl Market {
             close: time("close", Some(&table.close))?,
             group,
             ..Calendar::new_zeroed()
+        })
+    }
+
+    /// The break or the schedule that keeps instruments from continuous trading at `now`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn pause_at(&self, now: Nanos) -> Option<String> {
+        let (date, midnight) = self.zone.today(now);
+        let local = |moment: Nanos| clock(moment.since(midnight).second());
+        let zone = self.zone.name();
+        let mut breaks = self.calendar.iter().flat_map(|it| it.breaks_of(date, &self.zone));
+        if let Some(pause) = breaks.find(|pause| pause.contains(&now)) {
+            return Some(format!("the market has a break until {} ({zone})", local(pause.end)));
+        }
+        let todays = self.calendar.as_ref().map(|it| it.schedules_in(date, &self.zone));
+        todays.as_ref().unwrap_or(&self.schedules).iter().find_map(|it| {
+            let end = if it.closing_auction == Nanos::ZERO { it.close } else { it.closing_auction };
+            let [from, to] = [it.open, end].map(|time| clock(time.second()));
+            (!(it.open..end).contains(&now.since(midnight)))
+                .then(|| format!("continuous trading is scheduled from {from} to {to} ({zone})"))
         })
     }
 
@@ -148,4 +169,34 @@ pub(super) fn parse_time(text: &str) -> Option<Nanos> {
 fn digits(text: &str) -> Option<u64> {
     let two = text.len() == 2 && text.bytes().all(|byte| byte.is_ascii_digit());
     two.then(|| text.parse().ok())?
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use rialto_protocol::types::Date;
+
+    use super::*;
+
+    #[test]
+    fn a_pause_is_named_in_a_break_and_outside_continuous_trading() {
+        let text = "time_zone = 'Asia/Tokyo'
+            calendar = { hours = ['07:00-17:00'], breaks = ['11:30-12:30'] }
+            schedule = [{ open = '09:00:00', closing_auction = '15:25:00', close = '15:30:00' }]";
+        let market = Market::parse(Path::new("market.toml"), text).unwrap();
+        let lunch = Some("the market has a break until 12:30:00 (Asia/Tokyo)");
+        let closed = Some("continuous trading is scheduled from 09:00:00 to 15:25:00 (Asia/Tokyo)");
+        let (friday, saturday) = ("2026-11-27", "2026-11-28");
+        for (date, hour, pause) in [
+            (friday, 8, closed),
+            (friday, 9, None),
+            (friday, 12, lunch),
+            (friday, 16, closed),
+            (saturday, 12, None),
+        ] {
+            let now = market.zone.moment(date.parse::<Date>().unwrap(), hour * 3_600);
+            assert_eq!(market.pause_at(now).as_deref(), pause, "{date} {hour}");
+        }
+    }
 }

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use rialto_config::{decimal, market};
+use rialto_runtime::agent::real_time;
 use toml::{Table, Value};
 
 use super::error::{Error, Result};
@@ -62,6 +63,9 @@ impl Market {
                        highest reference price; raise that tick, or split those shares";
             Error::in_file(path, why)
         })?;
+        if let Some(pause) = given.pause_at(real_time()) {
+            eprintln!("warning: {pause}, so orders may wait or be rejected now");
+        }
         market.custom_ports = given.port_names().map(|port| port.text()).collect();
         Ok(market)
     }

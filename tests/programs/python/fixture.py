@@ -105,6 +105,17 @@ def test_the_feed_has_the_decimals_that_the_prices_need(
     assert order.filled == 1
 
 
+def test_a_market_that_has_not_opened_is_ready_with_a_warning(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    schedule = 'schedule = [{ open = "40:00:00", close = "41:00:00" }]'
+    (file := tmp_path / "market.toml").write_text(schedule + EURO_MARKET)
+    with Sandbox("--no-page", market=file, rate=1) as sandbox, sandbox.connect() as venue:
+        order = venue.enter("B", 30, "VINO", MARKET)
+    assert order.filled == 0
+    assert "scheduled from 40:00:00 to 41:00:00 (UTC)" in capsys.readouterr().err
+
+
 def test_a_symbol_may_have_a_space(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (file := tmp_path / "market.toml").write_text(EURO_MARKET.replace("VINO", "VINO A"))
     with Sandbox(market=file, rate=1) as sandbox:
@@ -136,6 +147,8 @@ def test_bad_input_raises_its_cause(sandbox: Sandbox, tmp_path: Path) -> None:
             Sandbox(market=file)
     with pytest.raises(RialtoError, match="one of USER"):
         sandbox.fault("delay NOBODY 1")
+    with pytest.raises(RialtoError, match="instrument NOPE does not exist"):
+        sandbox.fault("halt NOPE")
 
 
 def test_a_second_sandbox_on_a_group_is_refused(sandbox: Sandbox) -> None:
