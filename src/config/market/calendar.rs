@@ -402,7 +402,7 @@ fn spans(source: &Source<'_>, key: &str, texts: &[String]) -> Result<Vec<(u64, u
         };
         let both = text.split_once(['-', '\u{2013}']);
         let both = both.and_then(|(start, end)| Some((time(start)?, time(end)?)));
-        let rule = "must be two times below 48:00:00, as in \"07:00:00-17:30:00\"";
+        let rule = "must be two times below 48:00, as HH:MM or HH:MM:SS, such as \"07:00-17:30\"";
         let (start, end) = both.ok_or_else(|| source.broken(key, quoted(text), rule))?;
         let rule = "must end after its start; write 26:00:00 for 02:00:00 of the next date";
         source.rule(start < end, key, quoted(text), rule)?;

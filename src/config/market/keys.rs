@@ -44,7 +44,9 @@ impl<'a> Keys<'a> {
     pub(super) fn price(&self, key: &str, text: &str, decimals: u8) -> Result<u64, ConfigError> {
         let price = decimal::parse(text, decimals);
         let price = price.map_err(|rule| self.broken(key, quoted(text), rule))?;
-        let rule = format_args!("must be above zero and at most {} units of a price", Price::MAX);
+        let most = decimal::show(Price::MAX.0, decimals);
+        let rule =
+            format_args!("must be above zero, and at most {most} with price_decimals = {decimals}");
         self.rule(price > 0 && price <= Price::MAX.0, key, quoted(text), rule)?;
         Ok(price)
     }

@@ -244,8 +244,8 @@ fn each_rule_of_currencies_firms_and_instruments_has_its_error() {
         (
             "tick_size = \"0.01\"",
             "tick_size = \"0\"",
-            "instrument[0].tick_size = \"0\": must be above zero and at most 1999999900 units of a \
-             price",
+            "instrument[0].tick_size = \"0\": must be above zero, and at most 199999.9900 with \
+             price_decimals = 4",
         ),
         (
             "tick_size = \"0.01\"",

@@ -106,6 +106,7 @@ mod tests {
         for (span, cause) in [
             ("12-13", "must be two times"),
             ("12:00-12:60", "must be two times"),
+            ("9:45-10:00", "HH:MM"),
             ("lunch", "must be two times"),
             ("17:00:00-18:00:00", "inside one entry of calendar.hours"),
             ("09:00:00-09:30:00", "must not touch"),
