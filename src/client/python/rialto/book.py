@@ -4,7 +4,11 @@ from . import itch
 
 
 class Book:
-    """The displayed orders of a symbol, your own included."""
+    """The displayed orders of a symbol, your own included.
+
+    `state` is H in a halt or a break, P in a volatility auction, and Q in a reopening auction.
+    In every other phase it is T, also before the opening and after the close.
+    """
 
     __slots__ = ("ask", "asks", "bid", "bids", "last", "state", "symbol")
 
@@ -17,7 +21,6 @@ class Book:
         self.bid: int | None = None
         self.ask: int | None = None
         self.last: int | None = None
-        # That of `itch.TradingAction`.
         self.state = "T"
 
     def levels(self, side: str, count: int | None = None) -> list[tuple[int, int]]:
