@@ -25,6 +25,8 @@ mod night;
 mod operator;
 #[cfg(test)]
 mod outage_tests;
+#[cfg(test)]
+mod power_tests;
 mod promises;
 #[cfg(test)]
 mod raft_tests;

@@ -115,7 +115,12 @@ pub fn start_up(
         (was.durable, was.durable_sequence) = (Position::FIRST, 1);
     }
     let incarnation = life.incarnation();
-    let (vote, members) = members_of(life, founds, NodeId { host, incarnation }, (&mut was, log));
+    // A change is saved before it commits, so a control file that belongs to this log has all that
+    // precede the snapshot. This start has not checked those frames, and Raft would stop at damage.
+    let is_known = snapshot.is_some() && was.members_index > 0 && !evidence.new_incarnation;
+    let reads_members = log.base().0 == 0 && !is_known;
+    let id = NodeId { host, incarnation };
+    let (vote, members) = members_of(life, (founds, reads_members), id, (&mut was, log));
     let members_index = if founds { 0 } else { was.members_index };
     let known = Control { vote, members, members_index, ..was };
     Ok((life, Control { node: host, incarnation, clean: false, durability, ..known }))
@@ -124,7 +129,7 @@ pub fn start_up(
 /// The node's vote and the members of the cluster, as far as this node knows.
 fn members_of(
     life: Life,
-    founds: bool,
+    (founds, reads_members): (bool, bool),
     id: NodeId,
     (was, commands): (&mut Control, &impl FrameLog),
 ) -> (u64, [MemberRecord; MEMBERS_MAX]) {
@@ -134,13 +139,15 @@ fn members_of(
         Life::Begins(_) if founds => {
             (0, Members { voters: vec![id], ..Members::default() }.to_records())
         }
-        Life::Begins(_) if commands.base().0 == 0 => {
-            // The node reads the members from the log.
+        Life::Begins(_) if reads_members => {
             was.members_index = 0;
             (0, Members::default().to_records())
         }
         Life::Begins(_) => {
-            was.members_index = was.members_index.min(commands.chain().index);
+            // Raft takes the frames up to this index as committed. After a power cut the later ones
+            // may be frames that were cut, so the node applies the later changes again.
+            let trusted = commands.committed().max(commands.base().0);
+            was.members_index = was.members_index.min(trusted);
             (0, was.members)
         }
     }

@@ -1,0 +1,89 @@
+//! What a new incarnation may trust after a power cut, if commits are in memory.
+
+use rialto_consensus::FrameLog as _;
+use rialto_event_store::Durability;
+use rialto_protocol::types::Nanos;
+
+use super::Plan;
+use super::host::Loss;
+use super::world::World;
+
+fn in_memory() -> World {
+    let durability = Durability::Memory;
+    let mut world = World::new(Plan { voters: 3, learners: 0, durability, ..Plan::lags(1, 0) });
+    world.calm = true;
+    world
+}
+
+fn run_for(world: &mut World, millis: u64) {
+    world.run_until(world.now.after(Nanos::from_millis(millis)));
+    assert_eq!(world.checks.violations, [""; 0]);
+}
+
+/// Starts a stopped host as after a power cut that left its log as it is now.
+fn reboot(world: &mut World, host: u32) {
+    let former = world.host(host).id;
+    let target = &mut world.hosts[host as usize - 1];
+    let (log, _) = target.disk.as_mut().unwrap();
+    log.sync_now();
+    log.lose_power(&mut world.rng);
+    target.loss = Loss::Cache;
+    world.start(host);
+    assert!(world.host(host).id.incarnation > former.incarnation);
+}
+
+fn votes_again(world: &mut World, host: u32) {
+    run_for(world, 3_000);
+    let id = world.host(host).id;
+    assert!(world.host(host).node().unwrap().members().voters.contains(&id));
+}
+
+#[test]
+fn damage_before_the_snapshot_does_not_stop_a_node() {
+    let mut world = in_memory();
+    while world.host(3).images.newest_index() == 0 {
+        run_for(&mut world, 10);
+    }
+    let snapshot = world.host(3).images.newest_index();
+    world.stop(3);
+    reboot(&mut world, 3);
+    let log = world.host_mut(3).node_mut().unwrap().log_mut();
+    assert_eq!(log.base().0, 0, "the log still has the changes that founded the cluster");
+    log.damaged = (1..snapshot, true);
+    votes_again(&mut world, 3);
+}
+
+#[test]
+fn frames_that_were_cut_do_not_return_as_committed() {
+    let mut world = in_memory();
+    while world.leader().is_none_or(|it| world.host(it).files().0.base().0 == 0) {
+        run_for(&mut world, 10);
+    }
+    let deposed = world.leader().unwrap();
+    let others = [deposed % 3 + 1, (deposed + 1) % 3 + 1];
+    others.into_iter().for_each(|host| world.stop(host));
+    run_for(&mut world, 100);
+    world.stop(deposed);
+    let (on_disk, images) =
+        (world.host(deposed).files().0.clone(), world.host(deposed).images.copy());
+    let stale = *on_disk.chain();
+
+    others.into_iter().for_each(|host| world.start(host));
+    run_for(&mut world, 2_000);
+    assert!(world.host(others[0]).files().0.chain().term > stale.term);
+    assert!(stale.index > on_disk.committed());
+    world.start(deposed);
+    run_for(&mut world, 2_000);
+    world.stop(others[0]);
+    reboot(&mut world, others[0]);
+    votes_again(&mut world, others[0]);
+
+    // The control file is synced at each change of members. The log was not written back.
+    world.stop(deposed);
+    let target = world.host_mut(deposed);
+    let (log, file) = target.disk.as_mut().unwrap();
+    assert!(file.state.members_index > stale.index);
+    (*log, target.images) = (on_disk, images);
+    reboot(&mut world, deposed);
+    votes_again(&mut world, deposed);
+}
