@@ -61,14 +61,18 @@ fn frames_that_were_cut_do_not_return_as_committed() {
     }
     let deposed = world.leader().unwrap();
     let others = [deposed % 3 + 1, (deposed + 1) % 3 + 1];
-    others.into_iter().for_each(|host| world.stop(host));
+    for host in others {
+        world.stop(host);
+    }
     run_for(&mut world, 100);
     world.stop(deposed);
     let (on_disk, images) =
         (world.host(deposed).files().0.clone(), world.host(deposed).images.copy());
     let stale = *on_disk.chain();
 
-    others.into_iter().for_each(|host| world.start(host));
+    for host in others {
+        world.start(host);
+    }
     run_for(&mut world, 2_000);
     assert!(world.host(others[0]).files().0.chain().term > stale.term);
     assert!(stale.index > on_disk.committed());
