@@ -1,4 +1,4 @@
-//! What a new incarnation may trust after a power cut, if commits are in memory.
+//! A node restarts after a power cut, with damaged or truncated frames in its unsynced log.
 
 use rialto_consensus::FrameLog as _;
 use rialto_event_store::Durability;
