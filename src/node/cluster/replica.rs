@@ -571,6 +571,11 @@ impl Agent for Replica<CommandLog, KeptControl> {
         self.cycle(Moment { monotonic: now, wall })
     }
 
+    fn before_last_cycles(&mut self) -> Result<(), AgentError> {
+        self.intake.close();
+        Ok(())
+    }
+
     fn on_close(&mut self) -> Result<(), AgentError> {
         self.publish(Moment { monotonic: steady_time(), wall: real_time() });
         info!(counters = ?self.counters, "replica closed");

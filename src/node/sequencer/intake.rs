@@ -28,16 +28,35 @@ pub struct Intake {
     holds: Vec<Hold>,
     /// For each: the time before which no other had anything unread, as far as this batch knows.
     limits: Vec<Nanos>,
+    /// Whether the next duty cycle sets `cutoff`.
+    is_closing: bool,
+    /// Commands with a later receive time stay in their rings.
+    cutoff: Nanos,
 }
 
 impl Intake {
     /// Merges `inputs`. With equal receive times, the earlier ring in the list goes first.
     #[must_use]
     pub fn new(inputs: Vec<Consumer>) -> Self {
-        let batch = Vec::with_capacity(FRAME_COMMANDS_MAX * RECORD_LINES_MAX);
-        let (first, progress, holds, limits) = Default::default();
-        let now = Nanos::ZERO;
-        Self { first, first_taken: 0, inputs, batch, ahead: 0, now, progress, holds, limits }
+        Self {
+            first: Vec::new(),
+            first_taken: 0,
+            inputs,
+            batch: Vec::with_capacity(FRAME_COMMANDS_MAX * RECORD_LINES_MAX),
+            ahead: 0,
+            now: Nanos::ZERO,
+            progress: Arc::default(),
+            holds: Vec::new(),
+            limits: Vec::new(),
+            is_closing: false,
+            cutoff: Nanos::MAX,
+        }
+    }
+
+    /// Takes only the commands that are received by the next duty cycle. A thread stops when it has
+    /// no work, and a gateway on the same thread goes on reading as long as brokers send.
+    pub(crate) const fn close(&mut self) {
+        self.is_closing = true;
     }
 
     /// Makes the commands of each gateway in `progress` wait for the others' older arrivals.
@@ -81,6 +100,9 @@ impl Intake {
 
     /// Declares that the steady time `now` equals the log time `time`.
     pub(crate) const fn set_time(&mut self, now: Nanos, time: Nanos) {
+        if self.is_closing {
+            (self.is_closing, self.cutoff) = (false, now);
+        }
         self.now = now;
         self.ahead = time.0.wrapping_sub(now.0).cast_signed();
     }
@@ -135,7 +157,8 @@ impl Intake {
     #[inline]
     fn oldest(&mut self, first: usize) -> Option<(Nanos, usize)> {
         let heads = self.inputs.iter_mut().enumerate().skip(first);
-        heads.filter_map(|(ring, input)| Some((receive_time(input.peek()?), ring))).min()
+        let times = heads.filter_map(|(ring, input)| Some((receive_time(input.peek()?), ring)));
+        times.min().filter(|(time, _)| *time <= self.cutoff)
     }
 
     /// The ring whose command is next. Operators and the node itself wait for no gateway.

@@ -248,6 +248,7 @@ impl Agent for Sequencer {
 
     /// The last cycles sync on this thread, so that later stages on it see every frame.
     fn before_last_cycles(&mut self) -> Result<(), AgentError> {
+        self.intake.close();
         if let Some(mut syncer) = self.syncer.take().filter(Syncer::is_busy) {
             syncer.wait()?;
             self.log.commit(self.log.chain().end);

@@ -221,6 +221,37 @@ fn a_stop_during_a_sync_commits_every_command_while_later_stages_still_run() {
     assert_eq!(next_frame(&mut log).unwrap().0, [2]);
 }
 
+/// A gateway whose broker sends a request in every duty cycle.
+struct Flood(Producer);
+
+impl Agent for Flood {
+    fn name(&self) -> &'static str {
+        "flood"
+    }
+
+    fn do_work(&mut self, now: Nanos) -> WorkResult {
+        Ok(self.0.push(cancel(2, now.0).lines()).is_ok().into())
+    }
+}
+
+#[test]
+fn a_stop_sequences_the_waiting_commands_and_not_those_that_keep_coming() {
+    let (mut producer, consumer) = ring(1_024, RECORD_LINES_MAX);
+    let mut stage = stage(&[], vec![consumer]);
+    for _ in 0..600 {
+        push(&mut producer, 1, 1);
+    }
+    let mut agents = Composite::new(vec![Box::new(Flood(producer)), Box::new(stage.sequencer)]);
+    agents.before_last_cycles().unwrap();
+    for now in 1_000..1_100 {
+        agents.do_work(Nanos(now)).unwrap();
+    }
+    let frames = std::iter::from_fn(|| next_frame(&mut stage.log));
+    let numbers: Vec<_> = frames.flat_map(|(numbers, _)| numbers).collect();
+    let count = |number| numbers.iter().filter(|&&it| it == number).count();
+    assert_eq!((count(1), count(2)), (600, 1), "the first cycle reads what has arrived");
+}
+
 #[test]
 fn log_time_continues_after_the_log_if_the_clock_was_set_back() {
     let directory = tempfile::tempdir().unwrap();
