@@ -2,6 +2,7 @@
 //! sufficient to rebuild every book.
 
 use std::net::Ipv4Addr;
+use std::sync::mpsc::{TryRecvError, channel};
 use std::time::Duration;
 
 use rialto::client::{BookBuilder, FeedItem, FeedOrder, FeedSocket};
@@ -50,6 +51,20 @@ impl Subscriber {
         true
     }
 
+    /// Receives on another thread during `work`, whose traffic could overflow the socket's buffer.
+    fn listen_during<T>(&mut self, work: impl FnOnce() -> T) -> T {
+        std::thread::scope(|scope| {
+            // Dropped when `work` returns or panics.
+            let (_working, done) = channel::<()>();
+            scope.spawn(move || {
+                while done.try_recv() == Err(TryRecvError::Empty) {
+                    self.listen(Duration::from_millis(50));
+                }
+            });
+            work()
+        })
+    }
+
     /// Receives until the feed has reached message `sequence`.
     pub(crate) fn listen_until(&mut self, sequence: u64) {
         eventually(&format!("message {sequence}"), || {
@@ -77,25 +92,16 @@ fn a_subscriber_rebuilds_every_book_without_a_gap_although_the_node_is_killed() 
 }
 
 fn rebuild_every_book(setup: &Setup) {
-    let site = Site::new(setup);
-    let mut subscriber = Subscriber::join(&site);
-    let (stop, stopped) = std::sync::mpsc::channel();
-    let listening = std::thread::spawn(move || {
-        while let Err(std::sync::mpsc::TryRecvError::Empty) = stopped.try_recv() {
-            subscriber.listen(Duration::from_millis(50));
+    let (mut subscriber, mut node) = Subscriber::with_node(setup);
+    subscriber.listen_during(|| {
+        let traffic = Traffic::start(&node, 11);
+        for _ in 0..3 {
+            traffic.wait(3_000);
+            node.crash_and_restart();
         }
-        subscriber
+        traffic.wait(1_000);
+        traffic.finish();
     });
-    let mut node = Node::start_at(site);
-    let traffic = Traffic::start(&node, 11);
-    for _ in 0..3 {
-        traffic.wait(3_000);
-        node.crash_and_restart();
-    }
-    traffic.wait(1_000);
-    traffic.finish();
-    stop.send(()).unwrap();
-    let mut subscriber = listening.join().unwrap();
     subscriber.listen_until(last_feed_sequence(&read_log(&node.site.events())));
     let books = node.stop_in_order();
     assert_eq!(subscriber.books(), books);
@@ -112,9 +118,11 @@ fn stopping_a_node_under_load_leaves_logs_books_and_feed_consistent() {
     for placement in PLACEMENTS {
         let (mut subscriber, mut node) =
             Subscriber::with_node(&Setup { placement, ..Setup::default() });
-        let traffic = Traffic::start(&node, 12);
-        traffic.wait(2_000);
-        let books = node.stop_in_order();
+        let (traffic, books) = subscriber.listen_during(|| {
+            let traffic = Traffic::start(&node, 12);
+            traffic.wait(2_000);
+            (traffic, node.stop_in_order())
+        });
         // Every sequenced command was applied, and every event was published.
         assert_eq!(Replay::equal_to_event_log(&node.site).books(), books);
         subscriber.listen_until(last_feed_sequence(&read_log(&node.site.events())));
