@@ -64,7 +64,8 @@ pub(crate) struct Status {
     break_ends: Option<u64>,
     /// Sequence number of the last feed message that this server has applied.
     feed_sequence: u64,
-    /// Whether this server accepts orders now, also by forwarding them to the leader's server.
+    /// Whether this server passes orders to the exchange now, also through the leader's server. It
+    /// stays true in a halt or a break, in which the exchange rejects new orders.
     trading: bool,
 }
 
