@@ -2,7 +2,7 @@
 
 use std::thread;
 
-use rialto_site::{Logs, Outcome as _, must_say, rialto, run};
+use rialto_site::{Logs, Outcome as _, eventually, must_say, rialto, run};
 
 use crate::cluster::Cluster;
 
@@ -12,6 +12,13 @@ fn twenty_monitors_at_once_all_get_an_answer_and_swallow_no_transfer() {
     let (leader, _alfa) = cluster.traded();
     let next = (leader + 1) % 3;
     cluster.comes_to_have(next, leader);
+    // A node that has just started counts as lagging, and the leader refuses a transfer to it. The
+    // leader's count alone could be of the time before that start.
+    eventually("the successor finds itself fit", || {
+        cluster.counter(next, "health.checked_s") > 0
+            && cluster.counter(next, "health.troubles") == 0
+    });
+    eventually("the leader knows", || cluster.counter(leader, "replica.fit_voters") == 2);
     let config = cluster.nodes[leader].site.config();
     let host = (next + 1).to_string();
     let status = || run(rialto().args(["cluster", "status", "--config"]).arg(&config));
