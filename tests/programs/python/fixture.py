@@ -4,6 +4,7 @@ import json
 import os
 import re
 import select
+import socket
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -190,6 +191,16 @@ def test_several_clients_follow_the_feed_without_multicast(sandbox: Sandbox) -> 
         for venue in buyer, seller:
             book = venue.books["SILK"]
             until(venue, lambda _, it=book: (it.bid, it.ask) == (1_300_000, 1_400_000))
+
+
+def test_a_snapshot_port_that_is_not_published_is_named(sandbox: Sandbox) -> None:
+    given = json.loads(sandbox.credentials.read_text())
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        given["faults"]["feed"] = True
+        given["feed"]["snapshots"] = f"127.0.0.1:{closed.getsockname()[1]}"
+        with pytest.raises(RialtoError, match="refused; a container must publish"):
+            rialto.Feed(given)
 
 
 def test_a_sandbox_that_listens_on_all_addresses_offers_its_feed_over_tcp() -> None:

@@ -62,6 +62,11 @@ class Feed:
                         self.snapshot.append(itch.decode(packet[1:]))
                         self.books.apply(self.snapshot[-1])
             except (OSError, ValueError) as why:
+                if self.sockets[0].type == socket.SOCK_STREAM:
+                    raise RialtoError(
+                        f"cannot read a snapshot at {snapshots}: {why}; a container must publish "
+                        "the port of feed.snapshots"
+                    ) from None
                 is_refused = isinstance(why, ConnectionRefusedError)
                 remedy = "; the venue needs a [recovery] table" if is_refused else self._remedy
                 raise RialtoError(
