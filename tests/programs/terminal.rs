@@ -49,10 +49,13 @@ fn init_sandbox_and_doctor_break_no_word_and_the_verdict_comes_last() {
     let said = shown(&format!(
         "cd '{}'; PATH=$OLDPWD:$PATH
          printf '[[instrument]]\\nlot = 1' >wrong.toml
+         cp '{market}' closed.toml
+         printf '[[schedule]]\\nopen = \"40:00:00\"\\nclose = \"41:00:00\"' >>closed.toml
          ! rialto init --market wrong.toml --directory venue &&
          ! rialto sandbox --market wrong.toml --port-base 0 &&
          rialto init --market '{market}' --directory venue &&
          rialto sandbox --port-base 0 --rate 0 --until-eof </dev/null &&
+         rialto sandbox --market closed.toml --port-base 0 --rate 0 --until-eof </dev/null &&
          ! rialto doctor --config venue/node.toml",
         directory.display()
     ));
@@ -60,6 +63,7 @@ fn init_sandbox_and_doctor_break_no_word_and_the_verdict_comes_last() {
     let is_broken = |line: &&str| line.len() > 80 && line.trim_end_matches(" \\").contains(' ');
     assert_eq!(said.lines().find(is_broken), None, "{said}");
     assert!(said.contains("'buy 100 GLAS market'"), "{said}");
+    assert!(said.contains("warning: continuous trading is scheduled"), "{said}");
     assert!(said.ends_with("trade\nCan a broker trade now? no\n"), "{said}");
 }
 

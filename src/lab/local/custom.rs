@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use rialto_config::{decimal, market};
+use rialto_manual::help::warn;
 use rialto_runtime::agent::real_time;
 use toml::{Table, Value};
 
@@ -64,7 +65,7 @@ impl Market {
             Error::in_file(path, why)
         })?;
         if let Some(pause) = given.pause_at(real_time()) {
-            eprintln!("warning: {pause}, so orders may wait or be rejected now");
+            warn(format_args!("{pause}, so orders may wait or be rejected now"));
         }
         market.custom_ports = given.port_names().map(|port| port.text()).collect();
         Ok(market)

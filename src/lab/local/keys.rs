@@ -6,6 +6,8 @@ use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::{fs, io, thread};
 
+use rialto_manual::help::warn;
+
 use super::TURN;
 use super::plan::WEB_FOLDER;
 
@@ -26,7 +28,8 @@ pub(super) fn follow(dir: &Path) -> io::Result<Sender<()>> {
             {
                 // The keys of the former file must not stay valid.
                 let _ = fs::remove_file(&link);
-                eprintln!("{}: {error}; REST has no keys until a file replaces it", file.display());
+                let file = file.display();
+                warn(format_args!("{file}: {error}; REST has no keys until a file replaces it"));
             }
             linked = current;
         }

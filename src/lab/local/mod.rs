@@ -28,7 +28,7 @@ use rialto_config::secrets::{PortSecrets, write_private};
 use rialto_config::venue::{Endpoint, Program};
 use rialto_control_plane::init::{self, Place, private_directory};
 use rialto_event_store::Reader;
-use rialto_manual::help::{wrapped, wrapped_command};
+use rialto_manual::help::{warn, wrapped, wrapped_command};
 use rialto_protocol::types::PortName;
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
 use rialto_runtime::counters::CounterReader;
@@ -279,7 +279,7 @@ impl Local {
         match self.children.next_said(time) {
             Some((process, Said::End)) if self.traders.contains(&process) => {
                 self.traders.retain(|trader| *trader != process);
-                eprintln!("the exchange goes on, but {}", self.children.ended(process));
+                warn(format_args!("the exchange goes on, but {}", self.children.ended(process)));
                 Ok(())
             }
             Some((process, Said::End)) => Err(self.children.ended(process).into()),
@@ -292,7 +292,7 @@ impl Local {
         self.traders.iter().for_each(|trader| self.children.close_input(*trader));
         for trader in &self.traders {
             if let Err(error) = self.children.join(*trader, PATIENCE) {
-                eprintln!("{error}");
+                warn(error);
             }
         }
         self.children.terminate(self.node)?;

@@ -60,14 +60,23 @@ pub fn wrapped_command(line: &str, margin: usize) -> String {
 #[must_use]
 pub fn wrapped_error(error: impl Display) -> String {
     const NAME: &str = "rialto:";
+    wrapped_for_stderr(format!("{NAME} {error}"))[NAME.len()..].trim_start_matches(' ').to_owned()
+}
+
+/// Prints a warning on standard error. On a terminal it breaks between words.
+pub fn warn(warning: impl Display) {
+    eprintln!("{}", wrapped_for_stderr(format!("warning: {warning}")));
+}
+
+fn wrapped_for_stderr(text: String) -> String {
     if !stderr().is_terminal() {
-        return error.to_string();
+        return text;
     }
-    let (text, (columns, _)) = (format!("{NAME} {error}"), size(stderr()));
+    let (columns, _) = size(stderr());
     // An indented line is a quotation or a command, which must stay as it is.
     let columns = |line: &str| if line.starts_with(' ') { usize::MAX } else { columns };
     let lines = text.lines().map(|line| fill(line.split(' '), columns(line), "", ""));
-    lines.collect::<Vec<_>>().join("\n")[NAME.len()..].trim_start_matches(' ').to_owned()
+    lines.collect::<Vec<_>>().join("\n")
 }
 
 fn on_terminal(text: &str, wrap: impl Fn(usize) -> String) -> String {
