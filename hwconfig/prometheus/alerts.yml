@@ -70,6 +70,11 @@ groups:
         for: 30s
         annotations:
           summary: "the node does not catch up with the log, or a thread hangs"
+      - alert: RialtoNodeFlaps
+        # A leader with a slow disk is unfit for a second at a time, which scrapes mostly miss.
+        expr: increase(rialto_errors_total{message=~"the node is unfit.*"}[10m]) > 3
+        annotations:
+          summary: "the node becomes unfit again and again, as with a slow disk: its log names the troubles"
       - alert: RialtoCompanionFails
         expr: rialto_health_companions_failing > 0
         for: 1m

@@ -50,7 +50,8 @@ const fn fitting(fault: Fault) -> &'static [&'static str] {
         F::SlowReporter => &["ReporterLags"],
         F::WrongClock | F::ClockForward | F::ClockBack => &["ClockOff"],
         F::SlowLine => &["LogStalled"],
-        F::HangLeaderDisk | F::HangFollowerDisk | F::SlowOneDisk | F::SlowAllDisks => {
+        F::SlowOneDisk => &["NodeHangs", "NodeLags", "NodeFlaps", "LogStalled", "CannotTrade"],
+        F::HangLeaderDisk | F::HangFollowerDisk | F::SlowAllDisks => {
             &["NodeHangs", "NodeLags", "LogStalled", "CannotTrade"]
         }
         _ => &[],
