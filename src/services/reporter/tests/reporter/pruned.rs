@@ -12,6 +12,7 @@ use rialto_reporter::{
 };
 use rialto_site::history::live;
 use rialto_site::{Random, must_say};
+use rusqlite::OptionalExtension as _;
 use serde_json::Value as Json;
 
 use crate::process::{address, program};
@@ -166,11 +167,20 @@ impl History {
         let [mut whole, mut pruned] =
             [&self.scratch.file(), pruned].map(|it| Reports::open(it).unwrap());
         for (account, order) in carried.map(Result::unwrap) {
+            // A Modify may have changed the kind of sale, and the row of the entry is gone.
+            let sql = format!(
+                "SELECT reason FROM order_events LEFT JOIN order_conditions USING (order_number) \
+                 WHERE COALESCE(first_order, order_number) = {order} AND action = 'modified' \
+                 AND sequence < {first} ORDER BY sequence DESC LIMIT 1"
+            );
+            let modified = file.query_row(&sql, [], |row| row.get::<_, String>(0)).optional();
             let (order, events, times) = (Some(order.into()), 1..u64::MAX, Nanos::ZERO..Nanos::MAX);
             let past = Past { account, instrument: None, order, events, times, limit: 999 };
             let right = &rows(|see| whole.past_orders(&past, see))[0];
             let found = &rows(|see| pruned.kept_orders(&past, see))[0];
-            let mut same = vec!["order_number", "identifier", "side", "state", "reason"];
+            let side = modified.unwrap().map_or_else(|| right["side"].clone(), Into::into);
+            assert_eq!(found["side"], side, "{right}");
+            let mut same = vec!["order_number", "identifier", "state", "reason"];
             same.extend(["quantity", "executed"].iter().filter(|_| right["busted"] == 0));
             same.extend((found["unpriced"] == 0).then_some("value"));
             for column in same {
