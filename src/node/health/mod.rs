@@ -263,6 +263,7 @@ impl Watchdog {
             if troubles == Troubles::NONE {
                 info!("the node is fit again");
             } else {
+                // The alert RialtoNodeFlaps counts this message.
                 warn!(%troubles, hanging, "the node is unfit: `rialto doctor` names the remedy");
             }
         }
