@@ -182,7 +182,8 @@ impl Reports {
 
     /// As [`Reports::past_orders`], also for orders that began on days whose rows are gone. The
     /// column `unpriced` has the shares that they executed then. Such an order has the time at
-    /// which its first day began, and names no order that it replaces.
+    /// which its first day began, the kind of sale with which it was carried, and names no order
+    /// that it replaces.
     ///
     /// # Errors
     /// Errors of the database and of `see`.
