@@ -129,7 +129,7 @@ await sees(page, '#news', '005930 Test Electronics: Bought 30 at 201,000 on aver
 await sees(page, '#lists', 'Fills 3');
 await inspect('pieces');
 await order({ type: 'STOP', stopPrice: '205,000', quantity: '5' });
-await sees(page, '#orders', 'stop 205,000 limit 225,500');
+await sees(page, '#orders', /225,500\s*stop 205,000/);
 await sees(page, '#send', 'stop 205,000, limit 225,500');
 await inspect('stop');
 await order({ type: 'LIMIT', timeInForce: 'GTC', price: '199,500', quantity: '100' });

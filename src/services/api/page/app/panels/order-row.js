@@ -16,7 +16,7 @@ export function fillOrderRow(cells, item, name, today) {
   const { time, symbol, side, price, quantity } = item;
   const isFill = 'fee' in item;
   const stop = !isFill && item.triggered === false ? `stop ${exact(item.stopPrice)} ` : '';
-  const limit = !isFill && item.protectionPrice ? `limit ${exact(item.protectionPrice)} ` : '';
+  const limit = price ?? (isFill ? null : item.protectionPrice);
   write(cells.time, day(time) === day(today || time) ? clock(time) : day(time));
   write(cells.symbol, symbol);
   write(cells.name, name);
@@ -24,10 +24,10 @@ export function fillOrderRow(cells, item, name, today) {
   write(cells.side, words(side));
   cells.side.className = side === 'BUY' ? 'buys' : 'sells';
   const unpriced = !isFill && item.stopPrice ? 'stop' : 'market';
-  write(cells.price, price === null ? unpriced : exact(price));
+  write(cells.price, limit ? exact(limit) : unpriced);
   write(
     cells.terms,
-    stop + limit + (!isFill && item.timeInForce?.startsWith('GT') ? item.timeInForce : ''),
+    stop + (!isFill && item.timeInForce?.startsWith('GT') ? item.timeInForce : ''),
   );
   write(cells.quantity, exact(quantity));
   write(cells.filled, exact(isFill ? item.fee : item.executedQuantity));
