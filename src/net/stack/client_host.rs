@@ -1,8 +1,11 @@
-//! A TCP client and a subscriber over a [`Device`], for benchmarks and tests over devices that the
-//! kernel cannot use.
+//! A TCP client and a subscriber over a [`Device`], for the demo, benchmarks and tests over devices
+//! that the kernel cannot use.
 //!
-//! Not part of the exchange. It has few connections, so all share one socket set.
+//! Not part of the exchange. Each connection has a socket set of its own, because smoltcp visits
+//! all sockets of a set for every packet: a load generator with many sessions would be slower than
+//! the node that it measures.
 
+use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddrV4;
 
 use rialto_protocol::types::Nanos;
@@ -10,14 +13,15 @@ use smoltcp::iface::{Interface, PollResult, SocketHandle, SocketSet};
 use smoltcp::socket::tcp::{Socket, SocketBuffer};
 use smoltcp::wire::IpAddress;
 
-use super::clock::{ACK_DELAY, engine_time};
-use super::link::Link;
+use super::clock::{ACK_DELAY, engine_time, real_time};
+use super::link::{Link, Unanswered};
 use super::{engine, send_arp};
 use crate::arp::{ArpPacket, Neighbours};
 use crate::device::{Device, FrameBurst};
 use crate::ethernet::{ETHER_TYPE_ARP, ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
 use crate::inbox::Inbox;
-use crate::ipv4::{Ipv4Header, Ipv4Network, PROTOCOL_UDP};
+use crate::ipv4::{Ipv4Header, Ipv4Network, PROTOCOL_TCP, PROTOCOL_UDP};
+use crate::tcp::Segment;
 use crate::udp::UdpHeader;
 
 /// A host that connects to one server.
@@ -26,28 +30,72 @@ pub struct ClientHost<D> {
     server: SocketAddrV4,
     neighbours: Neighbours,
     interface: Interface,
-    sockets: SocketSet<'static>,
+    connections: Vec<Connection>,
+    /// The newest connection from each local port.
+    by_port: BTreeMap<u16, ClientConnection>,
+    /// The connections that may have a segment to send now.
+    active: VecDeque<ClientConnection>,
+    /// The connections that have received bytes since [`ClientHost::next_readable`] returned them.
+    readable: VecDeque<ClientConnection>,
+    /// No connection has an earlier timer.
+    next_timer: Nanos,
     subscription: Option<(SocketAddrV4, Inbox)>,
     now: Nanos,
 }
 
 /// A connection of a [`ClientHost`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ClientConnection(SocketHandle);
+pub struct ClientConnection(usize);
+
+struct Connection {
+    /// Has only the socket `handle`.
+    sockets: SocketSet<'static>,
+    handle: SocketHandle,
+    /// When its socket has something to send, unless a segment arrives or the user acts before.
+    timer: Nanos,
+    /// Whether it is in [`ClientHost::active`].
+    is_active: bool,
+    /// Whether it is in [`ClientHost::readable`].
+    is_readable: bool,
+}
 
 /// Size of each buffer of a connection.
 const BUFFER_BYTES: usize = 16 * 1024;
 /// Datagrams that may wait: more than a receive ring holds.
 const DATAGRAMS_MAX: usize = 4_096;
 
+impl ClientConnection {
+    /// The number of connections that its host has opened before it.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn index(self) -> usize {
+        self.0
+    }
+}
+
+impl Connection {
+    fn socket(&mut self) -> &mut Socket<'static> {
+        self.sockets.get_mut(self.handle)
+    }
+}
+
 impl<D: Device> ClientHost<D> {
     /// Creates a host with the address of `network`, in which `server` must be too.
     pub fn new(mut device: D, network: Ipv4Network, server: SocketAddrV4, now: Nanos) -> Self {
         let mtu = device.mtu();
-        let interface = engine(&mut device, network, (now.0, mtu), now);
-        let neighbours = Neighbours::new(device.mac(), network);
-        let sockets = SocketSet::new(Vec::new());
-        Self { device, server, neighbours, interface, sockets, subscription: None, now }
+        Self {
+            interface: engine(&mut device, network, (now.0, mtu), now),
+            neighbours: Neighbours::new(device.mac(), network),
+            device,
+            server,
+            connections: Vec::new(),
+            by_port: BTreeMap::new(),
+            active: VecDeque::new(),
+            readable: VecDeque::new(),
+            next_timer: Nanos::MAX,
+            subscription: None,
+            now,
+        }
     }
 
     /// Keeps the datagrams to `group` from now on. It sends no IGMP, so it needs a direct link.
@@ -60,6 +108,15 @@ impl<D: Device> ClientHost<D> {
     #[doc(hidden)]
     pub fn next_datagram(&mut self) -> Option<&[u8]> {
         Some(self.subscription.as_mut()?.1.pop()?.1)
+    }
+
+    /// A connection for which [`ClientHost::poll`] has received bytes. It is returned again only
+    /// after another segment has arrived, so the caller must read all that it has.
+    #[doc(hidden)]
+    pub fn next_readable(&mut self) -> Option<ClientConnection> {
+        let connection = self.readable.pop_front()?;
+        self.connections[connection.0].is_readable = false;
+        Some(connection)
     }
 
     /// Opens a connection from `port`. The server's Ethernet address is requested until it is
@@ -75,12 +132,26 @@ impl<D: Device> ClientHost<D> {
         let server = (IpAddress::from(*self.server.ip()), self.server.port());
         let connected = socket.connect(self.interface.context(), server, port);
         connected.expect("a fresh socket, and two ports that are not zero");
-        ClientConnection(self.sockets.add(socket))
+
+        let mut sockets = SocketSet::new(Vec::with_capacity(1));
+        let handle = sockets.add(socket);
+        let connection = ClientConnection(self.connections.len());
+        self.connections.push(Connection {
+            sockets,
+            handle,
+            timer: Nanos::MAX,
+            is_active: false,
+            is_readable: false,
+        });
+        self.by_port.insert(port, connection);
+        self.activate(connection);
+        connection
     }
 
     /// Whether the connection is established.
     pub fn is_open(&self, connection: ClientConnection) -> bool {
-        self.sockets.get::<Socket<'_>>(connection.0).may_send()
+        let Connection { sockets, handle, .. } = &self.connections[connection.0];
+        sockets.get::<Socket<'_>>(*handle).may_send()
     }
 
     /// Receives frames, runs timers, and sends what is due.
@@ -91,21 +162,28 @@ impl<D: Device> ClientHost<D> {
                 self.take_frame(frame);
             }
         }
+        if now >= self.next_timer {
+            self.run_timers();
+        }
         self.egress();
     }
 
     /// Sends as much of `bytes` as the connection takes now, and returns the number of bytes taken.
     pub fn send(&mut self, connection: ClientConnection, bytes: &[u8]) -> usize {
-        let socket = self.sockets.get_mut::<Socket<'_>>(connection.0);
-        let taken = socket.send_slice(bytes).unwrap_or(0);
+        let taken = self.connections[connection.0].socket().send_slice(bytes).unwrap_or(0);
+        self.activate(connection);
         self.egress();
         taken
     }
 
     /// Copies bytes that [`ClientHost::poll`] received to `into`, and returns their number.
     pub fn receive(&mut self, connection: ClientConnection, into: &mut [u8]) -> usize {
-        let socket = self.sockets.get_mut::<Socket<'_>>(connection.0);
-        socket.recv_slice(into).unwrap_or(0)
+        let count = self.connections[connection.0].socket().recv_slice(into).unwrap_or(0);
+        if count > 0 {
+            // The server may have to learn that the window is open again.
+            self.activate(connection);
+        }
+        count
     }
 
     fn take_frame(&mut self, frame: &[u8]) {
@@ -118,37 +196,115 @@ impl<D: Device> ClientHost<D> {
                 }
             }
             ETHER_TYPE_IPV4 if header.destination == self.device.mac() => {
-                let mut link = Link::with(&mut self.device, header.source, payload);
-                let now = engine_time(self.now);
-                self.interface.poll_ingress_single(now, &mut link, &mut self.sockets);
-            }
-            ETHER_TYPE_IPV4 => {
-                if let Some((group, inbox)) = &mut self.subscription
-                    && let Some((ip, packet)) = Ipv4Header::parse(payload)
-                    && ip.protocol == PROTOCOL_UDP
-                    && let Some((udp, datagram)) = UdpHeader::parse(&ip, packet)
-                    && SocketAddrV4::new(ip.destination, udp.destination_port) == *group
-                {
-                    inbox.push(SocketAddrV4::new(ip.source, udp.source_port), datagram);
+                match self.connection_of(payload) {
+                    Some(connection) => self.take_segment(connection, header.source, payload),
+                    None => self.take_stray_packet(header.source, payload),
                 }
             }
+            ETHER_TYPE_IPV4 => self.take_multicast(payload),
             _ => {}
         }
     }
 
+    /// The connection to whose port an IPv4 packet is addressed.
+    fn connection_of(&self, packet: &[u8]) -> Option<ClientConnection> {
+        let (ip, segment) = Ipv4Header::parse(packet)?;
+        let segment = Segment::parse(segment).filter(|_| ip.protocol == PROTOCOL_TCP)?;
+        self.by_port.get(&segment.destination_port).copied()
+    }
+
+    fn take_segment(&mut self, connection: ClientConnection, sender: MacAddress, packet: &[u8]) {
+        let state = &mut self.connections[connection.0];
+        let now = engine_time(self.now);
+        if self.device.room() > 0 {
+            let mut link = Link::with(&mut self.device, sender, packet);
+            self.interface.poll_ingress_single(now, &mut link, &mut state.sockets);
+        } else {
+            // The server may empty our transmit ring only after we have emptied its own.
+            self.interface.poll_ingress_single(now, &mut Unanswered(packet), &mut state.sockets);
+        }
+        if !state.is_readable && state.socket().can_recv() {
+            state.is_readable = true;
+            self.readable.push_back(connection);
+        }
+        self.activate(connection);
+    }
+
+    /// Answers a ping, and resets a connection that this host does not have.
+    fn take_stray_packet(&mut self, sender: MacAddress, packet: &[u8]) {
+        if self.device.room() > 0 {
+            let mut link = Link::with(&mut self.device, sender, packet);
+            let mut no_sockets = SocketSet::new(Vec::new());
+            self.interface.poll_ingress_single(engine_time(self.now), &mut link, &mut no_sockets);
+        }
+    }
+
+    fn take_multicast(&mut self, packet: &[u8]) {
+        if let Some((group, inbox)) = &mut self.subscription
+            && let Some((ip, packet)) = Ipv4Header::parse(packet)
+            && ip.protocol == PROTOCOL_UDP
+            && let Some((udp, datagram)) = UdpHeader::parse(&ip, packet)
+            && SocketAddrV4::new(ip.destination, udp.destination_port) == *group
+        {
+            inbox.push(SocketAddrV4::new(ip.source, udp.source_port), datagram);
+        }
+    }
+
+    /// Makes the next egress visit the connection.
+    fn activate(&mut self, connection: ClientConnection) {
+        let state = &mut self.connections[connection.0];
+        if !state.is_active {
+            state.is_active = true;
+            self.active.push_back(connection);
+        }
+    }
+
+    /// Activates the connections whose timers have expired.
+    fn run_timers(&mut self) {
+        self.next_timer = Nanos::MAX;
+        for index in 0..self.connections.len() {
+            let timer = self.connections[index].timer;
+            if timer <= self.now {
+                self.activate(ClientConnection(index));
+            } else {
+                self.next_timer = self.next_timer.min(timer);
+            }
+        }
+    }
+
+    /// Sends the segments of the active connections, as far as the device has room.
     fn egress(&mut self) {
-        let (known, arp_request) = self.neighbours.find(*self.server.ip(), self.now);
+        let (server, arp_request) = self.neighbours.find(*self.server.ip(), self.now);
         if let Some(arp_request) = arp_request {
             send_arp(&mut self.device, MacAddress::BROADCAST, &arp_request);
         }
-        if let Some(server) = known {
-            let mut link = Link::to(&mut self.device, server);
-            let now = engine_time(self.now);
-            while self.interface.poll_egress(now, &mut link, &mut self.sockets) != PollResult::None
-            {
-            }
+        while let Some(server) = server
+            && !self.active.is_empty()
+            && self.device.room() > 0
+            && let Some(connection) = self.active.pop_front()
+        {
+            self.send_segments(connection, server);
         }
         self.device.flush();
+    }
+
+    /// Sends what a connection has to send now, and sets its timer. If the device runs out of room,
+    /// that timer has already expired.
+    fn send_segments(&mut self, connection: ClientConnection, server: MacAddress) {
+        let state = &mut self.connections[connection.0];
+        let now = engine_time(self.now);
+        let mut link = Link::to(&mut self.device, server);
+        let mut due = self.interface.poll_at(now, &state.sockets);
+        while due.is_some_and(|due| due <= now) {
+            let sent = self.interface.poll_egress(now, &mut link, &mut state.sockets);
+            due = self.interface.poll_at(now, &state.sockets);
+            if sent == PollResult::None {
+                break;
+            }
+        }
+        state.is_active = false;
+        state.timer = due.map_or(Nanos::MAX, real_time);
+        self.next_timer = self.next_timer.min(state.timer);
     }
 }
 
@@ -165,7 +321,7 @@ mod tests {
     use rialto_runtime::counters::CounterBlock;
 
     use super::*;
-    use crate::{MemoryDevice, NetEvent, Stack, StackConfig, Transport};
+    use crate::{ConnectionId, MemoryDevice, NetEvent, Stack, StackConfig, Transport};
 
     #[test]
     fn a_client_host_exchanges_bytes_with_a_server() {
@@ -207,5 +363,85 @@ mod tests {
         host.poll(now);
         assert_eq!(host.next_datagram(), Some(&b"feed"[..]));
         assert_eq!(host.next_datagram(), None);
+    }
+
+    /// A server that accepts every connection, and a host with this many connections to it.
+    struct Pair {
+        server: Stack<MemoryDevice>,
+        accepted: Vec<ConnectionId>,
+        host: ClientHost<MemoryDevice>,
+        connections: Vec<ClientConnection>,
+        now: Nanos,
+    }
+
+    impl Pair {
+        fn connected(count: u16) -> Self {
+            let address = Ipv4Addr::new(10, 9, 0, 1);
+            let (near, far) = MemoryDevice::pair(64);
+            let config = StackConfig::new(address, 24, 7001);
+            let server = Stack::new(config, near, CounterBlock::none()).unwrap();
+            let network = Ipv4Network::new(Ipv4Addr::new(10, 9, 0, 2), 24).unwrap();
+            let now = Nanos::from_secs(1);
+            let host = ClientHost::new(far, network, SocketAddrV4::new(address, 7001), now);
+            let mut pair =
+                Self { server, accepted: Vec::new(), host, connections: Vec::new(), now };
+            for port in 40_000..40_000 + count {
+                pair.connections.push(pair.host.connect(port));
+                pair.run(10);
+            }
+            assert_eq!(pair.accepted.len(), usize::from(count));
+            pair
+        }
+
+        fn run(&mut self, millis: u64) {
+            for _ in 0..millis {
+                self.now = self.now.after(Nanos::from_millis(1));
+                self.host.poll(self.now);
+                self.server.poll(self.now);
+                while let Some(event) = self.server.next_event() {
+                    if let NetEvent::Opened { connection, .. } = event {
+                        self.accepted.push(connection);
+                    }
+                }
+                self.server.flush(self.now);
+            }
+        }
+    }
+
+    #[test]
+    fn only_connections_that_have_received_bytes_are_readable() {
+        let mut pair = Pair::connected(3);
+        assert_eq!(pair.host.next_readable(), None);
+        for bytes in [b"one", b"two"] {
+            assert!(pair.server.send(pair.accepted[2], bytes));
+            pair.run(2);
+        }
+        assert_eq!(pair.host.next_readable(), Some(pair.connections[2]));
+        assert_eq!(pair.host.next_readable(), None);
+        assert_eq!(pair.host.receive(pair.connections[2], &mut [0; 8]), 6);
+    }
+
+    #[test]
+    fn bytes_that_found_the_device_full_leave_when_it_has_room() {
+        let mut pair = Pair::connected(2);
+        // The wire holds 64 frames.
+        for _ in 0..200 {
+            for &connection in &pair.connections {
+                assert_eq!(pair.host.send(connection, b"x"), 1);
+            }
+        }
+        pair.run(10);
+        for accepted in pair.accepted.clone() {
+            assert_eq!(pair.server.received(accepted), [b'x'; 200]);
+        }
+    }
+
+    #[test]
+    fn a_lost_segment_is_sent_again_without_a_call_for_its_connection() {
+        let mut pair = Pair::connected(2);
+        pair.host.send(pair.connections[1], b"order");
+        assert!(pair.server.device_mut().receive().is_some(), "the segment is lost");
+        pair.run(200);
+        assert_eq!(pair.server.received(pair.accepted[1]), b"order");
     }
 }

@@ -89,8 +89,8 @@ fn engine_checksums(Offloads { verifies, fills, .. }: Offloads) -> phy::Checksum
     }
 }
 
-/// Gives the engine a bare ACK that the stack has made up. An answer is dropped, because the peer
-/// has not asked for it and the device may have no room.
+/// Gives the engine a segment whose answer is dropped, because the device may have no room: a bare
+/// ACK that the stack has made up, or a segment that reaches a client whose device is full.
 pub(super) struct Unanswered<'a>(pub(super) &'a [u8]);
 
 impl phy::Device for Unanswered<'_> {
@@ -122,7 +122,7 @@ pub(super) struct Dropped;
 
 impl phy::TxToken for Dropped {
     fn consume<R, F: FnOnce(&mut [u8]) -> R>(self, length: usize, write: F) -> R {
-        // The answer to an ACK has no payload, and a TCP header has at most 60 bytes.
+        // The answer to a segment has no payload, and a TCP header has at most 60 bytes.
         write(&mut [0; Ipv4Header::LEN + 60][..length])
     }
 }
