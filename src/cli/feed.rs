@@ -3,7 +3,6 @@
 #[cfg(feature = "aeron")]
 mod aeron;
 mod line;
-mod recovery;
 
 use std::fs;
 use std::io::{self, BufWriter, Write};
@@ -13,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use rialto_admin::units::{show_price, show_time};
 use rialto_admin::{CliError, quiet_end, units};
+use rialto_client::source::FeedSource;
 use rialto_client::{BookBuilder, FeedItem, FeedOrder};
 use rialto_control_plane::signals;
 use rialto_protocol::types::BookDumpHeader;
@@ -22,7 +22,6 @@ use rialto_runtime::agent::StopFlag;
 use serde_json::json;
 
 use self::line::Line;
-use self::recovery::Order;
 use crate::feed_file::Recorder;
 
 /// How long to wait for a datagram before looking at the clock and at the signals.
@@ -129,17 +128,17 @@ pub fn run(args: &Args) -> Result<(), CliError> {
 }
 
 /// Makes the source of messages that the arguments ask for.
-fn order(args: &Args) -> io::Result<Order> {
+fn order(args: &Args) -> io::Result<FeedSource> {
     if !args.recover.is_empty() || args.snapshot.is_some() {
-        return Order::whole(&args.recover, args.snapshot);
+        return FeedSource::whole(&args.recover, args.snapshot);
     }
-    Ok(Order::Plain(FeedOrder::new(args.from_start)))
+    Ok(FeedSource::Plain(FeedOrder::new(args.from_start)))
 }
 
 /// A subscriber, with the books that it has built.
 struct Subscriber<'a, W> {
     args: &'a Args,
-    order: Order,
+    order: FeedSource,
     books: BookBuilder,
     recorder: Recorder,
     datagrams: u64,
@@ -218,7 +217,7 @@ impl<W: Write> Subscriber<'_, W> {
     /// Applies and prints the items that `give` passes on.
     fn hear(
         &mut self,
-        give: impl FnOnce(&mut Order, &mut dyn FnMut(FeedItem<'_>)),
+        give: impl FnOnce(&mut FeedSource, &mut dyn FnMut(FeedItem<'_>)),
     ) -> io::Result<()> {
         let Self { args, order, books, recorder, applied, over, out, .. } = self;
         let mut written = Ok(());

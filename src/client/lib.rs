@@ -19,6 +19,8 @@ mod recovery;
 mod session;
 mod snapshot;
 mod soup_client;
+#[doc(hidden)]
+pub mod source;
 mod ufo_client;
 mod unanswered;
 mod venue;

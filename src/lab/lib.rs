@@ -15,8 +15,9 @@ pub mod demo;
 pub mod drill;
 pub mod local;
 pub mod network;
-mod rng;
 pub mod scratch;
 pub mod sim;
 pub mod soak;
 pub mod workloads;
+
+use rialto_runtime::rng;

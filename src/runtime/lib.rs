@@ -1,5 +1,5 @@
 //! What every stage runs on: system calls behind safe types, rings, agents on their threads,
-//! counters in shared memory, the deadlines of health, and logging.
+//! counters in shared memory, the deadlines of health, logging, and a seeded RNG for the lab.
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
@@ -10,5 +10,6 @@ pub mod log;
 pub mod logging;
 pub mod quantile;
 pub mod ring;
+pub mod rng;
 pub mod sync;
 pub mod sys;

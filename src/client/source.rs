@@ -1,4 +1,4 @@
-//! The subscriber's sources of messages: multicast alone, or multicast with the servers that repeat
+//! A subscriber's sources of messages: multicast alone, or multicast with the servers that repeat
 //! lost messages.
 
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
@@ -6,12 +6,13 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 use std::{io, mem};
 
-use rialto_client::{
-    ClientError, FeedCounters, FeedItem, FeedOrder, FeedRecovery, SnapshotEnd, read_snapshot,
-};
 use rialto_protocol::types::{Nanos, SessionId};
 use rialto_protocol::wire::mold::{PACKET_BYTES_MAX, Request};
 use rialto_runtime::sys::wait;
+
+use super::{
+    ClientError, FeedCounters, FeedItem, FeedOrder, FeedRecovery, SnapshotEnd, read_snapshot,
+};
 
 /// How long to wait for an answer before reading the multicast again.
 const ANSWER_TURN: Duration = Duration::from_millis(1);
@@ -19,7 +20,8 @@ const ANSWER_TURN: Duration = Duration::from_millis(1);
 const REQUESTS_AT_ONCE_MAX: usize = 64;
 
 /// Puts the messages of the feed in order.
-pub(super) enum Order {
+#[derive(Debug)]
+pub enum FeedSource {
     /// Lost messages stay lost.
     Plain(FeedOrder),
     /// Lost messages are requested again.
@@ -27,7 +29,8 @@ pub(super) enum Order {
 }
 
 /// A feed that recovers lost messages.
-pub(super) struct Whole {
+#[derive(Debug)]
+pub struct Whole {
     feed: FeedRecovery,
     /// A socket connected to each re-request server. The first one is asked.
     servers: Vec<UdpSocket>,
@@ -38,20 +41,18 @@ pub(super) struct Whole {
 }
 
 /// A snapshot that was read: its messages one after another, each preceded by its length.
-pub(super) struct Snapshot {
+#[derive(Debug)]
+pub struct Snapshot {
     end: SnapshotEnd,
     messages: Vec<u8>,
     /// Number of messages.
-    pub(super) count: u64,
+    pub count: u64,
 }
 
-impl Order {
+impl FeedSource {
     /// Recovers lost messages with the servers `requests`, and starts from a snapshot of the
     /// server `snapshots`, if given.
-    pub(super) fn whole(
-        requests: &[SocketAddrV4],
-        snapshots: Option<SocketAddrV4>,
-    ) -> io::Result<Self> {
+    pub fn whole(requests: &[SocketAddrV4], snapshots: Option<SocketAddrV4>) -> io::Result<Self> {
         let servers = requests.iter().map(|server| {
             let socket = UdpSocket::bind(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0))?;
             socket.connect(server)?;
@@ -68,7 +69,7 @@ impl Order {
     }
 
     /// Takes a datagram of the multicast, and passes on the items that are now in order.
-    pub(super) fn take(&mut self, datagram: &[u8], each: &mut dyn FnMut(FeedItem<'_>)) {
+    pub fn take(&mut self, datagram: &[u8], each: &mut dyn FnMut(FeedItem<'_>)) {
         match self {
             Self::Plain(order) => order.take(datagram, each),
             Self::Whole(whole) => whole.feed.take(datagram, each),
@@ -76,8 +77,8 @@ impl Order {
     }
 
     /// Returns the snapshot once it has been read. The caller applies its messages and then calls
-    /// [`Order::begin`].
-    pub(super) fn snapshot(&mut self) -> Result<Option<Snapshot>, ClientError> {
+    /// [`FeedSource::begin`].
+    pub fn snapshot(&mut self) -> Result<Option<Snapshot>, ClientError> {
         let Self::Whole(whole) = self else { return Ok(None) };
         match whole.snapshot.take_if(|snapshot| snapshot.is_finished()) {
             Some(snapshot) => snapshot.join().expect("reading does not panic").map(Some),
@@ -86,14 +87,14 @@ impl Order {
     }
 
     /// Continues with the messages after a snapshot.
-    pub(super) fn begin(&mut self, snapshot: &Snapshot, each: &mut dyn FnMut(FeedItem<'_>)) {
+    pub fn begin(&mut self, snapshot: &Snapshot, each: &mut dyn FnMut(FeedItem<'_>)) {
         if let Self::Whole(whole) = self {
             whole.feed.begin(snapshot.end.session, snapshot.end.next, each);
         }
     }
 
     /// Requests missing messages, and takes the answers.
-    pub(super) fn recover(&mut self, each: &mut dyn FnMut(FeedItem<'_>)) -> io::Result<()> {
+    pub fn recover(&mut self, each: &mut dyn FnMut(FeedItem<'_>)) -> io::Result<()> {
         let Self::Whole(whole) = self else { return Ok(()) };
         let Whole { feed, servers, asked, started, .. } = &mut **whole;
         let mut datagram = [0; PACKET_BYTES_MAX];
@@ -121,18 +122,21 @@ impl Order {
     }
 
     /// Whether an answer or a snapshot is being waited for.
-    pub(super) fn is_recovering(&self) -> bool {
+    #[must_use]
+    pub fn is_recovering(&self) -> bool {
         matches!(self, Self::Whole(whole) if whole.snapshot.is_some() || whole.feed.is_missing())
     }
 
-    pub(super) fn session(&self) -> Option<SessionId> {
+    #[must_use]
+    pub fn session(&self) -> Option<SessionId> {
         match self {
             Self::Plain(order) => order.session(),
             Self::Whole(whole) => whole.feed.session(),
         }
     }
 
-    pub(super) fn counters(&self) -> FeedCounters {
+    #[must_use]
+    pub fn counters(&self) -> FeedCounters {
         match self {
             Self::Plain(order) => order.counters(),
             Self::Whole(whole) => whole.feed.counters(),
@@ -140,14 +144,16 @@ impl Order {
     }
 
     /// Number of lost messages that were recovered.
-    pub(super) fn recovered(&self) -> u64 {
+    #[must_use]
+    pub fn recovered(&self) -> u64 {
         match self {
             Self::Plain(_) => 0,
             Self::Whole(whole) => whole.feed.recovered(),
         }
     }
 
-    pub(super) fn is_complete(&self) -> bool {
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
         match self {
             Self::Plain(order) => order.is_complete(),
             Self::Whole(whole) => whole.feed.is_complete(),
@@ -168,16 +174,18 @@ impl Snapshot {
     }
 
     /// The sequence of the feed's last message that the snapshot includes.
-    pub(super) const fn sequence(&self) -> u64 {
+    #[must_use]
+    pub const fn sequence(&self) -> u64 {
         self.end.next - 1
     }
 
-    pub(super) const fn session(&self) -> SessionId {
+    #[must_use]
+    pub const fn session(&self) -> SessionId {
         self.end.session
     }
 
     /// The messages of the snapshot.
-    pub(super) fn messages(&self) -> impl Iterator<Item = &[u8]> {
+    pub fn messages(&self) -> impl Iterator<Item = &[u8]> {
         let mut rest = self.messages.as_slice();
         std::iter::from_fn(move || {
             let (length, behind) = rest.split_first_chunk()?;

@@ -1,4 +1,4 @@
-//! The lab's RNG. A seed gives the same choices in every run and release, so the simulator, the
+//! A seeded RNG. A seed gives the same choices in every run and release, so the simulator, the
 //! workloads and the demo each keep their own way of reducing a number to a range.
 
 use rialto_protocol::types::Nanos;
@@ -6,21 +6,25 @@ use rialto_protocol::types::Nanos;
 const GOLDEN: u64 = 0x9E37_79B9_7F4A_7C15;
 
 /// Hashes two numbers: every bit of the result depends on every bit of both.
-pub(crate) const fn mix(left: u64, right: u64) -> u64 {
+#[must_use]
+pub const fn mix(left: u64, right: u64) -> u64 {
     Rng(left.wrapping_add(right.wrapping_mul(GOLDEN))).next()
 }
 
 /// The `SplitMix64` generator of Steele, Lea and Flood.
 #[derive(Clone, Debug)]
-pub(crate) struct Rng(u64);
+pub struct Rng(u64);
 
 impl Rng {
-    pub(crate) const fn new(seed: u64) -> Self {
+    /// The generator for `seed`.
+    #[must_use]
+    pub const fn new(seed: u64) -> Self {
         Self(seed)
     }
 
+    /// The next 64 random bits.
     #[inline]
-    pub(crate) const fn next(&mut self) -> u64 {
+    pub const fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(GOLDEN);
         let mut mixed = self.0;
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
@@ -29,39 +33,42 @@ impl Rng {
     }
 
     /// A number below `end`, which must not be zero.
-    pub(crate) const fn below(&mut self, end: u64) -> u64 {
+    pub const fn below(&mut self, end: u64) -> u64 {
         self.next() % end
     }
 
     /// A number below `end` without a division, for the workloads. The bias is at most 2^-32.
     #[inline]
-    pub(crate) const fn scaled_below(&mut self, end: u64) -> u64 {
+    pub const fn scaled_below(&mut self, end: u64) -> u64 {
         ((self.next() >> 32) * end) >> 32
     }
 
     /// A number below `end`, hashed with `end`, for the demo.
-    pub(crate) const fn mixed_below(&mut self, end: u64) -> u64 {
+    pub const fn mixed_below(&mut self, end: u64) -> u64 {
         self.0 = self.0.wrapping_add(GOLDEN);
         mix(self.0, end) % end
     }
 
     /// A number from `low` to `high`.
-    pub(crate) const fn between(&mut self, low: u64, high: u64) -> u64 {
+    pub const fn between(&mut self, low: u64, high: u64) -> u64 {
         low + self.below(high - low + 1)
     }
 
     /// A duration from `low` to `high` milliseconds.
-    pub(crate) const fn millis(&mut self, low: u64, high: u64) -> Nanos {
+    pub const fn millis(&mut self, low: u64, high: u64) -> Nanos {
         Nanos::from_micros(self.between(low * 1000, high * 1000))
     }
 
     /// Returns `true` with a probability of `often` in a thousand.
-    pub(crate) const fn permille(&mut self, often: u64) -> bool {
+    pub const fn permille(&mut self, often: u64) -> bool {
         self.below(1000) < often
     }
 
     /// One of the values in `from`.
-    pub(crate) fn pick<T: Copy>(&mut self, from: &[T]) -> T {
+    ///
+    /// # Panics
+    /// If `from` is empty.
+    pub fn pick<T: Copy>(&mut self, from: &[T]) -> T {
         from[usize::try_from(self.below(from.len() as u64)).expect("below a length")]
     }
 }
