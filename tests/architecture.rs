@@ -13,7 +13,7 @@ const LAYERS: &[&[&str]] = &[
     &["runtime"],
     &["net", "event-store"],
     &["engine", "gateway", "consensus", "client"],
-    &["market-data"],
+    &["market-data", "traders"],
     &["config"],
     &["control-plane", "restart", "meanings"],
     &["node", "admin"],
@@ -21,6 +21,9 @@ const LAYERS: &[&[&str]] = &[
     &["cli", "replay"],
     &["sandbox"],
 ];
+
+/// The crates of those layers that lie in the folder of another one.
+const NESTED: &[&str] = &["lab/traders"];
 
 /// Layers inside crates: a folder, and the only names of its crate that it may import besides
 /// itself.
@@ -89,13 +92,14 @@ const LONG_FILES: &[&str] = &[];
 fn crates_depend_only_on_lower_layers() {
     let mut broken = Vec::new();
     let mut found = 0;
-    for entry in fs::read_dir(root().join("src")).unwrap() {
-        let folder = entry.unwrap().file_name().into_string().unwrap();
+    let entries = fs::read_dir(root().join("src")).unwrap();
+    let folders = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    for folder in folders.chain(NESTED.iter().map(|&folder| folder.to_owned())) {
         if !root().join("src").join(&folder).join("Cargo.toml").exists() {
             continue;
         }
         found += 1;
-        let own = layer(&folder.replace('_', "-"));
+        let own = layer(&folder.rsplit('/').next().unwrap().replace('_', "-"));
         for used in dependencies(&format!("src/{folder}")) {
             // A library without dependencies of ours, for the manual pages of all programs.
             let is_lower = used == "manual" || layer(&used).is_some_and(|below| Some(below) < own);

@@ -13,17 +13,13 @@ use std::time::{Duration, Instant};
 use rialto_admin::error::BrokerError;
 use rialto_client::{ClientError, Credentials, Incoming, SessionClient};
 use rialto_config::secrets::PortSecrets;
-use rialto_protocol::types::{
-    Liquidity, OrderState, PortName, Quantity, SessionId, Symbol, UserRefNum,
-};
-use rialto_protocol::wire::ouch::{
-    Cancel, Enter, MassCancel, Options, Outbound, REQUEST_BYTES_MAX,
-};
+use rialto_protocol::types::{PortName, SessionId, Symbol};
+use rialto_protocol::wire::ouch::{MassCancel, Options, Outbound, REQUEST_BYTES_MAX};
 use rialto_protocol::wire::soup::LoginReject;
+use rialto_traders::{Desk, Entry, Schedule, Tally, Trader};
 
 use super::market::{DemoMarket, instruments_in};
-use super::report::{self, Counts, Latencies};
-use super::trader::{NewOrder, Trader};
+use super::report;
 use crate::local::custom::TRADERS;
 
 /// Arguments of `rialto demo-broker`.
@@ -73,11 +69,6 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Orders sent between two polls for answers, and messages taken between two orders.
 const BURST_MAX: u64 = 32;
 const HEARD_MAX: usize = 256;
-/// Most orders in flight. More than that would fill the sockets' buffers both ways, and an
-/// exchange that waits for us to read cannot read from us.
-const UNANSWERED_MAX: u64 = 4_096;
-/// What is missed of the schedule is made up for, but no more than so much of it.
-const CATCH_UP_MAX: Duration = Duration::from_millis(500);
 /// After the last order, the time for which nothing must come before we leave, and the most we
 /// stay.
 const QUIET: Duration = Duration::from_millis(300);
@@ -124,7 +115,8 @@ pub fn run(args: &Args) -> Result<(), BrokerError> {
         outcome = broker.hear(Duration::from_millis(1));
     }
     broker.start = Instant::now();
-    while let Err(error) = outcome.and_then(|()| broker.trade(&Schedule::new(args), &stop)) {
+    let schedule = Schedule::new(args.rate, args.duration).share(args.broker, args.brokers);
+    while let Err(error) = outcome.and_then(|()| broker.trade(schedule.clone(), &stop)) {
         if !args.returns {
             return Err(error);
         }
@@ -142,45 +134,11 @@ fn credentials(args: &Args) -> Result<Credentials, BrokerError> {
     known.ok_or_else(|| BrokerError::NoSecret { path: args.secrets.clone(), port })
 }
 
-/// When each order is due.
-struct Schedule {
-    interval: Duration,
-    duration: Duration,
-    orders: u64,
-}
-
-impl Schedule {
-    fn new(args: &Args) -> Self {
-        let orders = u64::from(args.rate) * u64::from(args.duration);
-        let mine = orders / args.brokers + u64::from(args.broker < orders % args.brokers);
-        let duration = Duration::from_secs(args.duration.into());
-        let nanos = duration.as_nanos() / u128::from(mine.max(1));
-        let interval = Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX).max(1));
-        Self { interval, duration, orders: mine }
-    }
-
-    /// Orders that should have been entered by then.
-    fn due(&self, elapsed: Duration) -> u64 {
-        let due = elapsed.as_nanos() / self.interval.as_nanos();
-        u64::try_from(due).unwrap_or(u64::MAX).min(self.orders)
-    }
-
-    /// Until the order after the first `count` is due.
-    fn until(&self, count: u64, elapsed: Duration) -> Duration {
-        let nanos = self.interval.as_nanos() * u128::from(count + 1);
-        let at = Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX));
-        at.saturating_sub(elapsed)
-    }
-
-    fn catch_up_max(&self) -> u64 {
-        let orders = CATCH_UP_MAX.as_nanos() / self.interval.as_nanos();
-        u64::try_from(orders).unwrap_or(u64::MAX).max(1)
-    }
-}
-
 struct Broker {
     session: SessionClient,
     desk: Desk,
+    /// What has happened since the last report.
+    tally: Tally,
     start: Instant,
     last_heard: Duration,
     next_report: Duration,
@@ -191,6 +149,7 @@ impl Broker {
         Self {
             session,
             desk: Desk::new(trader),
+            tally: Tally::default(),
             start: Instant::now(),
             last_heard: Duration::ZERO,
             next_report: SECOND,
@@ -212,7 +171,7 @@ impl Broker {
         for orders in self.desk.trader.opening_quotes((args.broker, args.brokers)).chunks(HEARD_MAX)
         {
             for order in orders {
-                self.session.enter(&enter_message(order), &Options::default())?;
+                self.session.enter(&order.message(), &Options::default())?;
                 self.desk.unanswered += 1;
             }
             self.session.flush()?;
@@ -224,17 +183,15 @@ impl Broker {
         Ok(())
     }
 
-    fn trade(&mut self, schedule: &Schedule, stop: &AtomicBool) -> Result<(), BrokerError> {
-        let mut passed = 0;
+    fn trade(&mut self, mut schedule: Schedule, stop: &AtomicBool) -> Result<(), BrokerError> {
         let mut ending = None;
         loop {
             let elapsed = self.start.elapsed();
-            let over = passed == schedule.orders || elapsed > schedule.duration + CATCH_UP_MAX;
-            if ending.is_none() && (over || stop.load(Ordering::Relaxed)) {
+            if ending.is_none() && (schedule.is_over(elapsed) || stop.load(Ordering::Relaxed)) {
                 ending = Some(elapsed);
             }
             match ending {
-                None => passed += self.enter_due(schedule, passed, elapsed)?,
+                None => self.enter_due(&mut schedule, elapsed)?,
                 Some(since) => {
                     let quiet = elapsed.saturating_sub(self.last_heard.max(since)) > QUIET;
                     let answered = self.desk.unanswered == 0;
@@ -249,35 +206,27 @@ impl Broker {
             }
             let next = self.next_report.saturating_sub(elapsed);
             let next = match ending {
-                None => next.min(schedule.until(passed, self.start.elapsed())),
+                None => next.min(schedule.until_next(self.start.elapsed())),
                 Some(_) => next.min(QUIET),
             };
             self.hear(next)?;
         }
     }
 
-    /// Enters what is due and returns by how many orders the schedule has moved.
-    fn enter_due(
-        &mut self,
-        schedule: &Schedule,
-        passed: u64,
-        elapsed: Duration,
-    ) -> Result<u64, BrokerError> {
-        let due = schedule.due(elapsed).saturating_sub(passed);
-        let skipped = due.saturating_sub(schedule.catch_up_max());
-        self.desk.counts.skipped += skipped;
-        let room = UNANSWERED_MAX.saturating_sub(self.desk.unanswered);
-        let entered = (due - skipped).min(BURST_MAX).min(room);
+    /// Enters a burst of the orders that are due.
+    fn enter_due(&mut self, schedule: &mut Schedule, elapsed: Duration) -> Result<(), BrokerError> {
+        self.tally.counts.skipped += schedule.skip_overdue(elapsed);
+        let entered = schedule.backlog(elapsed).min(BURST_MAX).min(self.desk.room());
         let none = Options::default();
         for _ in 0..entered {
-            let (order, canceled) = self.desk.enter(self.start.elapsed());
-            self.session.enter(&enter_message(&order), &none)?;
-            if let Some(canceled) = canceled {
-                self.session.cancel(&Cancel::new(canceled, Quantity::ZERO), &none)?;
+            let Entry { order, cancel } = self.desk.enter(self.start.elapsed(), &mut self.tally);
+            self.session.enter(&order.message(), &none)?;
+            if let Some(cancel) = cancel {
+                self.session.cancel(&cancel, &none)?;
             }
         }
-        self.session.flush()?;
-        Ok(skipped + entered)
+        schedule.advance(entered);
+        Ok(self.session.flush()?)
     }
 
     /// Takes what has come; waits up to `limit` for something to come.
@@ -289,7 +238,7 @@ impl Broker {
                 return Err(BrokerError::EndOfSession);
             };
             let elapsed = self.start.elapsed();
-            self.desk.take(Outbound::parse(message)?, elapsed);
+            self.desk.take(Outbound::parse(message)?, elapsed, &mut self.tally);
             self.last_heard = elapsed;
             wait = Duration::ZERO;
         }
@@ -297,10 +246,8 @@ impl Broker {
     }
 
     fn report(&mut self) -> Result<(), BrokerError> {
-        let desk = &mut self.desk;
-        say(&report::line(&desk.counts, &desk.latencies))?;
-        desk.counts = Counts::default();
-        desk.latencies.clear();
+        say(&report::line(&self.tally))?;
+        self.tally.clear();
         Ok(())
     }
 
@@ -308,89 +255,6 @@ impl Broker {
     fn leave(mut self) -> Result<(), BrokerError> {
         self.report()?;
         Ok(self.session.logout()?)
-    }
-}
-
-fn enter_message(order: &NewOrder) -> Enter {
-    let NewOrder { user_ref_num, symbol, side, quantity, price, time_in_force } = *order;
-    Enter::new(user_ref_num, side, quantity, symbol, price, time_in_force)
-}
-
-/// What the broker knows of its orders, and has not yet reported.
-struct Desk {
-    trader: Trader,
-    counts: Counts,
-    latencies: Latencies,
-    /// Orders entered and not yet answered.
-    unanswered: u64,
-}
-
-impl Desk {
-    fn new(trader: Trader) -> Self {
-        Self { trader, counts: Counts::default(), latencies: Latencies::new(), unanswered: 0 }
-    }
-
-    /// The next order, and one to cancel.
-    fn enter(&mut self, elapsed: Duration) -> (NewOrder, Option<UserRefNum>) {
-        let order = self.trader.enter(elapsed);
-        self.counts.orders += 1;
-        self.unanswered += 1;
-        (order, self.trader.cancel(&order))
-    }
-
-    fn canceled(&mut self, order: UserRefNum, quantity: u32) {
-        if self.trader.reduced(order, quantity).is_some() {
-            self.counts.canceled += 1;
-        }
-    }
-
-    fn take(&mut self, message: Outbound, elapsed: Duration) {
-        match message {
-            Outbound::Accepted(accepted, _) => {
-                let order = UserRefNum(accepted.user_ref_num.get());
-                let Some(latency) = self.trader.accepted(order, elapsed) else { return };
-                self.latencies.record(latency);
-                self.counts.accepted += 1;
-                self.unanswered = self.unanswered.saturating_sub(1);
-                if accepted.order_state == OrderState::Dead.byte() {
-                    self.trader.over(order);
-                }
-            }
-            Outbound::Executed(executed, _) => {
-                let order = UserRefNum(executed.user_ref_num.get());
-                let Some(instrument) = self.trader.reduced(order, executed.quantity.get()) else {
-                    return;
-                };
-                // Each fill has a taker and a maker; counting the takers counts it once.
-                if executed.liquidity == Liquidity::Removed.byte() {
-                    self.counts.executions += 1;
-                    self.counts.traded.insert(instrument);
-                }
-            }
-            Outbound::Canceled(canceled, _) => {
-                self.canceled(UserRefNum(canceled.user_ref_num.get()), canceled.quantity.get());
-            }
-            Outbound::AiqCanceled(canceled, _) => {
-                self.canceled(UserRefNum(canceled.user_ref_num.get()), canceled.quantity.get());
-            }
-            Outbound::Rejected(rejected, _) => {
-                *self.counts.rejected.entry(rejected.reason.get()).or_default() += 1;
-                self.unanswered = self.unanswered.saturating_sub(1);
-                self.trader.over(UserRefNum(rejected.user_ref_num.get()));
-            }
-            // These brokers replace nothing, and nothing of theirs is busted.
-            Outbound::Replaced(..)
-            | Outbound::BrokenTrade(..)
-            | Outbound::TradeCorrection(..)
-            | Outbound::Restated(..)
-            | Outbound::Modified(..)
-            | Outbound::MassCanceled(..)
-            | Outbound::EntryAnswer(..)
-            | Outbound::AccountAnswer(..)
-            | Outbound::SystemEvent(_)
-            | Outbound::CancelRejected(..)
-            | Outbound::NotBuilt(_) => {}
-        }
     }
 }
 
@@ -411,42 +275,4 @@ fn say(line: &str) -> io::Result<()> {
     let mut output = io::stdout().lock();
     writeln!(output, "{line}")?;
     output.flush()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn schedule(broker: u64, rate: u32, duration: u32) -> Schedule {
-        Schedule::new(&Args {
-            connect: "127.0.0.1:1".parse().unwrap(),
-            secrets: PathBuf::new(),
-            broker,
-            brokers: 8,
-            symbols: 1,
-            rate,
-            duration,
-            seed: 1,
-            history: 0,
-            returns: false,
-            market: None,
-        })
-    }
-
-    #[test]
-    fn the_brokers_schedules_add_up_to_the_rate() {
-        let orders: u64 = (0..8).map(|broker| schedule(broker, 20_001, 3).orders).sum();
-        assert_eq!(orders, 60_003);
-        let schedule = schedule(0, 20_000, 60);
-        assert_eq!(schedule.due(Duration::from_secs(1)), 2_500);
-        assert_eq!(schedule.due(Duration::from_mins(10)), 150_000);
-        assert_eq!(schedule.until(2_500, Duration::from_secs(1)), Duration::from_micros(400));
-    }
-
-    #[test]
-    fn a_rate_below_one_order_each_is_a_schedule_too() {
-        let orders: u64 = (0..8).map(|broker| schedule(broker, 1, 1).orders).sum();
-        assert_eq!(orders, 1);
-        assert_eq!(schedule(7, 1, 1).due(Duration::from_secs(9)), 0);
-    }
 }

@@ -19,11 +19,9 @@ use rialto_protocol::types::{
     UserRefNum,
 };
 use rialto_runtime::agent::real_time;
+use rialto_traders::{Instrument, LEADERS, Walk};
 use zerocopy::FromZeros as _;
 
-use super::companies::LEADERS;
-use super::trader::Instrument;
-use super::walk::Walk;
 use crate::rng::Rng;
 
 /// Symbols with a past: those that the page can list.

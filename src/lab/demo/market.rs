@@ -8,9 +8,8 @@ use std::path::Path;
 
 use rialto_config::decimal;
 use rialto_protocol::types::{PortName, Symbol};
+use rialto_traders::{Instrument, ROUND_LOT, company};
 
-use super::companies::company;
-use super::trader::{Instrument, ROUND_LOT};
 use crate::local::custom::{listed, number, rows, word};
 use crate::network::files::MarketFile;
 

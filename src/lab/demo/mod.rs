@@ -5,7 +5,6 @@
 //! inside it (`show`), where it starts the processes and counts.
 
 mod broker;
-mod companies;
 mod diff;
 mod history;
 mod market;
@@ -15,8 +14,6 @@ mod report;
 mod screen;
 mod show;
 mod status;
-mod trader;
-mod walk;
 
 use std::io::{self, IsTerminal as _, Write as _};
 use std::os::fd::RawFd;

@@ -1,103 +1,11 @@
 //! What the demo counts: a broker's second as one line of JSON, the sum of all, and the result.
 //! Histograms travel as their buckets, so the sum is exact: percentiles are never averaged.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
-use hdrhistogram::Histogram;
+use rialto_traders::{Counts, Tally};
 use serde::{Deserialize, Serialize};
-
-/// What happened to one broker since its last line, or to all brokers since the start.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Counts {
-    /// Enter messages sent.
-    pub(super) orders: u64,
-    pub(super) accepted: u64,
-    /// Rejections by OUCH reason.
-    pub(super) rejected: BTreeMap<u16, u64>,
-    /// Fills, each counted by the broker whose order took liquidity.
-    pub(super) executions: u64,
-    pub(super) canceled: u64,
-    /// Orders left out because the broker was too far behind its schedule.
-    pub(super) skipped: u64,
-    /// Indices of instruments that were executed.
-    pub(super) traded: BTreeSet<usize>,
-}
-
-impl Counts {
-    pub(super) fn add(&mut self, other: &Self) {
-        self.orders += other.orders;
-        self.accepted += other.accepted;
-        for (reason, count) in &other.rejected {
-            *self.rejected.entry(*reason).or_default() += count;
-        }
-        self.executions += other.executions;
-        self.canceled += other.canceled;
-        self.skipped += other.skipped;
-        self.traded.extend(&other.traded);
-    }
-
-    pub(super) fn rejected_in_all(&self) -> u64 {
-        self.rejected.values().sum()
-    }
-}
-
-/// Latencies, in buckets that are the same in every process.
-#[derive(Clone, Debug)]
-pub(super) struct Latencies(Histogram<u64>);
-
-/// Three significant digits: a microsecond in a millisecond.
-const DIGITS: u8 = 3;
-/// Longer than that is counted as that.
-const LATENCY_MAX: Duration = Duration::from_mins(1);
-
-impl Latencies {
-    pub(super) fn new() -> Self {
-        let most = nanoseconds(LATENCY_MAX);
-        let buckets = Histogram::new_with_bounds(1, most, DIGITS);
-        Self(buckets.expect("one nanosecond to a minute is a range"))
-    }
-
-    pub(super) fn record(&mut self, latency: Duration) {
-        self.0.saturating_record(nanoseconds(latency));
-    }
-
-    pub(super) fn add(&mut self, other: &Self) {
-        self.0.add(&other.0).expect("all have the same bounds");
-    }
-
-    pub(super) fn clear(&mut self) {
-        self.0.reset();
-    }
-
-    /// Every bucket that is not empty: its value and its count.
-    fn buckets(&self) -> Vec<(u64, u64)> {
-        let recorded = self.0.iter_recorded();
-        recorded.map(|step| (step.value_iterated_to(), step.count_at_value())).collect()
-    }
-
-    fn add_buckets(&mut self, buckets: &[(u64, u64)]) {
-        for &(value, count) in buckets {
-            self.0.saturating_record_n(value, count);
-        }
-    }
-
-    /// The latency that `per_mille` of a thousand do not exceed, in whole microseconds.
-    pub(super) fn micros(&self, per_mille: u32) -> u64 {
-        self.nanos(per_mille) / 1_000
-    }
-
-    #[expect(clippy::float_arithmetic, reason = "the histogram takes a share of one")]
-    pub(super) fn nanos(&self, per_mille: u32) -> u64 {
-        self.0.value_at_quantile(f64::from(per_mille) / 1_000.0)
-    }
-}
-
-fn nanoseconds(span: Duration) -> u64 {
-    u64::try_from(span.as_nanos()).unwrap_or(u64::MAX)
-}
 
 /// A broker's line: what happened since its last one.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -108,59 +16,44 @@ struct Line {
 }
 
 /// The line that a broker prints.
-pub(super) fn line(counts: &Counts, latencies: &Latencies) -> String {
-    let line = Line { counts: counts.clone(), latency: latencies.buckets() };
+pub(super) fn line(tally: &Tally) -> String {
+    let line = Line { counts: tally.counts.clone(), latency: tally.latencies.buckets() };
     serde_json::to_string(&line).expect("numbers and lists are JSON")
 }
 
 /// The sum of what brokers printed, over the whole run and over the current second.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Totals {
-    pub(super) counts: Counts,
-    pub(super) latencies: Latencies,
-    pub(super) second: Counts,
-    pub(super) latencies_of_second: Latencies,
+    /// Of the seconds that have ended.
+    pub(super) run: Tally,
+    pub(super) second: Tally,
 }
 
 impl Totals {
-    pub(super) fn new() -> Self {
-        Self {
-            counts: Counts::default(),
-            latencies: Latencies::new(),
-            second: Counts::default(),
-            latencies_of_second: Latencies::new(),
-        }
-    }
-
     /// Adds a broker's line.
     pub(super) fn add(&mut self, text: &str) -> Result<(), serde_json::Error> {
         let Line { counts, latency } = serde_json::from_str(text)?;
-        self.second.add(&counts);
-        self.latencies_of_second.add_buckets(&latency);
+        self.second.counts.add(&counts);
+        self.second.latencies.add_buckets(&latency);
         Ok(())
     }
 
     /// Ends the second: says what it was, if orders were entered, and begins another.
     pub(super) fn end_second(&mut self, elapsed: Duration, feed_gaps: u64) -> Option<String> {
-        let trading = self.second.orders > 0;
-        let shown = Second { counts: &self.second, latencies: &self.latencies_of_second };
+        let trading = self.second.counts.orders > 0;
+        let shown = Second(&self.second);
         let shown = format!("{:>4} s  {shown}  feed gaps {feed_gaps}", elapsed.as_secs());
-        self.counts.add(&self.second);
-        self.latencies.add(&self.latencies_of_second);
-        self.second = Counts::default();
-        self.latencies_of_second.clear();
+        self.run.add(&self.second);
+        self.second.clear();
         trading.then_some(shown)
     }
 }
 
-struct Second<'a> {
-    counts: &'a Counts,
-    latencies: &'a Latencies,
-}
+struct Second<'a>(&'a Tally);
 
 impl fmt::Display for Second<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { counts, latencies } = self;
+        let Tally { counts, latencies } = self.0;
         write!(f, "{:>7} orders/s  {:>7} fills/s", counts.orders, counts.executions)?;
         let [p50, p99, p999] = [500, 990, 999].map(|per_mille| latencies.micros(per_mille));
         write!(f, "  accepted after p50 {p50:>5} us  p99 {p99:>6} us  p99.9 {p999:>6} us")?;
@@ -237,7 +130,7 @@ impl Summary {
         backend: &'static str,
         pmd: Option<String>,
     ) -> Self {
-        let Totals { counts, latencies, .. } = totals;
+        let Tally { counts, latencies } = &totals.run;
         Self {
             orders: counts.orders,
             accepted: counts.accepted,
@@ -265,10 +158,12 @@ impl Summary {
 
 #[cfg(test)]
 mod tests {
+    use rialto_traders::Latencies;
+
     use super::*;
 
     fn broker(latencies_us: impl IntoIterator<Item = u64>, traded: usize) -> String {
-        let mut latencies = Latencies::new();
+        let mut latencies = Latencies::default();
         let mut counts = Counts { executions: 1, ..Counts::default() };
         for latency in latencies_us {
             latencies.record(Duration::from_micros(latency));
@@ -277,12 +172,12 @@ mod tests {
         }
         counts.rejected.insert(0x17, 2);
         counts.traded.insert(traded);
-        line(&counts, &latencies)
+        line(&Tally { counts, latencies })
     }
 
     #[test]
     fn percentiles_of_the_sum_are_those_of_one_histogram() {
-        let mut totals = Totals::new();
+        let mut totals = Totals::default();
         totals.add(&broker(1..=500, 1)).unwrap();
         totals.add(&broker(501..=1000, 2)).unwrap();
         let shown = totals.end_second(Duration::from_secs(3), 0).unwrap();
@@ -291,14 +186,14 @@ mod tests {
             "   3 s     1000 orders/s        2 fills/s  accepted after p50   500 us  p99    990 us  \
              p99.9    999 us  4 rejected  feed gaps 0"
         );
-        let mut whole = Latencies::new();
+        let mut whole = Latencies::default();
         (1..=1000).for_each(|latency| whole.record(Duration::from_micros(latency)));
-        assert_eq!(totals.latencies.buckets(), whole.buckets());
+        assert_eq!(totals.run.latencies.buckets(), whole.buckets());
     }
 
     #[test]
     fn the_summary_has_every_key() {
-        let mut totals = Totals::new();
+        let mut totals = Totals::default();
         for second in 0..2 {
             totals.add(&broker([100; 50], 7)).unwrap();
             totals.add(&broker([100; 50], 8)).unwrap();
@@ -332,6 +227,6 @@ mod tests {
 
     #[test]
     fn a_line_of_another_program_is_refused() {
-        assert!(Totals::new().add("{\"orders\":1}").is_err());
+        assert!(Totals::default().add("{\"orders\":1}").is_err());
     }
 }

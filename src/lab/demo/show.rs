@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 use rialto_config::market::Market;
 use rialto_config::{Config, secrets};
 use rialto_control_plane::supervisor::Companion;
+use rialto_traders::LEADERS;
 
-use super::companies::LEADERS;
 use super::history::History;
 use super::market::DemoMarket;
 use super::report::{FeedResult, Summary, Totals};
@@ -228,7 +228,7 @@ impl Show {
             page: None,
             brokers: Vec::new(),
             duration: Duration::from_secs(args.pace().0.into()),
-            totals: Totals::new(),
+            totals: Totals::default(),
             feed: FeedResult::default(),
             screen,
         };

@@ -7,6 +7,7 @@ use std::time::Duration;
 use rialto_manual::format::{count, time};
 use rialto_manual::graph::Series;
 use rialto_manual::terminal::{self, BLUE, GOLD, GREEN, LINE, MICRO, ORANGE, cut, width};
+use rialto_traders::Tally;
 
 use super::report::{FeedResult, Totals};
 use super::{Args, BackendArg};
@@ -84,14 +85,14 @@ impl Status {
 
     /// Adds the second that `totals` is about to end to the graphs.
     pub(super) fn add_second(&mut self, totals: &Totals) {
-        self.orders.push(totals.second.orders);
-        self.trades.push(totals.second.executions);
-        self.median.push(totals.latencies_of_second.nanos(500));
-        self.p99.push(totals.latencies_of_second.nanos(990));
+        self.orders.push(totals.second.counts.orders);
+        self.trades.push(totals.second.counts.executions);
+        self.median.push(totals.second.latencies.nanos(500));
+        self.p99.push(totals.second.latencies.nanos(990));
     }
 
     pub(super) fn set_totals(&mut self, elapsed: Duration, totals: &Totals, feed: FeedResult) {
-        let all = &totals.counts;
+        let all = &totals.run.counts;
         self.totals = [all.orders, all.executions, all.rejected_in_all(), feed.sequence, feed.gaps];
         self.elapsed = elapsed;
     }
@@ -215,12 +216,13 @@ impl Status {
     /// The summary, which stays on the terminal after the demo.
     pub(super) fn summary(
         &self,
-        Totals { counts, latencies, .. }: &Totals,
+        totals: &Totals,
         feed: FeedResult,
         books_equal: bool,
         dir: &Path,
     ) -> String {
         let style = self.style;
+        let Tally { counts, latencies } = &totals.run;
         let [orders, trades, messages] =
             [counts.orders, counts.executions, feed.messages].map(|all| style.bold(&count(all)));
         let [accepted, rejected, recovered] =

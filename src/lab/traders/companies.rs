@@ -8,7 +8,7 @@ use super::trader::{Instrument, ROUND_LOT};
 const TICK_SIZE: u64 = 100;
 
 /// The most traded ones: symbol, name, and the previous close in cents.
-pub(super) const LEADERS: [(&str, &str, u64); 18] = [
+pub const LEADERS: [(&str, &str, u64); 18] = [
     ("GLAS", "Murano Glass", 8_420),
     ("SALT", "Lagoon Salt", 2_135),
     ("SILK", "Eastern Silk", 13_260),
@@ -40,7 +40,7 @@ const LOWEST_TICKS: u64 = 400;
 const RANGE_TICKS: u64 = 6_000;
 
 /// The company with this index, and its name.
-pub(super) fn company(index: usize) -> (Instrument, String) {
+pub fn company(index: usize) -> (Instrument, String) {
     let (symbol, name, reference_ticks) = if let Some(&(symbol, name, cents)) = LEADERS.get(index) {
         (symbol.to_owned(), name.to_owned(), cents)
     } else {

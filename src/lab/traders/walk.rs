@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use crate::rng::mix;
+use rialto_runtime::rng::mix;
 
 /// Prices of the demo.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Walk {
+pub struct Walk {
     seed: u64,
 }
 
@@ -30,12 +30,13 @@ const HUNDREDTHS_OF_PERCENT: i64 = 10_000;
 const PARTS: i64 = 1_000;
 
 impl Walk {
-    pub(super) const fn new(seed: u64) -> Self {
+    /// The prices that belong to `seed`.
+    pub const fn new(seed: u64) -> Self {
         Self { seed }
     }
 
     /// The price of `symbol`, in ticks, `elapsed` after the start; `reference` is where it began.
-    pub(super) fn ticks(self, symbol: u64, reference: u64, elapsed: Duration) -> u64 {
+    pub fn ticks(self, symbol: u64, reference: u64, elapsed: Duration) -> u64 {
         let elapsed_ms = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX);
         let moved: i64 =
             (0..).zip(&SWINGS).map(|(n, swing)| self.swing(symbol, n, swing, elapsed_ms)).sum();
@@ -64,8 +65,9 @@ impl Walk {
 
 #[cfg(test)]
 mod tests {
+    use rialto_runtime::rng::Rng;
+
     use super::*;
-    use crate::rng::Rng;
 
     const REFERENCE: u64 = 10_000;
 

@@ -6,36 +6,47 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::time::Duration;
 
 use rialto_protocol::types::{Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
+use rialto_protocol::wire::ouch::Enter;
+use rialto_runtime::rng::{Rng, mix};
 
 use super::companies::LEADERS;
 use super::walk::Walk;
-use crate::rng::{Rng, mix};
 
 /// An instrument of the demo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Instrument {
-    pub(super) symbol: Symbol,
-    pub(super) tick_size: u64,
+pub struct Instrument {
+    /// Its symbol.
+    pub symbol: Symbol,
+    /// The distance between two prices, in the unit of [`Price`].
+    pub tick_size: u64,
     /// Where its price begins, in ticks.
-    pub(super) reference_ticks: u64,
+    pub reference_ticks: u64,
     /// Its orders have a multiple of so many shares.
-    pub(super) lot: u64,
+    pub lot: u64,
 }
 
 /// An order to enter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct NewOrder {
-    pub(super) user_ref_num: UserRefNum,
-    pub(super) symbol: Symbol,
-    pub(super) side: Side,
-    pub(super) quantity: Quantity,
-    pub(super) price: Price,
-    pub(super) time_in_force: TimeInForce,
+pub struct NewOrder {
+    pub(crate) user_ref_num: UserRefNum,
+    symbol: Symbol,
+    side: Side,
+    quantity: Quantity,
+    price: Price,
+    time_in_force: TimeInForce,
+}
+
+impl NewOrder {
+    /// The OUCH message that enters it.
+    pub fn message(&self) -> Enter {
+        let Self { user_ref_num, symbol, side, quantity, price, time_in_force } = *self;
+        Enter::new(user_ref_num, side, quantity, symbol, price, time_in_force)
+    }
 }
 
 /// One broker's trading.
 #[derive(Debug)]
-pub(super) struct Trader {
+pub struct Trader {
     walk: Walk,
     rng: Rng,
     instruments: Vec<Instrument>,
@@ -75,7 +86,8 @@ const CANCEL_PERCENT: u64 = 50;
 const DEPTH_TICKS: u64 = 8;
 /// Crossing orders reach so many ticks beyond the price.
 const REACH_TICKS: u64 = 4;
-pub(super) const ROUND_LOT: u64 = 100;
+/// The usual lot, in shares.
+pub const ROUND_LOT: u64 = 100;
 /// A market maker quotes so many prices on each side: twenty, and some for those that trade away.
 const LEVELS: u64 = 24;
 /// The prices on each side that a sandbox has before it is ready.
@@ -88,7 +100,8 @@ const MADE_MAX: usize = 500;
 const LOOKS_MAX: usize = 4;
 
 impl Trader {
-    pub(super) fn new(seed: u64, broker: u64, instruments: Vec<Instrument>) -> Self {
+    /// The broker with the number `broker`, counted from 0. It has no orders yet.
+    pub fn new(seed: u64, broker: u64, instruments: Vec<Instrument>) -> Self {
         Self {
             walk: Walk::new(seed),
             rng: Rng::new(mix(seed, broker)),
@@ -104,14 +117,14 @@ impl Trader {
 
     /// Makes it the market maker of its share of the instruments, as one of so many brokers, in a
     /// market that has traded for `history`.
-    pub(super) fn join(&mut self, (broker, brokers): (u64, u64), history: Duration) {
+    pub fn join(&mut self, (broker, brokers): (u64, u64), history: Duration) {
         let all = 0..self.instruments.len().min(MADE_MAX);
         self.made = all.filter(|index| *index as u64 % brokers == broker).collect();
         self.history = history;
     }
 
     /// Forgets its orders, and counts time anew after `elapsed`. Returns a number for their cancel.
-    pub(super) fn forget(&mut self, elapsed: Duration) -> UserRefNum {
+    pub fn forget(&mut self, elapsed: Duration) -> UserRefNum {
         self.orders.clear();
         self.quotes.clear();
         self.resting.fill(VecDeque::new());
@@ -129,7 +142,7 @@ impl Trader {
     }
 
     /// The next order, entered `elapsed` after the start.
-    pub(super) fn enter(&mut self, elapsed: Duration) -> NewOrder {
+    pub(crate) fn enter(&mut self, elapsed: Duration) -> NewOrder {
         let crossing = self.rng.mixed_below(100) < CROSSING_PERCENT;
         let may_quote = !crossing && self.rng.mixed_below(100) < QUOTE_PERCENT;
         let quote = may_quote.then(|| self.missing_quote(elapsed)).flatten();
@@ -137,7 +150,7 @@ impl Trader {
     }
 
     /// The first bids and offers in its share of the instruments, as one of so many brokers.
-    pub(super) fn opening_quotes(&mut self, (broker, brokers): (u64, u64)) -> Vec<NewOrder> {
+    pub fn opening_quotes(&mut self, (broker, brokers): (u64, u64)) -> Vec<NewOrder> {
         let mut orders = Vec::new();
         for index in (0..self.instruments.len()).filter(|index| *index as u64 % brokers == broker) {
             let quotes = ladder(index, self.middle(index, Duration::ZERO), OPENING_LEVELS);
@@ -206,7 +219,7 @@ impl Trader {
 
     /// The order to cancel after an order: the oldest where too many rest, sometimes another. After
     /// a quote, the farthest of its side if that has too many.
-    pub(super) fn cancel(&mut self, after: &NewOrder) -> Option<UserRefNum> {
+    pub(crate) fn cancel(&mut self, after: &NewOrder) -> Option<UserRefNum> {
         let OwnOrder { instrument, quote, .. } = *self.orders.get(&after.user_ref_num)?;
         if let Some((_, is_buy, _)) = quote {
             let mut side =
@@ -228,13 +241,13 @@ impl Trader {
     }
 
     /// An order was accepted: how long ago it was entered. `None` if it is not ours.
-    pub(super) fn accepted(&self, order: UserRefNum, elapsed: Duration) -> Option<Duration> {
+    pub(crate) fn accepted(&self, order: UserRefNum, elapsed: Duration) -> Option<Duration> {
         let own = self.orders.get(&order)?;
         Some(elapsed.saturating_sub(own.entered))
     }
 
     /// Shares of an order were executed or canceled: the instrument's index. `None` if not ours.
-    pub(super) fn reduced(&mut self, order: UserRefNum, quantity: u32) -> Option<usize> {
+    pub(crate) fn reduced(&mut self, order: UserRefNum, quantity: u32) -> Option<usize> {
         let own = self.orders.get_mut(&order)?;
         let instrument = own.instrument;
         own.open = own.open.saturating_sub(quantity);
@@ -245,7 +258,7 @@ impl Trader {
     }
 
     /// An order is over: rejected, or accepted dead.
-    pub(super) fn over(&mut self, order: UserRefNum) {
+    pub(crate) fn over(&mut self, order: UserRefNum) {
         if let Some(own) = self.orders.remove(&order) {
             self.resting[own.instrument].retain(|other| *other != order);
             if let Some(quote) = own.quote.filter(|quote| self.quotes.get(quote) == Some(&order)) {

@@ -1,0 +1,26 @@
+//! The simulated brokers of the demo and the sandbox: what they trade, when, and what they count.
+//!
+//! They are a crate of their own so that the trial build optimises them, unlike the rest of the
+//! lab: their work is part of the round trip that the demo shows.
+//!
+//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
+#![expect(
+    clippy::missing_errors_doc,
+    clippy::missing_panics_doc,
+    clippy::must_use_candidate,
+    reason = "these functions are public for the lab alone"
+)]
+
+mod companies;
+mod desk;
+mod schedule;
+mod tally;
+mod trader;
+mod walk;
+
+pub use companies::{LEADERS, company};
+pub use desk::{Desk, Entry};
+pub use schedule::Schedule;
+pub use tally::{Counts, Latencies, Tally};
+pub use trader::{Instrument, NewOrder, ROUND_LOT, Trader};
+pub use walk::Walk;
