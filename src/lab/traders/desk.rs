@@ -51,6 +51,11 @@ impl Desk {
         Entry { order, cancel }
     }
 
+    /// Lets the round trip of an order begin when it left, and so leave out the broker's decision.
+    pub fn sent(&mut self, order: &NewOrder, elapsed: Duration) {
+        self.trader.sent(order.user_ref_num, elapsed);
+    }
+
     /// Takes a message of the exchange, which has arrived `elapsed` after the start.
     pub fn take(&mut self, message: Outbound, elapsed: Duration, tally: &mut Tally) {
         match message {

@@ -1,4 +1,5 @@
-//! The simulated brokers of the demo and the sandbox: what they trade, when, and what they count.
+//! The simulated brokers of the demo and the sandbox: what they trade, when, and what they count,
+//! and the poll loop that runs all of them over one DPDK port.
 //!
 //! They are a crate of their own so that the trial build optimises them, unlike the rest of the
 //! lab: their work is part of the round trip that the demo shows.
@@ -13,6 +14,8 @@
 
 mod companies;
 mod desk;
+#[cfg(feature = "dpdk")]
+pub mod poll_loop;
 mod schedule;
 mod tally;
 mod trader;

@@ -240,6 +240,13 @@ impl Trader {
         resting.remove(usize::try_from(which).expect("a small number"))
     }
 
+    /// Notes when an order left, if that was later than its entry.
+    pub(crate) fn sent(&mut self, order: UserRefNum, elapsed: Duration) {
+        if let Some(own) = self.orders.get_mut(&order) {
+            own.entered = elapsed;
+        }
+    }
+
     /// An order was accepted: how long ago it was entered. `None` if it is not ours.
     pub(crate) fn accepted(&self, order: UserRefNum, elapsed: Duration) -> Option<Duration> {
         let own = self.orders.get(&order)?;
