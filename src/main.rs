@@ -73,6 +73,9 @@ enum Command {
     /// Run one broker of the demo.
     #[command(hide = true)]
     DemoBroker(cli::demo::BrokerArgs),
+    /// Run the brokers and the subscriber of a demo over memif.
+    #[command(hide = true)]
+    DemoClients(cli::demo::ClientsArgs),
     /// Compare two dumps of books.
     BooksDiff(cli::demo::DiffArgs),
     /// Simulate clusters with faults, repeatable by seed.
@@ -167,6 +170,7 @@ fn run(command: Command) -> Result<ExitCode, CliError> {
         Command::Replay(args) => return cli::replay::run(&args),
         Command::Bench(args) => run_package(BENCH, &args).map(|never| match never {}),
         Command::DemoBroker(args) => Ok(cli::demo::run_broker(&args)?),
+        Command::DemoClients(args) => Ok(cli::demo::run_clients(&args)?),
         Command::BooksDiff(args) => cli::demo::run_diff(&args),
         Command::Sim(args) => cli::sim::run(&args),
         Command::Market(args) => cli::market::run(&args),

@@ -11,6 +11,7 @@
 #[macro_use]
 extern crate rialto_admin;
 
+pub mod cores;
 pub mod demo;
 pub mod drill;
 pub mod local;

@@ -18,6 +18,13 @@ pub fn physical_cores() -> usize {
     Cores::new().physical.len().min(std::thread::available_parallelism().map_or(1, usize::from))
 }
 
+/// The cores that this thread may use, grouped into the hyperthreads of each physical core.
+#[doc(hidden)]
+#[must_use]
+pub fn cores_by_physical_core() -> Vec<Vec<usize>> {
+    Cores::new().physical
+}
+
 #[derive(Debug)]
 pub(super) struct Cores {
     /// The cores that the node was started with.

@@ -73,7 +73,7 @@ pub use cluster::{
     setting_names, start_up,
 };
 pub use cluster::{Link, LinkCounters};
-pub use cores::physical_cores;
+pub use cores::{cores_by_physical_core, physical_cores};
 pub use data_loss::CommandLogPast;
 use devices::Devices;
 use disk::DiskGuard;

@@ -1,8 +1,11 @@
-//! Runs the demo as a user does: a node, brokers and a subscriber as processes on a private
-//! network. Its statements about the feed must be true without losses and with a lost datagram.
+//! Runs the demo as a user does: a node, brokers and a subscriber, on a private network or over
+//! memif. Its statements about the feed must be true without losses and with a lost datagram.
 //!
 //! Brokers skip orders when a busy host delays them. So a test that needs many orders waits until
 //! the demo has reported them, and then stops it.
+
+#[cfg(feature = "dpdk")]
+mod memif;
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -29,6 +32,35 @@ fn orders_trade_and_the_feed_alone_gives_equal_books() {
     assert_eq!((number("broker_processes"), number("feed_gaps")), (4, 0));
     assert_eq!(result["books_equal"], true, "{result}");
     assert_eq!(result["backend"], BACKEND);
+    assert_eq!(result.as_object().unwrap().len(), 16, "the keys of the first release: {result}");
+}
+
+#[test]
+fn the_output_says_that_frames_pass_through_the_kernel_and_has_the_nodes_own_time() {
+    let mut demo = Demo::start(&[]);
+    let setting = demo.await_line("pass through the kernel");
+    assert_eq!(setting.contains("net_af_packet"), cfg!(feature = "dpdk"), "{setting}");
+    demo.await_line("in the node p50");
+}
+
+/// The user namespace stands for a container: its root has neither capability.
+#[test]
+fn root_without_the_right_to_make_namespaces_is_told_what_works_in_a_container() {
+    let directory = Scratch::on_disk();
+    let output = without_network_rights(&command(&directory, "1")).output().unwrap();
+    let said = String::from_utf8(output.stderr).unwrap();
+    assert!(!output.status.success() && !said.contains("run as root"), "{said}");
+    assert!(said.contains("--privileged") && said.contains("--backend memif"), "{said}");
+}
+
+/// Runs `command` as root without `CAP_SYS_ADMIN` and `CAP_NET_ADMIN`, as a default container does.
+fn without_network_rights(command: &Command) -> Command {
+    let mut confined = Command::new("unshare");
+    confined.args(["--user", "--map-root-user", "setpriv", "--inh-caps=-all"]);
+    confined.arg("--bounding-set=-sys_admin,-net_admin");
+    confined.arg(command.get_program()).args(command.get_args());
+    confined.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    confined
 }
 
 /// That the schedules of the brokers add up to exactly this number is a unit test of the demo.

@@ -115,6 +115,20 @@ fn a_dumb_terminal_gets_the_demos_lines_and_its_summary() {
     assert!(said.contains("rebuilt from the feed equal the exchange's"), "{said}");
 }
 
+#[test]
+#[cfg(feature = "dpdk")]
+fn the_display_over_memif_says_what_is_measured() {
+    let directory = Scratch::on_disk();
+    let first_core = "$(taskset -cp $$ | sed 's/.*: //; s/[-,].*//')";
+    let said = shown(&format!("taskset -c {first_core} {} --backend memif", demo(&directory, 3)));
+    let (display, summary) = said.split_once(RESTORED).unwrap();
+    let facts = ["net_memif", "no network card and no wire.", "In the node", "nothing spins."];
+    for fact in facts {
+        assert!(display.contains(fact) && summary.contains(fact), "{fact}: {said:?}");
+    }
+    assert!(display.contains("Round trip of a broker's order"), "the graphs fit: {display:?}");
+}
+
 fn demo(directory: &Path, seconds: u32) -> String {
     let options = "--symbols 20 --brokers 2 --rate 400";
     format!("./rialto demo {options} --duration {seconds} --dir '{}'", directory.display())

@@ -16,7 +16,7 @@ use rialto_config::secrets::PortSecrets;
 use rialto_protocol::types::{PortName, SessionId, Symbol};
 use rialto_protocol::wire::ouch::{MassCancel, Options, Outbound, REQUEST_BYTES_MAX};
 use rialto_protocol::wire::soup::LoginReject;
-use rialto_traders::{Desk, Entry, Schedule, Tally, Trader};
+use rialto_traders::{Desk, Entry, Instrument, Schedule, Tally, Trader};
 
 use super::market::{DemoMarket, instruments_in};
 use super::report;
@@ -27,19 +27,33 @@ use crate::local::custom::TRADERS;
 pub struct Args {
     /// Where the exchange listens.
     #[arg(long)]
-    pub(super) connect: SocketAddrV4,
+    connect: SocketAddrV4,
+    /// Which of the brokers this is, from 0.
+    #[arg(long)]
+    broker: u64,
+    #[command(flatten)]
+    trading: Trading,
+    /// As in a sandbox: quote before `ready`, and log in again after a lost connection and on the
+    /// next day.
+    #[arg(long)]
+    returns: bool,
+    /// Trade the instruments of this market file of a sandbox, in place of the demo's.
+    #[arg(long)]
+    market: Option<PathBuf>,
+}
+
+/// The arguments that all brokers of a demo have in common.
+#[derive(Clone, Debug, clap::Args)]
+pub(super) struct Trading {
     /// The file of port secrets.
     #[arg(long)]
     pub(super) secrets: PathBuf,
-    /// Which of the brokers this is, from 0.
-    #[arg(long)]
-    pub(super) broker: u64,
-    /// Of how many.
+    /// The number of brokers.
     #[arg(long)]
     pub(super) brokers: u64,
     /// Instruments of the market.
     #[arg(long)]
-    pub(super) symbols: u64,
+    symbols: u64,
     /// Enter messages a second, of all brokers together.
     #[arg(long)]
     pub(super) rate: u32,
@@ -48,19 +62,27 @@ pub struct Args {
     pub(super) duration: u32,
     /// Prices and orders are the same for the same seed.
     #[arg(long)]
-    pub(super) seed: u64,
+    seed: u64,
     /// Minutes for which the market has traded already.
     #[arg(long, default_value_t = 0)]
-    pub(super) history: u64,
-    /// As in a sandbox: quote before `ready`, and log in again after a lost connection and on the
-    /// next day.
-    #[arg(long)]
-    pub(super) returns: bool,
-    /// Trade the instruments of this market file of a sandbox, in place of the demo's.
-    #[arg(long)]
-    pub(super) market: Option<PathBuf>,
+    history: u64,
 }
 
+impl Trading {
+    pub(super) const fn market(&self) -> DemoMarket {
+        DemoMarket { symbols: self.symbols, brokers: self.brokers }
+    }
+
+    /// The trading of the broker with the number `broker`, counted from 0.
+    pub(super) fn trader(&self, broker: u64, instruments: Vec<Instrument>) -> Trader {
+        let mut trader = Trader::new(self.seed, broker, instruments);
+        trader.join((broker, self.brokers), Duration::from_mins(self.history));
+        trader
+    }
+}
+
+/// The line that tells a broker to begin.
+pub(super) const GO: &str = "go";
 /// What a broker prints when it may be told to begin.
 pub(super) const READY: &str = "ready";
 
@@ -85,10 +107,9 @@ pub fn run(args: &Args) -> Result<(), BrokerError> {
     let log_in = || SessionClient::login(to, credentials, SessionId::BLANK, 0, LOGIN_MAX);
     let instruments = match &args.market {
         Some(file) => instruments_in(file)?,
-        None => DemoMarket { symbols: args.symbols, brokers: args.brokers }.instruments(),
+        None => args.trading.market().instruments(),
     };
-    let mut trader = Trader::new(args.seed, args.broker, instruments);
-    trader.join((args.broker, args.brokers), Duration::from_mins(args.history));
+    let trader = args.trading.trader(args.broker, instruments);
     let stop = Arc::new(AtomicBool::new(false));
     let go = listen(&stop);
     let await_day = || loop {
@@ -115,7 +136,8 @@ pub fn run(args: &Args) -> Result<(), BrokerError> {
         outcome = broker.hear(Duration::from_millis(1));
     }
     broker.start = Instant::now();
-    let schedule = Schedule::new(args.rate, args.duration).share(args.broker, args.brokers);
+    let Trading { rate, duration, brokers, .. } = args.trading;
+    let schedule = Schedule::new(rate, duration).share(args.broker, brokers);
     while let Err(error) = outcome.and_then(|()| broker.trade(schedule.clone(), &stop)) {
         if !args.returns {
             return Err(error);
@@ -129,9 +151,9 @@ pub fn run(args: &Args) -> Result<(), BrokerError> {
 fn credentials(args: &Args) -> Result<Credentials, BrokerError> {
     let added = args.market.as_ref().and_then(|_| TRADERS.get(usize::try_from(args.broker).ok()?));
     let port = added.and_then(|it| PortName::new(it.port)).unwrap_or(DemoMarket::port(args.broker));
-    let secrets = PortSecrets::read(&args.secrets)?;
+    let secrets = PortSecrets::read(&args.trading.secrets)?;
     let known = crate::network::credentials(&secrets, &port.text());
-    known.ok_or_else(|| BrokerError::NoSecret { path: args.secrets.clone(), port })
+    known.ok_or_else(|| BrokerError::NoSecret { path: args.trading.secrets.clone(), port })
 }
 
 struct Broker {
@@ -168,7 +190,8 @@ impl Broker {
 
     /// Enters the opening quotes whatever the rate, and waits for their answers.
     fn quote(&mut self, args: &Args) -> Result<(), BrokerError> {
-        for orders in self.desk.trader.opening_quotes((args.broker, args.brokers)).chunks(HEARD_MAX)
+        for orders in
+            self.desk.trader.opening_quotes((args.broker, args.trading.brokers)).chunks(HEARD_MAX)
         {
             for order in orders {
                 self.session.enter(&order.message(), &Options::default())?;
@@ -271,7 +294,7 @@ fn listen(stop: &Arc<AtomicBool>) -> Arc<AtomicBool> {
     go
 }
 
-fn say(line: &str) -> io::Result<()> {
+pub(super) fn say(line: &str) -> io::Result<()> {
     let mut output = io::stdout().lock();
     writeln!(output, "{line}")?;
     output.flush()

@@ -57,6 +57,9 @@ impl DemoMarket {
     /// The port through which the web page's visitor trades.
     pub(super) const VISITOR: &str = "VISIT";
 
+    /// The administrative port.
+    pub(super) const OPERATOR: &str = "OPER01";
+
     /// Firms, accounts and order-entry ports, of each as many.
     pub(super) const fn participants(self) -> u64 {
         self.brokers + 2

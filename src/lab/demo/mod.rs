@@ -1,15 +1,23 @@
-//! `rialto demo`: a node on a private network, brokers that trade on it as processes of their own,
-//! a subscriber that sees only the feed, and in the end a comparison of what both believe.
+//! `rialto demo`: a node, brokers that trade on it, a subscriber that sees only the feed, and in
+//! the end a comparison of what node and subscriber believe.
 //!
-//! The command runs twice: outside (`outside`), where it makes the network and keeps order, and
-//! inside it (`show`), where it starts the processes and counts.
+//! Over memif, brokers and subscriber are one process with a DPDK port (`clients`). Otherwise each
+//! is a process with kernel sockets (`broker`), and all run in a private network.
+//!
+//! The command runs twice: the outer process (`outside`) prepares and cleans up, and the inner one
+//! (`show`) starts the processes and counts.
 
+mod backend;
 mod broker;
+mod clients;
+mod commands;
 mod diff;
+mod files;
 mod history;
 mod market;
 mod outside;
 mod page;
+mod place;
 mod report;
 mod screen;
 mod show;
@@ -20,15 +28,18 @@ use std::os::fd::RawFd;
 use std::path::PathBuf;
 
 pub use broker::{Args as BrokerArgs, run as run_broker};
+#[doc(hidden)]
+pub use clients::{Args as ClientsArgs, run as run_clients};
 pub use diff::{Args as DiffArgs, run as run_diff};
 pub use rialto_admin::error::{BrokerError, DemoError, Difference};
 
+use self::backend::Backend;
 use crate::network::files::MarketFile;
-use crate::network::site::BackendArg;
 
 /// Arguments of `rialto demo`.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
+    rialto demo --backend memif\n  \
     rialto demo --duration 20\n  \
     rialto demo --rate 50000 --symbols 500\n  \
     rialto demo --backend kernel\n  \
@@ -44,7 +55,7 @@ pub struct Args {
     /// 2000 until Ctrl-C].
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
     rate: Option<u32>,
-    /// Brokers; each is a process.
+    /// Brokers. Each is a process, except over memif.
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u64).range(1..=market::DemoMarket::BROKERS_MAX))]
     brokers: u64,
     /// Instruments.
@@ -52,8 +63,9 @@ pub struct Args {
     symbols: u64,
     /// Network backend of order entry and feed.
     #[arg(long, value_enum, default_value_t = BACKEND)]
-    backend: BackendArg,
-    /// Where its files go [default: rialto/demo under the XDG state home].
+    backend: Backend,
+    /// Where its files go. While another demo uses it, they go to a numbered directory in it
+    /// [default: rialto/demo under the XDG state home].
     #[arg(long)]
     dir: Option<PathBuf>,
     /// Prices and orders are the same for the same seed.
@@ -71,10 +83,10 @@ pub struct Args {
     /// needs rialto-reporter beside this program.
     #[arg(long)]
     report: bool,
-    /// Set inside the lab: the directory of the node's logs.
+    /// Set for the inner process: the directory of the node's logs.
     #[arg(long, hide = true)]
     inside_with_logs: Option<PathBuf>,
-    /// Set inside the lab: the file descriptor on which the web page is served.
+    /// Set for the inner process: the file descriptor on which the web page is served.
     #[arg(long, hide = true)]
     page: Option<RawFd>,
 }
@@ -104,8 +116,7 @@ impl Args {
     }
 }
 
-const BACKEND: BackendArg =
-    if cfg!(feature = "dpdk") { BackendArg::Dpdk } else { BackendArg::Kernel };
+const BACKEND: Backend = if cfg!(feature = "dpdk") { Backend::Dpdk } else { Backend::Kernel };
 
 /// For `rialto sandbox`: the market in which so many of the demo's brokers trade, its symbols, and
 /// the orders that the brokers may have open.

@@ -1,6 +1,8 @@
-//! The demo seen from outside: it finds room for the logs, makes the private network, runs the demo
-//! in it, and leaves nothing behind. It trades nothing itself.
+//! The demo's outer process: it claims a directory, finds room for the logs, runs the inner process
+//! in a private network if the backend needs one, and leaves nothing behind.
 
+use std::ffi::OsStr;
+use std::fs::{File, TryLockError};
 use std::os::fd::RawFd;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -10,6 +12,7 @@ use rialto_control_plane::programs::REPORTER;
 use rialto_manual::terminal;
 use rialto_runtime::sys::{file, process};
 
+use super::backend::Backend;
 use super::{Args, DemoError, SHORT, page, screen};
 use crate::network;
 use crate::network::{Lab, LabError};
@@ -19,26 +22,62 @@ use crate::scratch::{Scratch, remove_abandoned};
 const BYTES_PER_ORDER: u64 = 768;
 /// What the two logs hold in reserve, in segments of 64 MiB: what is written and what comes next.
 const RESERVE_BYTES: u64 = 4 << 26;
+/// The most that an endless demo writes to a disk.
+const ENDLESS_DISK_BYTES: u64 = 4 << 30;
 
 pub(super) fn run(args: &Args) -> Result<(), DemoError> {
     let reporter = if args.report { Some(reporter()?) } else { None };
-    let dir = directory(args)?;
-    fs::create_dir_all(&dir).map_err(DemoError::file("make", &dir))?;
-    let dir = fs::canonicalize(&dir).map_err(DemoError::file("find", &dir))?;
-    network::check(Lab::Wire)?;
+    if args.backend != Backend::Memif {
+        network::check(Lab::Wire)?;
+    }
+    let (dir, _lock) = claim_directory(&directory(args)?)?;
     let (logs, duration) = make_logs(args, &dir)?;
     let listener = page::listen().and_then(|listener| Ok((process::hand_on(&listener)?, listener)));
     let (page, _listener) = listener.map_err(LabError::start("the listener of the web page"))?;
     let arguments = arguments(args, &dir, logs.path(), duration, page);
+    let rialto = network::rialto_program()?;
     let status = if terminal::is_screen() {
-        screen::run_in_lab(&dir, arguments)?
+        screen::run_with_display(&dir, inner(args.backend, "sh"), &rialto, arguments)?
     } else {
-        network::run(Lab::Wire, arguments)?
+        let mut command = inner(args.backend, rialto);
+        command.args(arguments);
+        network::run_inner(command)?
     };
     if !status.success() {
         return Err(DemoError::Inside);
     }
     reporter.map_or(Ok(()), |reporter| report(&reporter, &dir, logs.path()))
+}
+
+/// A command that runs `program` where the inner process belongs.
+fn inner(backend: Backend, program: impl AsRef<OsStr>) -> Command {
+    if backend == Backend::Memif {
+        return Command::new(program);
+    }
+    let mut command = network::enter(Lab::Wire);
+    command.arg(program);
+    command
+}
+
+/// Makes and locks `wanted`, or a numbered directory in it if another demo has the lock. The inner
+/// process inherits the lock, because it outlives an outer one that is killed.
+fn claim_directory(wanted: &Path) -> Result<(PathBuf, File), DemoError> {
+    let mut dir = wanted.to_owned();
+    let mut number = 1;
+    loop {
+        fs::create_dir_all(&dir).map_err(DemoError::file("make", &dir))?;
+        let lock = File::open(&dir).map_err(DemoError::file("open", &dir))?;
+        // A file system that cannot lock a directory has room for one demo.
+        if !matches!(lock.try_lock(), Err(TryLockError::WouldBlock)) {
+            process::hand_on(&lock).map_err(DemoError::file("lock", &dir))?;
+            if number > 1 {
+                eprintln!("demo: another demo is running, so this one uses {}", dir.display());
+            }
+            return Ok((fs::canonicalize(&dir).map_err(DemoError::file("find", &dir))?, lock));
+        }
+        number += 1;
+        dir = wanted.join(number.to_string());
+    }
 }
 
 /// Finds the reporter before the demo begins, because the logs are removed at its end.
@@ -105,7 +144,8 @@ fn arguments(args: &Args, dir: &Path, logs: &Path, duration: u32, page: RawFd) -
 }
 
 /// Makes the directory of the node's logs: in memory if they fit, else on the disk of `dir`. Also
-/// returns how many seconds of trading fit: an endless demo takes at most half of the memory.
+/// returns how many seconds of trading fit. An endless demo takes at most half of the memory; if that
+/// is too little for a minute, as in a container, it takes a part of the disk.
 fn make_logs(args: &Args, dir: &Path) -> Result<(Scratch, u32), DemoError> {
     let memory = Path::new("/dev/shm");
     remove_abandoned(memory);
@@ -113,8 +153,16 @@ fn make_logs(args: &Args, dir: &Path) -> Result<(Scratch, u32), DemoError> {
     let (mut duration, rate) = args.pace();
     let bytes_per_second = u64::from(rate).saturating_mul(BYTES_PER_ORDER);
     if args.is_endless() {
-        let room = (in_memory / 2).saturating_sub(RESERVE_BYTES) / bytes_per_second;
-        duration = duration.min(u32::try_from(room).unwrap_or(u32::MAX)).max(SHORT.0);
+        let seconds_in = |bytes: u64| {
+            let seconds = bytes.saturating_sub(RESERVE_BYTES) / bytes_per_second;
+            u32::try_from(seconds).unwrap_or(u32::MAX)
+        };
+        let room = if seconds_in(in_memory) >= SHORT.0 {
+            in_memory / 2
+        } else {
+            (on_disk / 2).min(ENDLESS_DISK_BYTES)
+        };
+        duration = duration.min(seconds_in(room)).max(SHORT.0);
     }
     let need = bytes_per_second.saturating_mul(duration.into()).saturating_add(RESERVE_BYTES);
     let parent = if in_memory >= need {

@@ -1,13 +1,12 @@
-//! The web page of the demo. The exchange is in a private network, which browsers of the host
-//! cannot reach. So this process opens the page's listener on the host, and the program that serves
-//! the page in the private network inherits it.
+//! The web page of the demo. The exchange may be in a private network, which browsers of the host
+//! cannot reach. So the outer process opens the page's listener on the host, and the program that
+//! serves the page inherits it.
 
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader};
 use std::net::{Ipv4Addr, TcpListener};
 use std::os::fd::RawFd;
 use std::os::unix::process::CommandExt as _;
-use std::path::Path;
 use std::process::Stdio;
 use std::sync::mpsc::{Sender, channel};
 use std::thread;
@@ -18,8 +17,9 @@ use rialto_control_plane::supervisor::Companion;
 use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::sys::process;
 
+use super::files::Files;
 use super::market::DemoMarket;
-use crate::network::site::ORDER_ENTRY;
+use super::place::Place;
 use crate::network::{self, LabError};
 
 const START_MAX: Duration = Duration::from_mins(1);
@@ -39,25 +39,27 @@ pub(super) fn listen() -> io::Result<TcpListener> {
     (PORT..PORT + PORTS).find_map(|port| open(port).ok()).map_or_else(|| open(0), Ok)
 }
 
-/// In the private network: serves the page of the demo in `dir` through the listener with this file
-/// descriptor, under the supervisor of a node's companions. Each start sends a link that signs a
-/// browser in to the visitor's account. `None` if the program is missing.
+/// In the inner process: serves the page through the listener with this file descriptor, under the
+/// supervisor of a node's companions. Each start sends a link that signs a browser in to the
+/// visitor's account. `None` if the program is missing.
 pub(super) fn serve(
     market: DemoMarket,
-    dir: &Path,
+    place: &Place,
+    files: &Files,
     listener: RawFd,
     links: Sender<String>,
 ) -> Result<Option<Companion>, LabError> {
-    let Some(mut command) = network::neighbour_beyond_the_wire(API)? else {
+    if !network::rialto_program()?.with_file_name(API).exists() {
         eprintln!("{MISSING}");
         return Ok(None);
-    };
-    let log = dir.join("page.log");
-    command.args(["serve", "--listen", "-", "--host-checks"]);
-    command.args(["--connect", &ORDER_ENTRY.to_string(), "--user", DemoMarket::VISITOR]);
-    command.arg("--config").arg(dir.join("node.toml")).arg("--secrets").arg(dir.join("secrets"));
+    }
+    let log = files.dir.join("page.log");
+    let mut command = place.rialto_of_visitors()?;
+    command.args(["api", "--child-of", &std::process::id().to_string(), "serve", "--listen", "-"]);
+    command.args(["--connect", &place.visitors_entry().to_string(), "--user", DemoMarket::VISITOR]);
+    command.arg("--config").arg(&files.config_file).arg("--secrets").arg(&files.secrets);
     command.args(["--sign-in", &market.visitors_account().to_string()]);
-    command.arg("--state").arg(dir.join("page"));
+    command.arg("--state").arg(files.dir.join("page")).arg("--notice").arg(&files.notice);
     command.stdin(process::inherited(listener).map_err(LabError::start(API))?);
     command.stderr(File::create(&log).map_err(LabError::start(API))?);
     command.stdout(Stdio::piped()).process_group(0);

@@ -4,8 +4,12 @@
 use std::fmt;
 use std::time::Duration;
 
+use rialto_manual::format::time;
+use rialto_runtime::counters::CounterReader;
 use rialto_traders::{Counts, Tally};
 use serde::{Deserialize, Serialize};
+
+use super::backend::Backend;
 
 /// A broker's line: what happened since its last one.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -39,9 +43,14 @@ impl Totals {
     }
 
     /// Ends the second: says what it was, if orders were entered, and begins another.
-    pub(super) fn end_second(&mut self, elapsed: Duration, feed_gaps: u64) -> Option<String> {
+    pub(super) fn end_second(
+        &mut self,
+        elapsed: Duration,
+        node: NodeTime,
+        feed_gaps: u64,
+    ) -> Option<String> {
         let trading = self.second.counts.orders > 0;
-        let shown = Second(&self.second);
+        let shown = Second { tally: &self.second, node };
         let shown = format!("{:>4} s  {shown}  feed gaps {feed_gaps}", elapsed.as_secs());
         self.run.add(&self.second);
         self.second.clear();
@@ -49,14 +58,20 @@ impl Totals {
     }
 }
 
-struct Second<'a>(&'a Tally);
+struct Second<'a> {
+    tally: &'a Tally,
+    node: NodeTime,
+}
 
 impl fmt::Display for Second<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Tally { counts, latencies } = self.0;
+        let Tally { counts, latencies } = self.tally;
         write!(f, "{:>7} orders/s  {:>7} fills/s", counts.orders, counts.executions)?;
-        let [p50, p99, p999] = [500, 990, 999].map(|per_mille| latencies.micros(per_mille));
-        write!(f, "  accepted after p50 {p50:>5} us  p99 {p99:>6} us  p99.9 {p999:>6} us")?;
+        let [p50, p99, p999] = [500, 990, 999].map(|per_mille| time(latencies.nanos(per_mille)));
+        write!(f, "  round trip p50 {p50:>7}  p99 {p99:>7}  p99.9 {p999:>7}")?;
+        if self.node.median_ns > 0 {
+            write!(f, "  in the node p50 {:>7}", time(self.node.median_ns))?;
+        }
         match counts.rejected_in_all() {
             0 => Ok(()),
             rejected => write!(f, "  {rejected} rejected"),
@@ -64,8 +79,40 @@ impl fmt::Display for Second<'_> {
     }
 }
 
+/// The node's own time for an order, from receiving it to sending its answer. It is 0 if the node
+/// has timed no order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct NodeTime {
+    pub(super) median_ns: u64,
+    pub(super) p99_ns: u64,
+}
+
+impl NodeTime {
+    /// Of the last second.
+    pub(super) fn recent(counters: &CounterReader) -> Self {
+        Self::read(counters, "latency.recent.")
+    }
+
+    /// Since the node's start.
+    pub(super) fn of_run(counters: &CounterReader) -> Self {
+        Self::read(counters, "latency.software.whole_")
+    }
+
+    fn read(counters: &CounterReader, prefix: &str) -> Self {
+        let mut time = Self::default();
+        for (name, value) in counters.counters() {
+            match name.strip_prefix(prefix) {
+                Some("p50_ns") => time.median_ns = value,
+                Some("p99_ns") => time.p99_ns = value,
+                _ => {}
+            }
+        }
+        time
+    }
+}
+
 /// What the feed's subscriber found.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct FeedResult {
     /// The last message that is in its books.
     pub(super) sequence: u64,
@@ -76,7 +123,7 @@ pub(super) struct FeedResult {
     /// Messages that were lost and then retransmitted.
     #[serde(rename = "feed_recovered", default)]
     pub(super) recovered: u64,
-    /// Bytes of its socket's receive buffer, as the kernel granted it.
+    /// Bytes of its socket's receive buffer, as the kernel granted it; 0 over memif.
     pub(super) rcvbuf: u64,
 }
 
@@ -100,9 +147,23 @@ impl FeedResult {
     }
 }
 
+/// All that a demo has found.
+#[derive(Clone, Debug)]
+pub(super) struct Outcome {
+    pub(super) backend: Backend,
+    /// The node's DPDK driver, if it has one.
+    pub(super) pmd: Option<String>,
+    pub(super) spins: bool,
+    pub(super) broker_processes: usize,
+    pub(super) brokers: Tally,
+    pub(super) node: NodeTime,
+    pub(super) feed: FeedResult,
+    pub(super) books_equal: bool,
+}
+
 /// The last line of the demo.
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct Summary {
+struct Summary {
     orders: u64,
     accepted: u64,
     rejected: u64,
@@ -119,19 +180,33 @@ pub(super) struct Summary {
     p999_us: u64,
     backend: &'static str,
     pmd: Option<String>,
+    #[serde(flatten)]
+    memif: Option<MemifSummary>,
 }
 
-impl Summary {
-    pub(super) fn new(
-        totals: &Totals,
-        broker_processes: usize,
-        feed: FeedResult,
-        books_equal: bool,
-        backend: &'static str,
-        pmd: Option<String>,
-    ) -> Self {
-        let Tally { counts, latencies } = &totals.run;
-        Self {
+/// The further keys of a demo over memif, whose times are too short for whole microseconds.
+#[derive(Clone, Debug, Serialize)]
+struct MemifSummary {
+    spins: bool,
+    p50_ns: u64,
+    p99_ns: u64,
+    node_p50_ns: u64,
+    node_p99_ns: u64,
+}
+
+impl Outcome {
+    /// As one line of JSON.
+    pub(super) fn json(&self) -> String {
+        let Self { backend, spins, broker_processes, node, feed, books_equal, .. } = *self;
+        let Tally { counts, latencies } = &self.brokers;
+        let memif = MemifSummary {
+            spins,
+            p50_ns: latencies.nanos(500),
+            p99_ns: latencies.nanos(990),
+            node_p50_ns: node.median_ns,
+            node_p99_ns: node.p99_ns,
+        };
+        let summary = Summary {
             orders: counts.orders,
             accepted: counts.accepted,
             rejected: counts.rejected_in_all(),
@@ -146,13 +221,11 @@ impl Summary {
             p50_us: latencies.micros(500),
             p99_us: latencies.micros(990),
             p999_us: latencies.micros(999),
-            backend,
-            pmd,
-        }
-    }
-
-    pub(super) fn json(&self) -> String {
-        serde_json::to_string(self).expect("numbers and names are JSON")
+            backend: backend.name(),
+            pmd: self.pmd.clone(),
+            memif: (backend == Backend::Memif).then_some(memif),
+        };
+        serde_json::to_string(&summary).expect("numbers and names are JSON")
     }
 }
 
@@ -180,11 +253,12 @@ mod tests {
         let mut totals = Totals::default();
         totals.add(&broker(1..=500, 1)).unwrap();
         totals.add(&broker(501..=1000, 2)).unwrap();
-        let shown = totals.end_second(Duration::from_secs(3), 0).unwrap();
+        let node = NodeTime { median_ns: 3_400, p99_ns: 17_000 };
+        let shown = totals.end_second(Duration::from_secs(3), node, 0).unwrap();
         assert_eq!(
             shown,
-            "   3 s     1000 orders/s        2 fills/s  accepted after p50   500 us  p99    990 us  \
-             p99.9    999 us  4 rejected  feed gaps 0"
+            "   3 s     1000 orders/s        2 fills/s  round trip p50  500 us  p99  990 us  \
+             p99.9  999 us  in the node p50  3.4 us  4 rejected  feed gaps 0"
         );
         let mut whole = Latencies::default();
         (1..=1000).for_each(|latency| whole.record(Duration::from_micros(latency)));
@@ -197,12 +271,21 @@ mod tests {
         for second in 0..2 {
             totals.add(&broker([100; 50], 7)).unwrap();
             totals.add(&broker([100; 50], 8)).unwrap();
-            totals.end_second(Duration::from_secs(second), 0);
+            totals.end_second(Duration::from_secs(second), NodeTime::default(), 0);
         }
         let feed = FeedResult { sequence: 10, messages: 9, gaps: 1, recovered: 3, rcvbuf: 212_992 };
-        let pmd = Some("net_af_packet".to_owned());
+        let outcome = Outcome {
+            backend: Backend::Dpdk,
+            pmd: Some("net_af_packet".to_owned()),
+            spins: false,
+            broker_processes: 8,
+            brokers: totals.run,
+            node: NodeTime { median_ns: 3_400, p99_ns: 17_000 },
+            feed,
+            books_equal: false,
+        };
         assert_eq!(
-            Summary::new(&totals, 8, feed, false, "dpdk", pmd).json(),
+            outcome.json(),
             "{\"orders\":200,\"accepted\":200,\"rejected\":8,\"executions\":4,\"symbols_traded\":2,\
              \"broker_processes\":8,\"feed_messages\":9,\"feed_gaps\":1,\"feed_recovered\":3,\"rcvbuf\":212992,\
              \"books_equal\":false,\"p50_us\":100,\"p99_us\":100,\"p999_us\":100,\

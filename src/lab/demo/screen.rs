@@ -3,12 +3,11 @@
 //! The display is on the terminal's alternate screen, which takes its text with it. So standard
 //! error goes to a file meanwhile: the display has its last line, and in the end all is printed.
 
-use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::{ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -16,9 +15,10 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use rialto_manual::terminal;
 use signal_hook::consts::{SIGCONT, SIGTSTP};
 
+use super::place::Place;
 use super::status::{Row, Status};
 use super::{Args, DemoError, print, say};
-use crate::network::{self, Lab, LabError};
+use crate::network::{self, LabError};
 
 /// The file of standard error, in the demo's directory.
 const WARNINGS: &str = "demo.log";
@@ -26,14 +26,18 @@ const WARNINGS: &str = "demo.log";
 const ENTER: &str = "\x1b[?1049h\x1b[?25l";
 const LEAVE: &str = "\x1b[0m\x1b[?25h\x1b[?1049l";
 
-/// Outside: runs the demo in the lab with its display, and then prints its warnings and errors.
-pub(super) fn run_in_lab(dir: &Path, arguments: Vec<String>) -> Result<ExitStatus, DemoError> {
+/// In the outer process: lets `shell` run the inner one with its display, and then prints its
+/// warnings and errors.
+pub(super) fn run_with_display(
+    dir: &Path,
+    mut shell: Command,
+    rialto: &Path,
+    arguments: Vec<String>,
+) -> Result<ExitStatus, DemoError> {
     let log = dir.join(WARNINGS);
     File::create(&log).map_err(DemoError::file("write", &log))?;
-    let rialto = network::rialto_program()?;
-    let shell = ["-c".into(), r#"exec "$@" 2>"$0""#.into(), OsString::from(&log), rialto.into()];
-    let words = shell.into_iter().chain(arguments.into_iter().map(OsString::from));
-    let status = network::run_program(Lab::Wire, Path::new("sh"), words, Stdio::inherit())?;
+    shell.args(["-c", r#"exec "$@" 2>"$0""#]).arg(&log).arg(rialto).args(arguments);
+    let status = network::run_inner(shell)?;
     if !status.success() {
         // A process that was killed has not restored the terminal. Entering first keeps the cursor
         // in its place if it has.
@@ -43,7 +47,7 @@ pub(super) fn run_in_lab(dir: &Path, arguments: Vec<String>) -> Result<ExitStatu
     Ok(status)
 }
 
-/// Inside: shows the demo's status until it is dropped.
+/// In the inner process: shows the demo's status until it is dropped.
 pub(super) struct Screen {
     pub(super) status: Status,
     links: (Sender<String>, Receiver<String>),
@@ -53,8 +57,8 @@ pub(super) struct Screen {
 
 struct Display {
     warnings: PathBuf,
-    /// 1 from Ctrl-Z until the job continues. The first process of a namespace is not stopped, and
-    /// would draw over the shell.
+    /// 1 from Ctrl-Z until the job continues. The inner process is not stopped, so that the
+    /// exchange runs on, and would draw over the shell.
     suspended: Arc<AtomicUsize>,
     size: (usize, usize),
     /// The rows on the alternate screen; empty while the normal one is shown.
@@ -62,8 +66,9 @@ struct Display {
 }
 
 impl Screen {
-    pub(super) fn open(args: &Args) -> Result<Self, DemoError> {
-        let mut screen = Self { status: Status::new(args), links: channel(), display: None };
+    pub(super) fn open(args: &Args, place: &Place) -> Result<Self, DemoError> {
+        let status = Status::new(args, place.spinning());
+        let mut screen = Self { status, links: channel(), display: None };
         if terminal::is_screen() {
             let suspended = Arc::default();
             for (signal, value) in [(SIGTSTP, 1), (SIGCONT, 0)] {
@@ -72,6 +77,9 @@ impl Screen {
             }
             let warnings = args.dir.as_ref().ok_or(DemoError::NoHome)?.join(WARNINGS);
             screen.display = Some(Display { warnings, suspended, size: (0, 0), rows: Vec::new() });
+        }
+        for line in screen.status.setting_lines() {
+            screen.log(&line);
         }
         screen.refresh();
         Ok(screen)

@@ -1,4 +1,5 @@
-//! The demo for people: the rows of its status display, and its summary. It prints nothing.
+//! The demo for people: the rows of its status display, the line on its page, and its summary. It
+//! prints nothing.
 
 use std::iter::repeat_n;
 use std::path::Path;
@@ -9,8 +10,9 @@ use rialto_manual::graph::Series;
 use rialto_manual::terminal::{self, BLUE, GOLD, GREEN, LINE, MICRO, ORANGE, cut, width};
 use rialto_traders::Tally;
 
-use super::report::{FeedResult, Totals};
-use super::{Args, BackendArg};
+use super::Args;
+use super::backend::Backend;
+use super::report::{FeedResult, NodeTime, Outcome, Totals};
 
 /// The figures and texts of the display.
 pub(super) struct Status {
@@ -19,13 +21,18 @@ pub(super) struct Status {
     /// The command with which a guest trades.
     pub(super) command: Option<String>,
     style: Style,
+    backend: Backend,
     setting: String,
+    /// Whether threads spin, as a sentence.
+    spinning: Option<String>,
     elapsed: Duration,
     /// Of each second; latencies are in nanoseconds.
     orders: Series,
     trades: Series,
     median: Series,
     p99: Series,
+    /// Of the last second.
+    node: NodeTime,
     /// In the order of [`TOTALS`].
     totals: [u64; 5],
 }
@@ -61,8 +68,7 @@ const TWO_GRAPHS: (usize, usize) = (64, 6);
 const FOUR_GRAPHS: usize = 20;
 
 impl Status {
-    pub(super) fn new(args: &Args) -> Self {
-        let network = if args.backend == BackendArg::Dpdk { "DPDK" } else { "kernel sockets" };
+    pub(super) fn new(args: &Args, spinning: Option<String>) -> Self {
         let (brokers, symbols) = (counted(args.brokers, "broker"), counted(args.symbols, "symbol"));
         Self {
             phase: Phase::Starting,
@@ -73,18 +79,22 @@ impl Status {
                 has_colours: terminal::has_colours(),
                 is_unicode: terminal::is_unicode(),
             },
-            setting: format!("{brokers}, {symbols}, {network}"),
+            backend: args.backend,
+            setting: format!("{brokers}, {symbols}, {}", args.backend.device()),
+            spinning,
             elapsed: Duration::ZERO,
             orders: Series::default(),
             trades: Series::default(),
             median: Series::default(),
             p99: Series::default(),
+            node: NodeTime::default(),
             totals: [0; 5],
         }
     }
 
     /// Adds the second that `totals` is about to end to the graphs.
-    pub(super) fn add_second(&mut self, totals: &Totals) {
+    pub(super) fn add_second(&mut self, totals: &Totals, node: NodeTime) {
+        self.node = node;
         self.orders.push(totals.second.counts.orders);
         self.trades.push(totals.second.counts.executions);
         self.median.push(totals.second.latencies.nanos(500));
@@ -95,6 +105,30 @@ impl Status {
         let all = &totals.run.counts;
         self.totals = [all.orders, all.executions, all.rejected_in_all(), feed.sequence, feed.gaps];
         self.elapsed = elapsed;
+    }
+
+    /// What is measured, for output that is no display.
+    pub(super) fn setting_lines(&self) -> Vec<String> {
+        let network = format!("{}. {}", self.setting, self.backend.caveat());
+        [network].into_iter().chain(self.spinning.clone()).collect()
+    }
+
+    /// The line that the page shows above the market: the last second's times, and what they mean.
+    pub(super) fn notice(&self) -> String {
+        let style = Style { is_screen: false, has_colours: false, is_unicode: true };
+        let mut sentences = Vec::new();
+        if let Some(median @ 1..) = self.median.last()
+            && self.node.median_ns > 0
+        {
+            sentences.push(format!(
+                "A broker's round trip takes {}, of which {} in the node (medians).",
+                style.time(median),
+                style.time(self.node.median_ns)
+            ));
+        }
+        sentences.push(format!("{}: {}", self.backend.device(), self.backend.caveat()));
+        sentences.extend(self.spinning.clone());
+        sentences.join(" ")
     }
 
     /// All rows of a terminal. A small one loses the command, the totals, and last the link.
@@ -117,6 +151,9 @@ impl Status {
             .as_ref()
             .map(|command| whole("To trade from another terminal".to_owned(), style.dim(command)));
         let keys = format!("{} {}", style.bold("Ctrl-C"), style.dim("ends the demo"));
+        let spinning = style.dim(self.spinning.as_deref().unwrap_or_default());
+        let keys = padded(&keys, columns.saturating_sub(width(&spinning)).max(width(&keys) + GAP))
+            + &spinning;
         let warning =
             warning.map(|line| style.paint("1", Some(ORANGE), &format!("! {}", message(line))));
         let notice = warning.map_or_else(|| rule.clone(), Row::Line);
@@ -131,12 +168,14 @@ impl Status {
         let title = take(vec![self.title(columns)], 0);
         let [gap, notice, keys, rule] =
             [Row::EMPTY, notice, Row::Line(keys), rule].map(|row| take(vec![row], 2));
+        let node = take(vec![self.node_row()], 2);
+        let caveat = take(vec![Row::Line(style.dim(self.backend.caveat()))], 2);
         let totals = take(self.total_rows(columns), TWO_GRAPHS.1);
         let command = command.map(|rows| [vec![Row::EMPTY], rows].concat());
         let command = take(command.unwrap_or_default(), TWO_GRAPHS.1);
         let mut figures = self.figures(columns, free);
         figures.resize(free, Row::EMPTY);
-        [title, rule, link, gap, figures, totals, command, notice, keys].concat()
+        [title, caveat, rule, link, gap, figures, node, totals, command, notice, keys].concat()
     }
 
     fn title(&self, columns: usize) -> Row {
@@ -161,16 +200,27 @@ impl Status {
         format!("{}   {}", self.name(), self.style.dim(&self.setting))
     }
 
+    fn node_row(&self) -> Row {
+        let median = self.latency(Some(self.node.median_ns), "median");
+        let p99 = self.latency(Some(self.node.p99_ns), "p99");
+        Row::Line(format!("In the node, from order in to answer out {median}   {p99}"))
+    }
+
+    fn figure(&self, value: Option<&str>, name: &str) -> String {
+        format!("{} {}", self.style.bold(value.unwrap_or("-")), self.style.dim(name))
+    }
+
+    /// A time in nanoseconds, which is 0 in a second without orders.
+    fn latency(&self, nanos: Option<u64>, name: &str) -> String {
+        let text = nanos.filter(|nanos| *nanos > 0).map(|nanos| self.style.time(nanos));
+        self.figure(text.as_deref(), name)
+    }
+
     /// The figures of the last second, and as many graphs as fit.
     fn figures(&self, columns: usize, height: usize) -> Vec<Row> {
         let style = self.style;
-        let figure = |value: Option<String>, name: &str| {
-            format!("{} {}", style.bold(value.as_deref().unwrap_or("-")), style.dim(name))
-        };
-        let rate = |series: &Series, name| figure(series.last().map(count), name);
-        let latency = |series: &Series, name| {
-            figure(series.last().filter(|nanos| *nanos > 0).map(|nanos| style.time(nanos)), name)
-        };
+        let rate = |series: &Series, name| self.figure(series.last().map(count).as_deref(), name);
+        let latency = |series: &Series, name| self.latency(series.last(), name);
         let half = columns.saturating_sub(GAP) / 2;
         let pair = |left: &str, right: &str| Row::Line(padded(left, half + GAP) + right);
         let graphs = |rates: &Series, latencies: &Series, height| {
@@ -214,15 +264,12 @@ impl Status {
     }
 
     /// The summary, which stays on the terminal after the demo.
-    pub(super) fn summary(
-        &self,
-        totals: &Totals,
-        feed: FeedResult,
-        books_equal: bool,
-        dir: &Path,
-    ) -> String {
+    pub(super) fn summary(&self, outcome: &Outcome, dir: &Path) -> String {
         let style = self.style;
-        let Tally { counts, latencies } = &totals.run;
+        let Outcome { node, feed, books_equal, .. } = *outcome;
+        let Tally { counts, latencies } = &outcome.brokers;
+        let [node_median, node_p99] =
+            [node.median_ns, node.p99_ns].map(|nanos| style.bold(&style.time(nanos)));
         let [orders, trades, messages] =
             [counts.orders, counts.executions, feed.messages].map(|all| style.bold(&count(all)));
         let [accepted, rejected, recovered] =
@@ -240,13 +287,16 @@ impl Status {
             ("Orders", format!("{orders} sent, {accepted} accepted, {rejected} rejected")),
             ("Trades", format!("{trades} in {symbols}")),
             ("Round trip", format!("{median} median, {p99} p99, {p999} p99.9")),
+            ("In the node", format!("{node_median} median, {node_p99} p99")),
             ("Feed", format!("{messages} messages ({recovered} fetched to catch up), {gaps}")),
             ("Order books", format!("those rebuilt from the feed {verdict} the exchange's")),
             ("Logs", dir.display().to_string()),
         ];
         let rows =
             rows.map(|(name, text)| format!("  {}{text}\n", style.dim(&format!("{name:13}"))));
-        format!("\n{}\n\n{}", self.heading(), rows.concat())
+        let notes = [self.backend.caveat()].into_iter().chain(self.spinning.as_deref());
+        let notes: Vec<_> = notes.map(|note| style.dim(note)).collect();
+        format!("\n{}\n{}\n\n{}", self.heading(), notes.join("\n"), rows.concat())
     }
 }
 

@@ -40,6 +40,7 @@ use self::error::{Error, Result};
 use self::market::{Market, OPERATOR, Participant, USER, WEB};
 pub use self::plan::Plan;
 use self::plan::{NOTICE, SEGMENT_MIB, WEB_FOLDER};
+pub(crate) use self::site::PortBase;
 pub use self::site::{Addresses, SiteArgs, bind, reachable};
 use crate::network::{self, Children, ProcessId, Said};
 use crate::scratch::Scratch;
@@ -249,9 +250,7 @@ impl Local {
 
     /// Shows a line on the page, if the venue has one.
     pub fn announce(&self, text: &str) {
-        let file = self.dir.join(WEB_FOLDER).join(NOTICE);
-        let new = file.with_extension("new");
-        let _no_page = fs::write(&new, text).and_then(|()| fs::rename(new, file));
+        let _no_page = write_notice(&self.dir.join(WEB_FOLDER).join(NOTICE), text);
     }
 
     /// A reader of the node's event log.
@@ -374,4 +373,11 @@ pub fn stop_flag() -> io::Result<Arc<AtomicBool>> {
         signal_hook::flag::register(signal, Arc::clone(&stop))?;
     }
     Ok(stop)
+}
+
+/// Replaces the file of `rialto api serve --notice` in one step, because the server may be reading.
+pub(crate) fn write_notice(file: &Path, text: &str) -> io::Result<()> {
+    let new = file.with_extension("new");
+    fs::write(&new, text)?;
+    fs::rename(new, file)
 }

@@ -50,8 +50,8 @@ pub struct SiteArgs {
 
 /// The value of `--port-base`.
 #[derive(Clone, Debug)]
-struct PortBase {
-    first: u16,
+pub(crate) struct PortBase {
+    pub(crate) first: u16,
     /// Keeps other commands from picking these ports. No service has the first one for UDP.
     claim: Option<Arc<UdpSocket>>,
 }
@@ -59,16 +59,19 @@ struct PortBase {
 impl PortBase {
     fn parse(text: &str) -> Result<Self, String> {
         match text.parse() {
-            Ok(0) => {
-                let (mut bases, seed): (Vec<_>, _) =
-                    (FREE_PORTS.step_by(PORTS.into()).collect(), real_time().0);
-                bases.sort_by_key(|base| mix(seed, (*base).into()));
-                let none = || format!("no {PORTS} ports in {FREE_PORTS:?} are free; name others");
-                bases.into_iter().find_map(Self::claim).ok_or_else(none)
-            }
+            Ok(0) => Self::free().map_err(|none| format!("{none}; name others")),
             Ok(first @ 1_024..=65_525) => Ok(Self { first, claim: None }),
             _ => Err("must be in 1024..=65525, or 0 for free ports".to_owned()),
         }
+    }
+
+    /// Picks ports that are free, and claims them until this is dropped.
+    pub(crate) fn free() -> Result<Self, String> {
+        let seed = real_time().0;
+        let mut bases: Vec<_> = FREE_PORTS.step_by(PORTS.into()).collect();
+        bases.sort_by_key(|base| mix(seed, (*base).into()));
+        let none = || format!("no {PORTS} ports in {FREE_PORTS:?} are free");
+        bases.into_iter().find_map(Self::claim).ok_or_else(none)
     }
 
     fn claim(first: u16) -> Option<Self> {

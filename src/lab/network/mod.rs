@@ -92,10 +92,18 @@ pub(crate) fn run_program(
 ) -> Result<ExitStatus, LabError> {
     let mut inside = enter(lab);
     inside.arg(program).args(arguments.into_iter().map(Into::into)).stdout(output);
+    run_inner(inside)
+}
+
+/// Runs the inner process of a command until it ends. A signal to this process closes its standard
+/// input.
+pub(crate) fn run_inner(mut command: Command) -> Result<ExitStatus, LabError> {
     let stop = signals()?;
-    let mut inside = inside.stdin(Stdio::piped()).spawn().map_err(LabError::start("unshare"))?;
+    let name = command.get_program().to_string_lossy().into_owned();
+    let failed = |source| LabError::Start { name: name.clone(), source };
+    let mut inside = command.stdin(Stdio::piped()).spawn().map_err(failed)?;
     loop {
-        if let Some(status) = inside.try_wait().map_err(LabError::start("unshare"))? {
+        if let Some(status) = inside.try_wait().map_err(failed)? {
             return Ok(status);
         }
         if stop.load(Ordering::Relaxed) {
@@ -107,7 +115,8 @@ pub(crate) fn run_program(
     }
 }
 
-fn enter(lab: Lab) -> Command {
+/// A command that makes a lab, and runs its further arguments in it.
+pub(crate) fn enter(lab: Lab) -> Command {
     let mut command = Command::new("sh");
     command.args(["-c", LAB, "lab"]);
     if let Lab::Nodes(nodes) = lab {
