@@ -4,7 +4,8 @@
 # or for a minute where there is no terminal.
 DURATION ?=
 RATE ?=
-# dpdk or kernel.
+# dpdk or kernel, in a private network. `make run` also takes memif, which is its default and needs none.
+RUN_BACKEND := $(or $(BACKEND),memif)
 BACKEND ?= dpdk
 # Where the demo keeps its files; its logs are in memory.
 DIR ?= target/demo
@@ -43,10 +44,10 @@ RIALTO := $${CARGO_TARGET_DIR:-target}/release/rialto
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-9s %s\n", $$1, $$2 }' Makefile
 
-run: setup-lab ## build, then the demo with its web page; DURATION=60 RATE=20000 BACKEND=dpdk
-	@$(TRIAL) --bin rialto --bin rialto-api --bin rialto-hw
+run: $(if $(filter memif,$(RUN_BACKEND)),setup,setup-lab) ## build, then the demo with its web page; DURATION=60 RATE=20000 BACKEND=memif
+	@$(TRIAL) --bin rialto --bin rialto-api
 	@exec $(RIALTO) demo $(if $(DURATION),--duration $(DURATION)) \
-		$(if $(RATE),--rate $(RATE)) --backend $(BACKEND) --dir $(DIR)
+		$(if $(RATE),--rate $(RATE)) --backend $(RUN_BACKEND) --dir $(DIR)
 
 build: setup ## add the other programs of a venue to the demo's, in target/release
 	@$(TRIAL) $(addprefix --bin ,$(VENUE))

@@ -86,9 +86,15 @@ user=
 [ "$(id -u)" -eq 0 ] || user='--user --map-root-user'
 # First the namespaces alone, so that a host that forbids them is told from a command that fails.
 # shellcheck disable=SC2086 # no word or two
-unshare $user --net --mount --pid --fork true || {
-    echo "lab: this host lets user $(id -un) make no namespaces; run as root, or allow them" \
-        "(sysctl kernel.unprivileged_userns_clone=1 kernel.apparmor_restrict_unprivileged_userns=0)" >&2
+unshare $user --net --mount --pid --fork ip link set lo up || {
+    if [ -n "$user" ]; then
+        echo "lab: this host lets user $(id -un) make no namespaces. Run as root, or allow them:" \
+            "sysctl kernel.unprivileged_userns_clone=1 kernel.apparmor_restrict_unprivileged_userns=0"
+    else
+        echo "lab: a private network needs CAP_SYS_ADMIN and CAP_NET_ADMIN, and root lacks one here."
+    fi >&2
+    echo "lab: a container needs the option --privileged. These need no privilege:" \
+        "make run, rialto demo --backend memif, rialto sandbox" >&2
     exit 77
 }
 # So another process of the same user comes in, in front of its command.

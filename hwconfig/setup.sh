@@ -3,7 +3,7 @@
 # argument `aeron`, able to build it with Aeron; with `bench`, able to run every benchmark; with `check`,
 # able to lint it and run unit tests; with `test`, able to test it too: programs of others that speak the
 # same protocols; with `long`, able to run `make test-long`; with `deb`, able to make the package.
-# With `lab` it also tries the private network of the demo and the tests. With `preflight` it installs
+# With `lab` it also tries the private network of the drill and the tests. With `preflight` it installs
 # nothing, and only fails if packages are missing that it may not install.
 # Several arguments add up. `install PACKAGE...` is the part that needs root.
 # Says on stderr what it will install. Called by the Makefile.
@@ -290,7 +290,7 @@ fi
 check_rust
 ! wants preflight || exit 0
 ! wants lab || "$(dirname "$0")/lab.sh" true ||
-    stop "the demo and the tests need a private network, which cannot be made: see above"
+    stop "this command needs a private network, which cannot be made: see above"
 ! wants aeron || install_cmake
 wants check || exit 0
 install_ruff
