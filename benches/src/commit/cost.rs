@@ -28,7 +28,11 @@ const PATIENCE: Duration = Duration::from_mins(1);
 /// Why system calls cannot be counted on this host; none if they can.
 pub(crate) fn lacks_counting() -> Option<String> {
     let tried = said(Command::new("perf").args(["stat", "--event", EVENT, "--", "true"]));
-    tried.err().map(|_| "counting them needs root, and perf (Debian: linux-perf)".to_owned())
+    tried.err().map(|_| {
+        "counting them needs perf (Debian: linux-perf) and CAP_PERFMON, which root has outside a \
+ container"
+            .to_owned()
+    })
 }
 
 /// Counts the system calls of processes with `perf stat`. That slows every call down, so nothing is

@@ -45,8 +45,11 @@ fn absolute(text: &str) -> io::Result<PathBuf> {
 /// Adds the path to an error.
 pub fn named(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| {
-        let is_denied = error.kind() == io::ErrorKind::PermissionDenied;
-        let remedy = if is_denied { "; run this as root, or use --directory" } else { "" };
+        let remedy = match error.kind() {
+            io::ErrorKind::PermissionDenied if is_root() => "; use --directory",
+            io::ErrorKind::PermissionDenied => "; run this as root, or use --directory",
+            _ => "",
+        };
         io::Error::new(error.kind(), format!("{}: {error}{remedy}", path.display()))
     }
 }

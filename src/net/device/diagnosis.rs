@@ -50,7 +50,7 @@ fn without_port(device: &str) -> DpdkError {
         (None, Some(interface)) if !may_use_interfaces() => format!(
             "this process may not use interface {interface}: it needs the capabilities \
              CAP_NET_ADMIN and CAP_NET_RAW (AmbientCapabilities= in a systemd unit, \
-             or setcap on the program)"
+             setcap on the program, or --cap-add NET_ADMIN for a container)"
         ),
         _ => {
             "DPDK cannot create this device: see its driver's messages in the log, and correct its \

@@ -101,7 +101,8 @@ pub enum KernelError {
     /// The interface for an address that moves between hosts cannot be used.
     #[error(
         "cannot change the addresses of interface {interface}: does it exist, and does this \
-         process run as root or with the capabilities CAP_NET_ADMIN and CAP_NET_RAW?"
+         process have the capabilities CAP_NET_ADMIN and CAP_NET_RAW? Root has them, but in a \
+         container only with --cap-add NET_ADMIN"
     )]
     Service {
         /// The interface's name.

@@ -31,8 +31,12 @@ pub(crate) enum FileSystem {
 /// A command that runs `sh` where the backing file systems are mounted.
 pub(crate) fn shell_with_backing(directory: &Path) -> Result<Command, Failure> {
     let check = r#"PATH=$PATH:/usr/sbin:/sbin; [ "$(id -u)" = 0 ] && losetup -f && xfs_io -V"#;
-    output(Command::new("sh").args(["-c", check]))
-        .map_err(|error| format!("--file-system needs root, loop devices and xfsprogs: {error}"))?;
+    output(Command::new("sh").args(["-c", check])).map_err(|error| {
+        format!(
+            "--file-system needs xfsprogs and the right to mount loop devices, which root has \
+ (in a container, with --privileged): {error}"
+        )
+    })?;
     let mut command = Command::new("unshare");
     command.args(["--mount", "sh", "-c", include_str!("disks.sh")]).arg(directory).arg("sh");
     Ok(command)

@@ -75,7 +75,7 @@ impl Changed {
 /// Error of the journal.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum JournalError {
-    #[error("{}: {error}; run as root", .path.display())]
+    #[error("{}: {error}; only root of the host may tune it, not that of a container", .path.display())]
     Denied { path: PathBuf, error: io::Error },
     #[error("{}: {error}", .path.display())]
     Io { path: PathBuf, error: io::Error },
