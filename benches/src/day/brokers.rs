@@ -111,9 +111,8 @@ pub(super) fn ouch(
             (sent, turn) = (sent + 1, (turn + 1) % flows.len());
         }
     }
-    // An answer to a last order shows that all before it are carried out.
     for flow in &mut flows {
-        flow.enter(None, Instant::now());
+        flow.send_last(Instant::now());
     }
     while poll(&mut flows)? && flows.iter().any(|flow| !flow.pending.is_empty()) {}
     progress.cancels.fetch_add(flows.iter().map(|flow| flow.cancels).sum(), Relaxed);

@@ -4,6 +4,7 @@ mod brokers;
 mod days;
 mod flow;
 mod held;
+mod orders;
 mod processes;
 mod report;
 mod schedule;

@@ -189,9 +189,8 @@ impl<'a> Pass<'a> {
             self.poll(next.min(*echoes.peek().unwrap_or(&schedule.end)))?;
         }
         echoes.take_while(|due| *due <= Instant::now()).try_for_each(|due| self.echo(due))?;
-        // An answer to a last order shows that all before it are carried out.
         for flow in &mut self.sessions.flows {
-            flow.enter(None, schedule.end);
+            flow.send_last(schedule.end);
             flow.flush()?;
         }
         self.await_answers()
