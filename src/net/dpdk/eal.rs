@@ -20,6 +20,8 @@ static STARTED: AtomicBool = AtomicBool::new(false);
 /// The first error lines of DPDK, which often name the cause of a failure.
 static ERRORS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 const ERRORS_MAX: usize = 64;
+/// The warning of `net_memif` that it cannot serve secondary processes, which we never have.
+const NO_SECONDARY_PROCESSES: &str = "register mp action callback: Operation not supported";
 /// The number of lcore ids.
 const LCORES: i32 = 128;
 
@@ -135,6 +137,7 @@ extern "C" fn log_line(level: u32, text: *const c_char, length: usize) {
     let text = String::from_utf8_lossy(bytes);
     for line in text.lines().filter(|line| !line.trim().is_empty()) {
         match level {
+            _ if line.contains(NO_SECONDARY_PROCESSES) => debug!(target: "dpdk", "{line}"),
             0..=4 => {
                 error!(target: "dpdk", "{line}");
                 let mut errors = ERRORS.lock().unwrap_or_else(PoisonError::into_inner);
