@@ -1,12 +1,10 @@
-//! Ethernet switches between DPDK ports. memif connects only two ports, so a cluster needs one.
+//! The switches of a cluster over memif, with the faults of its networks.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use rialto::net::ethernet::{EthernetHeader, MacAddress};
 use rialto::net::{Device as _, DpdkDevice, PortSettings, Ports};
 
 use crate::lab::eal;
@@ -28,11 +26,10 @@ pub(crate) struct Switches {
     stopped: Option<[Switch; 2]>,
 }
 
-/// A learning switch.
-struct Switch {
-    ports: Vec<DpdkDevice>,
-    learned: HashMap<MacAddress, usize>,
-}
+/// The Ethernet address of an IPv4 multicast group begins with this.
+const IPV4_GROUP: [u8; 3] = [0x01, 0x00, 0x5E];
+
+type Switch = rialto_site::Switch<DpdkDevice>;
 
 impl Switches {
     /// Opens these devices of the brokers' network and of the nodes' network.
@@ -48,18 +45,21 @@ impl Switches {
         let networks = networks.map(|it| it.into_iter().map(settings).collect::<Vec<_>>());
         let all: Vec<_> = networks.iter().flatten().collect();
         let ports = Ports::start(&eal("-m 256"), &all).unwrap();
-        let [mut front, mut back] = networks.map(|network| Switch {
-            ports: network.iter().flat_map(|port| ports.open(port).unwrap()).collect(),
-            learned: HashMap::new(),
+        let [mut front, mut back] = networks.map(|network| {
+            Switch::new(network.iter().flat_map(|port| ports.open(port).unwrap()).collect())
         });
         let controls = Arc::<Controls>::default();
         let set = Arc::clone(&controls);
         let thread = thread::spawn(move || {
             while !set.stops.load(Ordering::Relaxed) {
                 let drops_multicast = set.drops_multicast.load(Ordering::Relaxed);
-                let frames = front.forward(false) + back.forward(drops_multicast);
+                let passes = |frame: &[u8]| !(drops_multicast && frame.starts_with(&IPV4_GROUP));
+                let mut frames = front.forward_all();
+                for from in 0..back.ports.len() {
+                    frames += back.forward(from, passes);
+                }
                 if set.floods.load(Ordering::Relaxed) {
-                    front.fill(&flood);
+                    fill(&mut front, &flood);
                 } else if frames == 0 {
                     thread::sleep(Duration::from_micros(100));
                 }
@@ -79,42 +79,10 @@ impl Switches {
     }
 }
 
-impl Switch {
-    /// Forwards a burst of each port, and returns the number of frames.
-    fn forward(&mut self, drops_multicast: bool) -> usize {
-        let mut frames = 0;
-        for from in 0..self.ports.len() {
-            let Some(mut burst) = self.ports[from].receive() else { continue };
-            while let Some(frame) = burst.next_frame() {
-                frames += 1;
-                let (header, _) = EthernetHeader::parse(frame).unwrap();
-                self.learned.insert(header.source, from);
-                if drops_multicast && header.destination.0.starts_with(&[0x01, 0x00, 0x5E]) {
-                    continue;
-                }
-                let known = self.learned.get(&header.destination);
-                for (to, port) in self.ports.iter_mut().enumerate() {
-                    if to != from && known.is_none_or(|known| *known == to) {
-                        port.transmit(frame.len(), |copy| copy.copy_from_slice(frame));
-                    }
-                }
-            }
-            self.flush();
-        }
-        self.flush();
-        frames
-    }
-
-    fn fill(&mut self, frame: &[u8]) {
-        for port in &mut self.ports[1..] {
-            while port.transmit(frame.len(), |copy| copy.copy_from_slice(frame)).is_some() {}
-        }
-        self.flush();
-    }
-
-    fn flush(&mut self) {
-        for port in &mut self.ports {
-            port.flush();
-        }
+/// Fills every port but the first with copies of `frame`.
+fn fill(switch: &mut Switch, frame: &[u8]) {
+    for port in &mut switch.ports[1..] {
+        while port.transmit(frame.len(), |copy| copy.copy_from_slice(frame)).is_some() {}
+        port.flush();
     }
 }

@@ -33,6 +33,7 @@ mod running;
 mod scratch;
 mod session;
 mod site;
+mod switch;
 mod venue;
 mod wait;
 pub mod websocket;
@@ -64,6 +65,7 @@ pub use {
     scratch::Scratch,
     session::Session,
     site::{COMPOSITE, CONNECTIONS_MAX, Logs, PLACEMENTS, Setup, Site, Small},
+    switch::Switch,
     venue::Venue,
     wait::{SOON, eventually, poll, wait_for},
 };

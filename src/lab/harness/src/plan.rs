@@ -58,6 +58,9 @@ pub struct VenuePlan {
     pub(crate) programs: Vec<Program>,
     pub(crate) market: String,
     settings: Vec<String>,
+    /// Keys for single hosts, by their numbers.
+    pub(crate) host_settings: Vec<(u32, String)>,
+    has_cluster_port: bool,
     pub(crate) init_arguments: Vec<String>,
     pub(crate) run_arguments: Vec<String>,
     pub(crate) program: Option<PathBuf>,
@@ -137,6 +140,20 @@ impl VenuePlan {
         self
     }
 
+    /// Adds keys to the `node.toml` of one host.
+    #[must_use]
+    pub fn host_settings(mut self, host: u32, toml: &str) -> Self {
+        self.host_settings.push((host, toml.to_owned()));
+        self
+    }
+
+    /// Replicates over a DPDK port with this device, in a network of its own.
+    #[must_use]
+    pub fn cluster_port(self, device: &str) -> Self {
+        let plan = Self { has_cluster_port: true, ..self };
+        plan.init_arguments(&[&format!("--cluster-dpdk={device}@10.9.2.0/24")])
+    }
+
     /// Adds arguments to `rialto init`.
     #[must_use]
     pub fn init_arguments(mut self, arguments: &[&str]) -> Self {
@@ -183,6 +200,8 @@ impl VenuePlan {
         if self.transport == Transport::Aeron {
             let group = format!("cluster.aeron.group = '239.255.73.1:{}'", feed.port());
             config = config.with(&group).with("cluster.transport = 'aeron'");
+        }
+        if self.transport == Transport::Aeron && !self.has_cluster_port {
             // Aeron knows an interface only by its first address.
             config = config.with("cluster.aeron.interface = '127.0.0.1'");
         }

@@ -241,7 +241,7 @@ impl Venue {
         Ok(self.nodes.entry(host).or_insert(node))
     }
 
-    /// Gives a host the media driver and the card that its own machine would have.
+    /// Gives a host the media driver, the card and the keys that its own machine would have.
     pub fn equip(&self, host: u32) -> io::Result<()> {
         if let Some(own) = self.drivers.as_ref().map(|all| all.file(&host.to_string())) {
             self.configure(host, &format!("cluster.aeron.directory = '{own}'"));
@@ -250,6 +250,9 @@ impl Venue {
             output(Command::new("sh").args(["-ec", ADD_CARD, &host.to_string()]))?;
             let device = format!("net_af_packet0,iface=card{host},framecnt=4096");
             self.configure(host, &format!("dpdk.device = '{device}'"));
+        }
+        for (_, keys) in self.plan.host_settings.iter().filter(|(of, _)| *of == host) {
+            self.configure(host, keys);
         }
         Ok(())
     }
