@@ -69,8 +69,10 @@ soak: setup-test setup-lab ## build, then a whole venue under all faults, checke
 		$(if $(SEED),--seed $(SEED)) $(if $(RELEASED),--released $(RELEASED),$(if $(filter dpdk,$(BACKEND)),--dpdk-aeron))
 
 # All programs, so that none of the demo's build is measured.
-bench: setup-bench ## build (up to half an hour), then the benchmarks for some minutes
+bench: setup-bench ## build (up to half an hour), then the headline figures, and the other benchmarks for some minutes
 	@$(BUILD) --bins
+	@$(RIALTO) bench day --headline --quick
+	@$(RIALTO) bench day --headline --quick --backend dpdk --transport multicast
 	@$(RIALTO) bench all --quick
 
 check: ## in minutes: format, lints, unit tests of what changed, golden tests, structure

@@ -207,7 +207,7 @@ impl Market<'_> {
 
 /// The highest rate for which `hold` has a result after so many `seconds`. Short trials double it
 /// from a quarter of the `full` load, and bisect. It then descends until a rate holds all the time.
-fn search<T>(
+pub(super) fn search<T>(
     full: u64,
     seconds: u64,
     mut hold: impl FnMut(u64, u64) -> Result<Option<T>, Failure>,
@@ -308,13 +308,7 @@ impl Report {
             writeln!(text, "{}", line("us", PERCENTILES.map(|(name, _)| name.to_owned())))?;
         }
         for (door, times) in held.times {
-            let cell = |(_, share)| match times.counted_at(share) {
-                // A percentile needs enough samples.
-                Some(time) if float(times.len()) * (1.0 - share) >= 0.5 => {
-                    format!("{:.*}", usize::from(time < 100_000), float(time) / 1e3)
-                }
-                _ => "-".to_owned(),
-            };
+            let cell = |(_, share)| times.micros_text(share);
             writeln!(text, "{}", line(&door, PERCENTILES.map(cell)))?;
             if !times.is_empty() {
                 let door = format!("{}{key}.{door}", self.prefix);
@@ -349,7 +343,7 @@ fn gateways_cpu_ns(node: u32) -> [u64; 2] {
     ["fix", "api"].map(|name| companions.get(name).map_or(0, |id| process::cpu_ns(*id)))
 }
 
-fn order_thread(node: u32) -> Result<u32, Failure> {
+pub(super) fn order_thread(node: u32) -> Result<u32, Failure> {
     let is_agents = |id: &u32| process::read(node, &format!("task/{id}/comm")) == "composite\n";
     Ok(threads_of(node).find(is_agents).ok_or("the node has no order thread")?)
 }

@@ -3,6 +3,8 @@
 mod brokers;
 mod days;
 mod flow;
+#[cfg(feature = "dpdk")]
+mod headline;
 mod held;
 mod orders;
 mod processes;
@@ -13,11 +15,12 @@ mod site;
 mod threads;
 
 use std::error::Error;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
+use clap::builder::ArgPredicate;
 use rialto_lab::scratch::temp_dir_on_disk;
 use rialto_runtime::sys::file::{free_bytes, is_volatile};
 use rialto_site::http::Caller;
@@ -64,6 +67,8 @@ const KEPT_GIB: u64 = 2;
 /// Arguments of `rialto bench day`.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
+    rialto bench day --headline\n  \
+    rialto bench day --headline --backend dpdk --transport aeron\n  \
     rialto bench day --orders 20000000 --plot day.svg\n  \
     rialto bench day --orders 1000000000 --rate 200000 --drop-segments\n  \
     rialto bench day --orders 200000 --days 30 --large\n  \
@@ -93,6 +98,17 @@ pub(crate) struct Args {
     /// date, and one for the first.
     #[arg(long, value_name = "URL", num_args = 2, requires = "days")]
     database: Vec<String>,
+    /// Instead of a day, time the exchange itself at these rates of orders a second, and search the
+    /// highest rate: a node that spins, 32 sessions over memif, and single requests at random
+    /// times. With --transport, measure the leader's own time instead [default: 43000,215000].
+    #[arg(long, value_name = "RATES", value_delimiter = ',', group = "held")]
+    #[arg(num_args = 0..=1, default_missing_value = "43000,215000")]
+    #[arg(value_parser = clap::value_parser!(u64).range(100..=10_000_000))]
+    #[arg(conflicts_with_all = [
+        "hold", "one_in_flight", "highest", "api_sessions", "first_logon", "large", "drop_segments",
+        "plot",
+    ])]
+    headline: Option<Vec<u64>>,
     /// Instead of a day, hold these rates of requests a second one after the other, and measure the
     /// latencies of OUCH, feed, FIX and REST.
     #[arg(long, value_name = "RATES", value_delimiter = ',', group = "held")]
@@ -111,8 +127,9 @@ pub(crate) struct Args {
     /// Let the node spin, also where `rialto init` lets it sleep.
     #[arg(long, requires = "held")]
     spin: bool,
-    /// How long each rate is held.
+    /// How long each rate is held; with --headline, 10 by default.
     #[arg(long, value_name = "N", default_value_t = 60, requires = "held")]
+    #[arg(default_value_if("headline", ArgPredicate::IsPresent, "10"))]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
     /// So many of the eight OUCH sessions at those rates belong to the firm of the API.
@@ -122,8 +139,10 @@ pub(crate) struct Args {
     /// After those rates, time the first FIX logon of a port that has traded over OUCH.
     #[arg(long, requires = "held")]
     first_logon: bool,
-    /// The network stacks of OUCH and the feed at those rates. Each gets a new venue.
+    /// The network stacks of OUCH and the feed at those rates. Each gets a new venue. With
+    /// --headline every port is DPDK over memif, so `dpdk` and `memif` mean the same.
     #[arg(long, value_enum, value_delimiter = ',', default_value = "kernel", requires = "held")]
+    #[arg(default_value_if("headline", ArgPredicate::IsPresent, "memif"))]
     backend: Vec<Backend>,
     /// Hold the rates on three hosts, with this transport between them.
     #[arg(long, value_enum, requires = "held")]
@@ -153,6 +172,9 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let seconds = args.options.at_most(args.seconds, 2);
+    if args.headline.is_some() {
+        return run_headline(&Args { seconds, ..args.clone() });
+    }
     if args.backend.contains(&Backend::Memif) && args.transport.is_some() {
         let why = "memif links the brokers to one host: with --transport, use --backend dpdk";
         return Err(BenchError::Hosts(why.to_owned()));
@@ -165,15 +187,9 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
         args.options.at_most(args.orders, 200_000)
     };
     let args = &Args { orders, seconds, ..args.clone() };
-    if is_volatile(&args.disk).map_err(BenchError::file(&args.disk))? {
-        return Err(BenchError::NoDisk(args.disk.clone()));
-    }
     let most = if args.drop_segments { 4 * (KEPT_GIB << 30) } else { u64::MAX };
     let need = (args.orders * args.days.map_or(1, |days| days + 1) * ORDER_BYTES).min(most);
-    let free = free_bytes(&args.disk).map_err(BenchError::file(&args.disk))?;
-    if free < need {
-        return Err(BenchError::NoRoom { path: args.disk.clone(), need, free });
-    }
+    check_disk(&args.disk, need)?;
     if args.backend.contains(&Backend::Dpdk) && args.options.inside.is_none() {
         return crate::wire::in_lab();
     }
@@ -195,6 +211,41 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
         fs::write(path, day.plot(&host)).map_err(BenchError::file(path))?;
     }
     Ok(day.outcome(args, &host))
+}
+
+fn check_disk(disk: &Path, need: u64) -> Result<(), BenchError> {
+    if is_volatile(disk).map_err(BenchError::file(disk))? {
+        return Err(BenchError::NoDisk(disk.to_owned()));
+    }
+    let free = free_bytes(disk).map_err(BenchError::file(disk))?;
+    if free < need {
+        return Err(BenchError::NoRoom { path: disk.to_owned(), need, free });
+    }
+    Ok(())
+}
+
+#[cfg(feature = "dpdk")]
+fn run_headline(args: &Args) -> Result<Outcome, BenchError> {
+    if args.backend.contains(&Backend::Kernel) {
+        let why = "--headline measures DPDK; for kernel sockets use --hold RATES --singles --spin";
+        return Err(BenchError::Hosts(why.to_owned()));
+    }
+    check_disk(&args.disk, headline::log_bytes(args))?;
+    // Before a cluster serves, it connects to its service address through the kernel. That must not
+    // reach a host of this machine's networks.
+    if args.transport.is_some() && args.options.inside.is_none() {
+        return crate::wire::in_lab();
+    }
+    let folder = scratch(&args.disk, "day")?;
+    headline::run(args, folder.path()).map_err(|why| BenchError::Program {
+        program: "the headline benchmark".to_owned(),
+        said: why.to_string().trim_end().to_owned(),
+    })
+}
+
+#[cfg(not(feature = "dpdk"))]
+fn run_headline(_: &Args) -> Result<Outcome, BenchError> {
+    Err(BenchError::Hosts("--headline needs a build with DPDK".to_owned()))
 }
 
 fn trade(

@@ -151,7 +151,7 @@ fn move_to_core(index: usize) {
 }
 
 /// Returns whether the calling thread has got that priority.
-fn set_real_time(is_on: bool) -> bool {
+pub(super) fn set_real_time(is_on: bool) -> bool {
     let [policy, priority] = if is_on { ["--fifo", "1"] } else { ["--other", "0"] };
     output(Command::new("chrt").args([policy, "--pid", priority, &thread_id().to_string()])).is_ok()
 }

@@ -21,6 +21,8 @@ pub(super) const ACCOUNTS: u32 = 10;
 pub(super) const OUCH_FIRMS: u32 = 8;
 pub(super) const FIX_FIRM: u32 = OUCH_FIRMS;
 pub(super) const REST_FIRM: u32 = FIX_FIRM + 1;
+/// The OUCH sessions of the headline figures.
+pub(super) const HEADLINE_SESSIONS: u32 = 32;
 pub(super) const PATIENCE: Duration = Duration::from_mins(1);
 
 /// The brokers' address in the network of the DPDK port.
@@ -50,6 +52,11 @@ pub(super) fn port(firm: u32) -> String {
     format!("PORT{firm}")
 }
 
+/// The port of a session of the headline figures. They belong to the OUCH firms in turns.
+pub(super) fn session_port(session: u32) -> String {
+    format!("SESS{session}")
+}
+
 pub(super) fn code(firm: u32) -> String {
     format!("FRM{}", char::from(b'A' + firm.to_le_bytes()[0]))
 }
@@ -75,12 +82,19 @@ fn market(args: &Args) -> Result<String, Failure> {
         let open_orders_max = args.open_orders * sessions;
         writeln!(text, "[[firm]]\ncode = '{}'\nopen_orders_max = {open_orders_max}", code(firm))?;
         let owner = if firm < args.api_sessions { REST_FIRM } else { firm };
-        let (code, port, first) = (code(owner), port(firm), account(firm, 0));
-        writeln!(
-            text,
-            "[[port]]\nname = '{port}'\nfirm = '{code}'\nkind = 'order_entry'\n\
-             disconnect = 'keep'\ndefault_account = {first}"
-        )?;
+        let (code, first) = (code(owner), account(firm, 0));
+        let mut ports = vec![port(firm)];
+        if args.headline.is_some() && firm < OUCH_FIRMS {
+            ports =
+                (firm..HEADLINE_SESSIONS).step_by(OUCH_FIRMS as usize).map(session_port).collect();
+        }
+        for port in ports {
+            writeln!(
+                text,
+                "[[port]]\nname = '{port}'\nfirm = '{code}'\nkind = 'order_entry'\n\
+                 disconnect = 'keep'\ndefault_account = {first}"
+            )?;
+        }
         for number in first..first + ACCOUNTS {
             writeln!(
                 text,
@@ -112,7 +126,7 @@ pub(super) fn start_node(venue: &mut Venue) -> Result<(), Failure> {
     Ok(venue.open(1, &["--books-out", &venue.path("node.books")])?)
 }
 
-fn plan(args: &Args, folder: &Path) -> Result<VenuePlan, Failure> {
+pub(super) fn plan(args: &Args, folder: &Path) -> Result<VenuePlan, Failure> {
     let program = match &args.programs {
         Some(directory) => std::path::absolute(directory.join("rialto"))?,
         None => exe().map_err(|error| error.to_string())?.with_file_name("rialto"),
@@ -149,8 +163,7 @@ pub(super) fn start_held(
     backend: Backend,
     [folder, memory]: [&Path; 2],
 ) -> Result<Venue, Failure> {
-    let echo = format!("--bench-echo={}-{}", ECHO_PORTS.start, ECHO_PORTS.end - 1);
-    let plan = plan(args, folder)?.run_argument(echo);
+    let plan = plan(args, folder)?.run_argument(echo_argument());
     let plan = match args.transport {
         None => plan,
         Some(Transport::Udp) => plan.hosts(3),
@@ -172,6 +185,11 @@ pub(super) fn start_held(
         Backend::Memif => plan.init_arguments(&[&card(&memif("server"))]),
     };
     Ok(Venue::try_start(&if args.spin { plan.settings("placement.idle = 'spin'") } else { plan })?)
+}
+
+/// The argument of `rialto run` with which it echoes [`ECHO_PORTS`].
+pub(super) fn echo_argument() -> String {
+    format!("--bench-echo={}-{}", ECHO_PORTS.start, ECHO_PORTS.end - 1)
 }
 
 /// The device of one end of the shared memory.

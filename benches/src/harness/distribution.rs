@@ -92,6 +92,16 @@ impl Distribution {
         (!self.is_empty()).then(|| self.at(quantile))
     }
 
+    /// A percentile in microseconds, for a table; `-` if there are too few samples for it.
+    pub(crate) fn micros_text(&self, quantile: f64) -> String {
+        match self.counted_at(quantile) {
+            Some(time) if float(self.len()) * (1.0 - quantile) >= 0.5 => {
+                format!("{:.*}", usize::from(time < 100_000), float(time) / 1e3)
+            }
+            _ => "-".to_owned(),
+        }
+    }
+
     /// Its main percentiles, in nanoseconds.
     pub(crate) fn json(&self) -> Value {
         json!({

@@ -149,7 +149,7 @@ impl Wire for KernelDatagrams {
 }
 
 #[cfg(feature = "dpdk")]
-pub(crate) use dpdk::{DpdkFeed, DpdkWire, open};
+pub(crate) use dpdk::{DpdkFeed, DpdkWire, host_on, open, open_device};
 
 #[cfg(feature = "dpdk")]
 mod dpdk {
@@ -179,12 +179,21 @@ mod dpdk {
         address: Ipv4Addr,
         node: SocketAddrV4,
     ) -> Result<Host, BenchError> {
+        Ok(host_on(open_device(device)?, address, node))
+    }
+
+    /// Starts DPDK, and opens the port of this device.
+    pub(crate) fn open_device(device: &str) -> Result<DpdkDevice, BenchError> {
         let arguments =
             format!("{}={device}", if device.starts_with("net_") { VIRTUAL } else { PCI });
         let arguments = arguments.split(' ').map(str::to_owned).collect();
-        let device = DpdkDevice::open(&DpdkConfig::new(arguments), CounterBlock::none())?;
+        Ok(DpdkDevice::open(&DpdkConfig::new(arguments), CounterBlock::none())?)
+    }
+
+    /// Gives an open port this address.
+    pub(crate) fn host_on(device: DpdkDevice, address: Ipv4Addr, node: SocketAddrV4) -> Host {
         let network = Ipv4Network::new(address, 24).expect("a prefix of 24 bits");
-        Ok(Rc::new(RefCell::new(ClientHost::new(device, network, node, real_time()))))
+        Rc::new(RefCell::new(ClientHost::new(device, network, node, real_time())))
     }
 
     /// The datagrams of the port's subscription. They arrive while a [`DpdkWire`] receives.
@@ -207,7 +216,7 @@ mod dpdk {
     /// A connection over the DPDK port.
     pub(crate) struct DpdkWire {
         host: Host,
-        connection: ClientConnection,
+        pub(crate) connection: ClientConnection,
     }
 
     impl DpdkWire {

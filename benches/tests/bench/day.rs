@@ -16,6 +16,14 @@ fn memif_is_refused_for_a_cluster() {
     assert!(!output.status.success() && said.contains("--backend dpdk"), "{said}");
 }
 
+#[test]
+#[cfg(feature = "dpdk")]
+fn the_headline_figures_are_refused_for_kernel_sockets() {
+    let (output, _) = output(&["day", "--headline", "--backend=kernel"]);
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success() && said.contains("--hold"), "{said}");
+}
+
 /// Holds a low rate for a second. Every request of every client must have its time.
 fn assert_holds(setup: &[&str]) {
     let disk = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
@@ -68,6 +76,39 @@ mod long {
     #[cfg(all(feature = "dpdk", feature = "aeron"))]
     fn a_rate_is_held_on_three_hosts_with_dpdk_and_aeron() {
         assert_holds(&["--backend", "dpdk", "--transport", "aeron"]);
+    }
+
+    #[test]
+    #[cfg(feature = "dpdk")]
+    fn the_headline_has_each_rate_with_its_floor_and_its_conditions() {
+        let disk = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+        let arguments = ["--headline=1000", "--seconds=1", "--disk", disk.path().to_str().unwrap()];
+        let (result, _) = figures("day", &arguments);
+        let rate = &result["1000"];
+        for row in ["order", "echo", "late", "sent"] {
+            assert!(positive(&rate[row]["p50_ns"]) && positive(&rate[row]["p9999_ns"]), "{rate}");
+            let count = rate[row]["count"].as_u64().unwrap();
+            assert!((500..2_000).contains(&count), "{row} has {count} of about 1,000 orders");
+        }
+        let disturbances = ["page_faults", "sleeps", "stolen_ms"];
+        assert!(disturbances.iter().all(|it| rate["order_thread"][it].is_u64()), "{rate}");
+        assert!(rate["feed_missing"] == 0 && result["sessions"] == 32, "{result}");
+        assert!(positive(&result["full_load_per_s"]) && positive(&result["generator_per_s"]));
+        assert_eq!(std::fs::read_dir(disk.path()).unwrap().count(), 0);
+    }
+
+    #[test]
+    #[cfg(feature = "dpdk")]
+    fn the_headline_of_a_cluster_is_the_leaders_own_time_and_no_round_trip() {
+        let transports = ["udp", "multicast", "aeron"];
+        for transport in transports.iter().filter(|it| cfg!(feature = "aeron") || **it != "aeron") {
+            let setup = ["--headline", "--backend=dpdk", "--transport", transport, "--seconds=2"];
+            let (result, _) =
+                figures("day", &[&setup[..], &["--disk", env!("CARGO_TARGET_TMPDIR")]].concat());
+            let leader = result["leader"].as_object().unwrap();
+            assert!(leader.keys().eq(["echo", "own_time", "to_answer", "to_append"]), "{result}");
+            assert!(leader.values().all(|times| positive(&times["p50_ns"])), "{result}");
+        }
     }
 
     #[test]

@@ -1,0 +1,255 @@
+//! The load generator: single requests of random sessions at random times, as many independent
+//! brokers send them. It is an open loop, so a stall of the node counts for every order that it
+//! delays.
+
+use std::collections::VecDeque;
+
+use fastrand::Rng;
+use rialto::types::Nanos;
+use rialto_runtime::agent::real_time;
+
+use super::SESSIONS;
+use super::clients::{Clients, Prepared, Target, Times};
+use crate::day::Failure;
+use crate::day::orders::Orders;
+use crate::harness::distribution::Distribution;
+use crate::harness::figures::float;
+
+/// How fast requests are sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Load {
+    /// This many requests a second, cancels included, as a Poisson process.
+    Requests(u64),
+    /// As many as are answered.
+    Full,
+}
+
+/// What a load has brought. All times are of orders and replaces.
+#[derive(Default)]
+pub(super) struct Pass {
+    pub(super) requests: u64,
+    /// From the start until the last answer.
+    pub(super) took: Nanos,
+    /// From when a request was due until its answer.
+    pub(super) from_due: Distribution,
+    /// From when it was sent until its answer.
+    pub(super) from_sending: Distribution,
+    /// From when it was due until it was sent.
+    pub(super) lateness: Distribution,
+    pub(super) feed_missing: u64,
+    /// Whether it was ended early, because a request had waited too long.
+    pub(super) is_given_up: bool,
+}
+
+/// The requests that are prepared before they are due. A fill cannot change them any more, so a
+/// longer queue would cancel more orders that are gone.
+const AHEAD: usize = 256;
+/// The unanswered orders at full load. With their cancels they fit into the port's ring, so each
+/// request still has a frame of its own.
+const IN_FLIGHT: usize = 256;
+/// A pass is given up when a request is this late.
+const LATENESS_MAX: Nanos = Nanos::SECOND;
+/// The timeout for an answer.
+const SILENCE_MAX: Nanos = Nanos::from_secs(60);
+/// The times of a request that counts in no figure.
+const NOT_TIMED: Times = Times { due: Nanos::MAX, sent: Nanos::MAX };
+
+/// Sends `load` to `target` for the time `length`, and waits for all answers.
+pub(super) fn run(
+    clients: &mut Clients,
+    target: Target,
+    load: Load,
+    length: Nanos,
+) -> Result<Pass, Failure> {
+    let missing_before = clients.feed_missing();
+    let mut generator = Generator {
+        clients,
+        target,
+        load,
+        length,
+        arrivals: Arrivals::new(load),
+        queue: VecDeque::with_capacity(AHEAD),
+        start: Nanos::ZERO,
+        last_answer: Nanos::ZERO,
+        pass: Pass::default(),
+    };
+    while generator.prepare(Nanos::ZERO) {}
+    generator.start = real_time();
+    generator.last_answer = generator.start;
+    generator.send_all()?;
+    generator.await_answers()?;
+
+    let Generator { clients, start, last_answer, pass, .. } = generator;
+    let feed_missing = clients.feed_missing() - missing_before;
+    Ok(Pass { took: last_answer.since(start), feed_missing, ..pass })
+}
+
+impl Pass {
+    /// The orders and replaces that were accepted in a second.
+    pub(super) fn orders_per_second(&self) -> u64 {
+        self.per_second(self.from_due.len())
+    }
+
+    pub(super) fn requests_per_second(&self) -> u64 {
+        self.per_second(self.requests)
+    }
+
+    fn per_second(&self, count: u64) -> u64 {
+        let rate = u128::from(count) * u128::from(Nanos::SECOND.0) / u128::from(self.took.0.max(1));
+        u64::try_from(rate).unwrap_or(u64::MAX)
+    }
+}
+
+struct Generator<'a> {
+    clients: &'a mut Clients,
+    target: Target,
+    load: Load,
+    length: Nanos,
+    arrivals: Arrivals,
+    queue: VecDeque<Scheduled>,
+    start: Nanos,
+    last_answer: Nanos,
+    pass: Pass,
+}
+
+struct Scheduled {
+    /// When it is due, from the start.
+    offset: Nanos,
+    request: Prepared,
+}
+
+impl Generator<'_> {
+    /// Each duty cycle sends one request if one is due, and otherwise prepares one.
+    fn send_all(&mut self) -> Result<(), Failure> {
+        loop {
+            let now = real_time();
+            let elapsed = now.since(self.start);
+            if self.queue.is_empty() && !self.prepare(elapsed) {
+                return Ok(());
+            }
+            if !self.send_if_due(now) {
+                self.prepare(elapsed);
+            }
+            self.poll(now)?;
+        }
+    }
+
+    /// Adds a request to the queue. Returns `false` if that is full, or the pass is over.
+    fn prepare(&mut self, elapsed: Nanos) -> bool {
+        let is_over = match self.load {
+            Load::Requests(_) => self.arrivals.next_offset() >= self.length,
+            Load::Full => elapsed >= self.length,
+        };
+        if is_over || self.pass.is_given_up || self.queue.len() == AHEAD {
+            return false;
+        }
+        let Arrival { offset, session } = self.arrivals.take();
+        let request = self.clients.prepare(self.target, session, Orders::next);
+        self.queue.push_back(Scheduled { offset, request });
+        true
+    }
+
+    fn send_if_due(&mut self, now: Nanos) -> bool {
+        let Some(Scheduled { offset, request }) = self.queue.front() else { return false };
+        let due = match self.load {
+            Load::Requests(_) => self.start.after(*offset),
+            Load::Full if self.clients.unanswered() < IN_FLIGHT => now,
+            Load::Full => return false,
+        };
+        if due > now || !self.clients.can_send(request) {
+            return false;
+        }
+        self.clients.send(request, Times { due, sent: now });
+        self.pass.requests += 1;
+        self.pass.is_given_up |= now.since(due) > LATENESS_MAX;
+        self.queue.pop_front();
+        true
+    }
+
+    fn poll(&mut self, now: Nanos) -> Result<(), Failure> {
+        let Self { clients, last_answer, pass, .. } = self;
+        clients.poll(now, |Times { due, sent }, answered| {
+            if due == NOT_TIMED.due {
+                return;
+            }
+            pass.from_due.record(answered.since(due).0);
+            pass.from_sending.record(answered.since(sent).0);
+            pass.lateness.record(sent.since(due).0);
+            *last_answer = answered;
+        })?;
+        if clients.unanswered() > 0 && now.since(*last_answer) > SILENCE_MAX {
+            return Err("the venue has answered nothing for a minute".into());
+        }
+        Ok(())
+    }
+
+    /// Ends each session's requests with an order that is not timed, and that is certain to be
+    /// answered.
+    fn await_answers(&mut self) -> Result<(), Failure> {
+        for session in 0..SESSIONS {
+            let last = self.clients.prepare(self.target, session, Orders::immediate);
+            self.clients.send(&last, NOT_TIMED);
+        }
+        while self.clients.unanswered() > 0 {
+            self.poll(real_time())?;
+        }
+        Ok(())
+    }
+}
+
+/// The times and sessions of the requests. They are the same in every pass of a rate.
+struct Arrivals {
+    random: Rng,
+    /// 0 at full load.
+    mean_gap_ns: f64,
+    next_ns: f64,
+}
+
+struct Arrival {
+    offset: Nanos,
+    session: u32,
+}
+
+#[expect(clippy::float_arithmetic, reason = "a load for a benchmark")]
+impl Arrivals {
+    fn new(load: Load) -> Self {
+        let (seed, mean_gap_ns) = match load {
+            Load::Requests(rate) => (rate, float(Nanos::SECOND.0) / float(rate)),
+            Load::Full => (0, 0.0),
+        };
+        Self { random: Rng::with_seed(seed), mean_gap_ns, next_ns: 0.0 }
+    }
+
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is positive")]
+    const fn next_offset(&self) -> Nanos {
+        Nanos(self.next_ns as u64)
+    }
+
+    fn take(&mut self) -> Arrival {
+        let arrival = Arrival { offset: self.next_offset(), session: self.random.u32(..SESSIONS) };
+        // The gaps of a Poisson process have an exponential distribution.
+        self.next_ns -= self.mean_gap_ns * (1.0 - self.random.f64()).ln();
+        arrival
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn requests_arrive_at_the_rate_with_the_gaps_of_a_poisson_process_from_all_sessions() {
+        let mut arrivals = Arrivals::new(Load::Requests(50_000));
+        let all: Vec<_> = (0..100_000).map(|_| arrivals.take()).collect();
+        let two_seconds = 1_980_000_000..2_020_000_000;
+        assert!(two_seconds.contains(&arrivals.next_offset().0));
+        // A share of 1/e of the gaps is longer than their mean.
+        let gaps = all.windows(2).map(|pair| pair[1].offset.since(pair[0].offset));
+        let long = gaps.filter(|gap| *gap > Nanos::from_micros(20)).count();
+        assert!((36_000..37_600).contains(&long), "{long}");
+        let sessions: BTreeSet<_> = all.iter().map(|arrival| arrival.session).collect();
+        assert!(sessions.into_iter().eq(0..SESSIONS));
+    }
+}
