@@ -46,7 +46,7 @@ check_alerts() {
 
 # Before the tests of mixed clusters, so that the compiler does not starve the others.
 build_releases() {
-    for release in 0.1.{1,3,4,5}; do tests/released/program.sh "$release"; done
+    for release in 0.1.{1,3,4,5,6}; do tests/released/program.sh "$release"; done
 }
 
 part() {

@@ -217,6 +217,11 @@ pub(crate) mod long {
 
     #[test]
     fn an_upgrade_from_the_newest_release_rolls_is_taken_back_and_rolls_again() {
+        roll_back_and_forth(|| program_of("0.1.6"));
+    }
+
+    #[test]
+    fn an_upgrade_from_version_6_rolls_is_taken_back_and_rolls_again() {
         roll_back_and_forth(|| program_of("0.1.5"));
     }
 

@@ -44,8 +44,8 @@ MOVED = {
     "steward_socket": "socket_path",
     "prune(2, &self.scratch.archives(),": "prune(2, 1..=u64::MAX,",
     "prune(2, &copies,": "prune(2, 1..=u64::MAX,",
-    # A test that makes an old schema from the newest overlooked this index.
-    "DROP INDEX balances_of_day;": "DROP INDEX balances_of_day; DROP INDEX candles_of_day;",
+    # A test of 0.1.4 that makes an old schema from the newest overlooked this index.
+    "balances_of_day; DROP INDEX IF": "balances_of_day; DROP INDEX candles_of_day; DROP INDEX IF",
     # On a busy host, archiving takes longer than the broker who logs in next may stay silent.
     "// The newest snapshot then lies": """eventually("the first day is archived", || {
         [1, 2].iter().all(|host| venue.log_text(*host).contains("and verified"))
@@ -72,6 +72,11 @@ LEFT_OUT = [
     "test(the_tables_are_those_of_the_program)",
     "test(the_dictionaries_are_those_of_the_program)",
     "test(=replay::every_figure_is_reported_and_no_file_remains)",
+    # It compares the release's number with that of the manifest that this script writes.
+    "test(every_package_has_the_number_of_this_release)",
+]
+# Those that are left out of the releases before version 7 of the rules.
+BEFORE_VERSION_7 = [
     # These expect an iceberg that shows less than a hundredth, or no halt in a break.
     "test(a_statement_has_all_movements_of_a_busy_day) | test(every_trade_of_a_sweep_can_be_read)",
     "test(a_break_keeps_day_orders_takes_cancels_and_ends_by_auction)",
@@ -82,6 +87,7 @@ LEFT_OUT = [
 ]
 # Those that are left out of the releases before version 5 of the rules.
 BEFORE_VERSION_5 = [
+    *BEFORE_VERSION_7,
     # These read the page's wording, which is not promised: rows had codes without names.
     "test(page::a_customer) | test(an_order_of_the_page_trades_and_is_in_the_feed)",
     # These expect the release's schema of the reporter.
@@ -113,8 +119,10 @@ BEFORE_VERSION_4 = [
 OF_LAYOUT = ["tests/architecture.rs"]
 # The releases, newest first, and the further tests that are left out of each.
 RELEASES: dict[str, list[str]] = {}
-RELEASES["0.1.5"] = []
+RELEASES["0.1.6"] = []
+RELEASES["0.1.5"] = [*BEFORE_VERSION_7]
 RELEASES["0.1.4"] = [
+    *BEFORE_VERSION_7,
     # It expects the reporter to verify a copy, which the log now records.
     "test(a_day_stays_without_a_sound_copy_and_an_interrupted_removal_ends_beside_a_reader)",
     # It expects no tax lots of an omitted firm.

@@ -33,6 +33,12 @@ mod long {
     #[test]
     fn a_venue_goes_back_to_the_last_release_until_newer_rules_are_activated() {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/released/program.sh");
+        open("back", output(Command::new(script).arg("0.1.6")).unwrap().trim());
+    }
+
+    #[test]
+    fn a_venue_of_version_6_goes_back_to_its_release() {
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/released/program.sh");
         open("back", output(Command::new(script).arg("0.1.5")).unwrap().trim());
     }
 
