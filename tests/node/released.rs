@@ -76,6 +76,11 @@ fn logs_of_format_6_are_valid_and_give_the_same_events_byte_for_byte() {
     logs_replay("format-6", 6, "2701020004");
 }
 
+#[test]
+fn logs_of_format_7_are_valid_and_give_the_same_events_byte_for_byte() {
+    logs_replay("format-7", 7, "2701040004");
+}
+
 fn logs_replay(format: &str, version: u32, session: &str) {
     let site = site_of(format);
     for log in [site.commands(), site.events()] {
@@ -94,7 +99,8 @@ fn logs_replay(format: &str, version: u32, session: &str) {
 
 #[test]
 fn a_node_starts_from_each_released_snapshot_and_trades() {
-    let formats = ["format-1", "format-2", "format-3", "format-4", "format-5", "format-6"];
+    let formats =
+        ["format-1", "format-2", "format-3", "format-4", "format-5", "format-6", "format-7"];
     for (format, place) in formats.into_iter().flat_map(|format| [(format, 0), (format, 1)]) {
         let site = site_of(format);
         // Under version 4, trading would resume with an auction after so long a pause.
@@ -126,6 +132,11 @@ fn a_node_starts_from_each_released_snapshot_and_trades() {
 #[test]
 fn a_released_venue_with_a_break_and_a_stop_market_order_gives_the_same_events() {
     replayed_logs("venue-6");
+}
+
+#[test]
+fn a_released_venue_with_icebergs_and_a_halt_in_a_break_gives_the_same_events() {
+    replayed_logs("venue-7");
 }
 
 #[test]

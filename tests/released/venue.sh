@@ -330,6 +330,138 @@ open-6() {
     "$rialto" restore backup --drill
 }
 
+# boot NUMBER: programs that start from now on find that the machine has been restarted.
+boot() {
+    printf '00000000-0000-4000-8000-%012d\n' "$1" >"boot-$1"
+    mount --bind "boot-$1" /proc/sys/kernel/random/boot_id
+}
+
+# crash PROCESS: kills a node, whose companions then end by themselves.
+crash() {
+    kill -9 "$1"
+    wait "$1" || true
+}
+
+has_no_processes() { ! grep --quiet --no-messages '^rialto' /proc/[0-9]*/comm; }
+
+# These print numbers in angle brackets, so that `says` cannot match a part of one.
+counter() { on "$1" stat | awk -v name="$2" '$1 == name { print "<" $2 ">" }'; }
+last_scrub() { sed 's/.*"passed_s":\([0-9]*\).*/<\1>/' "$1"; }
+control_flags() { od -An -tu4 -j36 -N4 "$1/control/control" | awk '{ print "<" $1 ">" }'; }
+
+# Damages the same early frame of host 2 at each call. A reader reports it to the node.
+damage_events() {
+    printf damage | dd of=2/logs/events/00000000.seg bs=1 seek=4300 conv=notrunc status=none
+    "$rialto" log dump 2/logs/events >/dev/null || true
+}
+
+lone_order() { "$rialto" client --connect 127.0.1.100:9001 --secrets lone/secrets.txt --user BETA01 "$@"; }
+
+# A lone host that is killed during the day, after a snapshot.
+make_lone_host() {
+    printf '%s\n' 'node.host_checks = "off"' 'capacity.orders = 4096' 'snapshots.every_commands = 5' \
+        'logs = { command_segment_mib = 1, event_segment_mib = 1 }' >lone.toml
+    "$rialto" init --market "$here/venue-4/market.toml" --settings lone.toml --address 127.0.1.100 \
+        --directory /mnt/lone
+    start lone
+    says accepted lone_order sell 10 ACME 25.03
+    says .snapshot find lone -name '*.snapshot'
+    crash "${nodes[0]}"
+    nodes=()
+    says "" has_no_processes
+}
+
+make-7() {
+    local file=2701040001/orders-0000.parquet
+    boot 1
+    set_clock "2027-01-04 10:00"
+    make_lone_host
+    mkdir days
+    printf '%s\n' 'archive = { keep_days = 2, copies = "/mnt/days" }' 'node.outage_s = 4000000000' >settings.toml
+    sed -e '/_bps\|^cut_\|^random_/d' -e '/^symbol/a auction_ms = 500' \
+        -e 's/open_orders_max = 100/open_orders_max = 200/' -e 's/ACME = 10000/ACME = 20000/' \
+        "$here/venue-4/market.toml" >lunch.toml
+    printf '%s\n' '[calendar]' 'hours = ["07:00:00-17:30:00"]' 'breaks = ["12:00:00-13:00:00"]' >>lunch.toml
+    found /mnt/lunch.toml
+    for host in 1 2; do echo 'block = ["127.0.9.9/32"]' >$host/access/access.toml; done
+    # These reserves have more than 10,000 fills, of which the buyer needs 102.
+    for _ in {1..101}; do echo "sell 100 ACME 25.03 show=1"; done | order BETA01 >/dev/null
+    says executed order ALFA01 buy 102 ACME 25.03 fok
+    order BETA01 'cancel-all ACME' >/dev/null
+    order ALFA01 buy 2000 ACME 24.00 show=1 gtc
+    stop
+    start_at "2027-01-04 12:10"
+    says BRK web /v1/products
+    on 1 market halt --reason MWC1
+    stop
+    sed -i '/^\[logs\]/a scrub_pause_s = 1' {1,2}/node.toml
+    start_at "2027-01-04 17:40"
+    for host in 1 2; do says manifest ls $host/archive/2701040001; done
+    on 1 backup backup --days days
+    for host in 1 2; do says "the days up to 2701040001" findings $host; done
+    for repairs in 1 2 3; do
+        damage_events
+        says "<$repairs>" counter 2 health.log_repairs
+    done
+    truncate --size +1 days/$file
+    says "<2701040001>" counter 1 health.copies_damage
+    for host in 1 2; do says "<36>" control_flags $host; done
+    crash "${nodes[1]}"
+    # No other host can replace this day now, so the request stays.
+    truncate --size +1 1/archive/$file
+    says 2701040001 ls 1/archive/.damaged
+    says "<2701040001>" counter 1 health.archive_damage
+    crash "${nodes[0]}"
+    says "" has_no_processes
+    # With the default pause, a start shows the stored times for a minute.
+    sed -i '/^scrub_pause_s/d' {1,2}/node.toml
+    XZ_OPT=-9 tar --create --xz --file "$packed" lone 1 2 api.key days backup backup.keys
+}
+
+open-7() {
+    tar --extract --no-same-owner --file "$packed"
+    local logs archive copies
+    logs=$(last_scrub 1/logs/scrub)
+    archive=$(last_scrub 1/days/scrub-archive)
+    copies=$(last_scrub 1/days/scrub-copies)
+    boot 2
+    set_clock "2027-01-04 20:00"
+    start lone
+    says accepted lone_order sell 10 ACME 25.04
+    stop
+    # Without the flag 32 it would distrust its snapshot, and derive all events again.
+    [[ -z $(find lone -name 'events.aside-*') ]]
+
+    truncate --size -1 days/2701040001/orders-0000.parquet
+    start_at "2027-01-04 20:00"
+    says "$logs" counter 1 health.logs_scrubbed_s
+    says "$archive" counter 1 health.archive_scrubbed_s
+    says "$copies" counter 1 health.copies_scrubbed_s
+    # Only the record knows that this copy was damaged. The archive's day comes from host 2.
+    says 2 grep --count "the day is no longer damaged" 1.log
+    for record in archive copies; do says '"damaged_days":[]' cat 1/days/scrub-$record; done
+    "$rialto" archive verify 1/archive
+    says "<3>" counter 2 health.log_repairs
+    stop
+
+    # Without the flag 4 both hosts would have returned as new members, and have no quorum now.
+    start_at "2027-01-05 10:00"
+    # The halt has outlasted the break that it replaced, and the night.
+    says MWC1 web /v1/products
+    says "" on 1 market resume
+    says CONTINUOUS web /v1/products
+    # The iceberg shows a hundredth.
+    says "20 at 24.00" order BETA01 sell 21 ACME 24.00 ioc
+    # On loopback only a host's own address shows the API who its client is.
+    says ADDRESS_BLOCKED web /v1/products --interface 127.0.9.9 --connect-to ::127.0.1.1:
+    has_all 2
+    # A fourth repair of one place within a day is refused.
+    damage_events
+    says "<5>" counter 2 health.log_damage
+    stop
+    "$rialto" restore backup --drill
+}
+
 # The release founds the venue, so its rules stay active whichever newer ones RIALTO knows.
 back() {
     local new=$rialto rialto=$packed day

@@ -31,6 +31,11 @@ mod long {
     }
 
     #[test]
+    fn a_venue_of_version_7_keeps_its_halt_its_scrub_records_and_its_quorum_after_a_crash() {
+        open("open-7", "tests/released/venue-7/files.tar.xz");
+    }
+
+    #[test]
     fn a_venue_goes_back_to_the_last_release_until_newer_rules_are_activated() {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/released/program.sh");
         open("back", output(Command::new(script).arg("0.1.6")).unwrap().trim());
