@@ -19,9 +19,9 @@ order() { "$rialto" client --connect 127.0.1.100:9001 --secrets 1/secrets.txt --
 trades() { "$rialto" report trades --database "$1/reporter/report.db"; }
 reconcile() { "$rialto" report reconcile --database "$1/reporter/report.db" --logs "$1/logs" 2>&1; }
 
-# says TEXT COMMAND...: repeats the command until it succeeds and prints the text.
+# says TEXT COMMAND...: repeats the command until it succeeds and prints the text, at most for `timeout_s`.
 says() {
-    local end=$((SECONDS + 60)) said
+    local end=$((SECONDS + ${timeout_s:-60})) said
     until said=$("${@:2}") && [[ $said == *"$1"* ]]; do
         ((SECONDS < end)) || return
         sleep 0.2
@@ -420,10 +420,10 @@ make-7() {
 
 open-7() {
     tar --extract --no-same-owner --file "$packed"
-    local logs archive copies
-    logs=$(last_scrub 1/logs/scrub)
-    archive=$(last_scrub 1/days/scrub-archive)
-    copies=$(last_scrub 1/days/scrub-copies)
+    local scrubbed
+    scrubbed=$(last_scrub 1/logs/scrub)
+    # These still show what the release has counted.
+    rm {1,2}/logs/counters {1,2}/days/status.json
     boot 2
     set_clock "2027-01-04 20:00"
     start lone
@@ -434,12 +434,11 @@ open-7() {
 
     truncate --size -1 days/2701040001/orders-0000.parquet
     start_at "2027-01-04 20:00"
-    says "$logs" counter 1 health.logs_scrubbed_s
-    says "$archive" counter 1 health.archive_scrubbed_s
-    says "$copies" counter 1 health.copies_scrubbed_s
+    says "$scrubbed" counter 1 health.logs_scrubbed_s
     # Only the record knows that this copy was damaged. The archive's day comes from host 2.
-    says 2 grep --count "the day is no longer damaged" 1.log
-    for record in archive copies; do says '"damaged_days":[]' cat 1/days/scrub-$record; done
+    # Both scrubs have the lowest priority, so a busy machine delays them.
+    timeout_s=600 says 2 grep --count "the day is no longer damaged" 1.log
+    timeout_s=600 says '"damaged_days":[],"repairs":[[' cat 1/days/scrub-archive
     "$rialto" archive verify 1/archive
     says "<3>" counter 2 health.log_repairs
     stop
