@@ -23,6 +23,8 @@ use smoltcp::time::{Duration, Instant};
 
 /// How many times faster than real time the engine's clock runs.
 const SCALE: u64 = 20;
+const _: () =
+    assert!(1_000_u64.is_multiple_of(SCALE), "an engine's microsecond is whole nanoseconds");
 
 /// How long the engine delays an ACK, by its clock. In real time these are 10 ms, in which data can
 /// be sent along with the ACK.
@@ -40,7 +42,7 @@ pub(super) fn engine_time(now: Nanos) -> Instant {
 /// The real time at which the engine's clock shows `instant`.
 pub(super) fn real_time(instant: Instant) -> Nanos {
     let micros = u64::try_from(instant.total_micros()).unwrap_or(0);
-    Nanos(micros.saturating_mul(1_000).div_ceil(SCALE))
+    Nanos(micros.saturating_mul(1_000 / SCALE))
 }
 
 #[cfg(test)]
@@ -49,8 +51,10 @@ mod tests {
 
     #[test]
     fn a_second_of_the_engine_lasts_fifty_milliseconds() {
-        let now = Nanos::from_secs(7);
-        let deadline = engine_time(now) + Duration::from_secs(1);
-        assert_eq!(real_time(deadline).since(now), Nanos::from_millis(50));
+        // A client host may count from 1970.
+        for now in [7, 1_800_000_000].map(Nanos::from_secs) {
+            let deadline = engine_time(now) + Duration::from_secs(1);
+            assert_eq!(real_time(deadline).since(now), Nanos::from_millis(50));
+        }
     }
 }
