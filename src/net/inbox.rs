@@ -55,6 +55,10 @@ impl Inbox {
         if self.is_full() || payload.len() > DATAGRAM_BYTES_MAX {
             return false;
         }
+        if self.is_empty() {
+            // The first place is still in the cache, unlike the next one of a long queue.
+            self.first = 0;
+        }
         let place = &mut self.places[(self.first + self.waiting) % self.places.len()];
         (place.from, place.to) = (from, to);
         place.length = payload.len();

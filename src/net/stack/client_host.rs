@@ -29,6 +29,9 @@ pub struct ClientHost<D> {
     device: D,
     server: SocketAddrV4,
     neighbours: Neighbours,
+    /// The server's Ethernet address, and when the neighbours are asked for it again.
+    server_mac: Option<MacAddress>,
+    next_lookup: Nanos,
     interface: Interface,
     connections: Vec<Connection>,
     /// The newest connection from each local port.
@@ -63,6 +66,8 @@ struct Connection {
 const BUFFER_BYTES: usize = 16 * 1024;
 /// Datagrams that may wait: more than a receive ring holds.
 const DATAGRAMS_MAX: usize = 4_096;
+/// Interval between two lookups of a known server's address, unless an ARP packet arrives.
+const LOOKUP_INTERVAL: Nanos = Nanos::from_millis(1);
 
 impl ClientConnection {
     /// The number of connections that its host has opened before it.
@@ -88,6 +93,8 @@ impl<D: Device> ClientHost<D> {
             neighbours: Neighbours::new(device.mac(), network),
             device,
             server,
+            server_mac: None,
+            next_lookup: Nanos::ZERO,
             connections: Vec::new(),
             by_port: BTreeMap::new(),
             active: VecDeque::new(),
@@ -166,14 +173,29 @@ impl<D: Device> ClientHost<D> {
             self.run_timers();
         }
         self.egress();
+        self.device.flush();
     }
 
     /// Sends as much of `bytes` as the connection takes now, and returns the number of bytes taken.
     pub fn send(&mut self, connection: ClientConnection, bytes: &[u8]) -> usize {
+        let taken = self.queue(connection, bytes);
+        self.device.flush();
+        taken
+    }
+
+    /// As [`ClientHost::send`], but the segments leave with the next flush or poll.
+    #[doc(hidden)]
+    pub fn queue(&mut self, connection: ClientConnection, bytes: &[u8]) -> usize {
         let taken = self.connections[connection.0].socket().send_slice(bytes).unwrap_or(0);
         self.activate(connection);
         self.egress();
         taken
+    }
+
+    /// Sends the segments that are queued.
+    #[doc(hidden)]
+    pub fn flush(&mut self) {
+        self.device.flush();
     }
 
     /// Copies bytes that [`ClientHost::poll`] received to `into`, and returns their number.
@@ -190,6 +212,7 @@ impl<D: Device> ClientHost<D> {
         let Some((header, payload)) = EthernetHeader::parse(frame) else { return };
         match header.ether_type {
             ETHER_TYPE_ARP => {
+                self.next_lookup = Nanos::ZERO;
                 let packet = ArpPacket::parse(payload);
                 if let Some(reply) = packet.and_then(|arp| self.neighbours.take(&arp, self.now)) {
                     send_arp(&mut self.device, reply.target_mac, &reply);
@@ -272,20 +295,27 @@ impl<D: Device> ClientHost<D> {
         }
     }
 
-    /// Sends the segments of the active connections, as far as the device has room.
+    /// Queues the segments of the active connections, as far as the device has room.
     fn egress(&mut self) {
-        let (server, arp_request) = self.neighbours.find(*self.server.ip(), self.now);
-        if let Some(arp_request) = arp_request {
-            send_arp(&mut self.device, MacAddress::BROADCAST, &arp_request);
+        if self.server_mac.is_none() || self.now >= self.next_lookup {
+            self.look_up_server();
         }
-        while let Some(server) = server
+        while let Some(server) = self.server_mac
             && !self.active.is_empty()
             && self.device.room() > 0
             && let Some(connection) = self.active.pop_front()
         {
             self.send_segments(connection, server);
         }
-        self.device.flush();
+    }
+
+    fn look_up_server(&mut self) {
+        let (mac, request) = self.neighbours.find(*self.server.ip(), self.now);
+        if let Some(request) = request {
+            send_arp(&mut self.device, MacAddress::BROADCAST, &request);
+        }
+        self.server_mac = mac;
+        self.next_lookup = self.now.after(LOOKUP_INTERVAL);
     }
 
     /// Sends what a connection has to send now, and sets its timer. If the device runs out of room,
