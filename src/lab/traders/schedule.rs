@@ -33,6 +33,11 @@ impl Schedule {
         Self { interval, duration, orders, passed: 0 }
     }
 
+    /// The time between two orders.
+    pub const fn interval(&self) -> Duration {
+        self.interval
+    }
+
     /// Whether all orders have passed, or it is too late for the rest.
     pub fn is_over(&self, elapsed: Duration) -> bool {
         self.passed == self.orders || elapsed > self.duration + CATCH_UP_MAX

@@ -61,6 +61,8 @@ pub struct PollLoop {
     spins: bool,
     /// The orders of all brokers together; `None` while they enter none.
     schedule: Option<Schedule>,
+    /// No order is entered before this time.
+    next_entry: Nanos,
     /// The session that enters the next order.
     next_session: usize,
     tally: Tally,
@@ -93,6 +95,9 @@ type Host = ClientHost<DpdkDevice>;
 
 /// The local port of the first session.
 const FIRST_PORT: u16 = 40_000;
+/// A loop that has lost its core makes up for its orders at this many times their rate. In one
+/// burst they would queue at the node, and the loop would measure its own delay.
+const CATCH_UP_SPEED: u32 = 4;
 const HEARTBEAT_INTERVAL: Nanos = Nanos::SECOND;
 /// The pauses of a loop that does not spin: while it awaits an answer, and at most otherwise.
 const SHORT_NAP: Duration = Duration::from_micros(50);
@@ -118,6 +123,7 @@ impl PollLoop {
             subscriber,
             spins,
             schedule: None,
+            next_entry: now,
             next_session: 0,
             tally: Tally::default(),
             start: now,
@@ -210,8 +216,12 @@ impl PollLoop {
             return false;
         }
         let session = &mut self.sessions[self.next_session];
-        if !schedule.until_next(elapsed).is_zero() || !session.has_room() {
+        if now < self.next_entry || !schedule.until_next(elapsed).is_zero() || !session.has_room() {
             return false;
+        }
+        if self.spins {
+            let gap = schedule.interval() / CATCH_UP_SPEED;
+            self.next_entry = now.after(Nanos(gap.as_nanos().try_into().unwrap_or(u64::MAX)));
         }
         self.tally.counts.skipped += schedule.skip_overdue(elapsed);
         schedule.advance(1);
