@@ -5,6 +5,8 @@
 //! rest and one a replace that trades. Half of the orders have a client order id, a tenth are
 //! post-only, and they use four channels. The n-th symbol has 1/n of the first one's activity.
 
+use std::sync::LazyLock;
+
 use fastrand::Rng;
 use rialto::types::{
     AccountId, ClientOrderId, Price, Quantity, Side, Symbol, TimeInForce, UserRefNum,
@@ -25,13 +27,17 @@ const REMEMBERED_PER_PLACE: usize = 26;
 const MID_CENTS: u64 = 2_500;
 const LOT: u32 = 100;
 
+/// Each symbol as often as it is active. All sessions share it, so that it stays in the cache.
+static ACTIVE_SYMBOLS: LazyLock<Vec<Symbol>> = LazyLock::new(|| {
+    let copies = |rank| vec![Symbol::new(&symbol(rank)); 10 * SYMBOLS / (rank + 1)];
+    (0..SYMBOLS).flat_map(copies).flatten().collect()
+});
+
 /// The requests of a session.
 pub(super) struct Orders {
     /// Its number, which keeps its client order ids apart from those of the firm's other sessions.
     session: u32,
     random: Rng,
-    /// Each symbol as often as it is active.
-    symbols: Vec<Symbol>,
     places: Vec<Option<Resting>>,
     /// The places of the last orders, by the last bits of their numbers.
     place_of: Vec<u16>,
@@ -78,7 +84,6 @@ impl Request {
 impl Orders {
     /// The session with this number among `sessions`. They belong to the OUCH firms in turns.
     pub(super) fn new(session: u32, sessions: u32) -> Self {
-        let copies = |rank| vec![Symbol::new(&symbol(rank)); 10 * SYMBOLS / (rank + 1)];
         let mut random = Rng::with_seed(session.into());
         let distances =
             std::array::from_fn(|_| (1..90).find(|_| random.u8(..8) == 0).unwrap_or(90));
@@ -86,7 +91,6 @@ impl Orders {
         Self {
             session,
             random,
-            symbols: (0..SYMBOLS).flat_map(copies).flatten().collect(),
             places: vec![None; places],
             place_of: vec![0; (REMEMBERED_PER_PLACE * places).next_power_of_two()],
             distances,
@@ -118,8 +122,14 @@ impl Orders {
         self.last_number += 1;
         let number = UserRefNum(self.last_number);
         let price = Price(100 * (MID_CENTS - 100));
-        let order =
-            Enter::new(number, Side::Buy, Quantity(LOT), self.symbols[0], price, TimeInForce::Day);
+        let order = Enter::new(
+            number,
+            Side::Buy,
+            Quantity(LOT),
+            ACTIVE_SYMBOLS[0],
+            price,
+            TimeInForce::Day,
+        );
         let mut bytes = [0; ENTER_BYTES_MAX];
         let length = order.emit(&Options::default(), &mut bytes);
         append(&bytes[..length], out);
@@ -147,7 +157,7 @@ impl Orders {
         if place.is_some() && self.random.u8(..9) == 0 {
             options.post_only = b'P';
         }
-        let symbol = self.symbols[self.random.usize(..self.symbols.len())];
+        let symbol = ACTIVE_SYMBOLS[self.random.usize(..ACTIVE_SYMBOLS.len())];
         let duration = place.map_or(TimeInForce::ImmediateOrCancel, |_| TimeInForce::Day);
         let order =
             Enter::new(UserRefNum(number), side, Quantity(quantity), symbol, price, duration);

@@ -85,11 +85,12 @@ mod long {
         let arguments = ["--headline=1000", "--seconds=1", "--disk", disk.path().to_str().unwrap()];
         let (result, _) = figures("day", &arguments);
         let rate = &result["1000"];
-        for row in ["order", "echo", "late", "sent"] {
+        for row in ["order", "echo", "late"] {
             assert!(positive(&rate[row]["p50_ns"]) && positive(&rate[row]["p9999_ns"]), "{rate}");
             let count = rate[row]["count"].as_u64().unwrap();
             assert!((500..2_000).contains(&count), "{row} has {count} of about 1,000 orders");
         }
+        assert!(rate["undisturbed"]["count"].as_u64() <= rate["order"]["count"].as_u64(), "{rate}");
         let disturbances = ["page_faults", "sleeps", "stolen_ms"];
         assert!(disturbances.iter().all(|it| rate["order_thread"][it].is_u64()), "{rate}");
         assert!(rate["feed_missing"] == 0 && result["sessions"] == 32, "{result}");

@@ -147,15 +147,16 @@ impl Clients {
     /// Whether the request's connection has taken all that was sent before.
     pub(super) fn can_send(&mut self, prepared: &Prepared) -> bool {
         let session = &mut self.sessions[prepared.session];
-        session.flush(&mut self.host);
+        session.queue_unsent(&mut self.host);
         session.unsent.is_empty()
     }
 
-    /// Sends a request in a segment of its own, unless the port or the window is full.
-    pub(super) fn send(&mut self, prepared: &Prepared, times: Times) {
+    /// Queues a request in a segment of its own, unless the port or the window is full. It leaves
+    /// with the next flush or poll.
+    pub(super) fn queue(&mut self, prepared: &Prepared, times: Times) {
         let session = &mut self.sessions[prepared.session];
         session.unsent.extend_from_slice(&prepared.bytes[..prepared.length]);
-        session.flush(&mut self.host);
+        session.queue_unsent(&mut self.host);
         session.sent_bytes += prepared.length as u64;
         if let Some(number) = prepared.request.number() {
             let key = match session.target {
@@ -165,6 +166,10 @@ impl Clients {
             session.pending.push_back(Pending { key, times });
             self.unanswered += 1;
         }
+    }
+
+    pub(super) fn flush(&mut self) {
+        self.host.flush();
     }
 
     /// Polls the port. `answered` gets the times of each order and replace whose answer has
@@ -198,7 +203,7 @@ impl Clients {
         self.next_heartbeat = now.after(HEARTBEAT_INTERVAL);
         for session in &mut self.sessions[..SESSIONS as usize] {
             session.unsent.extend(soup::CLIENT_HEARTBEAT);
-            session.flush(&mut self.host);
+            session.queue_unsent(&mut self.host);
         }
     }
 }
@@ -217,9 +222,9 @@ impl Session {
         }
     }
 
-    fn flush(&mut self, host: &mut ClientHost<DpdkDevice>) {
+    fn queue_unsent(&mut self, host: &mut ClientHost<DpdkDevice>) {
         if !self.unsent.is_empty() {
-            let sent = host.send(self.connection, &self.unsent);
+            let sent = host.queue(self.connection, &self.unsent);
             self.unsent.drain(..sent);
         }
     }
@@ -233,7 +238,7 @@ impl Session {
         while let count @ 1.. = host.receive(self.connection, &mut chunk) {
             self.received.extend_from_slice(&chunk[..count]);
         }
-        self.flush(host);
+        self.queue_unsent(host);
         match self.target {
             Target::Exchange => self.take_answers(answered),
             Target::Echo => {

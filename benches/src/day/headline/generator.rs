@@ -32,8 +32,8 @@ pub(super) struct Pass {
     pub(super) took: Nanos,
     /// From when a request was due until its answer.
     pub(super) from_due: Distribution,
-    /// From when it was sent until its answer.
-    pub(super) from_sending: Distribution,
+    /// The same, of the requests that no pause of the generator has touched.
+    pub(super) undisturbed: Distribution,
     /// From when it was due until it was sent.
     pub(super) lateness: Distribution,
     pub(super) feed_missing: u64,
@@ -44,9 +44,11 @@ pub(super) struct Pass {
 /// The requests that are prepared before they are due. A fill cannot change them any more, so a
 /// longer queue would cancel more orders that are gone.
 const AHEAD: usize = 256;
-/// The unanswered orders at full load. With their cancels they fit into the port's ring, so each
-/// request still has a frame of its own.
-const IN_FLIGHT: usize = 256;
+/// The requests that one duty cycle sends, each in a frame of its own.
+const BURST_MAX: usize = 8;
+/// The unanswered orders at full load. They keep the node busy while the generator has lost its
+/// core, and with their cancels they fit into the port's ring.
+const IN_FLIGHT: usize = 2_048;
 /// A pass is given up when a request is this late.
 const LATENESS_MAX: Nanos = Nanos::SECOND;
 /// The timeout for an answer.
@@ -71,6 +73,7 @@ pub(super) fn run(
         queue: VecDeque::with_capacity(AHEAD),
         start: Nanos::ZERO,
         last_answer: Nanos::ZERO,
+        pauses: Pauses::default(),
         pass: Pass::default(),
     };
     while generator.prepare(Nanos::ZERO) {}
@@ -109,6 +112,7 @@ struct Generator<'a> {
     queue: VecDeque<Scheduled>,
     start: Nanos,
     last_answer: Nanos,
+    pauses: Pauses,
     pass: Pass,
 }
 
@@ -119,15 +123,27 @@ struct Scheduled {
 }
 
 impl Generator<'_> {
-    /// Each duty cycle sends one request if one is due, and otherwise prepares one.
+    /// Each duty cycle sends the requests that are due, and prepares one if there are none.
     fn send_all(&mut self) -> Result<(), Failure> {
         loop {
             let now = real_time();
             let elapsed = now.since(self.start);
-            if self.queue.is_empty() && !self.prepare(elapsed) {
-                return Ok(());
+            self.pauses.begin_cycle(now);
+            if self.queue.is_empty() {
+                // The generator has fallen behind, or the pass is over.
+                for _ in 0..BURST_MAX {
+                    self.prepare(elapsed);
+                }
+                if self.queue.is_empty() {
+                    return Ok(());
+                }
             }
-            if !self.send_if_due(now) {
+            let sent = (0..BURST_MAX).take_while(|_| self.queue_if_due(now)).count();
+            self.clients.flush();
+            if sent == 0 {
+                if self.clients.unanswered() == 0 {
+                    self.pauses.note_idle(now);
+                }
                 self.prepare(elapsed);
             }
             self.poll(now)?;
@@ -149,7 +165,7 @@ impl Generator<'_> {
         true
     }
 
-    fn send_if_due(&mut self, now: Nanos) -> bool {
+    fn queue_if_due(&mut self, now: Nanos) -> bool {
         let Some(Scheduled { offset, request }) = self.queue.front() else { return false };
         let due = match self.load {
             Load::Requests(_) => self.start.after(*offset),
@@ -159,7 +175,7 @@ impl Generator<'_> {
         if due > now || !self.clients.can_send(request) {
             return false;
         }
-        self.clients.send(request, Times { due, sent: now });
+        self.clients.queue(request, Times { due, sent: now });
         self.pass.requests += 1;
         self.pass.is_given_up |= now.since(due) > LATENESS_MAX;
         self.queue.pop_front();
@@ -167,13 +183,15 @@ impl Generator<'_> {
     }
 
     fn poll(&mut self, now: Nanos) -> Result<(), Failure> {
-        let Self { clients, last_answer, pass, .. } = self;
+        let Self { clients, last_answer, pauses, pass, .. } = self;
         clients.poll(now, |Times { due, sent }, answered| {
             if due == NOT_TIMED.due {
                 return;
             }
             pass.from_due.record(answered.since(due).0);
-            pass.from_sending.record(answered.since(sent).0);
+            if pauses.spares(due, answered) {
+                pass.undisturbed.record(answered.since(due).0);
+            }
             pass.lateness.record(sent.since(due).0);
             *last_answer = answered;
         })?;
@@ -188,12 +206,48 @@ impl Generator<'_> {
     fn await_answers(&mut self) -> Result<(), Failure> {
         for session in 0..SESSIONS {
             let last = self.clients.prepare(self.target, session, Orders::immediate);
-            self.clients.send(&last, NOT_TIMED);
+            self.clients.queue(&last, NOT_TIMED);
         }
         while self.clients.unanswered() > 0 {
             self.poll(real_time())?;
         }
         Ok(())
+    }
+}
+
+/// The pauses of the generator, in which it has lost its core. They delay the requests that are
+/// in flight or due, and those that queue behind these at the node. A stall of the node is no pause,
+/// because the generator never waits for the node.
+#[derive(Clone, Default)]
+struct Pauses {
+    cycle_start: Nanos,
+    /// When the effects of the last pause were over; `None` while they last.
+    calm_since: Option<Nanos>,
+}
+
+impl Pauses {
+    /// A duty cycle takes under a microsecond, and a timer interrupt a few.
+    const PAUSE_MIN: Nanos = Nanos::from_micros(25);
+
+    fn begin_cycle(&mut self, now: Nanos) {
+        if self.has_paused(now) {
+            self.calm_since = None;
+        }
+        self.cycle_start = now;
+    }
+
+    /// Notes that no request is due or in flight.
+    fn note_idle(&mut self, now: Nanos) {
+        self.calm_since.get_or_insert(now);
+    }
+
+    /// Whether no pause has touched a request that is answered in this duty cycle.
+    fn spares(&self, due: Nanos, answered: Nanos) -> bool {
+        self.calm_since.is_some_and(|calm| calm <= due) && !self.has_paused(answered)
+    }
+
+    fn has_paused(&self, now: Nanos) -> bool {
+        now.since(self.cycle_start) >= Self::PAUSE_MIN
     }
 }
 
@@ -251,5 +305,28 @@ mod tests {
         assert!((36_000..37_600).contains(&long), "{long}");
         let sessions: BTreeSet<_> = all.iter().map(|arrival| arrival.session).collect();
         assert!(sessions.into_iter().eq(0..SESSIONS));
+    }
+
+    #[test]
+    fn a_pause_of_the_generator_disturbs_requests_and_a_stall_of_the_node_does_not() {
+        let at = Nanos::from_micros;
+        let mut pauses = Pauses::default();
+        let mut spin = |micros: std::ops::Range<u64>, is_idle: bool| {
+            for now in micros.map(at) {
+                pauses.begin_cycle(now);
+                if is_idle {
+                    pauses.note_idle(now);
+                }
+            }
+            pauses.clone()
+        };
+        spin(0..10, true);
+        let stalled = spin(10..5_000, false);
+        assert!(stalled.spares(at(10), at(5_000)));
+        assert!(!stalled.spares(at(10), at(6_000)), "it has paused within this cycle");
+        let catching_up = spin(6_000..6_100, false);
+        assert!(!catching_up.spares(at(6_050), at(6_100)));
+        let calm = spin(6_100..6_200, true);
+        assert!(calm.spares(at(6_190), at(6_200)) && !calm.spares(at(5_500), at(6_200)));
     }
 }

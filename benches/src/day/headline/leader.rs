@@ -22,7 +22,7 @@ use rialto::net::{DpdkDevice, PortSettings, Ports};
 use rialto::types::{Nanos, Symbol};
 use rialto_lab::cores::SpinningCores;
 use rialto_runtime::agent::real_time;
-use rialto_site::{Switch, Venue, VenuePlan};
+use rialto_site::{PLACEMENTS, Switch, Venue, VenuePlan};
 use serde_json::json;
 
 use super::clients::{Clients, Target, Times};
@@ -124,14 +124,14 @@ fn cluster_plan(
             Transport::Multicast => rialto_site::Transport::Multicast,
             Transport::Aeron => rialto_site::Transport::Aeron,
         })
-        .cluster_port(&back(1))
-        .settings("placement.idle = 'backoff'");
+        .cluster_port(&back(1));
     for host in 2..=HOSTS {
-        let (front, back) = (front(host), back(host));
-        plan = plan.host_settings(
-            host,
-            &format!("dpdk.device = '{front}'\ncluster.dpdk.device = '{back}'"),
-        );
+        let devices =
+            format!("dpdk.device = '{}'\ncluster.dpdk.device = '{}'", front(host), back(host));
+        // A host that joins gets the settings of the first one.
+        let placement =
+            format!("placement = {{ idle = 'backoff', threads = [{}] }}", PLACEMENTS[0]);
+        plan = plan.host_settings(host, &devices).host_settings(host, &placement);
     }
     Ok(plan)
 }
@@ -169,7 +169,8 @@ fn measure(
 fn send(clients: &mut Clients, target: Target, session: u32) -> Request {
     let prepared = clients.prepare(target, session, Orders::next);
     let now = real_time();
-    clients.send(&prepared, Times { due: now, sent: now });
+    clients.queue(&prepared, Times { due: now, sent: now });
+    clients.flush();
     prepared.request
 }
 
