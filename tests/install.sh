@@ -59,6 +59,7 @@ for programs in "$root/bin" "$scratch/made/bin"; do
     if rialto --version | grep 'trial build'; then exit 1; fi
     rialto demo --duration 5 --rate 200 --history 1 --dir demo | tee demo.txt
     grep -F http:// demo.txt
+    rialto demo --duration 2 --rate 200 --backend memif --dir demo | grep -F '"books_equal":true'
     cp "$checkout/hwconfig/market-small.toml" .
     "$checkout/hwconfig/lab.sh" "$checkout/tests/install.sh" venue
 done
