@@ -140,7 +140,7 @@ pub(crate) struct Args {
     #[arg(long, requires = "held")]
     first_logon: bool,
     /// The network stacks of OUCH and the feed at those rates. Each gets a new venue. With
-    /// --headline every port is DPDK over memif, so `dpdk` and `memif` mean the same.
+    /// --headline the default is `memif`, and `dpdk` means the same.
     #[arg(long, value_enum, value_delimiter = ',', default_value = "kernel", requires = "held")]
     #[arg(default_value_if("headline", ArgPredicate::IsPresent, "memif"))]
     backend: Vec<Backend>,

@@ -52,4 +52,12 @@ impl Backend {
             }
         }
     }
+
+    /// As [`Backend::caveat`], for 40 columns.
+    pub(super) const fn short_caveat(self) -> &'static str {
+        match self {
+            Self::Kernel | Self::Dpdk => "Through the kernel; no card, no wire.",
+            Self::Memif => "Shared memory; no card, no wire.",
+        }
+    }
 }

@@ -44,6 +44,10 @@ pub(super) fn run(args: &Args) -> Result<(), DemoError> {
         network::run_inner(command)?
     };
     if !status.success() {
+        if status.code().is_none() {
+            // It had no time to say so itself.
+            eprintln!("demo: its inner process was ended by {status}");
+        }
         return Err(DemoError::Inside);
     }
     reporter.map_or(Ok(()), |reporter| report(&reporter, &dir, logs.path()))

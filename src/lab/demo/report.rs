@@ -67,7 +67,11 @@ impl fmt::Display for Second<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Tally { counts, latencies } = self.tally;
         write!(f, "{:>7} orders/s  {:>7} fills/s", counts.orders, counts.executions)?;
-        let [p50, p99, p999] = [500, 990, 999].map(|per_mille| time(latencies.nanos(per_mille)));
+        let [p50, p99, p999] = [500, 990, 999].map(|per_mille| match latencies.nanos(per_mille) {
+            // No answer has arrived in this second.
+            0 => "-".to_owned(),
+            nanos => time(nanos),
+        });
         write!(f, "  round trip p50 {p50:>7}  p99 {p99:>7}  p99.9 {p999:>7}")?;
         if self.node.median_ns > 0 {
             write!(f, "  in the node p50 {:>7}", time(self.node.median_ns))?;

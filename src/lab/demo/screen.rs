@@ -67,7 +67,7 @@ struct Display {
 
 impl Screen {
     pub(super) fn open(args: &Args, place: &Place) -> Result<Self, DemoError> {
-        let status = Status::new(args, place.spinning());
+        let status = Status::new(args, place);
         let mut screen = Self { status, links: channel(), display: None };
         if terminal::is_screen() {
             let suspended = Arc::default();

@@ -12,6 +12,7 @@ use rialto_traders::Tally;
 
 use super::Args;
 use super::backend::Backend;
+use super::place::Place;
 use super::report::{FeedResult, NodeTime, Outcome, Totals};
 
 /// The figures and texts of the display.
@@ -25,6 +26,8 @@ pub(super) struct Status {
     setting: String,
     /// Whether threads spin, as a sentence.
     spinning: Option<String>,
+    /// Whether they should, and cannot.
+    lacks_cores: bool,
     elapsed: Duration,
     /// Of each second; latencies are in nanoseconds.
     orders: Series,
@@ -66,9 +69,11 @@ const GAP: usize = 2;
 /// The least size for two graphs side by side with their headings, and the rows for four.
 const TWO_GRAPHS: (usize, usize) = (64, 6);
 const FOUR_GRAPHS: usize = 20;
+/// The most columns that a median and a p99 take after their title.
+const LATENCIES_COLUMNS: usize = 29;
 
 impl Status {
-    pub(super) fn new(args: &Args, spinning: Option<String>) -> Self {
+    pub(super) fn new(args: &Args, place: &Place) -> Self {
         let (brokers, symbols) = (counted(args.brokers, "broker"), counted(args.symbols, "symbol"));
         Self {
             phase: Phase::Starting,
@@ -81,7 +86,8 @@ impl Status {
             },
             backend: args.backend,
             setting: format!("{brokers}, {symbols}, {}", args.backend.device()),
-            spinning,
+            spinning: place.spinning(),
+            lacks_cores: args.backend == Backend::Memif && place.cores().is_none(),
             elapsed: Duration::ZERO,
             orders: Series::default(),
             trades: Series::default(),
@@ -121,13 +127,13 @@ impl Status {
             && self.node.median_ns > 0
         {
             sentences.push(format!(
-                "A broker's round trip takes {}, of which {} in the node (medians).",
+                "Last second's medians: a broker's round trip {}, in the node {}.",
                 style.time(median),
                 style.time(self.node.median_ns)
             ));
         }
-        sentences.push(format!("{}: {}", self.backend.device(), self.backend.caveat()));
-        sentences.extend(self.spinning.clone());
+        sentences.push(format!("{}. {}", self.backend.device(), self.backend.caveat()));
+        sentences.extend(self.spinning.clone().filter(|_| self.lacks_cores));
         sentences.join(" ")
     }
 
@@ -150,10 +156,6 @@ impl Status {
             .command
             .as_ref()
             .map(|command| whole("To trade from another terminal".to_owned(), style.dim(command)));
-        let keys = format!("{} {}", style.bold("Ctrl-C"), style.dim("ends the demo"));
-        let spinning = style.dim(self.spinning.as_deref().unwrap_or_default());
-        let keys = padded(&keys, columns.saturating_sub(width(&spinning)).max(width(&keys) + GAP))
-            + &spinning;
         let warning =
             warning.map(|line| style.paint("1", Some(ORANGE), &format!("! {}", message(line))));
         let notice = warning.map_or_else(|| rule.clone(), Row::Line);
@@ -167,9 +169,10 @@ impl Status {
         let link = take(link.unwrap_or_default(), 0);
         let title = take(vec![self.title(columns)], 0);
         let [gap, notice, keys, rule] =
-            [Row::EMPTY, notice, Row::Line(keys), rule].map(|row| take(vec![row], 2));
-        let node = take(vec![self.node_row()], 2);
-        let caveat = take(vec![Row::Line(style.dim(self.backend.caveat()))], 2);
+            [Row::EMPTY, notice, self.last_row(columns), rule].map(|row| take(vec![row], 2));
+        let node = take(vec![self.node_row(columns)], 2);
+        let caveat = fitting(self.backend.caveat(), self.backend.short_caveat(), columns);
+        let caveat = take(vec![Row::Line(style.dim(caveat))], 2);
         let totals = take(self.total_rows(columns), TWO_GRAPHS.1);
         let command = command.map(|rows| [vec![Row::EMPTY], rows].concat());
         let command = take(command.unwrap_or_default(), TWO_GRAPHS.1);
@@ -200,10 +203,23 @@ impl Status {
         format!("{}   {}", self.name(), self.style.dim(&self.setting))
     }
 
-    fn node_row(&self) -> Row {
+    /// The key that ends the demo, and whether threads spin.
+    fn last_row(&self, columns: usize) -> Row {
+        let style = self.style;
+        let keys = format!("{} {}", style.bold("Ctrl-C"), style.dim("ends the demo"));
+        let room = columns.saturating_sub(width(&keys) + GAP);
+        let short = if self.lacks_cores { "Nothing spins." } else { "" };
+        let spinning = fitting(self.spinning.as_deref().unwrap_or_default(), short, room);
+        let left = columns.saturating_sub(width(spinning)).max(width(&keys) + GAP);
+        Row::Line(padded(&keys, left) + &style.dim(spinning))
+    }
+
+    fn node_row(&self, columns: usize) -> Row {
         let median = self.latency(Some(self.node.median_ns), "median");
         let p99 = self.latency(Some(self.node.p99_ns), "p99");
-        Row::Line(format!("In the node, from order in to answer out {median}   {p99}"))
+        let room = columns.saturating_sub(LATENCIES_COLUMNS);
+        let title = fitting("In the node, from order in to answer out", "In the node", room);
+        Row::Line(format!("{title} {median}   {p99}"))
     }
 
     fn figure(&self, value: Option<&str>, name: &str) -> String {
@@ -238,7 +254,7 @@ impl Status {
         let (rates, latencies) = (format!("{orders}   {trades}"), format!("{median}   {p99}"));
         let titles = pair("Order rate", "Round trip of a broker's order");
         if columns < TWO_GRAPHS.0 || height < TWO_GRAPHS.1 {
-            vec![Row::Line(rates), Row::Line(latencies)]
+            vec![Row::Line(rates), Row::Line(format!("Round trip  {latencies}"))]
         } else if height < FOUR_GRAPHS {
             let graphs = graphs(&self.orders, &self.median, height - 2);
             [vec![titles, pair(&rates, &latencies)], graphs].concat()
@@ -333,6 +349,11 @@ impl Style {
 /// A line of standard error without its beginning: time, level and source, or the program.
 fn message(line: &str) -> &str {
     line.split_once(": ").map_or(line, |(_, message)| message)
+}
+
+/// The `long` text if it fits into these columns, and otherwise the `short` one.
+fn fitting<'a>(long: &'a str, short: &'a str, columns: usize) -> &'a str {
+    if width(long) <= columns { long } else { short }
 }
 
 fn padded(text: &str, columns: usize) -> String {

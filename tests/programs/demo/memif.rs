@@ -110,7 +110,7 @@ fn the_page_has_the_device_and_both_times_and_no_advice_on_tuning() {
     let notice = server.split('\0').skip_while(|word| *word != "--notice").nth(1).unwrap();
     eventually("the page's notice has the times", || {
         let notice = fs::read_to_string(notice).unwrap();
-        let parts = ["round trip takes", "in the node", "net_memif", "no network card and no wire"];
+        let parts = ["round trip", "in the node", "net_memif", "no network card and no wire"];
         parts.iter().all(|part| notice.contains(part))
     });
 }

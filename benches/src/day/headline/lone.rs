@@ -18,6 +18,7 @@ use super::{SESSIONS, describe, take_clients_core, venue_plan};
 use crate::day::held::{order_thread, search};
 use crate::day::site::{last_warnings, memif};
 use crate::day::{Args, Failure, failure};
+use crate::harness::distribution::Distribution;
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
 use crate::wire::ways::open_device;
@@ -30,6 +31,10 @@ const FULL_LOAD_SECONDS: u64 = 3;
 /// of the orders within the median. A queue that grows soon exceeds that, and a stall does not.
 const TIME_PERCENT_MAX: u64 = 102;
 const MEDIAN_MAX: Nanos = Nanos::from_millis(50);
+/// A smaller share of undisturbed orders would stand for the calm moments only.
+const UNDISTURBED_PERCENT_MIN: u64 = 10;
+/// An order thread that has lost its core for more of the time has measured the other work.
+const PREEMPTED_PERCENT_MAX: u64 = 10;
 /// The rings of memif get 2^12 slots, as many as `rialto init` gives the receive ring of a card.
 const RING_SIZE: &str = "rsize=12";
 
@@ -110,6 +115,7 @@ fn measure(
     let node = venue.id(1);
     let mut market =
         Market { clients, node, order_thread: order_thread(node)?, requests: 1, orders: 1 };
+    eprintln!("bench: warming up");
     market.echo(WARM_UP, 1)?;
     market.trade(WARM_UP, 1)?;
     market.trade(WARM_UP, 1)?;
@@ -211,11 +217,12 @@ impl Step {
             times: echo.from_due,
         }));
         rows.push(Row { key: "late", label: "how late the order was sent", times: pass.lateness });
-        rows.push(Row {
-            key: "undisturbed",
-            label: "order, generator undisturbed",
-            times: pass.undisturbed,
-        });
+        let times = if undisturbed >= UNDISTURBED_PERCENT_MIN {
+            pass.undisturbed
+        } else {
+            Distribution::default()
+        };
+        rows.push(Row { key: "undisturbed", label: "order, generator undisturbed", times });
         report.add_table(name, rows);
 
         let text = &mut report.text;
@@ -234,6 +241,12 @@ impl Step {
             "  Order thread: {page_faults} page faults, {sleeps} sleeps, {preempted_ms} ms preempted, \
              {stolen_ms} ms stolen."
         )?;
+        if Nanos::from_millis(preempted_ms + stolen_ms).0
+            > pass.took.0 / 100 * PREEMPTED_PERCENT_MAX
+        {
+            *text +=
+                "  Other work has taken its core, so these figures say little about the node.\n";
+        }
         let Disturbance { preempted_ms, stolen_ms, .. } = generator;
         Ok(writeln!(
             text,
