@@ -129,7 +129,7 @@ impl<T: Transport> Gateway<T> {
     #[must_use]
     pub fn with_stopped(mut self, firms: &[FirmId]) -> Self {
         for firm in firms {
-            self.core.stopped.set(*firm, true);
+            self.core.stopped.insert(*firm);
         }
         self
     }

@@ -18,6 +18,7 @@ use super::core::Core;
 use super::inbound;
 use super::intake::connection_token;
 use super::link::Link;
+use super::stopped::TOO_MANY_REQUESTS;
 use super::throttle::Throttle;
 
 /// Datagrams taken in one duty cycle: as many as the stack takes from the device and from other
@@ -154,9 +155,10 @@ impl Core {
                 connection.session.note_received(now);
                 self.ask_again(slot, port, request, now);
             }
-            Upstream::Unsequenced(_) if !self.stopped.has_room(port, &self.ports, now) => {
-                self.counters.datagrams_throttled += 1;
-                connection.throttled = connection.throttled.saturating_add(1);
+            Upstream::Unsequenced(message)
+                if !self.stopped.take(port, message, &self.ports, now) =>
+            {
+                self.end_flood(slot, TOO_MANY_REQUESTS, transport);
                 return None;
             }
             Upstream::Unsequenced(message) => {

@@ -12,7 +12,7 @@ use rialto_protocol::types::{
     self as types, DownReason, FRAME_COMMANDS_MAX, Nanos, PortId, PortKind, Record as _,
 };
 use rialto_protocol::wire::inquiry::Question;
-use rialto_protocol::wire::soup::{CLIENT_HEARTBEAT, LoginRequest};
+use rialto_protocol::wire::soup::LoginRequest;
 use rialto_runtime::log::tracing::field::display;
 use rialto_runtime::log::{debug, warn};
 
@@ -22,7 +22,8 @@ use super::core::Core;
 use super::inbound;
 use super::link::Link;
 use super::session::{PACKET_LENGTH_MAX, Received, Request, Violation};
-use super::throttle::{Throttle, Verdict};
+use super::stopped::TOO_MANY_REQUESTS;
+use super::throttle::{OVER_TOO_LONG, Throttle, Verdict};
 
 /// Network events handled in one duty cycle.
 const NET_EVENTS_PER_CYCLE_MAX: usize = 256;
@@ -229,21 +230,16 @@ impl Core {
             }
             _ => return Read::Left,
         };
-        // A stopped firm's quiet sessions stay up while another one uses up its limit.
-        let is_held = match connection.login {
-            LoginState::Up { port, .. } => !self.stopped.has_room(port, &self.ports, now),
-            _ => false,
-        };
-        let packet_max = if is_held { CLIENT_HEARTBEAT.len() } else { PACKET_BYTES_MAX };
-        let is_over = is_held
-            && transport.received(id).iter().zip(CLIENT_HEARTBEAT).any(|(is, beat)| *is != beat);
         // By the time of arrival, so that a wait in the queue makes no burst of a steady session.
-        match if is_over {
-            connection.throttle.over(time)
-        } else {
-            connection.throttle.verdict(time)
-        } {
+        match connection.throttle.verdict(time) {
             Verdict::Read => {}
+            Verdict::Leave { .. }
+                if let LoginState::Up { port, .. } = connection.login
+                    && self.stopped.contains(port, &self.ports) =>
+            {
+                self.end_flood(slot, TOO_MANY_REQUESTS, transport);
+                return Read::Left;
+            }
             // The session's timer lets it join again.
             Verdict::Leave { first } => {
                 self.counters.throttled += u64::from(first);
@@ -252,21 +248,12 @@ impl Core {
                 return Read::Left;
             }
             Verdict::Disconnect => {
-                if self.lines.about(connection).has_room(now) {
-                    let (peer, name) =
-                        (connection.peer, connection.port_name(&self.ports).map(display));
-                    warn!(%peer, name, "disconnected: over its message rate limit");
-                }
-                self.counters.floods += 1;
-                // Reset, because an orderly close would first have to read everything that the
-                // participant has sent.
-                transport.abort(id);
-                self.depart(slot, DownReason::Violation);
+                self.end_flood(slot, OVER_TOO_LONG, transport);
                 return Read::Left;
             }
         }
         let (bytes, placed) = (transport.received(id), connection.input.before(end) as usize);
-        let bytes = &bytes[..bytes.len().min(placed).min(packet_max)];
+        let bytes = &bytes[..bytes.len().min(placed).min(PACKET_BYTES_MAX)];
         let Received { consumed, packets, request } = match connection.session.receive(now, bytes) {
             Ok(Received { consumed: 0, .. }) => return Read::All,
             Ok(received) => received,
@@ -292,6 +279,13 @@ impl Core {
                 if let Some(question) = Question::parse(text) {
                     self.answer(slot, question, transport);
                 }
+            }
+            Some(Request::Message(message))
+                if let LoginState::Up { port, .. } = connection.login
+                    && !self.stopped.take(port, message, &self.ports, now) =>
+            {
+                self.end_flood(slot, TOO_MANY_REQUESTS, transport);
+                return Read::Left;
             }
             // Without an epoch the trading day has ended, and orders are ignored.
             Some(Request::Message(message)) => {
@@ -345,8 +339,21 @@ impl Core {
             self.asked.note(port, &self.command[..lines]);
         }
         self.commands.push(&self.command[..lines]);
-        self.stopped.spend(port, &self.ports, self.now);
         self.counters.messages_in += 1;
+    }
+
+    /// Ends a session that sends too much, and drops its unread input. The connection is closed in
+    /// order, because a reset would discard the reason.
+    #[cold]
+    pub(super) fn end_flood<T: Transport>(&mut self, slot: u32, why: &str, transport: &mut T) {
+        let Some(connection) = &self.connections[slot as usize] else { return };
+        if self.lines.about(connection).has_room(self.now) {
+            let name = connection.port_name(&self.ports).map(display);
+            warn!(peer = %connection.peer, name, "disconnected: {why}");
+        }
+        self.counters.floods += 1;
+        connection.link.tell(&why, transport);
+        self.disconnect(slot, DownReason::Violation, transport);
     }
 
     fn violated<T: Transport>(

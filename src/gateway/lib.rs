@@ -166,7 +166,8 @@ counter_set! {
         silent,
         /// Times that a session exceeded its message rate and was left unread for a while.
         throttled,
-        /// Sessions ended because they exceeded their message rate for too long.
+        /// Sessions ended because they exceeded their message rate for too long, or the limit of a
+        /// stopped firm.
         floods,
         /// Duty cycles in which messages had to wait because too many commands were unanswered.
         ring_full,

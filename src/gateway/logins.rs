@@ -107,7 +107,7 @@ impl Core {
         let previous = port.slot.and_then(|slot| self.connections[slot as usize].as_ref());
         let is_unread = previous.is_some_and(ClientConnection::has_backlog);
         let Some(connection) = &mut self.connections[slot as usize] else { return };
-        let is_slowed = !self.stopped.has_room(id, &self.ports, now);
+        let is_slowed = self.stopped.is_exhausted(id, &self.ports, now);
         let mut not_before =
             port.up_at.after(if is_slowed { STOPPED_INTERVAL } else { TAKEOVER_INTERVAL });
         let since = connection.session.login_time();
@@ -135,7 +135,7 @@ impl Core {
             transport: connection.link.transport_code(),
             ..PortUp::new_zeroed()
         };
-        self.stopped.spend(id, &self.ports, now);
+        self.stopped.count_login(id, &self.ports, now);
         self.commands.push(up.for_parked(is_for_parked).lines());
         connection.login = LoginState::Sequencing { port: port.id, sequence: login.sequence };
     }

@@ -1,44 +1,118 @@
-//! The throttle of firms that the desk has stopped. Such a firm has no order to cancel, and each
-//! of its rejects takes some 400 bytes of log. All its ports and logins share one token bucket.
+//! The limits of firms that the desk has stopped. Such a firm has no order to cancel, and each of
+//! its rejects takes some 400 bytes of log. All its ports and logins share the token buckets.
+//!
+//! The engine judges an order when it is read. So a stopped firm's input is never left waiting,
+//! where it could outlast the stop: its session is ended instead.
 
 use std::collections::BTreeMap;
 
-use rialto_net::RateLimit;
-use rialto_protocol::types::{FirmId, Nanos, PortId, PortKind};
+use rialto_net::{RateLimit, Transport};
+use rialto_protocol::types::event::FirmDefined;
+use rialto_protocol::types::{DownReason, FirmId, Nanos, PortId, PortKind};
+use rialto_protocol::wire::ouch::AccountQuery;
+use rialto_protocol::wire::soup::{self, Packet};
 
+use super::connection::{ClientConnection, LoginState};
+use super::core::Core;
+use super::link::Link;
 use super::ports::Ports;
+use super::session::PACKET_LENGTH_MAX;
+
+/// Why the session of a stopped firm is ended.
+pub(super) const TOO_MANY_REQUESTS: &str =
+    "the firm is stopped and has sent too many requests; unread requests are dropped";
+const SENT_WHILE_STOPPED: &str =
+    "requests followed the login while the firm was stopped, and are dropped; log in again";
 
 #[derive(Debug, Default)]
-pub(super) struct StoppedFirms(BTreeMap<FirmId, RateLimit>);
+pub(super) struct StoppedFirms(BTreeMap<FirmId, Buckets>);
+
+#[derive(Debug)]
+struct Buckets {
+    /// Logins, and all messages but Account Queries.
+    requests: RateLimit,
+    /// Apart, so that a flood of orders does not keep the firm from learning their state.
+    queries: RateLimit,
+}
 
 impl StoppedFirms {
-    pub(super) fn set(&mut self, firm: FirmId, is_stopped: bool) {
-        if is_stopped {
-            self.0.entry(firm).or_insert(RateLimit::STOPPED_FIRM);
-        } else {
-            self.0.remove(&firm);
+    pub(super) fn insert(&mut self, firm: FirmId) {
+        let full = Buckets { requests: RateLimit::STOPPED_FIRM, queries: RateLimit::STOPPED_FIRM };
+        self.0.entry(firm).or_insert(full);
+    }
+
+    /// Whether the port takes orders for a stopped firm.
+    pub(super) fn contains(&mut self, port: PortId, ports: &Ports) -> bool {
+        self.buckets(port, ports).is_some()
+    }
+
+    /// Counts a message of the port. Returns whether it may enter the log.
+    #[inline]
+    pub(super) fn take(&mut self, port: PortId, message: &[u8], ports: &Ports, now: Nanos) -> bool {
+        match self.buckets(port, ports) {
+            None => true,
+            Some(buckets) if message.starts_with(&[AccountQuery::KIND]) => {
+                buckets.queries.take(now)
+            }
+            Some(buckets) => buckets.requests.take(now),
         }
     }
 
-    /// Whether the port's next command may enter the log.
-    #[inline]
-    pub(super) fn has_room(&mut self, port: PortId, ports: &Ports, now: Nanos) -> bool {
-        self.bucket(port, ports).is_none_or(|bucket| bucket.has_room(now))
+    /// Whether the port's firm has used up a burst, so that its logins are paced.
+    pub(super) fn is_exhausted(&mut self, port: PortId, ports: &Ports, now: Nanos) -> bool {
+        self.buckets(port, ports)
+            .is_some_and(|it| !it.requests.has_room(now) || !it.queries.has_room(now))
     }
 
-    /// Counts a command of the port.
-    #[inline]
-    pub(super) fn spend(&mut self, port: PortId, ports: &Ports, now: Nanos) {
-        if let Some(bucket) = self.bucket(port, ports) {
-            bucket.take(now);
+    pub(super) fn count_login(&mut self, port: PortId, ports: &Ports, now: Nanos) {
+        if let Some(buckets) = self.buckets(port, ports) {
+            buckets.requests.take(now);
         }
     }
 
     #[inline]
-    fn bucket(&mut self, port: PortId, ports: &Ports) -> Option<&mut RateLimit> {
+    fn buckets(&mut self, port: PortId, ports: &Ports) -> Option<&mut Buckets> {
         if self.0.is_empty() {
             return None;
         }
         self.0.get_mut(&ports.get(port).filter(|port| port.kind == PortKind::OrderEntry)?.firm)
     }
+}
+
+impl Core {
+    pub(super) fn define_firm<T: Transport>(&mut self, event: &FirmDefined, transport: &mut T) {
+        if event.is_stopped() {
+            self.stopped.insert(event.firm);
+        } else if self.stopped.0.remove(&event.firm).is_some() {
+            self.drop_requests_behind_logins(event.firm, transport);
+        }
+    }
+
+    /// Closes the firm's connections on which requests wait behind a login that is held.
+    fn drop_requests_behind_logins<T: Transport>(&mut self, firm: FirmId, transport: &mut T) {
+        for slot in self.slots() {
+            if let Some(ClientConnection {
+                login: LoginState::Held { login, .. },
+                link: link @ Link::Tcp(id),
+                ..
+            }) = self.connections[slot as usize]
+                && self.ports.named(login.name).is_some_and(|port| port.firm == firm)
+                && has_request(transport.received(id))
+            {
+                link.tell(&SENT_WHILE_STOPPED, transport);
+                self.disconnect(slot, DownReason::Lost, transport);
+            }
+        }
+    }
+}
+
+/// Whether these packets include a message of the application protocol.
+fn has_request(mut bytes: &[u8]) -> bool {
+    while let Ok(Some((packet, size))) = soup::parse(bytes, PACKET_LENGTH_MAX) {
+        if matches!(packet, Packet::UnsequencedData(_)) {
+            return true;
+        }
+        bytes = &bytes[size..];
+    }
+    false
 }

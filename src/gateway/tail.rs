@@ -93,7 +93,7 @@ impl Core {
             LogEvent::VersionActivated(active) => {
                 self.market.rules = Rules::of(active.version);
             }
-            LogEvent::FirmDefined(firm) => self.stopped.set(firm.firm, firm.is_stopped()),
+            LogEvent::FirmDefined(firm) => self.define_firm(firm, transport),
             LogEvent::Rejected(Rejected { header, .. })
             | LogEvent::CancelRejected(CancelRejected { header, .. }) => {
                 if let Some((rejects, _)) =

@@ -11,6 +11,9 @@ use rialto_protocol::types::Nanos;
 /// A session is disconnected if it exceeds its limit for this long and is never read to its end:
 /// its client ignores the flow control.
 pub(super) const OVER_TIME_MAX: Nanos = Nanos::from_secs(30);
+/// Why such a session is ended.
+pub(super) const OVER_TOO_LONG: &str =
+    "over its message rate limit for 30 s; unread requests are dropped";
 
 /// Token bucket of one session, with a burst of one second's packets.
 #[derive(Debug)]
@@ -39,11 +42,9 @@ impl Throttle {
     }
 
     pub(super) fn verdict(&mut self, now: Nanos) -> Verdict {
-        if self.has_room(now) { Verdict::Read } else { self.over(now) }
-    }
-
-    /// The verdict on a session that is over this or another limit.
-    pub(super) fn over(&mut self, now: Nanos) -> Verdict {
+        if self.has_room(now) {
+            return Verdict::Read;
+        }
         let first = !self.left_unread();
         self.over_since = self.over_since.min(now);
         if now.since(self.over_since) >= OVER_TIME_MAX {

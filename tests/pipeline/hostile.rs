@@ -41,6 +41,8 @@ struct Client {
     /// Messages of its stream received so far. Heartbeats are counted separately.
     heard: usize,
     heartbeats: usize,
+    /// The text of the last debug packet.
+    told: String,
     next: u32,
 }
 
@@ -71,7 +73,15 @@ impl World {
         let connection = self.host.connect(source_port);
         let unsent = self.pipeline.login(port);
         let (received, heard, heartbeats) = (Vec::new(), 0, 0);
-        let mut client = Client { connection, unsent, received, heard, heartbeats, next: 1 };
+        let mut client = Client {
+            connection,
+            unsent,
+            received,
+            heard,
+            heartbeats,
+            told: String::new(),
+            next: 1,
+        };
         for _ in 0..1_000 {
             self.cycle();
             client.push(&mut self.host);
@@ -138,6 +148,7 @@ impl Client {
                 Packet::SequencedData(_) => self.heard += 1,
                 Packet::LoginAccepted(_) => accepted = true,
                 Packet::ServerHeartbeat => self.heartbeats += 1,
+                Packet::Debug(text) => self.told = String::from_utf8_lossy(text).into_owned(),
                 other => panic!("{other:?}"),
             }
             at += size;
@@ -467,7 +478,7 @@ fn session_over_its_limit_waits_without_loss_and_others_are_not_delayed() {
 }
 
 #[test]
-fn session_that_stays_over_its_limit_is_disconnected() {
+fn session_that_stays_over_its_limit_is_disconnected_and_told_why() {
     let mut world = World::throttled(Some(LIMIT));
     let mut noisy = world.login("BETA01", 40_001);
     let mut honest = world.login("ALFA01", 40_002);
@@ -490,6 +501,9 @@ fn session_that_stays_over_its_limit_is_disconnected() {
     assert_eq!((counters.floods, counters.throttled), (1, 1), "{counters:?}");
     honest.enters(Side::Buy);
     world.hears(&mut honest, 1);
+    world.run(CYCLES_MAX);
+    noisy.takes(&mut world.host);
+    assert!(noisy.told.starts_with("over its message rate limit"), "{}", noisy.told);
 }
 
 #[test]

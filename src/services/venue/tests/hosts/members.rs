@@ -1,4 +1,4 @@
-//! Staff stop a member's firm or block its address, and that holds at every gateway.
+//! Staff find a member that floods, or block its address, and that holds at every gateway.
 
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
@@ -9,14 +9,14 @@ use rialto_site::http::Caller;
 use rialto_site::{SOON, Venue, VenuePlan, eventually, wait_for};
 use socket2::{Domain, Socket, Type};
 
-fn venue(programs: &[Program]) -> Venue {
+pub(crate) fn venue(programs: &[Program]) -> Venue {
     let settings = "api.trusted_proxies = ['127.0.0.0/8']\n[[fix.session]]\ncomp_id = 'ALFA01'\n\
         port = 'ALFA01'\nversion = 'FIX.4.4'\nnetworks = ['127.0.0.0/8']";
     Venue::start(&VenuePlan::new(1).only(programs).settings(settings))
 }
 
 /// Has one of the staff ask for an action, and another approve it if it needs that.
-fn desk(venue: &Venue, words: &[&str]) {
+pub(crate) fn desk(venue: &Venue, words: &[&str]) {
     let run = |name: &str, words: &[&str]| {
         let secret = fs::read_to_string(venue.staff_secret(name)).unwrap();
         let mut command = venue.command(1, &[&["desk"], words].concat());
@@ -30,7 +30,7 @@ fn desk(venue: &Venue, words: &[&str]) {
 }
 
 /// Logs on from 127.0.0.`host`.
-fn log_on(venue: &Venue, host: u8) -> Option<Session> {
+pub(crate) fn log_on(venue: &Venue, host: u8) -> Option<Session> {
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
     socket.bind(&SocketAddr::from((Ipv4Addr::new(127, 0, 0, host), 0)).into()).unwrap();
     socket.connect(&venue.public(Endpoint::Fix).into()).ok()?;
@@ -41,44 +41,17 @@ fn log_on(venue: &Venue, host: u8) -> Option<Session> {
 }
 
 #[test]
-fn a_flood_is_named_and_slowed_only_while_its_firm_is_stopped_also_after_a_restart() {
-    let mut venue = venue(&[Program::Desk]);
-    let throttled = |venue: &Venue| venue.counter(1, "order_entry.throttled") > Some(0);
+fn a_flood_of_rejects_is_named_and_not_limited_unless_its_firm_is_stopped() {
+    let venue = venue(&[Program::Desk]);
+    desk(&venue, &["stop-firm", "ALFA"]);
+    desk(&venue, &["start-firm", "ALFA"]);
     let mut alfa = venue.broker("ALFA01");
     eventually("the doctor names it", || {
         (0..1_100).for_each(|_| _ = alfa.buys(1, "NOSUCH", "24.00"));
         (0..1_100).for_each(|_| drop(alfa.hears()));
         venue.run(1, &["doctor"]).1.contains("port ALFA01 gets")
     });
-    assert!(!throttled(&venue));
-
-    desk(&venue, &["stop-firm", "ALFA"]);
-    venue.stop(1);
-    venue.open(1, &[]).unwrap();
-    alfa.client = venue.broker("ALFA01").client;
-    (0..2_500).for_each(|_| _ = alfa.buys(1, "ACME", "24.00"));
-    (0..1_000).for_each(|_| assert!(alfa.hears().starts_with("rejected")));
-    eventually("it is slowed", || throttled(&venue));
-    venue.broker("BETA01").bids(1, "ACME", "24.00");
-    desk(&venue, &["start-firm", "ALFA"]);
-    (1..1_500).for_each(|_| drop(alfa.hears()));
-    assert!(alfa.hears().starts_with("accepted"), "the last order has waited");
-}
-
-#[test]
-fn a_stopped_firm_is_slowed_over_fix_where_the_gateway_rejects_by_itself() {
-    let venue = venue(&[Program::Desk, Program::Fix]);
-    desk(&venue, &["stop-firm", "ALFA"]);
-    let mut broker = wait_for("FIX serves", || log_on(&venue, 1));
-    let invalid = |it| fix::buy(&format!("o{it}"), 1, "24.000000001");
-    let mut flood: Vec<_> = (0..2_000).map(invalid).collect();
-    flood.push(fix::buy("last", 1, "24.00"));
-    broker.together(&flood);
-    (0..1_010).for_each(|_| assert_eq!(broker.receive().get(150), "8"));
-    eventually("they are counted", || venue.counter(1, "rejects.fix.per_second") > Some(0));
-    desk(&venue, &["start-firm", "ALFA"]);
-    (1_010..2_000).for_each(|_| drop(broker.receive()));
-    assert_eq!(broker.receive().all([11, 150]), ["last", "0"], "it has waited");
+    assert_eq!(venue.counter(1, "order_entry.throttled"), Some(0));
 }
 
 #[test]
