@@ -1,7 +1,7 @@
 //! Validates a broker's application messages, and forwards its requests to the exchange.
 //!
-//! The engine decides: the gateway rejects by itself only what no later event can change, and
-//! orders that it could not report.
+//! The engine decides: the gateway rejects by itself only what no later event can change, orders
+//! that it could not report, and those of a stopped firm.
 //!
 //! A message may arrive twice: resent to fill a gap (`PossDupFlag`), or because its sender is
 //! unsure of the outcome (`PossResend`). Order entry is idempotent: a known order is never entered
@@ -17,7 +17,7 @@ use rialto_broker::ledger::{Order, Status};
 use rialto_protocol::types::{ClientOrderId, Nanos};
 use tokio::time::sleep;
 
-use crate::execution_reports::{DAY_OVER, DUPLICATE, Named, UNKNOWN, stamp};
+use crate::execution_reports::{Age, DAY_OVER, DUPLICATE, Named, UNKNOWN, stamp};
 use crate::fields::{flag, text, time_of};
 use crate::log_follower::{BEHIND, State};
 use crate::market_data;
@@ -45,6 +45,8 @@ struct Handler<'a, 'm> {
     is_resend: bool,
     /// Whether another gateway may have answered it.
     is_doubted: bool,
+    /// Whether it arrived while the firm was stopped.
+    has_met_stop: bool,
     /// That of its placeholder, if it was deferred.
     key: Cell<Option<RequestKey>>,
 }
@@ -59,6 +61,7 @@ impl Session {
     pub(crate) async fn on_application_message(
         &self,
         message: &RawMessage<'_>,
+        has_met_stop: bool,
     ) -> Result<(), RejectReason> {
         // Two sides that answer rejects would never stop.
         if message.msg_type().as_str() == "j" {
@@ -78,7 +81,7 @@ impl Session {
         }
         let is_handled = loop {
             if let Some(mut state) = Some(self.log_follower().read()).filter(|it| !must_wait(it)) {
-                break self.handle(&mut state, message, unsupported);
+                break self.handle(&mut state, message, has_met_stop, unsupported);
             }
             sleep(VIEW_POLL).await;
         };
@@ -98,6 +101,7 @@ impl Session {
         &self,
         state: &mut State,
         message: &RawMessage<'_>,
+        has_met_stop: bool,
         unsupported: Option<(u32, String)>,
     ) -> bool {
         let seq_num = message.get_field_as(34).unwrap_or(0);
@@ -107,8 +111,16 @@ impl Session {
                 || (flag(message, 97) && self.journal.loss().1 >= state.day_start())
         });
         let is_resend = flag(message, 43) || flag(message, 97) || is_doubted;
-        let (session, key) = (self, Cell::new(None));
-        let mut handler = Handler { session, message, state, seq_num, is_resend, is_doubted, key };
+        let mut handler = Handler {
+            session: self,
+            message,
+            state,
+            seq_num,
+            is_resend,
+            is_doubted,
+            has_met_stop,
+            key: Cell::new(None),
+        };
         if let Some((reason, text)) = unsupported {
             handler.reject_as(reason, Rejection { reason: reject::UNSUPPORTED, text: text.into() });
             return true;
@@ -124,9 +136,16 @@ impl Session {
             if let Some(PendingRequest { seq_num, is_doubted, .. }) = placeholder
                 && let Some(Inbound { message, .. }) = &Inbound::parse(&frame)
             {
-                let (session, is_resend, key) = (self, true, Cell::new(Some(key)));
-                let mut handler =
-                    Handler { session, message, state, seq_num, is_resend, is_doubted, key };
+                let mut handler = Handler {
+                    session: self,
+                    message,
+                    state,
+                    seq_num,
+                    is_resend: true,
+                    is_doubted,
+                    has_met_stop: false,
+                    key: Cell::new(Some(key)),
+                };
                 handler.dispatch();
                 if let Some(needs_no_answer) = handler.key.get() {
                     self.session_state().requests.remove(needs_no_answer);
@@ -319,8 +338,14 @@ impl Handler<'_, '_> {
                 return rejected(reject::OTHER, text);
             }
         }
-        if self.state.is_day_over() && !self.state.reports.has_open_order(self.session, |_| true) {
-            // There is nothing to cancel, and no OUCH session.
+        let is_stopped = self.state.reports.is_stopped(self.session)
+            && !self.state.is_behind()
+            && !self.session.session_state().requests.awaits_orders();
+        if (self.state.is_day_over() || is_stopped)
+            && !self.state.reports.has_open_order(self.session, |_| true)
+        {
+            // There is nothing to cancel. The night has no OUCH session, and the node may end that
+            // of a stopped firm at its next request.
             self.answer(self.local_mass_cancel(id, Some(0), Cow::from("")));
             return Ok(());
         }
@@ -450,7 +475,15 @@ impl Handler<'_, '_> {
         let stale = self.state.stale().filter(|_| is_behind || !self.session.is_failing_over());
         let is_harmless = !request.adds_risk() && self.session.is_up.load(Ordering::Relaxed);
         let stale = stale.filter(|why| *why != BEHIND || !is_harmless);
-        stale.map_or(Ok(()), |why| rejected(reject::EXCHANGE, why))
+        if let Some(why) = stale {
+            return rejected(reject::EXCHANGE, why);
+        }
+        self.state.reports.check_stop(self.session, self.age())
+    }
+
+    fn age(&self) -> Age {
+        let first_sent = self.is_resend.then(|| self.earliest_sent());
+        Age { has_met_stop: self.has_met_stop, first_sent }
     }
 
     fn is_under_way(&self, id: ClientOrderId) -> bool {
@@ -477,6 +510,7 @@ impl Handler<'_, '_> {
         let mut pending = PendingRequest::new(self.seq_num, request, ids);
         let mut state = self.session.session_state();
         (pending.is_resend, pending.is_doubted) = (self.is_resend, self.is_doubted);
+        pending.age = self.age();
         // Such a cancel must not time out while its order is still unread.
         let may_be_early = matches!(pending.request, Request::Cancel) && self.state.is_behind();
         pending.is_in_doubt = (self.is_resend || may_be_early) && !state.requests.has_synced();

@@ -6,12 +6,12 @@
 use std::convert::Infallible;
 use std::future::pending;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 use std::{io, pin};
 
-use ironfix_core::message::MsgType;
+use ironfix_core::message::{MsgType, RawMessage};
 use rialto_runtime::sync::lock;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::Notify;
@@ -25,6 +25,7 @@ use crate::fields::flag;
 use crate::message_log::MessageLog;
 use crate::protocol::{Now, Protocol};
 use crate::session::{Session, now};
+use crate::throttle::{Charge, TOO_MANY_REQUESTS};
 use crate::wire::{Framed, Inbound, OutboundMessage, next_frame};
 
 /// Bytes per read, and of reports per write.
@@ -129,6 +130,21 @@ pub(crate) struct Driver<'a> {
     is_reading: AtomicBool,
     /// See [`RESEND_PAUSE`].
     paused_until: Mutex<Option<Instant>>,
+    /// While there is a gap, the highest `MsgSeqNum` that has arrived during a stop of the firm.
+    /// The messages above the gap may be handled after the stop.
+    stopped_through: AtomicU64,
+}
+
+/// What becomes of an inbound message under the limit of a stopped firm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Admission {
+    /// The firm is not stopped.
+    Unlimited,
+    Charged,
+    /// It takes its `MsgSeqNum`, and the application does not get it.
+    Unanswered,
+    /// It ends the session.
+    Refused,
 }
 
 impl<'a> Driver<'a> {
@@ -137,8 +153,14 @@ impl<'a> Driver<'a> {
         connection: &'a Connection,
         grant: Grant,
     ) -> Self {
-        let (is_reading, paused_until) = (AtomicBool::new(false), Mutex::new(None));
-        Self { session, connection, grant, is_reading, paused_until }
+        Self {
+            session,
+            connection,
+            grant,
+            is_reading: AtomicBool::new(false),
+            paused_until: Mutex::new(None),
+            stopped_through: AtomicU64::new(0),
+        }
     }
 
     /// Runs until the connection ends, and returns why. `input` is what was read after the Logon.
@@ -218,6 +240,43 @@ impl<'a> Driver<'a> {
         }
     }
 
+    /// Waits until there is room for a message. That of a stopped firm does not wait, because the
+    /// orders behind it would outlast the stop; the firm's limit bounds its answers instead.
+    async fn admit(&self, message: &RawMessage<'_>) -> Admission {
+        let session = self.session;
+        let has_room = || {
+            let protocol = self.connection.protocol();
+            !protocol.is_active() || (protocol.takes_input() && session.has_capacity())
+        };
+        while !session.is_stopped().await {
+            if has_room() {
+                return Admission::Unlimited;
+            }
+            sleep(BACKPRESSURE_POLL).await;
+        }
+        if !self.connection.protocol().is_active() {
+            return Admission::Unanswered;
+        }
+        match Charge::of(message.msg_type()) {
+            None => Admission::Unanswered,
+            Some(charge) if session.throttle.take(charge) => Admission::Charged,
+            // Otherwise the gap that a flood has left would end each later session too.
+            Some(_) if flag(message, 43) && !message.msg_type().is_admin() => Admission::Unanswered,
+            Some(_) => Admission::Refused,
+        }
+    }
+
+    /// Whether a message has arrived while the firm was stopped, now or when it was held.
+    fn has_met_stop(&self, message: &RawMessage<'_>, admission: Admission) -> bool {
+        let number = || message.get_field_as(34).unwrap_or(0);
+        if admission != Admission::Unlimited {
+            self.stopped_through.fetch_max(number(), Ordering::Relaxed);
+            return true;
+        }
+        let stopped_through = self.stopped_through.load(Ordering::Relaxed);
+        stopped_through > 0 && number() <= stopped_through
+    }
+
     /// Passes a message to the protocol, and from there to the application. Returns the held
     /// message that is next.
     async fn step(
@@ -226,25 +285,32 @@ impl<'a> Driver<'a> {
         receive: fn(&mut Protocol, &Inbound<'_>, &Session, Now) -> bool,
     ) -> Option<Vec<u8>> {
         let (session, message) = (self.session, &inbound.message);
-        let has_room = || {
-            let protocol = self.connection.protocol();
-            !protocol.is_active() || (protocol.takes_input() && session.has_capacity())
-        };
-        if self.connection.protocol().is_active() {
-            session.throttle.admit().await;
+        let admission = self.admit(message).await;
+        if admission == Admission::Refused {
+            self.connection.log_out(session, TOO_MANY_REQUESTS);
+            return None;
         }
-        while !has_room() {
-            sleep(BACKPRESSURE_POLL).await;
-        }
+        let has_met_stop = self.has_met_stop(message, admission);
         let now = moment();
-        let is_for_application = receive(&mut self.connection.protocol(), inbound, session, now);
+        let is_for_application = {
+            let mut protocol = self.connection.protocol();
+            let next_out = protocol.next_out();
+            let is_next = receive(&mut protocol, inbound, session, now);
+            let is_unpaid = admission == Admission::Unanswered;
+            // An invalid message gets a `Reject`, which takes room in the journal.
+            if is_unpaid && protocol.next_out() > next_out && !session.throttle.take(Charge::Query)
+            {
+                protocol.leave(TOO_MANY_REQUESTS, session, now);
+            }
+            is_next && !is_unpaid
+        };
         let is_resent_order = *message.msg_type() == MsgType::NewOrderSingle && flag(message, 97);
         let pause = is_resent_order.then(|| now.instant + RESEND_PAUSE);
         let was_paused = std::mem::replace(&mut *lock(&self.paused_until), pause).is_some();
         let mut handled = Ok(());
         if is_for_application {
             COUNTS.receive(message.msg_type().as_str());
-            handled = session.on_application_message(message).await;
+            handled = session.on_application_message(message, has_met_stop).await;
         }
         let mut protocol = self.connection.protocol();
         if let Err(reason) = &handled {
@@ -254,7 +320,11 @@ impl<'a> Driver<'a> {
             self.connection.0.has_output.notify_one();
         }
         session.session_state().mark_processed(protocol.last_in());
-        protocol.next_held()
+        let held = protocol.next_held();
+        if held.is_none() && !protocol.has_gap() {
+            self.stopped_through.store(0, Ordering::Relaxed);
+        }
+        held
     }
 
     /// Writes the output until the connection is closed.

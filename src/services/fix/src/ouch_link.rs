@@ -154,6 +154,7 @@ impl OuchLink {
         let Some(key) = state.requests.next_unsent() else { return Ok(()) };
         let needs_view = state.requests.get(key).is_some_and(|pending| {
             pending.is_in_doubt
+                || pending.age.has_met_stop
                 || self.is_late(pending)
                 || matches!(pending.request, Request::Cancel | Request::Replace(..))
         });
@@ -194,13 +195,16 @@ impl OuchLink {
             return None;
         }
         let pending = requests.get(key)?;
-        let may_be_known = pending.is_in_doubt
-            && matches!(pending.request, Request::Enter(..) | Request::Replace(..));
+        let may_be_known = pending.is_in_doubt && pending.request.makes_order();
         let rejection = if may_be_known && reports.order(session, pending.id).is_some() {
             // The previous process delivered it, and it has its report.
             None
         } else if may_be_known
             && let Err(rejection) = requests.refusals.check_resend(pending.id, pending.is_doubted)
+        {
+            Some(rejection)
+        } else if pending.request.makes_order()
+            && let Err(rejection) = reports.check_stop(session, pending.age)
         {
             Some(rejection)
         } else if self.is_late(pending) {

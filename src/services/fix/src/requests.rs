@@ -12,6 +12,7 @@ use rialto_broker::terms::Terms;
 use rialto_protocol::types::{AccountId, ClientOrderId, Symbol};
 use rialto_protocol::wire::ouch::{Enter, MassCancel, Options, Replace};
 
+use crate::execution_reports::Age;
 use crate::mass_cancels::MassCancels;
 use crate::refusals::Refusals;
 use crate::report::{Echo, MassCancelReport, Report};
@@ -36,6 +37,11 @@ pub(crate) enum Request {
 }
 
 impl Request {
+    /// Whether it makes an order if it is accepted.
+    pub(crate) const fn makes_order(&self) -> bool {
+        matches!(self, Self::Enter(..) | Self::Replace(..))
+    }
+
     pub(crate) const fn adds_risk(&self) -> bool {
         matches!(self, Self::Enter(..) | Self::Replace(.., false))
     }
@@ -88,6 +94,7 @@ pub(crate) struct PendingRequest {
     pub(crate) is_resend: bool,
     /// Whether another gateway may have answered it, so that it must not add risk.
     pub(crate) is_doubted: bool,
+    pub(crate) age: Age,
     pub(crate) received: Instant,
     sent: Option<Instant>,
     /// Time from sending it over OUCH to its answer in the event log.
@@ -152,6 +159,7 @@ impl PendingRequest {
             is_in_doubt: false,
             is_resend: false,
             is_doubted: false,
+            age: Age::default(),
             received: Instant::now(),
             sent: None,
             exchange_latency: None,
@@ -221,7 +229,14 @@ impl Requests {
     /// Whether a request that waits for the exchange may leave a new order in the book.
     pub(crate) fn awaits_orders(&self) -> bool {
         let mut waiting = self.unanswered.iter().filter_map(|key| self.get(*key));
-        waiting.any(|it| matches!(it.request, Request::Enter(..) | Request::Replace(..)))
+        waiting.any(|it| it.request.makes_order())
+    }
+
+    /// The firm is stopped: the pending orders and replaces must not be sent any more.
+    pub(crate) fn note_stop(&mut self) {
+        for pending in self.all.values_mut() {
+            pending.age.has_met_stop = pending.request.makes_order();
+        }
     }
 
     /// The request with this `ClOrdID` that waits for the exchange.

@@ -266,6 +266,16 @@ impl Session {
         self.seat.as_ref().is_some_and(Seat::is_deposed)
     }
 
+    /// Whether its firm is stopped. The log is read first, so that an order which follows
+    /// `start-firm` is not refused.
+    pub(crate) async fn is_stopped(&self) -> bool {
+        if !self.throttle.is_on() {
+            return false;
+        }
+        self.log_follower().catch_up().await;
+        self.throttle.is_on()
+    }
+
     /// Whether the journaled messages may leave.
     pub(crate) fn may_send(&self) -> bool {
         self.seat.as_ref().is_none_or(Seat::may_send)
@@ -317,9 +327,10 @@ impl Session {
         on_accepted: impl FnOnce(),
     ) -> Result<(), String> {
         let comp_id = &self.settings.comp_id;
+        let was_stopped = self.is_stopped().await;
         let active = timeout(PREVIOUS_WAIT, self.connection_lock.lock()).await;
         let _active = active.map_err(|_| "the session is already logged on")?;
-        self.throttle.admit().await;
+        self.throttle.admit_logon().await;
         let mut refusal = self.objection(grant);
         let number = inbound.message.get_field_as(34).unwrap_or(0);
         if let Some(seat) = &self.seat {
@@ -328,6 +339,12 @@ impl Session {
             self.claim(seat).await?;
             let is_reset = number == 1 || flag(&inbound.message, 141);
             refusal = (!is_reset && seat.owes_reset_for_generation()).then_some(NEW_GENERATION);
+        }
+        if was_stopped && !self.is_stopped().await {
+            // Orders may have followed the Logon while it waited.
+            return Err(
+                "the firm's stop was lifted during the logon, which must be repeated".into()
+            );
         }
         let (next_out, is_reset_owed) = self.journal.next_out().map_err(|_| REMOVED)?;
         let next_in = {

@@ -10,6 +10,7 @@ mod orders;
 mod ports;
 mod queries;
 mod rejects;
+mod stops;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::path::PathBuf;
@@ -38,6 +39,8 @@ use self::details::{CancelAnswer, Detail, Details};
 pub(crate) use self::ports::Role;
 pub(crate) use self::queries::stamp;
 pub(crate) use self::rejects::{DAY_OVER, DUPLICATE, Named, UNKNOWN};
+pub(crate) use self::stops::Age;
+use self::stops::Stops;
 use crate::command_ids::CommandIds;
 use crate::encode::order_status;
 use crate::mass_cancels::{MassCancels, Scope};
@@ -48,7 +51,6 @@ use crate::requests::{Closed, Request, RequestKey, Target};
 use crate::session::Session;
 use crate::session_state::Entry;
 use crate::takeover::{Rows, Seat};
-use crate::throttle::Bucket;
 
 /// The released name, which `RUST_LOG` filters match.
 const LOG_TARGET: &str = "rialto_fix::scribe";
@@ -93,9 +95,7 @@ pub(crate) struct ReportBuilder {
     port_names: HashMap<PortId, (PortName, FirmCode)>,
     leis: HashMap<FirmCode, Option<Lei>>,
     firms: HashMap<PortId, FirmId>,
-    stopped: HashSet<FirmId>,
-    #[serde(skip)]
-    buckets: HashMap<FirmId, Bucket>,
+    stops: Stops,
     /// The index of the order entry session of each port.
     order_entry: HashMap<PortId, usize>,
     /// The index of each drop copy session that has logged on, with its firm.
@@ -154,7 +154,6 @@ impl ReportBuilder {
         }
         let mut restored = Self { sessions, command_ids: Some(CommandIds::new(commands)), ..self };
         restored.review_attendance();
-        restored.throttle_stopped();
         restored
     }
 

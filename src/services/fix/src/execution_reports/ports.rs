@@ -3,10 +3,8 @@
 use std::sync::Arc;
 
 use rialto_event_store::checkpoint::Raw;
-use rialto_net::RateLimit;
-use rialto_protocol::types::event::{FirmDefined, PortDefined};
+use rialto_protocol::types::event::PortDefined;
 use rialto_protocol::types::{FirmId, Lei, PortId, PortKind, PortName};
-use rialto_runtime::sync::lock;
 use serde::{Deserialize, Serialize};
 
 use super::{LOG_TARGET, Port, ReportBuilder};
@@ -102,28 +100,5 @@ impl ReportBuilder {
 
     pub(super) fn drop_copies_of(&self, firm: FirmId) -> impl Iterator<Item = usize> {
         self.drop_copies.iter().filter(move |(other, _)| *other == firm).map(|(_, index)| *index)
-    }
-
-    pub(super) fn define_firm(&mut self, event: &FirmDefined) {
-        if event.is_stopped() {
-            self.stopped.insert(event.firm);
-        } else if !self.stopped.remove(&event.firm) {
-            return;
-        }
-        self.throttle_stopped();
-    }
-
-    /// Gives the order entry sessions of each stopped firm one token bucket, and all others none.
-    pub(super) fn throttle_stopped(&mut self) {
-        if self.role != Role::Orders {
-            return;
-        }
-        self.buckets.retain(|firm, _| self.stopped.contains(firm));
-        for (index, Port { firm, kind, .. }) in &self.ports {
-            let is_slowed = self.stopped.contains(firm) && *kind == Some(PortKind::OrderEntry);
-            let new = || Arc::new(RateLimit::STOPPED_FIRM.into());
-            *lock(&self.sessions[*index].throttle.0) =
-                is_slowed.then(|| Arc::clone(self.buckets.entry(*firm).or_insert_with(new)));
-        }
     }
 }

@@ -66,9 +66,9 @@ impl ReportBuilder {
                 Some(_) => Err(TOO_LATE),
             };
         }
-        let under_way = requests.under_way(original).filter(|(its_key, pending)| {
-            *its_key < key && matches!(pending.request, Request::Enter(..) | Request::Replace(..))
-        });
+        let under_way = requests
+            .under_way(original)
+            .filter(|(its_key, pending)| *its_key < key && pending.request.makes_order());
         under_way.map(|(_, pending)| Named::UnderWay(pending)).ok_or(UNKNOWN)
     }
 

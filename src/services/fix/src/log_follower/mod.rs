@@ -156,7 +156,10 @@ impl State {
         if start < end {
             let end = if reports.is_replaying { end.min(*replay_end) } else { end };
             follower.follow_orders(start.plus(BATCH_BYTES).min(end), reports)?;
-            reports.is_replaying = follower.events().position() < *replay_end;
+            if reports.is_replaying && follower.events().position() >= *replay_end {
+                reports.is_replaying = false;
+                reports.throttle_stopped();
+            }
             reports.end_batch();
             checkpoint::write(follower, reports)?;
         }

@@ -110,6 +110,7 @@ impl State {
         let (last_day, replay_end) =
             (log.last_day(Nanos::MAX).map_err(ViewError::from)?, log.committed());
         reports.is_replaying = log.position() < replay_end;
+        reports.throttle_stopped();
         let freshness = lags.reader(name);
         Ok(Self { follower, reports, freshness, last_day, replay_end, defers_resends: false })
     }

@@ -527,6 +527,16 @@ impl Protocol {
         self.output.bytes.len() < OUTPUT_BYTES_MAX && self.resends.len() < RESENDS_MAX
     }
 
+    /// Whether inbound messages are missing.
+    pub(crate) const fn has_gap(&self) -> bool {
+        self.gap.is_some()
+    }
+
+    /// The next outbound `MsgSeqNum`.
+    pub(crate) const fn next_out(&self) -> u64 {
+        self.output.next
+    }
+
     /// The `MsgSeqNum` up to which all inbound messages were handled or passed to the application.
     pub(crate) const fn last_in(&self) -> u64 {
         self.next_in - 1
