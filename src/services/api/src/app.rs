@@ -103,7 +103,11 @@ impl App {
     /// that hangs may have a successor, whose server takes orders; its own server fails here.
     pub(crate) async fn read_barrier(&self, term: Term) -> Result<(), ApiError> {
         // Between two days there may be no session, but a successor may have begun the next day.
-        if self.market.read().is_day_over() {
+        let is_day_over = self.market.read().is_day_over();
+        // The node ends the session of a stopped firm that sends many barriers.
+        let spares_barrier =
+            self.market.is_firm_stopped() && self.market.pending().in_doubt().is_empty();
+        if is_day_over || spares_barrier {
             return self.market.await_commit().await;
         }
         let passed = self.order_entry(term)?.submit(OrderRequest::Read).await;

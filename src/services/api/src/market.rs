@@ -67,6 +67,8 @@ pub(crate) struct Market {
     freshness: Arc<Freshness>,
     /// See [`State::lacks_day`].
     lacks_day: AtomicBool,
+    /// See [`Limits::is_firm_stopped`]. Orders read it without the lock.
+    is_firm_stopped: AtomicBool,
     /// The log time of a command that was committed before the follower last reached the log's end.
     followed: AtomicU64,
     is_replaced: AtomicBool,
@@ -256,6 +258,7 @@ impl Market {
             books: Arc::clone(&state.books),
             freshness,
             lacks_day: AtomicBool::new(state.lacks_day()),
+            is_firm_stopped: AtomicBool::new(state.limits.is_firm_stopped()),
             followed: AtomicU64::new(0),
             state: RwLock::new(state),
             tail: Mutex::new(tail),
@@ -293,6 +296,20 @@ impl Market {
         self.freshness.stale().is_none()
             && !self.lacks_day.load(Ordering::Relaxed)
             && !self.day_start.is_under_way()
+    }
+
+    /// Whether the kill switch has stopped the server's firm, as far as the log is read.
+    pub(crate) fn is_firm_stopped(&self) -> bool {
+        self.is_firm_stopped.load(Ordering::Relaxed)
+    }
+
+    /// Waits until the state has all that is committed by now, or is no longer live.
+    pub(crate) async fn catch_up(&self) {
+        let end = self.read().follower.events().committed();
+        while self.is_live() && self.read().follower.events().position() < end {
+            self.wake();
+            sleep(PENDING_POLL).await;
+        }
     }
 
     /// Whether streams wait for a server that is not live, instead of closing.
@@ -421,6 +438,7 @@ impl Market {
         let changes = if is_starting { Vec::new() } else { state.ledger.take_changes() };
         self.day_start.note(is_starting);
         self.lacks_day.store(state.lacks_day(), Ordering::Relaxed);
+        self.is_firm_stopped.store(state.limits.is_firm_stopped(), Ordering::Relaxed);
         RwLockWriteGuard::unlock_fair(state);
         if let Some(earlier) = of_last_term {
             let term = self.read().term();

@@ -13,7 +13,9 @@ use axum::http::StatusCode;
 use rialto_broker::ledger::Answer;
 use rialto_broker::session::{ANSWER_MAX, ReconnectingSession, SessionHandler};
 use rialto_client::{ClientError, Credentials, SessionClient};
-use rialto_protocol::types::{AccountId, Conditions, OrderRef, Quantity, SessionId, UserRefNum};
+use rialto_protocol::types::{
+    AccountId, Conditions, OrderRef, Quantity, RejectReason, SessionId, UserRefNum,
+};
 use rialto_protocol::wire::ouch::{Cancel, Enter, Options, Replace};
 use rialto_runtime::deadlines::READER_LAG;
 use tokio::sync::{mpsc, oneshot};
@@ -28,6 +30,9 @@ use crate::term::Term;
 const QUEUE_CAPACITY: usize = 4_096;
 /// Interval at which the port's holder checks that it is still to hold it.
 const HOLD_POLL: Duration = Duration::from_millis(100);
+/// The engine's answer to an order of a stopped firm. The server gives it without asking, because
+/// the node ends the session of such a firm if it sends many.
+const STOPPED: Outcome = Outcome::Rejected(RejectReason::FirmNotAuthorized.code());
 
 /// The handlers' end of the request queue.
 #[derive(Clone, Debug)]
@@ -63,6 +68,12 @@ pub(crate) enum OrderRequest {
     /// Answered as a read is, after which the ledger has the orders.
     CancelUnread(AccountId, Meant),
     Read,
+}
+
+impl OrderRequest {
+    const fn makes_order(&self) -> bool {
+        matches!(self, Self::Enter(..) | Self::Replace { .. })
+    }
 }
 
 #[derive(Debug)]
@@ -158,6 +169,13 @@ impl OrderEntry {
 
     /// Sends a request, and waits for its answer.
     pub(crate) async fn submit(&self, order_request: OrderRequest) -> Result<Reply, ApiError> {
+        if order_request.makes_order() && self.market.is_firm_stopped() {
+            // An order that follows `start-firm` must not be refused.
+            self.market.catch_up().await;
+            if self.market.is_firm_stopped() && !self.market.read().is_day_over() {
+                return Ok(Reply { outcome: STOPPED, latency: Duration::ZERO });
+            }
+        }
         let Sent { at, answer } = self.send(order_request).await?;
         match timeout(ANSWER_MAX, answer).await {
             Ok(Ok(Outcome::Unknown)) | Err(_) => {
@@ -255,7 +273,7 @@ impl SessionHandler for Dispatcher {
     }
 
     /// Assigns a request its `UserRefNum` and queues it, unless its caller has stopped waiting, or
-    /// it adds risk and has waited too long.
+    /// it makes an order and has waited too long or belongs to a stopped firm.
     fn send(
         &self,
         session: &mut SessionClient,
@@ -300,6 +318,10 @@ impl SessionHandler for Dispatcher {
         };
         let (sender, answer) = oneshot::channel();
         if sent.send(Sent { at: Instant::now(), answer }).is_err() {
+            return Ok(());
+        }
+        if order_request.makes_order() && self.market.is_firm_stopped() {
+            let _timed_out = sender.send(STOPPED);
             return Ok(());
         }
         {

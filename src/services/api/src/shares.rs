@@ -1,7 +1,7 @@
 //! Fair shares: all accounts trade through one port, and the exchange limits a port and its firm as
 //! a whole. So an account may use only a part of each such limit.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Mutex, MutexGuard};
 use std::time::Instant;
 
@@ -26,6 +26,8 @@ pub(crate) struct Limits {
     name: Option<PortName>,
     port: Option<Raw<PortDefined>>,
     firm_orders: HashMap<FirmCode, u64>,
+    /// The firms that the kill switch has stopped.
+    stopped: HashSet<FirmCode>,
     set: HashMap<(u8, Subject), u64>,
     /// The client order ids that each account has used today.
     ids: HashMap<AccountId, u64>,
@@ -76,6 +78,11 @@ impl Limits {
             LogEvent::DayStarted(_) => *self = Self::of_port(self.name),
             LogEvent::FirmDefined(e) => {
                 self.firm_orders.insert(e.code, e.open_orders_max.into());
+                if e.is_stopped() {
+                    self.stopped.insert(e.code);
+                } else {
+                    self.stopped.remove(&e.code);
+                }
             }
             LogEvent::PortDefined(e) if Some(e.name.upper()) == self.name => {
                 self.port = Some(Raw(**e));
@@ -98,6 +105,10 @@ impl Limits {
                 TickTableDefined InstrumentNamed ActionNoted IssueDefined
             } => {}
         }
+    }
+
+    pub(crate) fn is_firm_stopped(&self) -> bool {
+        self.port.as_ref().is_some_and(|Raw(port)| self.stopped.contains(&port.firm))
     }
 
     /// The tightest limit of these subjects and of `defined`, where 0 is no limit.

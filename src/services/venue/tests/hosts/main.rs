@@ -16,3 +16,4 @@ mod one_machine;
 mod released;
 mod reload;
 mod safeguards;
+mod stops;
