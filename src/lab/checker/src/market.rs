@@ -73,6 +73,13 @@ pub(crate) const PARKER: Party =
 pub(crate) const BURSTER: Party =
     Party { name: "burster", port: "ALFA05", firm: "ALFA", account: 1005 };
 
+/// It sends orders only while its firm is stopped, and uses up that firm's limit at the node.
+pub(crate) const OUCH_RUNAWAY: Party =
+    Party { name: "OUCH runaway", port: "ALFA06", firm: "ALFA", account: 1006 };
+/// The same over FIX. It has its own firm, so that no other session is logged out for its flood.
+pub(crate) const FIX_RUNAWAY: Party =
+    Party { name: "FIX runaway", port: "GAMA01", firm: "GAMA", account: 4001 };
+
 /// The ports of the brokers that enter orders at a steady rate.
 const LOAD: [&str; 16] = [
     "LOAD01", "LOAD02", "LOAD03", "LOAD04", "LOAD05", "LOAD06", "LOAD07", "LOAD08", "LOAD09",
@@ -139,11 +146,13 @@ pub(crate) fn market(arguments: &Arguments) -> String {
          reference_price = '25.00'\nissuer_account = 1004\n\
          [[firm]]\ncode = 'ALFA'\nopen_orders_max = 40000\n\
          [[firm]]\ncode = 'BETA'\nopen_orders_max = 10000\n\
+         [[firm]]\ncode = 'GAMA'\nopen_orders_max = 2000\n\
          [[firm]]\ncode = 'LOAD'\nopen_orders_max = 10000\n\
          [[port]]\nname = '{OPERATOR}'\nfirm = 'BETA'\nkind = 'admin'\n"
     );
-    let parties =
-        [FIX, OUCH, REST, QUICKFIX, SPARE, PARKER, BURSTER].into_iter().chain(load(arguments));
+    let parties = [FIX, OUCH, REST, QUICKFIX, SPARE, PARKER, BURSTER, OUCH_RUNAWAY, FIX_RUNAWAY]
+        .into_iter()
+        .chain(load(arguments));
     for party @ Party { port, firm, account, .. } in parties {
         let _infallible = writeln!(
             text,

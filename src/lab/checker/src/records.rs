@@ -34,6 +34,9 @@ pub(crate) struct Records {
     pub(crate) transfers: Vec<Transfer>,
     pub(crate) revocations: Vec<Revocation>,
     pub(crate) holds: Vec<Hold>,
+    /// The stops of the firm of FIX and REST, from their confirmation until their lifting was asked
+    /// for.
+    pub(crate) stops: Vec<Range<Time>>,
     /// Host, time, and whether its doctor said that a broker can trade.
     pub(crate) doctor: Vec<(u32, Time, bool)>,
     /// Host, when its node was paused, and the last time that its API server claimed to be live.

@@ -51,7 +51,7 @@ fn sessions(table: &str) -> String {
         let terms = "version = 'FIX.4.4'\nnetworks = ['10.9.0.0/24']";
         format!("[[{table}]]\ncomp_id = '{port}'\nport = '{port}'\n{terms}\n")
     };
-    [FIX, QUICKFIX, COPY, SPARE].map(session).concat()
+    [FIX, QUICKFIX, COPY, SPARE, market::FIX_RUNAWAY].map(session).concat()
 }
 
 fn start_gateway(site: &Site) -> Result<Child, Failure> {

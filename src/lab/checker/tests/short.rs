@@ -22,7 +22,7 @@ fn short_run(options: &[&str]) {
     checker.args(["--day-seconds", "15", "--election-ms", "1000"]).args(options);
     checker.args([
         "--faults",
-        "night,revoke-key,destroy-leader,suspend,revoke-secret,repeat-transfer",
+        "night,revoke-key,destroy-leader,suspend,stop-firm,revoke-secret,repeat-transfer",
     ]);
     checker.args(["--seed", &std::env::var("RIALTO_SEED").unwrap_or_else(|_| "1".to_owned())]);
     let status = checker.status().unwrap();

@@ -6,8 +6,9 @@ use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::net::TcpStream;
 use std::thread;
 
-use super::{CONNECT, PAUSE, Pace, SILENCE_MS, Shared};
-use crate::market::{FIX_PORT, Party, address};
+use super::{CONNECT, PAUSE, Pace, SILENCE_MS, Shared, flood_of_orders};
+use crate::Failure;
+use crate::market::{FIX_PORT, FIX_RUNAWAY, Party, address};
 use crate::records::{Message, Time, now};
 use crate::script::{Action, Step, id, price, step_of};
 
@@ -96,6 +97,71 @@ impl Connection {
                 Err(error) => return Err(error),
             }
         }
+    }
+
+    /// Skips messages until one meets the condition, for three seconds at most.
+    fn await_message(&mut self, is_it: impl Fn(&Message) -> bool) -> io::Result<Message> {
+        let limit = now() + SILENCE_MS;
+        while now() < limit {
+            if let Some(message) = self.read()?.filter(&is_it) {
+                return Ok(message);
+            }
+        }
+        Err(ErrorKind::TimedOut.into())
+    }
+}
+
+/// A program that has flooded the gateway while its firm was stopped.
+pub(crate) struct Runaway {
+    /// The fields of its orders, by `MsgSeqNum`.
+    orders: BTreeMap<u64, String>,
+    first_sent: String,
+    next_out: u64,
+}
+
+impl Runaway {
+    /// Sends the orders, and leaves when it is logged out or three seconds have passed.
+    pub(crate) fn flood(shared: &Shared) -> Result<Self, Failure> {
+        let mut connection = Self::log_on(shared, 1, "141=Y|")?;
+        let first_sent = timestamp();
+        let fields = flood_of_orders().into_iter().map(|step| request(&step).1);
+        let orders: BTreeMap<_, _> = (2..).zip(fields).collect();
+        for (number, fields) in &orders {
+            connection.write("D", *number, fields)?;
+        }
+        connection.await_message(|message| message.get(35) == "8")?;
+        let _leaves_in_any_case = connection.await_message(|message| message.get(35) == "5");
+        Ok(Self { next_out: 2 + orders.len() as u64, orders, first_sent })
+    }
+
+    /// Logs on again, resends what the gateway asks for, and waits until it has handled that.
+    pub(crate) fn resend(&mut self, shared: &Shared) -> Result<(), Failure> {
+        let logon = self.next_out;
+        self.next_out += 2;
+        let mut connection = Self::log_on(shared, logon, "")?;
+        connection.write("H", logon + 1, "11=none|790=last|55=ACME|54=1|")?;
+        loop {
+            let is_awaited = |it: &Message| it.get(35) == "2" || it.get(790) == "last";
+            let Some(mut next) = connection.await_message(is_awaited)?.number(7) else {
+                return Ok(());
+            };
+            let header = format!("43=Y|122={}|", self.first_sent);
+            for (number, fields) in self.orders.range(next..) {
+                connection.write("D", *number, &format!("{header}{fields}"))?;
+                next = number + 1;
+            }
+            if next < logon {
+                connection.write("4", next, &format!("{header}123=Y|36={logon}|"))?;
+            }
+        }
+    }
+
+    fn log_on(shared: &Shared, number: u64, reset: &str) -> io::Result<Connection> {
+        let mut connection = Connection::open(FIX_RUNAWAY.port)?;
+        let password = shared.secret(FIX_RUNAWAY.port);
+        connection.write("A", number, &format!("98=0|108=30|{reset}554={password}|"))?;
+        connection.await_message(|message| message.get(35) == "A")?;
+        Ok(connection)
     }
 }
 

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::fs::File;
 use std::io::Write as _;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
@@ -22,7 +22,7 @@ use self::rest::Key;
 use crate::hosts::{HOSTS, Site};
 use crate::market::{self, COPY, FIX, OUCH, Party};
 use crate::records::{Records, Time, now};
-use crate::script::{Script, Step};
+use crate::script::{RESTING, Script, Step};
 use crate::{Arguments, Failure};
 
 /// A lost host answers no connection, so a client soon tries again.
@@ -205,6 +205,14 @@ impl Pace {
         let rate = rate.div_ceil(shared.throttle().into());
         (from * rate / 1_000..to * rate / 1_000).map(|_| self.script.matching_order()).collect()
     }
+}
+
+/// Twice as many orders as a gateway answers for a stopped firm at once, with new numbers.
+fn flood_of_orders() -> Vec<Step> {
+    const ORDERS: u32 = 2_000;
+    static NEXT: AtomicU32 = AtomicU32::new(1);
+    let first = NEXT.fetch_add(ORDERS, Ordering::Relaxed);
+    (first..first + ORDERS).map(|number| Step { number, is_buy: true, action: RESTING }).collect()
 }
 
 /// The big-endian number in these bytes of a message; 0 if the message is too short.

@@ -14,10 +14,10 @@ use rialto_protocol::wire::ouch::{
 };
 use rialto_protocol::wire::soup::{LoginReject, LoginRequest, Packet};
 
-use super::{CONNECT, PAUSE, Pace, SILENCE_MS, Shared, field};
+use super::{CONNECT, PAUSE, Pace, SILENCE_MS, Shared, field, flood_of_orders};
 use crate::Failure;
 use crate::hosts::trading;
-use crate::market::{BURSTER, OUCH_PORT, Party, SERVICE, SPARE};
+use crate::market::{BURSTER, OUCH_PORT, OUCH_RUNAWAY, Party, SERVICE, SPARE};
 use crate::records::{Numbered, Time, Wire, now};
 use crate::script::{Action, RESTING, Step, id};
 
@@ -57,6 +57,22 @@ pub(crate) fn burst(shared: &Shared, numbers: Range<u32>) -> Result<(), Failure>
         session.receive(Duration::from_millis(SILENCE_MS))?.ok_or("no answer")?;
     }
     Ok(session.logout()?)
+}
+
+/// Sends a flood of orders for a stopped firm, and leaves when the node has ended the session or
+/// three seconds have passed.
+pub(crate) fn run_away(shared: &Shared) -> Result<(), Failure> {
+    let port = OUCH_RUNAWAY.port;
+    let (mut session, _) = log_in(port, &shared.secret(port), SessionId::BLANK, 0)?;
+    let orders: Vec<_> = flood_of_orders().iter().filter_map(message).collect();
+    session.send(&orders[0])?;
+    let Some(Packet::SequencedData(_)) = session.receive(Duration::from_millis(SILENCE_MS))? else {
+        return Err("the first order has no answer".into());
+    };
+    orders[1..].iter().try_for_each(|order| session.queue(order))?;
+    let end = now() + SILENCE_MS;
+    while now() < end && session.receive(PAUSE).is_ok() {}
+    Ok(())
 }
 
 /// The message of a step. OUCH has no status request.

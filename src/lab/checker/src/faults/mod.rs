@@ -62,6 +62,8 @@ pub(crate) enum Fault {
     RevokeSecret,
     /// An account is suspended while the market file is applied and the lead moves.
     Suspend,
+    /// Two firms are stopped while programs of theirs flood OUCH and FIX, and are started again.
+    StopFirm,
     /// A deposit is made, and earlier ones are repeated.
     RepeatTransfer,
     /// The cluster key is replaced.
@@ -171,6 +173,7 @@ impl Run {
             Fault::RevokeKey => self.revoke_key(),
             Fault::RevokeSecret => self.revoke_secret(),
             Fault::Suspend => self.suspend(),
+            Fault::StopFirm => self.stop_firms(),
             Fault::RepeatTransfer => self.repeat_transfer(),
             Fault::RotateKey => self.rotate_key(),
             Fault::Restore => self.restore(),

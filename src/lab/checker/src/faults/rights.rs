@@ -8,8 +8,11 @@ use crate::Failure;
 use crate::clients::rest::Key;
 use crate::clients::{Shared, fix, ouch};
 use crate::hosts::HOSTS;
-use crate::market::{BURSTER, COPY, FIX, OPERATOR, OUCH, PARKER, QUICKFIX, SPARE};
+use crate::market::{
+    BURSTER, COPY, FIX, FIX_RUNAWAY, OPERATOR, OUCH, OUCH_RUNAWAY, PARKER, QUICKFIX, SPARE,
+};
 use crate::records::{Hold, Payment, Revocation, Transfer, now};
+use crate::rules::IN_FLIGHT_MS;
 use crate::run::Run;
 
 /// Revocations that are tried again after each fault.
@@ -132,6 +135,25 @@ impl Run {
         self.act(&format!("reinstate {account}"))
     }
 
+    /// The usual clients of FIX and REST go on sending during the stop.
+    pub(super) fn stop_firms(&mut self) -> Result<(), Failure> {
+        let firms = [OUCH_RUNAWAY.firm, FIX_RUNAWAY.firm];
+        for firm in firms {
+            self.act(&format!("stop-firm {firm}"))?;
+        }
+        let stopped = now();
+        let shared = &self.shared;
+        self.venue.until("a program has flooded OUCH", |_| ouch::run_away(shared))?;
+        let mut runaway =
+            self.venue.until("a program has flooded FIX", |_| fix::Runaway::flood(shared))?;
+        self.venue.pass(IN_FLIGHT_MS + 500)?;
+        shared.records().stops.push(stopped..now());
+        for firm in firms {
+            self.act(&format!("start-firm {firm}"))?;
+        }
+        self.venue.until("the flood of FIX is resent", |_| runaway.resend(&self.shared))
+    }
+
     pub(super) fn repeat_transfer(&mut self) -> Result<(), Failure> {
         // The desk's references are higher. A repetition is refused once its event is retired.
         let paid = self.venue.witness.log().transfers.keys().copied();
@@ -175,6 +197,8 @@ impl Run {
             SPARE.port,
             PARKER.port,
             BURSTER.port,
+            OUCH_RUNAWAY.port,
+            FIX_RUNAWAY.port,
             OPERATOR,
         ] {
             self.replace_secret(host, port)?;

@@ -6,11 +6,13 @@ pub(crate) mod planted;
 mod rest;
 mod sequenced;
 mod slow;
+mod stops;
 mod views;
 
 use std::fmt;
 
 pub(crate) use self::operations::{recovery, revocation_ms};
+pub(crate) use self::stops::IN_FLIGHT_MS;
 pub(crate) use self::views::idle;
 use crate::log::Log;
 use crate::records::{Records, Time};
@@ -32,6 +34,8 @@ pub(crate) enum Rule {
     Revocation,
     /// A suspended account enters no order.
     Hold,
+    /// No order that was sent while its firm was stopped enters afterwards.
+    Stop,
     /// Each reference pays once, and only if it was approved.
     Transfer,
     /// No session id, `ExecID` or number of an action has two meanings.
@@ -115,6 +119,7 @@ pub(crate) fn check(evidence: &Evidence, is_timed: bool) -> Vec<Finding> {
     fix::check(evidence, &mut findings);
     rest::check(evidence, &mut findings);
     operations::check(evidence, is_timed, &mut findings);
+    stops::check(evidence, &mut findings);
     views::check(evidence, &mut findings);
     if is_timed {
         slow::check(evidence, &mut findings);

@@ -3,9 +3,9 @@
 
 use serde_json::json;
 
-use super::{Evidence, Finding, Rule, check, slow};
-use crate::log::{Change, Log};
-use crate::market::{COPY, FIX, OUCH, Party, REST};
+use super::{Evidence, Finding, IN_FLIGHT_MS, Rule, check, slow, stops};
+use crate::log::{Change, Log, Order};
+use crate::market::{COPY, FIX, OUCH, OUCH_RUNAWAY, Party, REST};
 use crate::records::{
     Answer, Call, DeskAction, Hold, Loss, Message, Numbered, OrderRow, Payment, Position,
     Revocation, Shown, Span, Starved, Time, Views,
@@ -69,6 +69,24 @@ pub(crate) const PLANTED: &[(Rule, &str, Plant)] = &[
         log.suspensions.insert(0, (1, account));
         e.records.holds.push(Hold { at: 0, account, between: (0, log.end) });
         Some(())
+    }),
+    (Rule::Stop, "a runaway's order enters", |e| {
+        let order = Order { account: OUCH_RUNAWAY.account, ..Order::default() };
+        e.logs[0].orders.insert(0, order);
+        Some(())
+    }),
+    (Rule::Stop, "FIX enters an order from a stop", |e| {
+        let mut sent = e.records.fix.get(FIX.port)?.sent.values();
+        let has_entered =
+            |(at, step): &&(Time, Step)| !e.log_at(*at).made(FIX.account, step.number).is_empty();
+        let at = sent.find(has_entered)?.0;
+        e.records.rest.clear();
+        stop_at(e, at)
+    }),
+    (Rule::Stop, "REST enters an order from a stop", |e| {
+        let at = placed(e)?.sent;
+        e.records.fix.clear();
+        stop_at(e, at)
     }),
     (Rule::Transfer, "a reference pays twice", |e| {
         e.logs.iter_mut().find_map(|log| log.transfers.values_mut().next()).map(|paid| paid.push(1))
@@ -169,12 +187,21 @@ pub(crate) fn unnoticed(evidence: &Evidence) -> Vec<&'static str> {
 
 /// Saves the time of the other rules where one module has the whole rule.
 fn findings_of(rule: Rule, evidence: &Evidence) -> Vec<Finding> {
-    if !matches!(rule, Rule::Freshness | Rule::Entry | Rule::Cancel | Rule::Tolerance) {
-        return check(evidence, true);
-    }
     let mut findings = Vec::new();
-    slow::check(evidence, &mut findings);
+    match rule {
+        Rule::Freshness | Rule::Entry | Rule::Cancel | Rule::Tolerance => {
+            slow::check(evidence, &mut findings);
+        }
+        Rule::Stop => stops::check(evidence, &mut findings),
+        _ => return check(evidence, true),
+    }
     findings
+}
+
+/// Adds a stop during which an order of this time was sent.
+fn stop_at(evidence: &mut Evidence, at: Time) -> Option<()> {
+    evidence.records.stops.push(at..at + 1 + IN_FLIGHT_MS);
+    evidence.records.stops.last().map(drop)
 }
 
 fn is_fill(heard: &Numbered) -> bool {
