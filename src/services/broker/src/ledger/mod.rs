@@ -9,11 +9,14 @@ mod continued;
 mod foreign;
 mod holds;
 mod lookups;
+mod open;
 mod order;
 mod spill;
 mod store;
 #[cfg(test)]
 mod tests;
+
+use std::collections::BTreeSet;
 
 pub use account::{Account, Fill};
 use continued::Carried;
@@ -51,6 +54,8 @@ pub struct Ledger {
     tariff: Tariff,
     /// Boxed, so that a new order gets the memory of one that has just closed.
     orders: HashMap<OrderRef, Box<Entry>>,
+    /// The open orders, with [`Scope::Port`]. Otherwise their accounts list them.
+    open_by_port: BTreeSet<(PortId, OrderRef)>,
     /// The sequence and time of the day's first event.
     day: (u64, Nanos),
     date: u32,
@@ -296,21 +301,6 @@ impl Ledger {
         self.orders.get(&order).map(|entry| &entry.details)
     }
 
-    /// An account's open orders, oldest first.
-    pub fn open_orders(&self, account: AccountId) -> impl Iterator<Item = &Order> {
-        let open = self.account(account).into_iter().flat_map(|account| &account.open);
-        open.filter_map(|order| self.order(*order))
-    }
-
-    /// The open orders of all tracked accounts, in no particular order.
-    pub fn all_open_orders(&self) -> impl Iterator<Item = &Order> {
-        let orders = self.orders.values().map(|entry| &entry.order);
-        let listed = self.accounts.keys().flat_map(|account| self.open_orders(*account));
-        // Accounts list their open orders only in their own scope.
-        let unlisted = (self.spill.scope == Scope::Port).then_some(orders).into_iter().flatten();
-        listed.chain(unlisted.filter(|order| order.end.is_none()))
-    }
-
     /// An order's own fills, oldest first, without those of the orders it replaced.
     pub fn fills_of(&self, order: &Order) -> impl Iterator<Item = &Fill> {
         let account = self.account(order.account);
@@ -450,6 +440,8 @@ impl Ledger {
             hold = self.tariff.hold(account.firm, order.instrument);
             account.open.insert(order.reference);
             account.held.add(&order, &hold);
+        } else {
+            self.open_by_port.insert((order.port, order.reference));
         }
         self.changes.push(Change::Order(order.account, order.reference));
         let last = order.reference;
@@ -532,6 +524,7 @@ impl Ledger {
         if leaves.is_zero() {
             entry.order.end = Some(end);
             self.spill.note_closed(reference);
+            self.open_by_port.remove(&(entry.order.port, reference));
             if entry.order.port == self.port_id {
                 self.held_back.push(Answer::Closed { order: reference });
             }

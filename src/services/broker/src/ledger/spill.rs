@@ -28,7 +28,7 @@ pub enum Scope {
     /// An account's, also as lists.
     #[default]
     Account,
-    /// A port's, and only by id. Holds are not computed.
+    /// A port's: by id, and the open ones as a list. Holds are not computed.
     Port,
 }
 
@@ -251,6 +251,7 @@ impl Ledger {
     /// has just spilled.
     pub fn adopt(&mut self, mut other: Self) {
         self.orders.extend(other.orders);
+        self.open_by_port.extend(other.open_by_port);
         self.by_client_id.extend(other.by_client_id);
         self.chains.extend(other.chains);
         self.continued.extend(other.continued);

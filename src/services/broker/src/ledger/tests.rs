@@ -257,6 +257,27 @@ fn every_order_of_a_chain_leads_to_its_last_one() {
 }
 
 #[test]
+fn a_port_lists_only_its_own_open_orders() {
+    let (mut fixture, folder) = (Fixture::begin(), tempfile::tempdir().unwrap());
+    fixture.ledger = fixture.ledger.spilling(folder.path().to_owned(), Scope::Port);
+    let [filled, original, rests] = [1, 2, 3].map(|number| fixture.buy(number));
+    let header = EventHeader { port: PortId(2), ..Fixture::header::<Accepted>() };
+    let foreign = apply!(
+        fixture,
+        Accepted { header: header, account: OWN, quantity: Quantity(1), order_state: b'L' }
+    );
+    fixture.fill(filled, 10, 0);
+    let successor = apply!(fixture, Replaced { original: original, quantity: Quantity(10) });
+    let listed = |port, after| -> Vec<_> {
+        fixture.ledger.open_orders_of_port(PortId(port), after).map(|it| it.reference).collect()
+    };
+    assert_eq!(listed(1, OrderRef::NONE), [rests, successor]);
+    assert_eq!(listed(1, rests), [successor]);
+    assert_eq!(listed(2, OrderRef::NONE), [foreign]);
+    assert_eq!(fixture.ledger.open_by_port.len(), 3);
+}
+
+#[test]
 fn a_response_of_the_day_before_is_not_lost() {
     let mut fixture = Fixture::begin();
     let order = fixture.buy(1);

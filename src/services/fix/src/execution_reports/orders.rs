@@ -69,8 +69,8 @@ impl ReportBuilder {
 
     /// Whether a session's port has an open order that meets the condition.
     pub(crate) fn has_open_order(&self, session: &Session, is: impl Fn(&Order) -> bool) -> bool {
-        let port = self.port(session).map(|port| port.id);
-        self.ledger.all_open_orders().any(|order| Some(order.port) == port && is(order))
+        self.port(session)
+            .is_some_and(|port| self.ledger.open_orders_of_port(port.id, OrderRef::NONE).any(is))
     }
 
     /// Whether an order had this `ClOrdID` on the previous day. All its reports are sent or queued.

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use rialto_broker::ledger::Order;
-use rialto_protocol::types::{ClientOrderId, Nanos, PortKind};
+use rialto_protocol::types::{ClientOrderId, Nanos, OrderRef, PortKind};
 
 use super::{DUPLICATE, ReportBuilder};
 use crate::encode::{NO_SYMBOL, UNDISCLOSED_SIDE};
@@ -157,11 +157,12 @@ impl ReportBuilder {
     /// The open orders of a session's port, or for a drop copy those of its firm; oldest first.
     fn open_orders(&self, session: &Session) -> Vec<&Order> {
         let Some(port) = self.port(session) else { return Vec::new() };
-        let is_own = |order: &&Order| match port.kind {
-            Some(PortKind::DropCopy) => self.firms.get(&order.port) == Some(&port.firm),
-            _ => order.port == port.id,
-        };
-        let mut orders: Vec<_> = self.ledger.all_open_orders().filter(is_own).collect();
+        let of_port = |port| self.ledger.open_orders_of_port(port, OrderRef::NONE);
+        if port.kind != Some(PortKind::DropCopy) {
+            return of_port(port.id).collect();
+        }
+        let ports = self.firms.iter().filter(|(_, firm)| **firm == port.firm);
+        let mut orders: Vec<_> = ports.flat_map(|(port, _)| of_port(*port)).collect();
         orders.sort_by_key(|order| order.reference);
         orders
     }
