@@ -180,7 +180,7 @@ impl Handler<'_, '_> {
             "G" => self.replace(),
             "q" => self.mass_cancel(),
             // An unsubscribe needs no current view.
-            _ if let Some(why) = self.state.stale()
+            _ if let Some(why) = self.session.stale(self.state)
                 && text(self.message, 263) != Some("2") =>
             {
                 self.reject_business(BusinessReject::NOT_AVAILABLE, why.into());
@@ -193,11 +193,17 @@ impl Handler<'_, '_> {
             "AF" => self.mass_status_request(),
             _ => return false,
         };
+        // The unread part of the log may have the order or the instrument.
+        let behind = || self.session.stale(self.state).filter(|_| self.state.is_behind());
         if outcome == Err(UNKNOWN)
-            && self.state.is_behind()
             && !self.session.session_state().requests.has_synced()
+            && let Some(why) = behind()
         {
-            self.reject_business(BusinessReject::NOT_AVAILABLE, BEHIND.into());
+            self.reject_business(BusinessReject::NOT_AVAILABLE, why.into());
+        } else if outcome.as_ref().is_err_and(|rejection| rejection.reason == reject::SYMBOL)
+            && let Some(why) = behind()
+        {
+            self.reject_as(BusinessReject::NOT_AVAILABLE, Rejection::new(reject::EXCHANGE, why));
         } else if let Err(rejection) = outcome {
             let is_symbol = rejection.reason == reject::SYMBOL;
             self.reject_as(if is_symbol { BusinessReject::SYMBOL } else { 0 }, rejection);
@@ -462,7 +468,8 @@ impl Handler<'_, '_> {
     fn may_forward(&self, id: ClientOrderId, request: &Request) -> Result<(), Rejection> {
         let is_behind = self.state.is_behind();
         if self.state.is_day_over() {
-            return if is_behind { rejected(reject::EXCHANGE, BEHIND) } else { Err(DAY_OVER) };
+            let behind = self.session.stale(self.state).filter(|_| is_behind);
+            return behind.map_or(Err(DAY_OVER), |why| rejected(reject::EXCHANGE, why));
         }
         if self.is_resend {
             let requests = &self.session.session_state().requests;
@@ -472,9 +479,9 @@ impl Handler<'_, '_> {
             }
             requests.refusals.check_resend(id, self.is_doubted)?;
         }
-        let stale = self.state.stale().filter(|_| is_behind || !self.session.is_failing_over());
-        let is_harmless = !request.adds_risk() && self.session.is_up.load(Ordering::Relaxed);
-        let stale = stale.filter(|why| *why != BEHIND || !is_harmless);
+        let stale =
+            self.session.stale(self.state).filter(|_| is_behind || !self.session.is_failing_over());
+        let stale = stale.filter(|why| *why != BEHIND || request.adds_risk());
         if let Some(why) = stale {
             return rejected(reject::EXCHANGE, why);
         }

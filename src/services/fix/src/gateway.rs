@@ -51,6 +51,8 @@ pub(crate) struct Options {
     /// 0 for no message log.
     pub(crate) message_log_bytes: u64,
     pub(crate) spins: bool,
+    /// The node's limit for one OUCH session.
+    pub(crate) messages_per_second_max: u32,
 }
 
 /// The contents of the sessions file and of the secrets file.
@@ -287,8 +289,15 @@ impl Gateway {
         };
         let message_log =
             (*message_log_bytes > 0).then(|| MessageLog::new(path("messages"), *message_log_bytes));
-        let (session, queue) =
-            Session::new(index, entry, session_state, journal, seat, message_log);
+        let (session, queue) = Session::new(
+            index,
+            entry,
+            session_state,
+            journal,
+            seat,
+            message_log,
+            self.options.messages_per_second_max,
+        );
         Ok((Arc::new(session), queue))
     }
 

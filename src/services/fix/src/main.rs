@@ -40,6 +40,7 @@ mod serve;
 mod session;
 mod session_state;
 mod settings;
+mod sweeps;
 mod takeover;
 mod throttle;
 mod wire;

@@ -9,12 +9,13 @@ use rialto_broker::session::SessionHandler;
 use rialto_client::{ClientError, SessionClient};
 use rialto_protocol::types::{Nanos, Quantity, SessionId, UserRefNum};
 use rialto_protocol::wire::ouch::{Cancel, Enter, MassCancel, Options, REQUEST_BYTES_MAX, Replace};
+use rialto_runtime::agent::steady_time;
 use rialto_runtime::deadlines::READER_LAG;
 use rialto_runtime::sync::lock;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::counters::COUNTS;
-use crate::log_follower::State;
+use crate::log_follower::{BEHIND, READING, State};
 use crate::orders::{Rejection, reject};
 use crate::report::Report;
 use crate::requests::{PendingRequest, Request, RequestKey, Requests, Target};
@@ -32,6 +33,8 @@ const OUCH_WAIT_MAX: Duration = Duration::from_secs(10);
 /// How long the log may still count as stalled after it has begun to move again.
 const STALL_ECHO: Duration = Duration::from_secs(2);
 const UNREACHABLE: &str = "the exchange is unreachable; the request was not forwarded";
+const NOT_FORWARDED: &str =
+    "the gateway is behind the exchange's events; the request was not forwarded";
 const LATE: Rejection = Rejection::new(
     reject::EXCHANGE,
     "the request has waited in the gateway for more than 1 s, and was not forwarded",
@@ -44,13 +47,23 @@ pub(crate) struct LinkState {
     ouch_ready: Mutex<Option<oneshot::Sender<Answer>>>,
     /// The last `ExecID` that the gateway generated itself.
     last_exec_id: AtomicU64,
+    /// The node's limit for one OUCH session.
+    messages_per_second_max: u32,
 }
 
 impl LinkState {
     /// Returns the state and the queue of requests for the OUCH link.
-    pub(crate) fn new() -> (Self, mpsc::Receiver<RequestKey>) {
+    pub(crate) fn new(messages_per_second_max: u32) -> (Self, mpsc::Receiver<RequestKey>) {
         let (requests, queue) = mpsc::channel(PENDING_MAX);
-        (Self { requests, ouch_ready: Mutex::new(None), last_exec_id: AtomicU64::new(0) }, queue)
+        (
+            Self {
+                requests,
+                ouch_ready: Mutex::new(None),
+                last_exec_id: AtomicU64::new(0),
+                messages_per_second_max,
+            },
+            queue,
+        )
     }
 }
 
@@ -103,18 +116,27 @@ impl Session {
         let _full = self.link.requests.try_send(key);
     }
 
-    /// After a restart, sends the cancels whose orders have been read since they arrived.
+    /// Until the OUCH session has begun, sends the cancels whose orders have been read since they
+    /// arrived, and continues the mass cancels.
     pub(crate) fn retry_cancels(&self) {
         let requests = &self.session_state().requests;
-        if !requests.has_synced() && self.link.requests.capacity() == PENDING_MAX {
-            let is_unsent = |key: &_| {
-                matches!(
-                    requests.get(*key),
-                    Some(PendingRequest { request: Request::Cancel, target: None, .. })
-                )
+        if !self.is_up.load(Ordering::Relaxed) && self.link.requests.capacity() == PENDING_MAX {
+            let is_due = |key: &_| match requests.get(*key) {
+                Some(PendingRequest { request: Request::Cancel, target: None, .. }) => {
+                    !requests.has_synced()
+                }
+                Some(PendingRequest { request: Request::MassCancel { .. }, .. }) => true,
+                _ => false,
             };
-            requests.unanswered().into_iter().filter(is_unsent).for_each(|key| self.wake_link(key));
+            requests.unanswered().into_iter().filter(is_due).for_each(|key| self.wake_link(key));
         }
+    }
+
+    /// Why the view may not show the present, and which requests are taken meanwhile. A reduction
+    /// needs a `UserRefNum`, and so an OUCH session that has begun.
+    pub(crate) fn stale(&self, state: &State) -> Option<&'static str> {
+        let is_up = self.is_up.load(Ordering::Relaxed);
+        state.stale().map(|why| if why == BEHIND && !is_up { READING } else { why })
     }
 
     /// Rejects the requests that have waited too long for an OUCH session, and the queries that the
@@ -126,12 +148,13 @@ impl Session {
             return;
         }
         let state = &mut *self.log_follower().read();
-        if let Some(why) = state.stale() {
+        if let Some(why) = self.stale(state) {
             state.reports.refuse_queries(self, Duration::ZERO, why);
         }
         if !is_up {
             let waited = self.session_state().requests.close_stale(OUCH_WAIT_MAX);
-            let rejection = Rejection::new(reject::EXCHANGE, UNREACHABLE);
+            let why = if state.is_behind() { NOT_FORWARDED } else { UNREACHABLE };
+            let rejection = Rejection::new(reject::EXCHANGE, why);
             state.reports.refuse_all(self, waited, now(), &rejection);
             state.reports.answer_queries();
             let text = "the exchange is unreachable, and earlier requests are still unanswered";
@@ -294,12 +317,13 @@ impl SessionHandler for OuchLink {
     }
 
     fn resume_cancels(&self, client: &mut SessionClient) -> Result<(), ClientError> {
+        self.0.session_state().requests.sweeps.rewind();
         let keys = self.0.session_state().requests.unanswered();
         keys.into_iter().try_for_each(|key| self.send_if_cancel(client, key))
     }
 
     /// Other requests wait for [`SessionHandler::resume`], and so does a cancel of an order that
-    /// has no `UserRefNum` yet.
+    /// has no `UserRefNum` yet. A gateway that is behind also [sweeps](crate::sweeps).
     fn send_if_cancel(
         &self,
         client: &mut SessionClient,
@@ -311,6 +335,13 @@ impl SessionHandler for OuchLink {
             let request = requests.get(key).map(|pending| &pending.request);
             match (request, view.reports.target(&self.0, requests, key)) {
                 (Some(Request::Cancel), Ok(Some(order))) => requests.mark_sent_early(key, order),
+                (Some(Request::MassCancel { .. }), _)
+                    if view.is_behind()
+                        && let Some(port) = view.reports.port(&self.0) =>
+                {
+                    requests.begin_sweep(key, self.0.link.messages_per_second_max);
+                    requests.sweeps.advance(key, &view.reports.ledger, port.id, steady_time())
+                }
                 _ => Vec::new(),
             }
         };

@@ -16,6 +16,7 @@ use crate::execution_reports::Age;
 use crate::mass_cancels::MassCancels;
 use crate::refusals::Refusals;
 use crate::report::{Echo, MassCancelReport, Report};
+use crate::sweeps::Sweeps;
 
 /// A broker's request in OUCH form. Its `UserRefNum`, and that of the order that it cancels or
 /// replaces, are filled in when it is sent.
@@ -95,6 +96,8 @@ pub(crate) struct PendingRequest {
     /// Whether another gateway may have answered it, so that it must not add risk.
     pub(crate) is_doubted: bool,
     pub(crate) age: Age,
+    /// Once a mass cancel is closed, the orders that its [sweep](Sweeps) has canceled.
+    pub(crate) swept: u32,
     pub(crate) received: Instant,
     sent: Option<Instant>,
     /// Time from sending it over OUCH to its answer in the event log.
@@ -140,6 +143,7 @@ pub(crate) struct Requests {
     pub(crate) synced: Option<Instant>,
     pub(crate) refusals: Refusals,
     pub(crate) mass_cancels: MassCancels,
+    pub(crate) sweeps: Sweeps,
 }
 
 impl PendingRequest {
@@ -160,6 +164,7 @@ impl PendingRequest {
             is_resend: false,
             is_doubted: false,
             age: Age::default(),
+            swept: 0,
             received: Instant::now(),
             sent: None,
             exchange_latency: None,
@@ -331,6 +336,19 @@ impl Requests {
         chain
     }
 
+    /// Begins the sweep of a new mass cancel, which then never times out. A resent one may have run
+    /// before, and must spare the orders since then.
+    pub(crate) fn begin_sweep(&mut self, key: RequestKey, messages_per_second: u32) {
+        if let Some(pending) = self.all.get_mut(&key)
+            && let Request::MassCancel { message, options, .. } = &pending.request
+            && !pending.is_resend
+            && self.unanswered.contains(&key)
+        {
+            self.sweeps.begin(key, (message.symbol, options.side), messages_per_second);
+            pending.is_in_doubt = true;
+        }
+    }
+
     /// Queues a cancel again that the exchange has ignored.
     pub(crate) fn send_again(&mut self, key: RequestKey) {
         self.forget_target(key);
@@ -421,6 +439,7 @@ impl Requests {
         self.forget_target(key);
         let pending = self.all.get_mut(&key)?;
         pending.exchange_latency = pending.sent.map(|sent| sent.elapsed());
+        pending.swept = self.sweeps.finish(key);
         if self.by_id.get(&pending.id) == Some(&key) {
             self.by_id.remove(&pending.id);
         }

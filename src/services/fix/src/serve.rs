@@ -90,6 +90,8 @@ pub(crate) struct Args {
 }
 
 const DEFAULT_LISTEN: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 9878);
+/// The lowest limit that a node can have for an OUCH session. An observer's file does not tell it.
+const MESSAGES_PER_SECOND_LEAST: u32 = 100;
 /// How long startup waits for the OUCH sessions before it accepts logons without them.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Polling interval for signals and, at startup, for the OUCH sessions.
@@ -249,6 +251,9 @@ impl Args {
             secrets: self.secrets.clone(),
             journal_bytes: journal_mib.unwrap_or(64) << 20,
             message_log_bytes: message_log_mib.unwrap_or(0) << 20,
+            messages_per_second_max: config
+                .service()
+                .map_or(MESSAGES_PER_SECOND_LEAST, |it| it.order_entry.messages_per_second_max),
             spins: self.spin || table.is_some_and(|table| table.spin),
         })
     }

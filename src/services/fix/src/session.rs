@@ -108,8 +108,9 @@ impl Session {
         (journal, had_journal): (Journal, bool),
         seat: Option<Seat>,
         message_log: Option<MessageLog>,
+        messages_per_second_max: u32,
     ) -> (Self, mpsc::Receiver<RequestKey>) {
-        let (link, queue) = LinkState::new();
+        let (link, queue) = LinkState::new(messages_per_second_max);
         let session = Self {
             index,
             settings,

@@ -431,6 +431,11 @@ impl ReportBuilder {
         let session = self.requester(header.port).filter(|_| is_requested);
         let closed = session.and_then(|session| session.session_state().requests.close_for(target));
         let Some(closed) = closed else {
+            if let Some(session) = session
+                && let Some(order) = self.ledger.order(event.order)
+            {
+                session.session_state().requests.sweeps.count(order);
+            }
             if !self.copy_answer(header, at) {
                 self.draft(event.order, header, at, ExecType::Canceled, text, None);
             }
@@ -518,7 +523,7 @@ impl ReportBuilder {
             time: at.1,
             request: answered.map(|(_, pending)| pending.id).unwrap_or_default(),
             kind: if event.symbol == Symbol::BLANK { b'7' } else { b'1' },
-            affected: Some(0),
+            affected: Some(answered.map_or(0, |(_, pending)| pending.swept)),
             is_repeated: false,
             text: "".into(),
         };

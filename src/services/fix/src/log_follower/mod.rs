@@ -50,6 +50,8 @@ const STALLED: &str =
     "the gateway is not receiving the exchange's events; until it does, it takes only cancels";
 pub(crate) const BEHIND: &str = "the gateway is behind the exchange's events; until it has caught \
      up, it takes only cancels and reductions";
+pub(crate) const READING: &str = "the gateway is behind the exchange's events and still reading \
+     the day; until it has caught up, it takes only cancels and mass cancels";
 
 /// Why the gateway does not follow the log, or no longer.
 #[derive(Debug)]

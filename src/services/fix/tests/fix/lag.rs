@@ -162,20 +162,13 @@ fn a_late_drop_copy_names_the_requests_that_the_log_does_not() {
 mod long {
     use super::*;
 
-    #[test]
-    fn a_restarted_gateway_cancels_orders_that_it_has_yet_to_read() {
+    /// Restarts the gateway behind many orders of its port, the last of which rests as `unread`,
+    /// and logs on while it reads them. `next` is the port's next `UserRefNum`.
+    fn restart_behind_a_backlog(venue: &Venue, dealer: &mut Dealer, next: u32) {
         const BACKLOG: u32 = 100_000;
-        rialto_site::keep_users_deadlines();
-        let market = SMALL_MARKET.replace("disconnect = \"cancel\"", "disconnect = \"keep\"");
-        let venue = Venue::start(&plan(1).market(market));
-        let mut dealer = Dealer::new(&venue);
-        dealer.enter(&buy("read", 100, "24.00"));
-        dealer.enter(&buy("moved", 100, "23.00"));
-        venue.broker("BETA01").sells(10, "ACME", "24.00");
-        assert_eq!(dealer.receive().get(150), "F");
         process::suspend(venue.companion(1, Program::Fix));
         let (mut own, bid) = (venue.broker("ALFA01"), order(Side::Buy, 1, "ACME", "23.00"));
-        for number in 3..=BACKLOG {
+        for number in next..=BACKLOG {
             let (order, id) = if number < BACKLOG { (immediate(bid), "") } else { (bid, "unread") };
             let client_order_id = ClientOrderId::new(id).unwrap_or_default();
             let options = Options { client_order_id, ..Options::default() };
@@ -188,6 +181,19 @@ mod long {
         venue.restart(1, Program::Fix);
         dealer.disconnect();
         assert_eq!(dealer.log_on().get(35), "A");
+    }
+
+    #[test]
+    fn a_restarted_gateway_cancels_orders_that_it_has_yet_to_read() {
+        rialto_site::keep_users_deadlines();
+        let market = SMALL_MARKET.replace("disconnect = \"cancel\"", "disconnect = \"keep\"");
+        let venue = Venue::start(&plan(1).market(market));
+        let mut dealer = Dealer::new(&venue);
+        dealer.enter(&buy("read", 100, "24.00"));
+        dealer.enter(&buy("moved", 100, "23.00"));
+        venue.broker("BETA01").sells(10, "ACME", "24.00");
+        assert_eq!(dealer.receive().get(150), "F");
+        restart_behind_a_backlog(&venue, &mut dealer, 3);
         // A resend waits for the whole log, and holds up no cancel but its own.
         let resent = buy("less", 50, "23.00").replacen('D', "G 97=Y 41=moved", 1);
         let cancels = [cancel("a", "read"), cancel("b", "unread"), cancel("d", "less")];
@@ -202,5 +208,40 @@ mod long {
         assert_eq!(answers, ["c 8", "a 4", "b 4", "d 4", "less 5"]);
         assert_eq!(dealer.repeats, 0);
         dealer.enter(&buy("next", 1, "22.00"));
+    }
+
+    #[test]
+    fn a_restarted_gateway_begins_a_mass_cancel_while_it_reads_and_says_what_it_refuses() {
+        rialto_site::keep_users_deadlines();
+        let market = SMALL_MARKET.replace("disconnect = \"cancel\"", "disconnect = \"keep\"");
+        let venue = Venue::start(&plan(1).market(market));
+        let mut dealer = Dealer::new(&venue);
+        dealer.enter(&buy("first", 100, "24.00"));
+        dealer.enter(&buy("second", 100, "24.00"));
+        dealer.enter(&buy("offer", 100, "26.00").replace("54=1", "54=2"));
+        dealer.enter(&buy("later", 100, "27.00").replace("54=1", "54=2"));
+        restart_behind_a_backlog(&venue, &mut dealer, 5);
+        dealer.send("G 11=less 41=offer 54=2 38=50 40=2 44=26.00");
+        dealer.send("q 11=bids 530=1 55=ACME 54=1");
+        dealer.send("F 11=single 41=later 54=2");
+        let (mut canceled, mut refusal) = (Vec::new(), String::new());
+        let mut affected = None;
+        while canceled.len() < 4 || affected.is_none() {
+            let report = dealer.receive();
+            match report.all([35, 150]) {
+                ["9", _] => report.get(58).clone_into(&mut refusal),
+                ["r", _] => affected = Some(report.get(533).to_owned()),
+                ["8", "4"] if !report.get(11).is_empty() && report.get(59) != "3" => {
+                    canceled.push(report.get(11).to_owned());
+                }
+                _ => {}
+            }
+        }
+        assert!(refusal.ends_with("it takes only cancels and mass cancels"), "{refusal}");
+        // The single cancel has not waited for the log's end, so neither have those before it.
+        assert_eq!(canceled, ["first", "second", "single", "unread"]);
+        assert_eq!(affected.as_deref(), Some("3"));
+        dealer.send(&status("offer"));
+        assert_eq!(dealer.receive().all([150, 39]), ["I", "0"]);
     }
 }
