@@ -1,5 +1,5 @@
 //! Passes the ids and terms of requests to the drop copies, whose reports need them. The event log
-//! lacks them.
+//! lacks them. Also tells when the drop copies have something to follow.
 
 use std::collections::BTreeMap;
 
@@ -38,6 +38,25 @@ pub(crate) struct Details {
     kept: BTreeMap<u64, (FirmId, Detail)>,
 }
 
+/// The firms that have a drop copy logged on.
+#[derive(Debug, Default)]
+pub(crate) struct Copied {
+    firms: Vec<FirmId>,
+    has_report: bool,
+}
+
+impl Copied {
+    /// The session with this port gets a report.
+    pub(super) fn note_report(&mut self, port: Option<&Port>) {
+        self.has_report |= port.is_some_and(|port| self.firms.contains(&port.firm));
+    }
+
+    /// Whether one of these firms has got a report since the last call.
+    pub(crate) fn take_report(&mut self) -> bool {
+        std::mem::take(&mut self.has_report)
+    }
+}
+
 impl Port {
     fn copies(self, firm: FirmId) -> bool {
         self.firm == firm && self.kind == Some(PortKind::DropCopy)
@@ -45,6 +64,15 @@ impl Port {
 }
 
 impl ReportBuilder {
+    /// Finds the drop copies that are logged on. Returns whether there is one.
+    pub(crate) fn review_copies(&mut self) -> bool {
+        let copies =
+            self.sessions.iter().filter(|it| it.access.is_drop_copy() && it.is_logged_on());
+        let ports = copies.filter_map(|session| self.ports.get(&session.index));
+        self.copied.firms = ports.map(|port| port.firm).collect();
+        !self.copied.firms.is_empty()
+    }
+
     /// Keeps a detail of the current event, if this firm has a drop copy.
     pub(super) fn keep_detail(&self, firm: FirmId, detail: impl FnOnce() -> Detail) {
         if self.ports.values().any(|port| port.copies(firm)) {

@@ -35,7 +35,7 @@ use serde::{Deserialize, Serialize};
 
 use self::backfill::Attendance;
 pub(crate) use self::backfill::backfill;
-use self::details::{CancelAnswer, Detail, Details};
+use self::details::{CancelAnswer, Copied, Detail, Details};
 pub(crate) use self::ports::Role;
 pub(crate) use self::queries::stamp;
 pub(crate) use self::rejects::{DAY_OVER, DUPLICATE, Named, UNKNOWN};
@@ -100,6 +100,8 @@ pub(crate) struct ReportBuilder {
     order_entry: HashMap<PortId, usize>,
     /// The index of each drop copy session that has logged on, with its firm.
     drop_copies: Vec<(FirmId, usize)>,
+    #[serde(skip)]
+    pub(crate) copied: Copied,
     scales: HashMap<InstrumentId, Scale>,
     scales_by_symbol: HashMap<Symbol, Scale>,
     /// The last accepted order of an own request: see [`ReportBuilder::take_id`].
@@ -312,6 +314,7 @@ impl ReportBuilder {
     /// Moves the drafts to their sessions' outboxes.
     fn flush_drafts(&mut self) {
         for (index, entry) in self.drafts.drain(..) {
+            self.copied.note_report(self.ports.get(&index));
             let session = &self.sessions[index];
             match (entry, self.mass_cancel) {
                 (Entry { report: Report::MassCancel(report), answers: None }, Some(scope)) => {

@@ -225,8 +225,18 @@ impl LogFollower {
             state.defers_resends = false;
             self.own().for_each(|session| session.handle_deferred(&mut state));
         }
+        let is_copy_due = state.reports.copied.take_report();
         MutexGuard::unlock_fair(state);
+        if is_copy_due {
+            self.wake_copies();
+        }
         has_backlog == Ok(true)
+    }
+
+    fn wake_copies(&self) {
+        if let Some(thread) = self.trailing.get() {
+            thread.unpark();
+        }
     }
 
     /// Polls the log, for a task that has other work.
@@ -299,8 +309,9 @@ impl LogFollower {
                 self.own().for_each(|session| session.retry_cancels());
                 retried = began;
             }
-            if self.sessions.iter().any(|it| it.access.is_drop_copy() && it.is_logged_on()) {
-                self.trailing.get().inspect(|thread| thread.unpark());
+            // For the orders of ports that have no session here.
+            if self.ahead.is_none() && self.state.lock().reports.review_copies() {
+                self.wake_copies();
             }
             let stands_by = self.sessions.iter().all(|session| session.stands_by());
             let idle = if stands_by { POLL_STANDBY } else { POLL_IDLE };
