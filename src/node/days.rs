@@ -8,11 +8,6 @@ use rialto_protocol::types::{Date, Line, Nanos, Record as _, SessionId, split_re
 use rialto_runtime::log::warn;
 use zerocopy::FromZeros as _;
 
-/// Generations by the clock begin here at midnight, far above those that count a date's days, and
-/// rise by one in this many seconds. So they have four digits even on a day of 25 hours.
-const CLOCK_GENERATION_MIN: u64 = 900;
-const SECONDS_PER_GENERATION: u64 = 10;
-
 /// The first trading day of an empty log, in its market's time zone: today, or the date of the
 /// session `used` if that is later.
 pub(super) fn first_day(market: &[Line], now: Nanos, used: SessionId) -> DayStart {
@@ -49,8 +44,7 @@ pub(super) fn zone_in(engine: &Engine) -> Zone {
 pub(super) fn used_by_now(engine: &Engine, now: Nanos) -> SessionId {
     let now = now.max(engine.log_time());
     let (today, midnight) = zone_in(engine).today(now);
-    let generation = CLOCK_GENERATION_MIN + now.since(midnight).second() / SECONDS_PER_GENERATION;
-    today.session(u16::try_from(generation).unwrap_or(u16::MAX).min(Date::GENERATION_MAX))
+    today.session_by_clock(now.since(midnight))
 }
 
 /// The commands that put the log past the session `used` after commands may have been lost, and

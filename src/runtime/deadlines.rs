@@ -34,6 +34,9 @@ pub const COMPANION_PROGRESS: Deadline = Deadline(5);
 /// the lead.
 pub const COMPANION_RESTART: Deadline = Deadline(30);
 
+/// A day that the calendar starts later than this may have traded in a history that was lost.
+pub const DAY_START_DELAY: Deadline = Deadline(10);
+
 /// The deadlines that only change a finding of the doctor.
 pub mod doctor {
     use super::Deadline;

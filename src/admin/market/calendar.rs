@@ -14,6 +14,7 @@ use rialto_control_plane::registry::{
 use rialto_protocol::types::command::{Calendar, CommandHeader, DayStart, Halt, Put, Resume};
 use rialto_protocol::types::event::{CalendarSet, Event};
 use rialto_protocol::types::{Date, Line, Nanos, Record as _, Refusal, Rules, SessionId};
+use rialto_runtime::deadlines::DAY_START_DELAY;
 use rialto_runtime::sys::process;
 use zerocopy::{FromZeros as _, IntoBytes as _};
 
@@ -187,14 +188,23 @@ impl Clerk {
             .map(drop)
     }
 
-    /// Starts a day of `date` at the log time `now`, and returns its session id.
+    /// Starts a day of `date` at the log time `now`, and returns its session id. `due` is the
+    /// calendar's start of the first day of that date that the log lacks.
+    ///
+    /// If that time has passed, the hosts may have come back from earlier disk images, and the day
+    /// may have traded already. Its session id then comes from the clock, so that it is a new one.
     pub fn start_day(
         &mut self,
         (date, midnight): (Date, Nanos),
         zone: &Zone,
+        due: Nanos,
         now: Nanos,
     ) -> Result<SessionId, CliError> {
-        let (_, start) = day::command(Some(date), zone, now, self.session())?;
+        let mut used = self.session();
+        if now.since(due) > Nanos::from_secs(DAY_START_DELAY.seconds()) {
+            used = used.max(date.session_by_clock(now.since(zone.midnight(date))));
+        }
+        let (_, start) = day::command(Some(date), zone, now, used)?;
         self.requests.ask(&mut self.session, DayStart { midnight, ..start }.lines())?;
         Ok(start.session)
     }

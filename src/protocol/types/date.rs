@@ -80,6 +80,25 @@ impl Date {
         SessionId::new(&text).expect("ten digits")
     }
 
+    /// The highest session id of this date that a lost history can have used at the time `elapsed`
+    /// after the date's midnight. A restored disk sets a counter back, but not the clock.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn session_by_clock(self, elapsed: Nanos) -> SessionId {
+        /// The generation at midnight, far above those that count a date's days.
+        const FIRST: u64 = 900;
+        const STEP_SECONDS: u64 = 10;
+        /// The longest date. A trading day can last 48 hours, for which only longer steps fit
+        /// into four digits.
+        const DATE_SECONDS_MAX: u64 = 25 * 3_600;
+        const LATE_STEP_SECONDS: u64 = 900;
+
+        let steps = elapsed.second().min(DATE_SECONDS_MAX) / STEP_SECONDS;
+        let late_steps = elapsed.second().saturating_sub(DATE_SECONDS_MAX) / LATE_STEP_SECONDS;
+        let generation = u16::try_from(FIRST + steps + late_steps).unwrap_or(u16::MAX);
+        self.session(generation.min(Self::GENERATION_MAX))
+    }
+
     /// The generation of this date's next session, if `last` is the latest session id. 1 if `last`
     /// belongs to another date, `None` if it was the date's highest generation.
     #[must_use]
@@ -221,6 +240,16 @@ mod tests {
             // Later sessions keep the next date, although the clock still says the first one.
             assert_eq!(date.session_behind(next.session(1)), (next, next.session(2)));
         }
+    }
+
+    #[test]
+    fn session_ids_by_the_clock_rise_during_the_longest_trading_day() {
+        let date: Date = "2026-11-22".parse().unwrap();
+        let seconds = [0, 9, 10, 25 * 3_600, 26 * 3_600, 48 * 3_600];
+        assert_eq!(
+            seconds.map(|seconds| date.session_by_clock(Nanos::from_secs(seconds))),
+            [900, 900, 901, 9_900, 9_904, 9_992].map(|generation| date.session(generation))
+        );
     }
 
     #[test]

@@ -260,7 +260,8 @@ impl Market {
             Step::Start(day) => {
                 let calendar = self.calendar.as_ref().expect("it has planned the day");
                 let midnight = calendar.midnight(day.date, &self.zone);
-                let session = clerk.start_day((day.date, midnight), &self.zone, now)?;
+                let due = step::first_missing(calendar, &self.zone, last, day).start;
+                let session = clerk.start_day((day.date, midnight), &self.zone, due, now)?;
                 info!(%session, "the calendar has started the day");
             }
         }

@@ -54,21 +54,42 @@ pub(super) fn next(
     last: LastDay,
     now: Nanos,
 ) -> Option<Step> {
-    // The calendar's day that the last day stands for, also if an operator has started it early.
-    let mut same_date = calendar.days_of(last.date, zone);
-    let own = same_date.find(|day| day.end > last.started).or_else(|| {
-        calendar.days_from(last.started, zone).next().filter(|day| day.start <= last.started)
-    });
-    let Some(ended) = last.ended else {
+    let own = own_day(calendar, zone, last);
+    if last.ended.is_none() {
         // A day outside the calendar is the operator's until the calendar's next one.
         let mut later = calendar.days_from(now, zone).map(|day| day.start);
         return own.map(|day| day.end).or_else(|| later.next()).map(Step::End);
-    };
-    // The empty day after a loss of history starts and ends at once, and replaces no real one.
-    let is_used =
-        |day: &TradingDay| own == Some(*day) && ended >= day.start && ended > last.started;
+    }
+    let used = own.filter(|day| has_used(last, *day));
     let mut days = calendar.days_from(now, zone);
-    days.find(|day| !is_used(day) && day.date >= last.date).map(Step::Start)
+    days.find(|day| Some(*day) != used && day.date >= last.date).map(Step::Start)
+}
+
+/// The calendar's day that the last day stands for, also if an operator has started it early.
+fn own_day(calendar: &TradingCalendar, zone: &Zone, last: LastDay) -> Option<TradingDay> {
+    let mut same_date = calendar.days_of(last.date, zone);
+    same_date.find(|day| day.end > last.started).or_else(|| {
+        calendar.days_from(last.started, zone).next().filter(|day| day.start <= last.started)
+    })
+}
+
+/// Whether the last day has ended, and has taken the place of `own`, its day in the calendar. The
+/// empty day after a loss of history starts and ends at once, and replaces no real one.
+fn has_used(last: LastDay, own: TradingDay) -> bool {
+    last.ended.is_some_and(|ended| ended >= own.start && ended > last.started)
+}
+
+/// The first day of the date of `next` that the log lacks: `next` itself, unless an outage has
+/// skipped an earlier one.
+pub(super) fn first_missing(
+    calendar: &TradingCalendar,
+    zone: &Zone,
+    last: LastDay,
+    next: TradingDay,
+) -> TradingDay {
+    let used = own_day(calendar, zone, last).filter(|day| has_used(last, *day));
+    let mut days = calendar.days_of(next.date, zone);
+    days.find(|day| day.end > last.started && Some(*day) != used).unwrap_or(next)
 }
 
 #[cfg(test)]
@@ -132,6 +153,30 @@ mod tests {
             (("mon 17:00", "tue 02:00"), "tue 02:00", ("start", "tue 07:00")),
         ] {
             assert_eq!(step(hours, last, now), (what, at(due)), "{last:?} at {now}");
+        }
+    }
+
+    #[test]
+    fn a_punctual_day_counts_as_late_if_the_log_lacks_an_earlier_one_of_its_date() {
+        let text =
+            "calendar.hours = ['07:00:00-11:00:00', '12:00:00-15:00:00', '16:00:00-18:00:00']";
+        let market = Market::parse(Path::new("market.toml"), text).unwrap();
+        let calendar = market.calendar().unwrap();
+        for (started, ended, now, missing) in [
+            ("mon 16:00", "mon 18:00", "tue 07:00", "tue 07:00"),
+            ("mon 16:00", "mon 18:00", "tue 12:00", "tue 07:00"),
+            ("tue 07:00", "tue 11:00", "tue 12:00", "tue 12:00"),
+            ("tue 07:00", "tue 11:00", "tue 16:00", "tue 12:00"),
+            ("tue 05:00", "tue 11:00", "tue 12:00", "tue 12:00"),
+            ("tue 03:00", "tue 04:00", "tue 07:00", "tue 07:00"),
+            ("tue 03:00", "tue 04:00", "tue 12:00", "tue 07:00"),
+        ] {
+            let date = Date::of(at(started));
+            let ended = Some(at(ended));
+            let last = LastDay { date, session: date.session(1), started: at(started), ended };
+            let day = calendar.days_from(at(now), &Zone::UTC).next().unwrap();
+            let found = first_missing(calendar, &Zone::UTC, last, day);
+            assert_eq!(found.start, at(missing), "started {started}, now {now}");
         }
     }
 }

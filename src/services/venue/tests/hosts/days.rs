@@ -2,6 +2,8 @@
 //! depends on how soon a program starts.
 
 use std::fs;
+use std::ops::Range;
+use std::process::Command;
 
 use rialto_config::Zone;
 use rialto_config::venue::{Endpoint, Program};
@@ -10,8 +12,12 @@ use rialto_runtime::agent::real_time;
 use rialto_site::fix::{self, Session};
 use rialto_site::http::Caller;
 use rialto_site::websocket::{ask, hear, open};
-use rialto_site::{SMALL_MARKET, Venue, VenuePlan, eventually, must_say};
+use rialto_site::{
+    Running, SMALL_MARKET, Venue, VenuePlan, eventually, must_say, succeeds,
+};
 use serde_json::json;
+
+use crate::safeguards::ClockAhead;
 
 const HOUR: u64 = 3_600;
 const DAY: u64 = 24 * HOUR;
@@ -40,10 +46,16 @@ impl Clock {
 
     /// A market that trades every day from 08:00 to 20:00, with a new trading day at each border.
     fn market(&self, borders: &[u64], more: &str) -> String {
-        let clock = |at: &u64| format!("{:02}:{:02}:{:02}", at / HOUR, at / 60 % 60, at % 60);
-        let times: Vec<_> =
-            [&[8 * HOUR], borders, &[20 * HOUR]].concat().iter().map(clock).collect();
-        let hours: Vec<_> = times.windows(2).map(|day| day.join("-")).collect();
+        let times = [&[8 * HOUR], borders, &[20 * HOUR]].concat();
+        let days: Vec<_> = times.windows(2).map(|day| day[0]..day[1]).collect();
+        self.market_of(&days, more)
+    }
+
+    /// A market that has these trading days on every date, in seconds since midnight.
+    fn market_of(&self, days: &[Range<u64>], more: &str) -> String {
+        let clock = |at: u64| format!("{:02}:{:02}:{:02}", at / HOUR, at / 60 % 60, at % 60);
+        let hours = days.iter().map(|day| format!("{}-{}", clock(day.start), clock(day.end)));
+        let hours: Vec<_> = hours.collect();
         format!(
             "time_zone = {:?}\n{SMALL_MARKET}\n[calendar]\nhours = {hours:?}\n\
              weekdays = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun']\n{more}",
@@ -111,6 +123,32 @@ fn days_are_ended_archived_reconciled_and_started_also_by_the_next_leader() {
         });
     }
     assert_eq!(venue.broker("ALFA01").client.session(), clock.date.session(3));
+}
+
+#[test]
+fn a_day_that_starts_again_from_last_nights_disk_image_has_another_session_id() {
+    let clock = Clock::new();
+    let plan = VenuePlan::new(1).only(&[Program::Days]).market(clock.market(&[], ""));
+    let mut venue = Venue::start(&plan);
+    venue.operate(&["day-end"]);
+    venue.stop(1);
+    let shell =
+        |script| succeeds(Command::new("sh").args(["-c", script]).current_dir(&venue.folder));
+    shell("cp -a 1 image");
+    let ahead = ClockAhead::new(&venue);
+    let session_after = |seconds| {
+        ahead.set(seconds);
+        let log = venue.folder.join(format!("{seconds}.log"));
+        let mut node = Running::start(&mut ahead.command(&["run"]), &log).unwrap();
+        let session = venue.broker("ALFA01").client.session();
+        node.stop();
+        session
+    };
+    let lost = session_after(DAY);
+    shell("rm -r 1 && cp -a image 1");
+    let restored = session_after(DAY + 60);
+    assert!(lost < restored, "{lost} and {restored}");
+    assert!(lost > clock.in_days(1).session(0) && restored < clock.in_days(2).session(0));
 }
 
 #[test]

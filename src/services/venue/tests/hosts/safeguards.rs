@@ -14,22 +14,39 @@ use rialto_site::{
 /// A library that sets the system's clock ahead by the seconds in a file.
 const AHEAD: &str = include_str!("../../../../lab/checker/src/clock.c");
 
+/// Runs commands of host 1 with a clock that is ahead.
+pub(crate) struct ClockAhead<'a>(&'a Venue);
+
+impl<'a> ClockAhead<'a> {
+    pub(crate) fn new(venue: &'a Venue) -> Self {
+        let source = venue.folder.file("ahead.c");
+        fs::write(&source, AHEAD).unwrap();
+        let library = venue.folder.file("ahead.so");
+        succeeds(Command::new("cc").args(["-shared", "-fPIC", "-o", &library, &source]));
+        Self(venue)
+    }
+
+    pub(crate) fn set(&self, seconds: u64) {
+        fs::write(self.0.folder.file("offset"), seconds.to_ne_bytes()).unwrap();
+    }
+
+    pub(crate) fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = self.0.command(1, arguments);
+        command.env("LD_PRELOAD", self.0.folder.file("ahead.so"));
+        command.env("CLOCK_OFFSET", self.0.folder.file("offset"));
+        command
+    }
+}
+
 #[test]
 fn a_start_long_after_the_log_waits_until_an_operator_confirms_the_date() {
     let market = include_str!("../../../../../hwconfig/market-small.toml");
     let market = format!("{market}\n[calendar]\nhours = ['07:00:00-17:00:00']\n");
     let mut venue = Venue::start(&VenuePlan::new(1).only(&[]).market(market));
     venue.stop(1);
-    let (source, library) = (venue.folder.file("ahead.c"), venue.folder.file("ahead.so"));
-    fs::write(&source, AHEAD).unwrap();
-    succeeds(Command::new("cc").args(["-shared", "-fPIC", "-o", &library, &source]));
-    let offset = venue.folder.file("offset");
-    fs::write(&offset, (400 * 86_400_i64).to_ne_bytes()).unwrap();
-    let ahead = |arguments: &[&str]| {
-        let mut command = venue.command(1, arguments);
-        command.env("LD_PRELOAD", &library).env("CLOCK_OFFSET", &offset);
-        command
-    };
+    let clock = ClockAhead::new(&venue);
+    clock.set(400 * 86_400);
+    let ahead = |arguments: &[&str]| clock.command(arguments);
     let [today, later] = [0, 400]
         .map(|days| Date::of(real_time().after(Nanos::from_secs(days * 86_400))).to_string());
     must_say(&fails(&mut ahead(&["cluster", "confirm-date", &today])), &["correct the clock"]);
