@@ -57,6 +57,16 @@ fn is_early_refusal(error: &ClientError, since_start: Duration) -> bool {
     *why == LoginReject::NotAuthorized && since_start < SECRET_GRACE
 }
 
+/// Whether a login was refused because no trading day is open. It asks for the current session and
+/// its next message, so the exchange has no other reason for this code.
+const fn is_between_days(error: &ClientError) -> bool {
+    matches!(
+        error,
+        ClientError::Refused(LoginReject::SessionNotAvailable)
+            | ClientError::RefusedBecause(LoginReject::SessionNotAvailable, _)
+    )
+}
+
 /// The application's side of a [`ReconnectingSession`]: encodes its requests and watches the event
 /// log for responses.
 pub trait SessionHandler: Send + Sync + 'static {
@@ -216,7 +226,11 @@ impl<T: SessionHandler> ReconnectingSession<T> {
                 // Log an error only once: between trading days every attempt fails alike.
                 Some(error) if last_error != error.to_string() => {
                     last_error = error.to_string();
-                    tracing::warn!("{port}: OUCH session down: {last_error}; reconnecting");
+                    if is_between_days(&error) {
+                        tracing::info!("{port}: no trading day is open; waiting for the next");
+                    } else {
+                        tracing::warn!("{port}: OUCH session down: {error}; reconnecting");
+                    }
                 }
                 Some(_) => {}
                 None => {

@@ -13,7 +13,7 @@ use rialto_site::fix::{self, Session};
 use rialto_site::http::Caller;
 use rialto_site::websocket::{ask, hear, open};
 use rialto_site::{
-    Running, SMALL_MARKET, Venue, VenuePlan, eventually, must_say, succeeds,
+    Broker, Running, SMALL_MARKET, Venue, VenuePlan, eventually, must_say, succeeds,
 };
 use serde_json::json;
 
@@ -149,6 +149,60 @@ fn a_day_that_starts_again_from_last_nights_disk_image_has_another_session_id() 
     let restored = session_after(DAY + 60);
     assert!(lost < restored, "{lost} and {restored}");
     assert!(lost > clock.in_days(1).session(0) && restored < clock.in_days(2).session(0));
+}
+
+/// Trades over OUCH, FIX and REST, and leaves an order of each open. The sessions stay connected.
+fn trade_everywhere(venue: &Venue, caller: &Caller, day: u32) -> (Broker, Session) {
+    let mut seller = venue.broker("BETA01");
+    seller.offers(100, "ACME", "25.00");
+    let secret = venue.secret("ALFA01");
+    let mut buyer: Session =
+        Session::log_on_soon(venue.public(Endpoint::Fix), "FIX.4.4", "ALFA01", &secret);
+    assert_eq!(buyer.ask(fix::buy(&format!("rests{day}"), 10, "24.00")).get(39), "0");
+    buyer.ask(fix::buy(&format!("trades{day}"), 10, "25.00"));
+    seller.must_hear(&["executed #1 10 25.00 A"]);
+    caller.await_trading().unwrap();
+    for (price, status) in [("24.00", "NEW"), ("25.00", "FILLED")] {
+        let order = json!({ "symbol": "ACME", "side": "BUY", "quantity": "5", "price": price });
+        assert_eq!(caller.post("/v1/order", &order).json["status"], status);
+    }
+    (seller, buyer)
+}
+
+#[test]
+fn three_hosts_log_no_warning_in_a_day_its_night_and_the_next_morning() {
+    const HOSTS: [u32; 3] = [1, 2, 3];
+    let clock = Clock::new();
+    let venue = Venue::start(&VenuePlan::new(3).market(clock.market(&[], "")));
+    let caller = venue.caller(&["--account", "1001", "--scope", "trade"]).unwrap();
+    caller.await_trading().unwrap();
+    eventually("the founding is over", || venue.counter(1, "replica.fit_voters") == Some(2));
+    let founding = HOSTS.map(|host| venue.log_text(host).len());
+    let since_founding = |host: u32| venue.log_text(host).split_off(founding[host as usize - 1]);
+    let await_archive = |day| {
+        for host in HOSTS {
+            let manifest = format!("archive/{}/manifest.json", clock.date.session(day));
+            eventually("the day is archived", || venue.directory(host).join(&manifest).exists());
+            eventually("it is reconciled", || venue.counter(host, "health.reconciled_s") > Some(0));
+        }
+    };
+
+    let sessions = trade_everywhere(&venue, &caller, 1);
+    let first_day = 8 * HOUR..clock.soon() + 1;
+    apply(&venue, 1, &clock.market_of(&[first_day.clone(), 19 * HOUR..20 * HOUR], ""));
+    await_archive(1);
+    eventually("the API and FIX try to log in at night", || {
+        since_founding(1).matches("login refused: no trading day is open").count() >= 4
+    });
+    drop(sessions);
+
+    apply(&venue, 1, &clock.market_of(&[first_day, clock.soon() + 1..20 * HOUR], ""));
+    let _sessions = trade_everywhere(&venue, &caller, 2);
+    for host in HOSTS {
+        let log = since_founding(host);
+        let is_warning = |line: &&str| line.contains(" WARN ") || line.contains(" ERROR ");
+        assert_eq!(log.lines().filter(is_warning).collect::<Vec<_>>(), [""; 0], "host {host}");
+    }
 }
 
 #[test]
