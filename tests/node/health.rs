@@ -23,7 +23,7 @@ fn doctor_command(node: &Node) -> Command {
 /// Waits until `rialto doctor` gives these answers, for now and after a failover, and exactly these
 /// checks fail. Returns its text.
 #[track_caller]
-fn doctor_finds(node: &Node, answers: [bool; 2], failed: &[&str]) -> String {
+pub(crate) fn doctor_finds(node: &Node, answers: [bool; 2], failed: &[&str]) -> String {
     eventually(&format!("the doctor answers {answers:?} and finds {failed:?}"), || {
         let output = doctor_command(node).arg("--json").output().unwrap();
         let said: Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -139,7 +139,7 @@ fn a_setting_that_differs_is_named_on_all_hosts_until_it_is_corrected() {
 
 /// Runs the current test again, in a private network of three hosts. Returns whether this process
 /// is the one in that network.
-fn is_in_lab() -> bool {
+pub(crate) fn is_in_lab() -> bool {
     const INSIDE: &str = "RIALTO_TEST_IN_LAB";
     if env::var_os(INSIDE).is_some() {
         return true;
@@ -152,7 +152,7 @@ fn is_in_lab() -> bool {
 }
 
 /// The site of a host of the lab. The leader has the address 10.9.0.1.
-fn in_lab(cluster: &Cluster, host: u32) -> Site {
+pub(crate) fn in_lab(cluster: &Cluster, host: u32) -> Site {
     let mut site = cluster.site(&Setup { host, ..Setup::default() }, 5 * FAILOVER_MS, [&[], &[]]);
     let members =
         [1, 2, 3].map(|host| format!("{{ host = {host}, address = '10.9.1.{host}:9200' }}"));

@@ -67,6 +67,7 @@ mod other_subscribers;
 mod ouch42;
 mod pipes;
 mod placement;
+mod probes;
 mod rates;
 mod raw;
 mod recovery;

@@ -111,7 +111,7 @@ impl ServiceAddress {
     }
 
     fn announce(&self) -> io::Result<()> {
-        let mac = MacAddress(self.interface.mac());
+        let mac = MacAddress(self.interface.current_mac()?);
         let header = EthernetHeader {
             destination: MacAddress::BROADCAST,
             source: mac,

@@ -166,7 +166,8 @@ impl Sockets {
         let open = || Interface::receiving(&self.name, Probes::ETHER_TYPE).ok();
         let Some(socket) = self.probes.take().or_else(open) else { return };
         drain(&socket, |frame| probes.hear(frame, 0));
-        match probes.take_due(MacAddress(socket.mac())).map(|probe| socket.send(&probe)) {
+        let Ok(mac) = socket.current_mac() else { return };
+        match probes.take_due(MacAddress(mac)).map(|probe| socket.send(&probe)) {
             Some(Err(_)) => self.packets = None,
             _ => self.probes = Some(socket),
         }

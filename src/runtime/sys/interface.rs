@@ -126,17 +126,26 @@ impl Interface {
         let frames = Socket::new(Domain::PACKET, Type::RAW, None)?;
         frames.set_nonblocking(true)?;
         frames.bind(&link_address(index, ether_type))?;
-        let [mac @ .., _, _] = link_of(frames.local_addr()?).sll_addr;
+        let mac = mac_of(&frames)?;
         let protocol = Protocol::from(libc::NETLINK_ROUTE);
         let netlink = Socket::new(Domain::from(libc::AF_NETLINK), Type::RAW, Some(protocol))?;
         netlink.set_nonblocking(true)?;
         Ok(Self { index, mac, netlink, frames })
     }
 
-    /// The interface's Ethernet address.
+    /// The Ethernet address that the interface had when it was opened.
     #[must_use]
     pub const fn mac(&self) -> [u8; 6] {
         self.mac
+    }
+
+    /// The Ethernet address that the interface has now. That of a bond can change at a failover.
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    #[doc(hidden)]
+    pub fn current_mac(&self) -> io::Result<[u8; 6]> {
+        mac_of(&self.frames)
     }
 
     /// Gives the interface an address. The kernel removes it after `seconds`, unless it is given
@@ -281,6 +290,12 @@ fn link_address(index: u32, ether_type: u16) -> SockAddr {
     link.sll_ifindex = i32::try_from(index).expect("the kernel numbers interfaces by an int");
     // SAFETY: the address was initialised above in its whole length.
     unsafe { SockAddr::new(storage, size) }
+}
+
+/// The Ethernet address of the interface to which a packet socket is bound.
+fn mac_of(socket: &Socket) -> io::Result<[u8; 6]> {
+    let [mac @ .., _, _] = link_of(socket.local_addr()?).sll_addr;
+    Ok(mac)
 }
 
 /// The fields of an address that a packet socket has returned.
