@@ -104,6 +104,7 @@ pub(super) struct ClusterTable {
     group: Option<String>,
     ttl: Option<u8>,
     refuse_old_messages: Option<bool>,
+    probes: Option<bool>,
     network: Option<String>,
     dpdk: Option<ClusterPortTable>,
     #[serde(default = "ClusterTable::mtu")]
@@ -177,6 +178,7 @@ impl ClusterTable {
             group: group.take(),
             ttl: *ttl,
             refuse_old_messages: self.refuse_old_messages,
+            probes: self.probes,
             network: network.take(),
             dpdk: dpdk.take(),
         }

@@ -26,6 +26,9 @@ pub struct Replication {
     /// Whether messages of version 1, which can be replayed, are refused.
     #[doc(hidden)]
     pub refuses_old_messages: bool,
+    /// Whether the hosts probe each other on the trading network.
+    #[doc(hidden)]
+    pub probes: bool,
 }
 
 /// The DPDK port for the messages between the nodes. It owns the host's replication address.
@@ -63,6 +66,7 @@ pub(super) struct ReplicationKeys {
     pub(super) group: Option<String>,
     pub(super) ttl: Option<u8>,
     pub(super) refuse_old_messages: Option<bool>,
+    pub(super) probes: Option<bool>,
     pub(super) network: Option<String>,
     pub(super) dpdk: Option<ClusterPortTable>,
 }
@@ -119,6 +123,7 @@ impl ReplicationKeys {
         });
         let path = Replication {
             refuses_old_messages: self.refuse_old_messages.unwrap_or(false),
+            probes: self.probes.unwrap_or(true),
             group,
             ttl,
             network: network.transpose()?,

@@ -90,9 +90,17 @@ pub struct Fitness {
     pub troubles: Troubles,
     /// Number of its companions that work.
     pub companions: u32,
+    /// Whether [`Troubles::NO_LINK`] is only the verdict of the probes: all its ports have a link.
+    pub is_isolated: bool,
 }
 
 impl Fitness {
+    /// This fitness without the verdict of the probes.
+    pub(super) const fn overruled(self) -> Self {
+        let verdict = Troubles::NONE.with(Troubles::NO_LINK, self.is_isolated);
+        Self { troubles: Troubles(self.troubles.0 & !verdict.0), is_isolated: false, ..self }
+    }
+
     /// The lower rank is better off. Working companions count instead of failing ones, because a
     /// node that does not run a companion at all is no remedy for its failure.
     pub(super) const fn rank(self) -> (u32, Reverse<u32>, bool) {

@@ -31,6 +31,9 @@ const SUCCESSOR_AGE_MAX: Nanos = Nanos::SECOND;
 /// a leader that serves nobody, if its successor would.
 const HAND_OVER_PAUSE: Nanos = Nanos::from_secs(60);
 
+/// How long a host that was handed the lead against the verdict of the probes waits for a broker.
+const OVERRULED_TIME: Nanos = Nanos::from_secs(15);
+
 /// A successor counts as lagging for this long after it last did. When all disks are slow, each
 /// node is fit for a moment after each sync.
 const LAG_HOLD_DOWN: Nanos = Nanos::from_secs(10);
@@ -51,6 +54,8 @@ pub(super) struct Health {
     attempt: Option<(Nanos, u64)>,
     /// End of the pause after the last hand-over of another node.
     others_pause: Nanos,
+    /// Until then the verdict of the probes is no reason to hand over.
+    overruled_until: Nanos,
     reconciled: u64,
     probes: [u64; 2],
     hand_overs: u64,
@@ -60,6 +65,11 @@ impl Health {
     /// End of the pause after this node's last attempt to hand over.
     fn pause_end(&self) -> Nanos {
         self.attempt.map_or(Nanos::ZERO, |(at, _)| at.after(HAND_OVER_PAUSE))
+    }
+
+    /// Notes that the leader hands over to this node.
+    pub(super) const fn note_transfer(&mut self, now: Nanos) {
+        self.overruled_until = now.after(OVERRULED_TIME);
     }
 
     /// The times that operators have confirmed on the other hosts.
@@ -248,7 +258,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.paths.probe_bytes = mtu.min(MESSAGE_BYTES_MAX / 2);
     }
 
-    /// Begins to hand leadership to the voter on `host`.
+    /// Begins to hand leadership to the voter on `host`. The verdict of its probes is no obstacle,
+    /// because only the operator knows on which side of a split network the brokers are.
     ///
     /// # Errors
     /// [`NotHandedOver`]; this node then leads on.
@@ -266,7 +277,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             return Err(NotHandedOver::Behind(host));
         }
         let own = self.health.own.unwrap_or_default().fitness.troubles;
-        let theirs = self.report_of(now, to).map(|report| report.fitness.troubles);
+        let theirs = self.report_of(now, to).map(|report| report.fitness.overruled().troubles);
         if let Some(worse) = theirs.filter(|theirs| *theirs > own) {
             return Err(NotHandedOver::Unfit(host, worse));
         }
@@ -305,7 +316,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         for node in self.saved.members.all().chain(outside).collect::<BTreeSet<_>>() {
             self.ask_for_report(node, transport);
         }
-        self.leave_if_unfit(now, own.fitness);
+        let is_overruled = now < self.health.overruled_until;
+        self.leave_if_unfit(now, if is_overruled { own.fitness.overruled() } else { own.fitness });
     }
 
     pub(super) fn ask_for_report(&mut self, node: NodeId, transport: &mut impl Transport) {

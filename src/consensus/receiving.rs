@@ -254,6 +254,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 return Ok(());
             }
             MessageType::MsgTimeoutNow if !self.may_campaign(now) => return Ok(()),
+            MessageType::MsgTimeoutNow => self.health.note_transfer(now.monotonic),
             MessageType::MsgRequestPreVoteResponse | MessageType::MsgRequestVoteResponse
                 if !self.may_count_vote(now, NodeId::from_raft(message.from)) =>
             {

@@ -59,6 +59,7 @@ impl Codec {
         out.extend_from_slice(payload.as_bytes());
         out.extend_from_slice(report.reconciled.as_bytes());
         out.extend_from_slice(report.probes.as_bytes());
+        out.extend_from_slice(u64::from(report.fitness.is_isolated).as_bytes());
         out.resize(out.len() + padding, 0);
         self.sign(out);
     }
@@ -74,8 +75,11 @@ pub(super) fn read(envelope: &Envelope, payload: &[u8]) -> Option<Report> {
     let refusals = [Stranger::OtherExchange, Stranger::OtherHistory, Stranger::EarlierRelease];
     let refusal = refusals.into_iter().find(|why| *why as u64 == refusal);
     let (reconciled, more) = u64::read_from_prefix(more).unwrap_or_default();
+    let (probes, more) = <[u64; 2]>::read_from_prefix(more).unwrap_or_default();
+    let (isolated, _) = u64::read_from_prefix(more).unwrap_or_default();
+    let companions = envelope.index.try_into().ok()?;
     Some(Report {
-        fitness: Fitness { troubles, companions: envelope.index.try_into().ok()? },
+        fitness: Fitness { troubles, companions, is_isolated: isolated != 0 },
         pause: Nanos(envelope.commit),
         settings,
         history: History { identity, committed, mark, refusal },
@@ -83,7 +87,7 @@ pub(super) fn read(envelope: &Envelope, payload: &[u8]) -> Option<Report> {
         confirmed: Nanos(envelope.log_term),
         path: envelope.reject_hint,
         reconciled,
-        probes: <[u64; 2]>::read_from_prefix(more).unwrap_or_default().0,
+        probes,
     })
 }
 
@@ -101,11 +105,11 @@ mod tests {
             (troubles, companions, pause, settings) in any::<(u32, u32, u64, SettingHashes)>(),
             (id, generation, committed, mark) in any::<(u128, u64, u64, u64)>(),
             (clock, confirmed, path, reconciled) in any::<(u64, u64, u64, u64)>(),
-            probes in any::<[u64; 2]>(),
+            (probes, is_isolated) in any::<([u64; 2], bool)>(),
             at in 0..ENVELOPE_BYTES + size_of::<Payload>(),
         ) {
             let codec = Codec::new(7, &ClusterKey::new([7; ClusterKey::BYTES]));
-            let fitness = Fitness { troubles: Troubles(troubles), companions };
+            let fitness = Fitness { troubles: Troubles(troubles), companions, is_isolated };
             let exchange = ExchangeId((id | 1).to_le_bytes());
             let identity = Some(Identity { exchange, generation });
             let refusal = (mark % 2 == 0).then_some(Stranger::OtherHistory);

@@ -110,7 +110,7 @@ fn a_failing_companion_moves_the_lead_only_to_a_voter_on_which_it_works() {
     let (mut world, leader, [_, with]) = cluster();
     world.host_mut(leader).suffer(Troubles::COMPANION);
     assert_eq!(after(&mut world, 12), leader);
-    restart(&mut world, with, Some(Fitness { troubles: Troubles::NONE, companions: 1 }));
+    restart(&mut world, with, Some(Fitness { companions: 1, ..Fitness::default() }));
     assert_eq!(after(&mut world, 1), with);
 }
 
@@ -147,6 +147,25 @@ fn an_operator_names_a_successor_that_votes_answers_and_is_not_worse_off() {
     after(&mut world, 2);
     assert_eq!(ask(&mut world, leader, other), Ok(()));
     assert_eq!(after(&mut world, 1), other);
+}
+
+#[test]
+fn an_operator_overrules_the_probes_for_15_seconds_and_no_other_trouble() {
+    let (mut world, leader, [lone, _]) = cluster();
+    let transfer = |world: &mut World, troubles, is_isolated| {
+        world.host_mut(lone).fitness = Some(Fitness { is_isolated, ..Fitness::default() });
+        world.host_mut(lone).suffer(troubles);
+        after(world, 1);
+        let now = world.now;
+        node(world, leader).hand_over_to(now, lone)
+    };
+    let unfit = |troubles| Err(NotHandedOver::Unfit(lone, troubles));
+    assert_eq!(transfer(&mut world, Troubles::NO_LINK, false), unfit(Troubles::NO_LINK));
+    let both = Troubles::NO_LINK.with(Troubles::DISK_LOW, true);
+    assert_eq!(transfer(&mut world, both, true), unfit(Troubles::DISK_LOW));
+    assert_eq!(transfer(&mut world, Troubles::NO_LINK, true), Ok(()));
+    assert_eq!(after(&mut world, 16), lone);
+    assert_ne!(after(&mut world, 3), lone);
 }
 
 #[test]

@@ -124,9 +124,13 @@ impl Facts {
         self.is("replica.leader") && self.get("replica.behind_ms") > doctor::COMMIT_AGE.millis()
     }
 
+    pub(super) fn leads(&self) -> bool {
+        Role::of(|name| self.find(name)).leads()
+    }
+
     /// The troubles of the node that serves brokers.
     fn serving_troubles(&self) -> Troubles {
-        let follows = !Role::of(|name| self.find(name)).leads();
+        let follows = !self.leads();
         let bits = self.get(if follows { "replica.leader_troubles" } else { "health.troubles" });
         Troubles(u32::try_from(bits).unwrap_or(u32::MAX))
     }

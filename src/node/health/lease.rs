@@ -6,6 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use rialto_consensus::{Fitness, Troubles};
 use rialto_protocol::types::Nanos;
 
+/// The places of a [`Fitness`] in one word. Its troubles have the low 32 bits.
+const ISOLATED_BIT: u64 = 1 << 32;
+const COMPANIONS_SHIFT: u32 = 33;
+
 /// A node's fitness, written by the watchdog and read by the replica.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SharedFitness {
@@ -23,10 +27,13 @@ pub(crate) struct SharedFitness {
 impl SharedFitness {
     pub(crate) fn get(&self, now: Nanos) -> Fitness {
         let has_lapsed = now.0 >= self.until.load(Ordering::Acquire);
-        let both = self.fitness.load(Ordering::Relaxed);
-        let [troubles, companions] =
-            [both << 32 >> 32, both >> 32].map(|half| u32::try_from(half).expect("32 bits"));
-        Fitness { troubles: Troubles(troubles).with(Troubles::LAG, has_lapsed), companions }
+        let word = self.fitness.load(Ordering::Relaxed);
+        let troubles = Troubles(u32::try_from(word % ISOLATED_BIT).expect("32 bits"));
+        Fitness {
+            troubles: troubles.with(Troubles::LAG, has_lapsed),
+            companions: u32::try_from(word >> COMPANIONS_SHIFT).expect("31 bits"),
+            is_isolated: word & ISOLATED_BIT != 0,
+        }
     }
 
     pub(crate) fn confirmed(&self) -> Nanos {
@@ -45,8 +52,11 @@ impl SharedFitness {
         self.probes.iter().zip(probes).for_each(|(word, it)| word.store(it, Ordering::Relaxed));
     }
 
-    pub(crate) fn renew(&self, Fitness { troubles, companions }: Fitness, until: Nanos) {
-        self.fitness.store(u64::from(companions) << 32 | u64::from(troubles.0), Ordering::Relaxed);
+    pub(crate) fn renew(&self, fitness: Fitness, until: Nanos) {
+        let companions = u64::from(fitness.companions) << COMPANIONS_SHIFT;
+        let isolated = if fitness.is_isolated { ISOLATED_BIT } else { 0 };
+        self.fitness
+            .store(companions | isolated | u64::from(fitness.troubles.0), Ordering::Relaxed);
         self.until.store(until.0, Ordering::Release);
     }
 }
@@ -62,7 +72,9 @@ mod tests {
         assert_eq!(troubles(0), Troubles::LAG);
         lease.renew(Fitness::default(), Nanos(5));
         assert_eq!([4, 5].map(troubles), [Troubles::NONE, Troubles::LAG]);
-        lease.renew(Fitness { troubles: Troubles::NO_LINK, companions: 0 }, Nanos(9));
+        let isolated = Fitness { troubles: Troubles::NO_LINK, companions: 3, is_isolated: true };
+        lease.renew(isolated, Nanos(9));
+        assert_eq!(lease.get(Nanos(5)), isolated);
         assert_eq!([5, 9].map(troubles), [Troubles::NO_LINK, Troubles(32 + 4)]);
     }
 }

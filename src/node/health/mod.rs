@@ -235,10 +235,14 @@ impl Watchdog {
             self.commit = (committed, Instant::now());
         }
         let probes = self.reachability.as_mut().map(|it| it.check(&facts, &self.fitness));
-        let link_up = seen.port_has_link
-            && probes != Some(Verdict::Isolated)
+        let has_carrier = seen.port_has_link
             && self.entry.as_ref().is_none_or(has_link)
             && self.leases_on.as_deref().is_none_or(is_up);
+        // Under manual failover the probes only warn.
+        let is_isolated = has_carrier
+            && probes == Some(Verdict::Isolated)
+            && facts.get("replica.manual_failover") == 0;
+        let link_up = has_carrier && !is_isolated;
         let is_behind = facts.get("replica.behind_ms") > REPLICA_LAG.millis()
             || facts.get("engine.behind_bytes") > BEHIND_BYTES_MAX;
         let hanging = self.hanging(&facts, reports, seen.syncs_behind);
@@ -254,7 +258,7 @@ impl Watchdog {
         // The others count as working, or hosts of earlier releases would seem better off.
         let companions = u32::try_from(companions.len() - vital_failing).expect("few");
         let expiry = steady_time().after(Nanos::from_secs(FITNESS_LEASE.seconds()));
-        self.fitness.renew(Fitness { troubles, companions }, expiry);
+        self.fitness.renew(Fitness { troubles, companions, is_isolated }, expiry);
         self.fitness.reconciled.store(facts.get("health.reconciled_event"), Ordering::Relaxed);
         lock(&self.inputs).refuses_jump = facts.get("replica.refuses_jump") != 0;
         // Consensus knows this one first, and adds it by itself.

@@ -1,7 +1,8 @@
 //! Finds a port that has a link and passes nothing, as behind a wrong VLAN.
 //!
 //! Many networks pass no broadcasts between hosts. So silence counts only while two other hosts of
-//! the same network hear each other, and a broker that gets through refutes it.
+//! the same network hear each other, and a broker that gets through refutes it. The verdict can
+//! still be wrong: the two others may be the ones that brokers cannot reach.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -41,12 +42,28 @@ pub(super) enum Verdict {
     Isolated,
 }
 
+/// What the watchdog has seen since its last probe.
+#[derive(Clone, Copy, Debug)]
+struct Round {
+    /// The bits of the hosts whose probes have arrived.
+    heard: u64,
+    /// Whether two other hosts hear each other.
+    others_hear: bool,
+    has_broker: bool,
+    leads: bool,
+}
+
 #[derive(Debug, Default)]
 struct Judge {
     /// The hosts heard in each of the last rounds.
     rounds: [u64; HEARD_ROUNDS],
     suspect_rounds: u32,
     refuted_rounds: u32,
+    /// Whether this host was a suspect follower during the current silence.
+    has_followed: bool,
+    /// Whether it then got the lead, and brokers arrived. That holds until the silence ends, or the
+    /// operator would have to bring the lead back after each night.
+    is_overruled: bool,
     verdict: Verdict,
 }
 
@@ -55,7 +72,7 @@ impl Judge {
         self.rounds.iter().fold(0, |all, round| all | round)
     }
 
-    fn note(&mut self, heard: u64, others_hear: bool, has_broker: bool) {
+    fn note(&mut self, Round { heard, others_hear, has_broker, leads }: Round) {
         self.rounds.rotate_right(1);
         self.rounds[0] = heard;
         let is_silent = self.heard() == 0;
@@ -65,9 +82,13 @@ impl Judge {
         let is_suspect = others_hear || self.verdict == Verdict::Isolated;
         self.suspect_rounds =
             if is_silent && is_suspect { self.suspect_rounds.saturating_add(1) } else { 0 };
+        self.has_followed = is_silent && (self.has_followed || is_suspect && !leads);
+        let is_confirmed = self.has_followed && leads && has_broker;
+        self.is_overruled = is_silent && (self.is_overruled || is_confirmed);
+        let is_refuted = left > 0 || self.is_overruled;
         self.verdict = match is_silent {
             false => Verdict::Heard,
-            true if self.suspect_rounds > SUSPECT_ROUNDS && left == 0 => Verdict::Isolated,
+            true if self.suspect_rounds > SUSPECT_ROUNDS && !is_refuted => Verdict::Isolated,
             true => Verdict::Silent,
         };
     }
@@ -89,13 +110,13 @@ pub(super) struct Reachability {
 }
 
 impl Reachability {
-    /// `None` unless the node serves brokers on one interface, other than loopback.
+    /// `None` unless the node serves brokers on one interface, other than loopback, and probes.
     pub(super) fn new(
         config: &Config,
         identity: KnownIdentity,
         probes: Arc<Probes>,
     ) -> Option<Self> {
-        let entry = &config.service()?.order_entry;
+        let entry = &config.service().filter(|_| config.replication().probes)?.order_entry;
         let address = Some(*entry.listen.ip()).filter(|address| !address.is_loopback())?;
         let (interface, prefix) = match (entry.backend, &entry.interface) {
             (Backend::Dpdk, _) => (None, entry.prefix),
@@ -130,13 +151,14 @@ impl Reachability {
         };
         let (before, round) = (judge.verdict, probes.next_round(tag, host_bit(self.host)));
         if let Some(heard) = round {
-            judge.note(heard, facts.get("replica.others_hear_probes") != 0, has_broker);
+            let others_hear = facts.get("replica.others_hear_probes") != 0;
+            judge.note(Round { heard, others_hear, has_broker, leads: facts.leads() });
         }
         shared.set_probes([tag, round.map_or(0, |_| judge.heard())]);
         match [before, judge.verdict].map(|verdict| verdict == Verdict::Isolated) {
             [false, true] => warn!(
                 "the other hosts hear each other on the trading network, and this one hears none: \
-                 check the VLAN and the state of its switch port"
+                 check the VLAN and the state of its switch port, and the uplink of their switch"
             ),
             [true, false] => info!("the trading network reaches this host again"),
             _ => {}
@@ -195,11 +217,17 @@ mod tests {
     use super::*;
 
     /// Plays rounds with a probe (`p`), a broker (`b`), or neither. In all but those of `-` the
-    /// others hear each other. Returns an `X` for each in which the host is isolated.
+    /// others hear each other, and in all but those of `f` this host leads. Returns an `X` for each
+    /// in which the host is isolated.
     fn play(rounds: &str) -> String {
         let mut judge = Judge::default();
         let verdicts = rounds.chars().map(|round| {
-            judge.note((round == 'p').into(), round != '-', round == 'b');
+            judge.note(Round {
+                heard: (round == 'p').into(),
+                others_hear: round != '-',
+                has_broker: round == 'b',
+                leads: round != 'f',
+            });
             if judge.verdict == Verdict::Isolated { 'X' } else { ' ' }
         });
         verdicts.collect()
@@ -215,5 +243,14 @@ mod tests {
     fn silence_of_all_proves_nothing_and_neither_does_silence_beside_brokers() {
         assert_eq!(play(&format!("p.....{}..p", "-".repeat(500))).trim(), "");
         assert_eq!(play(&format!("b{}", ".".repeat(60)).repeat(10)).trim(), "");
+    }
+
+    #[test]
+    fn a_host_that_brokers_reach_after_a_transfer_keeps_the_lead_until_the_silence_ends() {
+        let night = ".".repeat(500);
+        assert_eq!(play(&format!("fffff..b{night}")).trim(), "XXX");
+        assert_eq!(play(&format!("fffff..b{night}p........")).split_whitespace().count(), 2);
+        // A leader's brokers refute the silence only for a while.
+        assert!(play(&format!("b{night}")).ends_with('X'));
     }
 }

@@ -3,9 +3,19 @@
 use super::{Facts, Outcome, failed, ok, warning};
 use crate::health::Verdict;
 
+/// The probes cannot tell the two causes apart.
+const ISOLATED: &str = "the other hosts hear each other on the trading network; this one hears \
+                        none: its switch port is dead, or their switch has lost its uplink";
+const ISOLATED_REMEDY: &str = "check the cable, the VLAN and the state of its switch port, and the \
+                               uplinks; if brokers reach only this host, name it in `rialto \
+                               cluster transfer --to` on the leader";
+
 pub(super) fn probes(facts: &Facts) -> Option<Outcome> {
     if let host @ 1.. = facts.get("replica.unlinked_host") {
-        let text = format!("host {host} has no link or a dead switch port, so it is no spare");
+        let text = format!(
+            "host {host} has no link or a dead switch port, so it is no spare; or the switch of \
+             the other hosts has lost its uplink"
+        );
         return Some(warning(text, "run `rialto doctor` on that host"));
     }
     match facts.find("health.probes").filter(|_| facts.get("replica.voters") > 1)? {
@@ -19,6 +29,9 @@ pub(super) fn probes(facts: &Facts) -> Option<Outcome> {
         }
         it if it == Verdict::Silent as u64 => {
             Some(ok("no host is heard on the trading network: a dead switch port may go unseen"))
+        }
+        it if it == Verdict::Isolated as u64 && facts.is("replica.manual_failover") => {
+            Some(warning(ISOLATED, ISOLATED_REMEDY))
         }
         _ => None,
     }
@@ -43,12 +56,9 @@ pub(super) fn interface(facts: &Facts) -> Option<Outcome> {
     let remedy = "repair the cable, the switch port or the interface";
     let is_down = facts.find("health.link_up")? == 0;
     let port = PORTS.iter().find(|(port, _)| facts.find(&format!("{port}.link.up")) == Some(0));
-    if port.is_none() && facts.get("health.probes") == Verdict::Isolated as u64 {
-        let text = "the other hosts hear each other on the trading network; this one hears none";
-        return Some(failed(
-            text,
-            "check the cable, and the VLAN and the state of its switch port",
-        ));
+    let is_isolated = facts.get("health.probes") == Verdict::Isolated as u64;
+    if is_down && port.is_none() && is_isolated && !facts.is("replica.manual_failover") {
+        return Some(failed(ISOLATED, ISOLATED_REMEDY));
     }
     let what = port.map_or("the interface of order entry", |(_, what)| what);
     is_down.then(|| failed(format!("{what} has no link"), remedy))

@@ -129,6 +129,14 @@ fn silent_probes_are_a_warning_only_while_the_other_hosts_hear_each_other() {
 }
 
 #[test]
+fn under_manual_failover_an_isolated_host_only_warns() {
+    let isolated = ("health.probes", crate::health::Verdict::Isolated as u64);
+    assert_eq!(summary(&[isolated, ("health.link_up", 0)]), "true true interface:Failed");
+    let manual = ("replica.manual_failover", 1);
+    assert_eq!(summary(&[isolated, manual]), "true true probes:Warning election:Warning");
+}
+
+#[test]
 fn five_voters_can_fail_over_while_one_is_missing() {
     let five = |reachable| {
         let reachable = ("replica.reachable_voters", reachable);
