@@ -7,6 +7,8 @@
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
+use rialto_runtime::sys::frame_filter::{Destination, FrameFilter, Pattern};
+
 use crate::ethernet::{EthernetHeader, MacAddress};
 
 /// Shared by the thread that judges the probes, and those that have the port.
@@ -24,6 +26,16 @@ impl Probes {
     pub const ETHER_TYPE: u16 = 0x88b5;
     /// The shortest frame of Ethernet.
     pub const FRAME_BYTES: usize = 60;
+
+    /// Selects the probes with this tag at an interface of the kernel.
+    #[must_use]
+    pub fn filter(tag: u64) -> FrameFilter {
+        FrameFilter {
+            ether_type: Self::ETHER_TYPE,
+            destination: Destination::Broadcast,
+            patterns: vec![Pattern::default().with(EthernetHeader::LEN, &tag.to_be_bytes())],
+        }
+    }
 
     /// Asks for the next probe, and returns the other hosts heard since the last call. `None` if
     /// the last probe is still unsent: the port has no link, or is not polled.

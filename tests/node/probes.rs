@@ -1,8 +1,15 @@
 //! A cluster on its trading network: the probes, the operator who overrules them, and the
 //! announcements of the service address.
 
+use std::net::{TcpStream, UdpSocket};
 use std::process::Command;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
+use std::time::Duration;
 
+use rialto::net::Probes;
+use rialto::net::ethernet::MacAddress;
+use rialto::sys::interface::Interface;
 use rialto::types::SessionId;
 use rialto_site::{Broker, Node, eventually, must_say, succeeds, wait_for};
 
@@ -135,5 +142,56 @@ mod long {
         cluster.nodes[0].site.await_log("this one hears none");
         let said = doctor_finds(&cluster.nodes[0], [true, true], &[]);
         must_say(&said, &["warning  probes", "uplink"]);
+    }
+
+    /// Sends multicast datagrams, and probes of another cluster, until the result is dropped.
+    fn flood() -> mpsc::Sender<()> {
+        let (stop, stopped) = mpsc::channel();
+        let other_cluster = Probes::default();
+        other_cluster.next_round(7, 1);
+        let probe = other_cluster.take_due(MacAddress([2; 6])).unwrap();
+        let interface = Interface::open("front").unwrap();
+        let socket = UdpSocket::bind("10.9.0.100:0").unwrap();
+        thread::spawn(move || {
+            while stopped.recv_timeout(Duration::from_millis(2)) == Err(RecvTimeoutError::Timeout) {
+                for _ in 0..20 {
+                    socket.send_to(b"prices", "239.1.2.3:9001").unwrap();
+                    interface.send(&probe).unwrap();
+                }
+            }
+        });
+        stop
+    }
+
+    #[test]
+    fn foreign_traffic_hides_neither_probes_nor_brokers_and_is_no_broker() {
+        if !is_in_lab() {
+            return;
+        }
+        let cluster = start([""; 3]);
+        eventually("all hear each other", || verdicts(&cluster) == [HEARD; 3]);
+        let _flood = flood();
+        while_host_1_checks(&cluster, 6, || assert_eq!(verdicts(&cluster), [HEARD; 3]));
+
+        let mut broker = log_in(&cluster, "ALFA01");
+        ip("link set front1 type bridge_slave bcast_flood off");
+        // Only the heartbeats of its session, which the harness sends, reach the leader.
+        while_host_1_checks(&cluster, 9, || {});
+        assert_eq!(verdicts(&cluster), [SILENT, HEARD, HEARD]);
+        broker.bids(1, "ACME", "24.00");
+
+        ip("link set front1 type bridge_slave bcast_flood on");
+        eventually("all hear each other again", || verdicts(&cluster) == [HEARD; 3]);
+        ip("link set front3 type bridge_slave bcast_flood off");
+        eventually("multicast is no broker", || cluster.counter(2, "health.probes") == ISOLATED);
+        // A client that connects to another address of the interface is one.
+        let mac = ip("-n node3 -brief link show front");
+        let mac = mac.split_whitespace().nth(2).unwrap();
+        ip(&format!("neigh replace 10.9.0.13 dev front lladdr {mac}"));
+        let refused = TcpStream::connect("10.9.0.13:9001");
+        assert!(refused.is_err());
+        eventually("a client refutes the verdict", || {
+            cluster.counter(2, "health.probes") == SILENT
+        });
     }
 }

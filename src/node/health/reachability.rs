@@ -4,18 +4,19 @@
 //! the same network hear each other, and a broker that gets through refutes it. The verdict can
 //! still be wrong: the two others may be the ones that brokers cannot reach.
 
-use std::net::Ipv4Addr;
+mod sockets;
+
 use std::sync::Arc;
 
 use rialto_config::{Backend, Config};
 use rialto_consensus::host_bit;
 use rialto_net::Probes;
-use rialto_net::ethernet::{ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
 use rialto_net::ipv4::Ipv4Network;
 use rialto_runtime::log::{info, warn};
-use rialto_runtime::sys::interface::{Interface, links};
+use rialto_runtime::sys::interface::links;
 use twox_hash::XxHash3_64;
 
+use self::sockets::Sockets;
 use super::SharedFitness;
 use super::checks::Facts;
 use crate::exchange::KnownIdentity;
@@ -26,10 +27,6 @@ const HEARD_ROUNDS: usize = 4;
 const SUSPECT_ROUNDS: u32 = 4;
 /// Rounds for which a broker's packet refutes the silence: two usual heartbeat intervals of FIX.
 const REFUTED_ROUNDS: u32 = 120;
-/// Frames that are read from a socket in one round.
-const FRAMES_MAX: usize = 256;
-/// The place of the destination address in a frame of IPv4.
-const DESTINATION_AT: usize = EthernetHeader::LEN + 16;
 
 /// The values of the counter `health.probes`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -110,7 +107,8 @@ pub(super) struct Reachability {
 }
 
 impl Reachability {
-    /// `None` unless the node serves brokers on one interface, other than loopback, and probes.
+    /// `None` if the probes are off, or unless the node serves brokers on one interface other than
+    /// loopback.
     pub(super) fn new(
         config: &Config,
         identity: KnownIdentity,
@@ -131,7 +129,7 @@ impl Reachability {
             identity,
             host: config.node().id,
             network: Ipv4Network::new(address, prefix)?,
-            sockets: interface.map(|name| Sockets { name, probes: None, packets: None }),
+            sockets: interface.map(|name| Sockets::new(name, config, entry)),
             input: 0,
             judge: Judge::default(),
         })
@@ -143,8 +141,8 @@ impl Reachability {
         let Some(identity) = self.identity.get() else { return judge.verdict };
         let tag = XxHash3_64::oneshot_with_seed(network.range().0.into(), &identity.exchange.0);
         let has_broker = if let Some(sockets) = &mut self.sockets {
-            sockets.exchange(probes);
-            sockets.has_packet_for(network.address(), judge.suspect_rounds > 0)
+            sockets.exchange(probes, tag);
+            sockets.has_client(judge.suspect_rounds > 0 && !judge.is_overruled)
         } else {
             let input = facts.counters.iter().filter(|(name, _)| is_input(name));
             std::mem::replace(&mut self.input, input.map(|(_, count)| count).sum()) != self.input
@@ -167,49 +165,10 @@ impl Reachability {
     }
 }
 
+/// Companions connect to `order_entry_local`, so they do not count.
 fn is_input(counter: &str) -> bool {
     counter.starts_with("order_entry.")
         && [".bytes_in", ".messages_in", ".datagrams_in"].iter().any(|end| counter.ends_with(end))
-}
-
-/// Packet sockets on the kernel's interface of order entry.
-#[derive(Debug)]
-struct Sockets {
-    name: String,
-    probes: Option<Interface>,
-    /// For all packets of IPv4. Counters would not do: companions connect through loopback, and FIX
-    /// and REST arrive at other processes.
-    packets: Option<Interface>,
-}
-
-impl Sockets {
-    /// A failure closes the sockets, because a restart of the network makes a bond or a VLAN anew.
-    fn exchange(&mut self, probes: &Probes) {
-        let open = || Interface::receiving(&self.name, Probes::ETHER_TYPE).ok();
-        let Some(socket) = self.probes.take().or_else(open) else { return };
-        drain(&socket, |frame| probes.hear(frame, 0));
-        let Ok(mac) = socket.current_mac() else { return };
-        match probes.take_due(MacAddress(mac)).map(|probe| socket.send(&probe)) {
-            Some(Err(_)) => self.packets = None,
-            _ => self.probes = Some(socket),
-        }
-    }
-
-    /// It listens only while the port is suspect, because that costs time for every packet.
-    fn has_packet_for(&mut self, address: Ipv4Addr, is_suspect: bool) -> bool {
-        let open = || Interface::receiving(&self.name, ETHER_TYPE_IPV4).ok();
-        self.packets = is_suspect.then(|| self.packets.take().or_else(open)).flatten();
-        let is_ours = |frame: &[u8]| {
-            frame.get(DESTINATION_AT..).is_some_and(|rest| rest.starts_with(&address.octets()))
-        };
-        self.packets.as_ref().is_some_and(|socket| drain(socket, is_ours))
-    }
-}
-
-/// Reads the waiting frames, and returns whether any is wanted.
-fn drain(socket: &Interface, is_wanted: impl Fn(&[u8]) -> bool) -> bool {
-    let next = || socket.receive(&mut [0; Probes::FRAME_BYTES]).map(&is_wanted);
-    std::iter::from_fn(next).take(FRAMES_MAX).fold(false, |any, this| any | this)
 }
 
 #[cfg(test)]

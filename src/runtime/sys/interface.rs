@@ -7,6 +7,8 @@ use std::net::Ipv4Addr;
 
 use socket2::{Domain, Protocol, SockAddr, SockAddrStorage, Socket, Type};
 
+use super::frame_filter::FrameFilter;
+
 /// A network interface. Changing it requires the capabilities `CAP_NET_ADMIN` and `CAP_NET_RAW`.
 #[derive(Debug)]
 pub struct Interface {
@@ -110,22 +112,29 @@ impl Interface {
     /// # Errors
     /// There is no such interface, or this process lacks the capabilities.
     pub fn open(name: &str) -> io::Result<Self> {
-        Self::receiving(name, 0)
+        Self::with_filter(name, None)
     }
 
-    /// As [`Interface::open`], for also receiving the frames of this `EtherType`.
+    /// As [`Interface::open`], for also receiving the frames that pass `filter`.
     ///
     /// # Errors
     /// As [`Interface::open`].
     #[doc(hidden)]
-    pub fn receiving(name: &str, ether_type: u16) -> io::Result<Self> {
+    pub fn receiving(name: &str, filter: &FrameFilter) -> io::Result<Self> {
+        Self::with_filter(name, Some(filter))
+    }
+
+    fn with_filter(name: &str, filter: Option<&FrameFilter>) -> io::Result<Self> {
         let index = index(&CString::new(name)?);
         if index == 0 {
             return Err(io::Error::last_os_error());
         }
         let frames = Socket::new(Domain::PACKET, Type::RAW, None)?;
         frames.set_nonblocking(true)?;
-        frames.bind(&link_address(index, ether_type))?;
+        if let Some(filter) = filter {
+            frames.attach_filter(&filter.program())?;
+        }
+        frames.bind(&link_address(index, filter.map_or(0, |filter| filter.ether_type)))?;
         let mac = mac_of(&frames)?;
         let protocol = Protocol::from(libc::NETLINK_ROUTE);
         let netlink = Socket::new(Domain::from(libc::AF_NETLINK), Type::RAW, Some(protocol))?;
@@ -196,13 +205,11 @@ impl Interface {
         self.frames.send(frame).map(drop)
     }
 
-    /// The start of the next frame, if one waits. It is empty if the frame is for another host or
-    /// another VLAN.
+    /// The start of the next frame, if one waits.
     #[doc(hidden)]
     pub fn receive<'a>(&self, buffer: &'a mut [u8]) -> Option<&'a [u8]> {
-        let kind = link_of(self.frames.peek_sender().ok()?).sll_pkttype;
         let length = (&self.frames).read(buffer).ok()?;
-        Some(&buffer[..if kind == libc::PACKET_OTHERHOST { 0 } else { length }])
+        Some(&buffer[..length])
     }
 
     /// Adds or removes an address.

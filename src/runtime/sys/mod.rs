@@ -13,6 +13,8 @@ pub mod cpu_time;
 pub mod datagrams;
 pub mod epoll;
 pub mod file;
+#[doc(hidden)]
+pub mod frame_filter;
 pub mod interface;
 pub mod listener;
 pub mod log_memory;
