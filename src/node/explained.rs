@@ -73,6 +73,7 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
     #[cfg(feature = "dpdk")]
     sets.extend([
         ("order_entry.stack", StackCounters::NAMES.to_vec()),
+        ("order_entry.feed_group", rialto_net::stack::FeedGroupCounters::NAMES.to_vec()),
         ("order_entry.port", DpdkDevice::counter_names()),
         ("order_entry.link", PortCounters::link_names()),
         ("feed.port", DpdkDevice::counter_names()),

@@ -11,6 +11,8 @@ use rialto_gateway::{Gateway, GatewayConfig, Samples};
 use rialto_net as net;
 use rialto_net::ipv4::Ipv4Network;
 #[cfg(feature = "dpdk")]
+use rialto_net::stack::FeedGroupCounters;
+#[cfg(feature = "dpdk")]
 use rialto_net::steering::Steering;
 #[cfg(feature = "tls")]
 use rialto_net::tls::{Identity, Tls, TlsCounters};
@@ -261,7 +263,11 @@ fn dpdk_stacks(
             let port = feed_device.pop().map(|device| (device, tap()));
             stack = stack.with_feed(feed.address, feed.marking, port).map_err(NodeError::front)?;
         }
-        Ok(if entry.shards == 1 { stack } else { stack.steered(part) })
+        if entry.shards > 1 {
+            stack = stack.steered(part);
+        }
+        let name = shard_name(entry, shard) + ".feed_group";
+        Ok(stack.watching_feed_group(feed.group, counters.block(&name, FeedGroupCounters::NAMES)))
     };
     let stacks = (0..).zip(devices).zip(parts).map(stack).collect::<Result<_, NodeError>>()?;
     watched.capture = Some(Capturing::start(capture, counters).map_err(NodeError::Thread)?);

@@ -26,10 +26,11 @@ fn a_pulled_cable_is_noticed_and_the_address_is_announced_when_it_is_back() {
         let files = Files::new("");
         let _node = files.start();
         reach(&files, "order_entry.link", &[("up", 1)]);
-        // The announcements of the start must be over. Nothing else is sent while no broker trades.
+        // The announcements of the start must be over. Without brokers, the other frames are the
+        // feed and the reports of its group.
         eventually("two announcements", || {
             let counter = |name| files.counter(&format!("order_entry.stack.{name}")).unwrap();
-            counter("tx_frames") >= counter("datagrams") + 2
+            counter("tx_frames") >= counter("datagrams") + counter("membership_reports") + 2
         });
         run("ip link set lab0 down");
         reach(&files, "order_entry.link", &[("up", 0), ("speed_mbps", 0), ("devices_down", 1)]);

@@ -3,27 +3,53 @@
 //! Only the leader sends there; the lines that all hosts send have other groups. A host does not
 //! know from which address another host sends, so a follower can only count the senders.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
-use std::time::Instant;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use rialto_client::FeedSocket;
-use rialto_config::Config;
+use rialto_config::{Backend, Config};
 use rialto_control_plane::ControlPlane;
+use rialto_net::stack::FeedGroupCounters;
 use rialto_node::checks::{Finding, Level, Question};
+use rialto_runtime::counters::CounterReader;
 
-/// Listens for a second. Finds nothing on a network that the kernel cannot hear.
+/// A quiet feed has a heartbeat each second, and counters are published every 100 ms.
+const PORT_SAMPLE_TIME: Duration = Duration::from_millis(1_500);
+
+/// Listens for a second, through the kernel and at the node's DPDK port.
 pub(super) fn other_senders(config: &Config) -> Option<Finding> {
     let (venue, service) = (config.venue()?, config.service()?);
     let (group, source) = (service.feed.group, service.feed.source);
     let mut own = vec![source, venue.host_address, *service.order_entry.listen.ip()];
     own.extend(venue.address);
     own.extend(config.network().feed.as_ref().map(|feed| feed.address));
+    let has_port = service.order_entry.backend == Backend::Dpdk;
     let listen = || {
-        let knows_sender =
-            !source.is_unspecified() && ControlPlane::separate(config).role().leads();
-        let senders = FeedSocket::join(group, source).ok()?.senders(Instant::now());
-        has_stranger(&senders, knows_sender.then_some(&own)).then_some(senders)
+        let leads = ControlPlane::separate(config).role().leads();
+        let begun = Instant::now();
+        let before = port_counters(config);
+        let socket = FeedSocket::join(group, source);
+        let senders = socket.map(|socket| socket.senders(Instant::now())).unwrap_or_default();
+        if has_stranger(&senders, (leads && !source.is_unspecified()).then_some(&own)) {
+            return Some(senders);
+        }
+        if !has_port {
+            return None;
+        }
+        thread::sleep(PORT_SAMPLE_TIME.saturating_sub(begun.elapsed()));
+        let after = port_counters(config);
+        let shards = after.iter().zip(&before);
+        let mut senders: BTreeSet<_> =
+            shards.flat_map(|(after, before)| after.senders_since(before)).collect();
+        if leads {
+            // A port does not receive its own datagrams.
+            let feed = config.network().feed.as_ref();
+            let address = feed.map_or(*service.order_entry.listen.ip(), |feed| feed.address);
+            senders.insert(SocketAddrV4::new(address, group.port()));
+        }
+        has_stranger(&senders, None).then_some(senders)
     };
     // During a failover two hosts send within one second, so a second sample must agree.
     listen()?;
@@ -38,6 +64,23 @@ pub(super) fn other_senders(config: &Config) -> Option<Finding> {
         ),
         remedy: Some("give one of the exchanges another feed.group, or a sandbox another --feed"),
     })
+}
+
+/// The counters of each shard of order entry; none without a DPDK port.
+fn port_counters(config: &Config) -> Vec<FeedGroupCounters> {
+    let Ok(reader) = CounterReader::open(&config.logs().directory) else { return Vec::new() };
+    let counters: BTreeMap<_, _> = reader.counters().collect();
+    let shards = counters.keys().filter_map(|name| name.strip_suffix(".feed_group.datagrams"));
+    let of_shard = |shard| {
+        let get = |name| counters.get(&format!("{shard}.feed_group.{name}")).copied().unwrap_or(0);
+        FeedGroupCounters {
+            datagrams: get("datagrams"),
+            sender: get("sender"),
+            previous_sender: get("previous_sender"),
+            previous_sender_at: get("previous_sender_at"),
+        }
+    };
+    shards.map(of_shard).collect()
 }
 
 /// `leader` has the addresses from which the leader may send, if they are known.

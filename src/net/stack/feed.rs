@@ -18,7 +18,7 @@ use crate::ethernet::{ETHER_TYPE_ARP, EthernetHeader, MacAddress};
 /// The way of multicast datagrams.
 pub(super) struct Feed<D> {
     source: Ipv4Addr,
-    marking: Marking,
+    pub(super) marking: Marking,
     /// Separate from the stack's limit, so that subscribers cannot use up the brokers' replies.
     replies: RateLimit,
     /// The feed's own port; `None` = that of the stack.
@@ -125,6 +125,9 @@ impl<D: Device> Stack<D> {
             frames += 1;
             if let Some(port) = self.feed.as_mut().and_then(|feed| feed.port.as_mut()) {
                 port.capture(frame);
+            }
+            if self.is_for_feed_group(true, frame) {
+                continue;
             }
             let is_answered = EthernetHeader::parse_tagged(frame)
                 .filter(|(header, ..)| header.ether_type == ETHER_TYPE_ARP && !self.is_shut)

@@ -74,7 +74,7 @@ impl<D: Device> Stack<D> {
                 self.counters.checksum_wrong += 1;
                 continue;
             }
-            if self.is_ours(frame, checksum) {
+            if !self.is_for_feed_group(false, frame) && self.is_ours(frame, checksum) {
                 self.take_frame(frame, checksum);
             }
         }

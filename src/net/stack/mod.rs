@@ -14,6 +14,7 @@ mod datagram_port;
 mod datagrams;
 mod egress;
 mod feed;
+mod feed_group;
 #[cfg(test)]
 mod fuzz;
 mod ingress;
@@ -49,6 +50,9 @@ pub use self::counters::Counters;
 pub use self::datagram_port::{DatagramPort, Unsent};
 use self::datagrams::DATAGRAMS_WAITING_MAX;
 use self::feed::Feed;
+use self::feed_group::FeedGroup;
+#[doc(hidden)]
+pub use self::feed_group::FeedGroupCounters;
 use self::link::Link;
 use self::neighbours::Following;
 use self::presence::Announcing;
@@ -97,6 +101,7 @@ pub struct Stack<D> {
     device: Marked<D>,
     /// The address, VLAN or port of multicast datagrams, if they have their own.
     feed: Option<Box<Feed<D>>>,
+    feed_group: Option<Box<FeedGroup>>,
     /// The [`Device::link_epoch`] at the last poll: of the device, and of the feed's port.
     link_epochs: [Option<u32>; 2],
     /// The longest TCP packet.
@@ -233,6 +238,7 @@ impl<D: Device> Stack<D> {
             published,
             config,
             feed: None,
+            feed_group: None,
             link_epochs: [device.link_epoch(), Some(0)],
             tcp_mtu,
             device: Marked::new(device),
@@ -564,6 +570,7 @@ impl<D: Device> Transport for Stack<D> {
         if self.published.is_due(now) {
             self.counters.connections = self.connection_count() as u64;
             self.counters.publish(&mut self.published);
+            self.publish_feed_group(now);
             self.send_probe();
         }
     }

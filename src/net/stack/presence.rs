@@ -23,8 +23,9 @@ const ANNOUNCE_INTERVAL: Nanos = Nanos::SECOND;
 /// may not know yet that it has lost the address.
 const HASTY_ANNOUNCEMENTS: u8 = 10;
 const HASTY_INTERVAL: Nanos = Nanos::from_millis(100);
-/// How often a shut stack reads a quiet device.
-const STAND_BY_INTERVAL: Nanos = Nanos::from_millis(10);
+/// How often a shut stack reads a quiet device. A switch may flood a feed to it, which must not
+/// fill the receive ring meanwhile, or probes would be lost.
+const STAND_BY_INTERVAL: Nanos = Nanos::from_millis(1);
 
 /// Announcements of our address that are still to be sent.
 #[derive(Clone, Copy, Debug)]
@@ -59,9 +60,10 @@ impl<D: Device> Stack<D> {
         if now < self.stand_by_at || !self.is_shut || self.probes.is_none() {
             return;
         }
-        if (0..BURSTS_MAX).any(|_| self.ignore() < RX_BURST_MAX) {
+        if (0..BURSTS_MAX).any(|_| self.ignore().max(self.poll_feed_port()) < RX_BURST_MAX) {
             self.stand_by_at = now.after(STAND_BY_INTERVAL);
         }
+        self.publish_feed_group(now);
         self.send_probe();
     }
 
@@ -166,7 +168,9 @@ impl<D: Device> Stack<D> {
         let mut frames = 0;
         while let Some(frame) = burst.next_frame() {
             self.device.capture(frame);
-            self.overhear(frame);
+            if !self.is_for_feed_group(false, frame) {
+                self.overhear(frame);
+            }
             frames += 1;
         }
         self.counters.rx_frames += frames as u64;

@@ -60,6 +60,33 @@ fn datagrams_to_our_groups_are_received_from_allowed_senders() {
     assert_eq!((bench.stack.counters.not_ours, bench.stack.counters.malformed), (1, 1));
 }
 
+#[test]
+fn other_senders_to_the_feeds_group_are_counted_and_are_no_input_also_while_shut() {
+    for shut in [false, true] {
+        let mut bench = bench(StackConfig { receive_port: Some(UDP_PORT), shut, ..config() });
+        let group = SocketAddrV4::new(GROUP, UDP_PORT);
+        bench.stack = bench.stack.watching_feed_group(group, CounterBlock::none());
+        let reports = bench.answers(Nanos::from_secs(3)).len();
+        assert_eq!(reports, if shut { 0 } else { 2 }, "only an open stack joins the group");
+        let mut senders_of = |datagrams: &[(u8, Ipv4Addr)]| {
+            let before = bench.stack.feed_group.as_ref().unwrap().counters;
+            for &(host, group) in datagrams {
+                let source = *peer(host, 777).ip();
+                bench.put_multicast(source, group, 8, (PROTOCOL_UDP, &unchecked(b"prices")));
+            }
+            bench.cycle();
+            assert_eq!(bench.stack.next_datagram(), None);
+            bench.stack.feed_group.as_ref().unwrap().counters.senders_since(&before)
+        };
+        assert_eq!(senders_of(&[(2, OTHER)]), []);
+        assert_eq!(senders_of(&[(2, GROUP), (2, GROUP)]), [peer(2, 777)]);
+        assert_eq!(senders_of(&[(3, GROUP)]), [peer(3, 777)], "as after a failover");
+        assert_eq!(senders_of(&[(2, GROUP), (3, GROUP)]), [peer(3, 777), peer(2, 777)]);
+        assert_eq!(senders_of(&[(3, GROUP), (2, GROUP)]), [peer(2, 777), peer(3, 777)]);
+        assert_eq!(senders_of(&[]), []);
+    }
+}
+
 /// A datagram that is valid for any destination, because it has no checksum (zero).
 fn unchecked(payload: &[u8]) -> Vec<u8> {
     let mut bytes = datagram(peer(2, 777), UDP_PORT, payload);

@@ -17,6 +17,7 @@ import shutil
 import socket
 import subprocess
 import sys
+import threading
 import time
 import urllib.request
 from collections.abc import Callable
@@ -206,6 +207,30 @@ def holder() -> int | None:
     return hosts[0] if len(hosts) == 1 else None
 
 
+def warns_of_another_exchange(host: int) -> bool:
+    doctor = on(host, ["rialto", "doctor"])
+    done = subprocess.run(doctor, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+    return "another exchange sends to 239.9.9.9:9100" in done.stdout
+
+
+def share_the_group() -> None:
+    """Plays another exchange on the cards' network. Only the DPDK ports receive its feed."""
+    assert not any(map(warns_of_another_exchange, nodes))
+    is_over = threading.Event()
+
+    def send_heartbeats() -> None:
+        with socket.socket(type=socket.SOCK_DGRAM) as feed:
+            source = socket.inet_aton("10.9.5.100")
+            feed.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, source)
+            while not is_over.wait(0.5):
+                feed.sendto(b"2701010001" + (1).to_bytes(8) + bytes(2), ("239.9.9.9", 9100))
+
+    threading.Thread(target=send_heartbeats, daemon=True).start()
+    for host in nodes:
+        eventually("the doctor warns", lambda host=host: warns_of_another_exchange(host))
+    is_over.set()
+
+
 def main() -> None:
     prepare()
     follow_the_page()
@@ -222,6 +247,7 @@ def main() -> None:
     if DRAWING:
         time.sleep(3)  # The warning takes 2 s.
         eventually("multicast", lambda: (host := holder()) and multicasts(host))
+        share_the_group()
     leader = int(eventually("one host has the address", holder))
     nodes.pop(leader).kill()
     for link in ("front", "back"):
