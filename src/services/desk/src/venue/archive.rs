@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use rialto_control_plane::Projection as _;
 use rialto_control_plane::registry::{Grant, Registry, Table};
-use rialto_event_store::manifest::{Sealed, Summary, manifests};
+use rialto_event_store::manifest::{Sealed, Summary, newest_first};
 use rialto_event_store::{FrameStream, LogWalk, WalkStart};
 use rialto_text::hex;
 
@@ -28,7 +28,8 @@ pub(crate) fn days(archive: &Path) -> Vec<Day> {
         let manifest = Sealed::<Summary>::parse(&file).ok()?.checked(&file).ok()?;
         Some(Day { directory: path.parent()?.to_owned(), manifest })
     };
-    let mut days: Vec<_> = manifests(archive).into_iter().flatten().filter_map(day).collect();
+    let readable = newest_first(archive).into_iter().flatten().flatten();
+    let mut days: Vec<_> = readable.filter_map(day).collect();
     days.sort_by_key(|day| day.manifest.events.first_sequence);
     days
 }

@@ -16,7 +16,7 @@ use rialto_config::venue::Program;
 use rialto_control_plane::files::write_private;
 use rialto_control_plane::membership::hosts::Hosts;
 use rialto_control_plane::programs::ARCHIVE;
-use rialto_event_store::manifest::{CLOSING, MANIFEST, Sealed, Summary, manifests};
+use rialto_event_store::manifest::{CLOSING, MANIFEST, Part, Sealed, Summary, newest_first};
 use rialto_event_store::{Cursor, Identity, Place, Reader};
 use rialto_protocol::types::Position;
 use rialto_runtime::log::{info, warn};
@@ -285,17 +285,23 @@ fn has_reached(link: &Link, name: &Name, day: &Summary) -> io::Result<bool> {
         Place::Found(_) | Place::Retired { .. } => {}
     }
     create_directory(&link.venue.archive)?;
-    for (path, manifest) in manifests(&link.venue.archive).map_err(|(_, error)| error)? {
-        if path == link.venue.archive.join(&name.0).join(MANIFEST) && is_damaged(link, name) {
-            continue;
-        }
-        let Ok(Summary { events: own, .. }) = summary(&manifest) else { continue };
-        if own.first_sequence <= events.last_sequence && events.first_sequence <= own.last_sequence
-        {
-            return Err(refused("this host has archived its events as another day"));
-        }
+    if has_archived(&link.venue.archive, events, is_damaged(link, name).then_some(name))? {
+        return Err(refused("this host has archived its events as another day"));
     }
     Ok(true)
+}
+
+/// Whether a day of `archive` other than the `replaced` one has some of these `events`. A day whose
+/// manifest is damaged or unreadable does not count: the scrub has it fetched again.
+fn has_archived(archive: &Path, events: &Part, replaced: Option<&Name>) -> io::Result<bool> {
+    let replaced = replaced.map(|day| archive.join(&day.0).join(MANIFEST));
+    let readable = newest_first(archive).map_err(|(_, error)| error)?.flatten();
+    let others = readable.filter(|(path, _)| Some(path) != replaced.as_ref());
+    Ok(others.flat_map(|(_, manifest)| summary(&manifest)).any(
+        |Summary { events: own, .. }| {
+            own.first_sequence <= events.last_sequence && events.first_sequence <= own.last_sequence
+        },
+    ))
 }
 
 /// Whether a host that keeps every day would skip some that only its log has. The archiver goes on
@@ -359,6 +365,30 @@ mod tests {
         assert_eq!(wanted("35"), days("4"));
         assert_eq!(wanted(""), days("12345"));
         assert_eq!(wanted("5"), days("1234"));
+    }
+
+    #[test]
+    fn an_unreadable_manifest_does_not_keep_a_day_from_being_fetched() {
+        let archive = rialto_site::Scratch::on_disk();
+        let manifest = |first: u64, last: u64| {
+            let part = serde_json::json!({
+                "first_sequence": first, "last_sequence": last, "sealed_below": 0, "hash_after": ""
+            });
+            rialto_event_store::manifest::seal(
+                &serde_json::json!({"events": part, "commands": part}),
+            )
+        };
+        // A directory opens, and fails the read.
+        fs::create_dir_all(archive.join("2").join(MANIFEST)).unwrap();
+        fs::create_dir(archive.join("1")).unwrap();
+        fs::write(archive.join("1").join(MANIFEST), manifest(1, 10)).unwrap();
+        let has = |first, last, replaced: &str| {
+            let events = summary(&manifest(first, last)).unwrap().events;
+            has_archived(&archive, &events, Some(&Name(replaced.to_owned()))).unwrap()
+        };
+        assert!(!has(11, 20, "2"));
+        assert!(has(10, 20, "2"));
+        assert!(!has(1, 10, "1"));
     }
 
     proptest! {
