@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use rialto_protocol::types::{FrameChain, Position};
 use rialto_runtime::sys::file::{allocate, create_directory, sync_directory};
 use rialto_runtime::sys::log_memory::segment_path;
+use rialto_runtime::sys::sectors::{self, BLOCK_BYTES};
 use serde::{Deserialize, Serialize};
 
 use super::damage::Report;
@@ -44,9 +45,13 @@ struct RangeBytes<'a>(&'a OpenRange, u64);
 impl Read for RangeBytes<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let Self(open, offset) = self;
-        let left = open.range.bytes().saturating_sub(*offset);
-        let length = usize::try_from(left).map_or(buffer.len(), |left| left.min(buffer.len()));
-        open.read_at(*offset, &mut buffer[..length])?;
+        let length = match open.read_up_to(*offset, buffer, u64::MAX) {
+            // The check must come as far as the sector, to name its segment.
+            Err(error) if sectors::is_unreadable(&error) => {
+                open.read_up_to(*offset, buffer, (*offset + 1).next_multiple_of(BLOCK_BYTES))?
+            }
+            read => read?,
+        };
         *offset += length as u64;
         Ok(length)
     }
@@ -147,13 +152,26 @@ impl OpenRange {
         let end = Position(first + offset + bytes.len() as u64 + 1).min(self.range.end);
         loop {
             let rest = BufReader::with_capacity(32 << 10, RangeBytes(self, check.end().0 - first));
-            let read = check.until(end, rest).and_then(|()| RangeBytes(self, offset).read(bytes));
+            let read =
+                check.until(end, rest).and_then(|()| self.read_up_to(offset, bytes, u64::MAX));
             let position = check.next_start();
+            if read.as_ref().is_err_and(sectors::is_unreadable) && position != check.end() {
+                // The sector may be in the unused end of the segment before.
+                Report { position: check.end(), ..self.report }.send(&self.directory);
+            }
             if read.is_ok() || !(Report { position, ..self.report }).await_repair(&self.directory) {
                 let number = position.0 / self.range.beginning.segment_bytes;
                 return read.map_err(|why| check.blame(segment_path(&self.directory, number), why));
             }
         }
+    }
+
+    /// Reads bytes from `offset` on, at most up to the offset `end` or the end of the range.
+    /// Returns how many.
+    fn read_up_to(&self, offset: u64, buffer: &mut [u8], end: u64) -> io::Result<usize> {
+        let left = end.min(self.range.bytes()).saturating_sub(offset);
+        let length = usize::try_from(left).map_or(buffer.len(), |left| left.min(buffer.len()));
+        self.read_at(offset, &mut buffer[..length]).map(|()| length)
     }
 
     /// The range that is open.
@@ -171,7 +189,7 @@ impl OpenRange {
             let file = usize::try_from(segment).ok().and_then(|place| self.files.get(place));
             let file = file.ok_or(io::ErrorKind::UnexpectedEof)?;
             let (piece, rest) = bytes.split_at_mut(length);
-            file.read_exact_at(piece, within)?;
+            sectors::read_exact_at(file, piece, within)?;
             bytes = rest;
         }
         Ok(())

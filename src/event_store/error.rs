@@ -215,8 +215,8 @@ pub enum Damage {
     /// The frame's segment does not exist.
     #[error("the segment is missing")]
     SegmentMissing,
-    /// The segment's file ends before the end of the frame.
-    #[error("the file is cut short")]
+    /// The segment's file ends before the end of the frame, or the disk cannot read a sector of it.
+    #[error("the file is cut short, or has an unreadable sector")]
     Short,
     /// The frame has a higher index than the log should have: see
     /// [`Options::last_index`](super::Options::last_index).

@@ -12,6 +12,7 @@ use rialto_protocol::types::{
     FRAME_HEADER_BYTES, FrameChain, FrameHeader, LINE_BYTES, Line, Position, SEGMENT_HEADER_BYTES,
 };
 
+use super::loading::Pages;
 use super::log::{LogSegment, checked_header};
 use super::{Durability, Frame, Options, Reader, Recovered, StoreError, Writer};
 
@@ -114,7 +115,7 @@ impl IndexedWriter {
         let header @ &FrameHeader { start, .. } = self.header(index)?;
         let lines = header.payload_bytes as usize / LINE_BYTES;
         let first = start.plus(FRAME_HEADER_BYTES as u64);
-        let payload = self.writer.written(self.segment(start)?, first, lines)?;
+        let payload = self.writer.written(self.load(start, header.frame_bytes())?, first, lines)?;
         // Later frames were checked just now, when they arrived or the log was opened.
         if start < self.writer.committed() {
             header.check_payload(payload).inspect_err(|_| self.report(start)).ok()?;
@@ -242,12 +243,21 @@ impl IndexedWriter {
     }
 
     fn header_at(&self, start: Position) -> Option<&FrameHeader> {
-        let line = self.writer.written(self.segment(start)?, start, 1);
+        let line = self.writer.written(self.load(start, FRAME_HEADER_BYTES as u64)?, start, 1);
         checked_header(line, start).inspect_err(|_| self.report(start)).ok()
     }
 
     fn report(&self, damaged: Position) {
         self.writer.log.report(damaged).send(self.writer.log.memory.directory());
+    }
+
+    /// The segment with `bytes` bytes from `start` on, if the disk can read them.
+    fn load(&self, start: Position, bytes: u64) -> Option<&LogSegment> {
+        let is_recent = start.plus(RECENT_BYTES) >= self.writer.committed();
+        let pages = if is_recent { Pages::Recent } else { Pages::Old };
+        let segment = self.segment(start)?;
+        let loaded = segment.load(&self.writer.log, start, bytes, pages);
+        loaded.inspect_err(|_| self.report(start)).ok().map(|()| segment)
     }
 
     /// The segment that contains `at`. If it cannot be mapped, its frames cannot be found.
@@ -257,7 +267,7 @@ impl IndexedWriter {
         let cell = self.segments.get(usize::try_from(number).ok()?)?;
         if cell.get().is_none() {
             let memory = log.memory.segment(number).inspect_err(|_| self.report(at)).ok()?;
-            let _ = cell.set(LogSegment { memory, hints: log.index.segment(number) });
+            let _ = cell.set(log.segment_of(memory));
         }
         cell.get()
     }
@@ -298,6 +308,9 @@ const SPACING: u64 = 64;
 const MARKS_MAX: usize = 4 << 20;
 /// Number of headers in memory: all that consensus reads without its read-ahead.
 const RECENT_MAX: usize = 6_144;
+/// Frames from this far before the commit position on are read without a system call. Only a host
+/// that catches up asks for older ones, and no commit waits for those.
+const RECENT_BYTES: u64 = 128 << 10;
 
 impl FrameStarts {
     fn after(beginning: &FrameChain) -> Self {

@@ -55,6 +55,7 @@ mod identity;
 mod index;
 mod indexed;
 mod limits;
+mod loading;
 mod log;
 #[doc(hidden)]
 pub mod manifest;

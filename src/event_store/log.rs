@@ -4,20 +4,20 @@
 
 use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use rialto_protocol::types::{
-    FRAME_HEADER_BYTES, FrameChain, FrameError, FrameHeader, LINE_BYTES, Line, Position,
-    SEGMENT_HEADER_BYTES,
+    FrameChain, FrameError, FrameHeader, Line, Position, SEGMENT_HEADER_BYTES,
 };
 use rialto_runtime::sys::file::DirectoryLock;
 use rialto_runtime::sys::log_memory::{LogMemory, LogWriter, Segment, segment_path};
+use rialto_runtime::sys::sectors;
 use zerocopy::FromBytes;
 
 use super::damage::Report;
 use super::index::{FrameIndex, Hints};
+use super::loading::{Loaded, Pages};
 use super::segment::SegmentHeader;
 use super::{Damage, LogKind, StoreError, beginning};
 
@@ -40,6 +40,7 @@ pub(super) struct Log {
 pub(super) struct LogSegment {
     pub(super) memory: Arc<Segment>,
     pub(super) hints: Arc<Hints>,
+    pub(super) loaded: Loaded,
 }
 
 impl Log {
@@ -146,10 +147,11 @@ impl Log {
     ///
     /// # Errors
     /// The segment was retired, is damaged, or cannot be mapped.
-    pub(super) fn segment(&self, number: u64) -> Result<LogSegment, SegmentError> {
+    pub(super) fn segment(&self, number: u64, pages: Pages) -> Result<LogSegment, SegmentError> {
         // The beginning of the log is read only after an error. Until then, a reader need not know
         // of retired segments.
-        self.sound_segment(number)
+        self.sound_memory(number, pages)
+            .map(|memory| self.segment_of(memory))
             .map_err(|error| if self.is_retired(number) { SegmentError::Retired } else { error })
     }
 
@@ -159,17 +161,19 @@ impl Log {
     pub(super) fn first_header(&self, number: u64) -> Option<FrameHeader> {
         let (mut lines, bytes) = ([Line::ZERO; 2], self.memory.segment_bytes());
         let file = File::open(self.segment_path(number)).ok()?;
-        file.read_exact_at(Line::bytes_mut(&mut lines), 0).ok()?;
+        sectors::read_exact_at(&file, Line::bytes_mut(&mut lines), 0).ok()?;
         let is_sound = lines[0] == SegmentHeader::new(self.kind, bytes, number).line();
         let start = Position(number * bytes).plus(SEGMENT_HEADER_BYTES);
         checked_header(is_sound.then(|| &lines[1..]), start).ok().copied()
     }
 
-    fn sound_segment(&self, number: u64) -> Result<LogSegment, SegmentError> {
-        Ok(LogSegment { memory: self.sound_memory(number)?, hints: self.index.segment(number) })
+    /// The mapped segment `memory` with its hints. Its header is not checked.
+    pub(super) fn segment_of(&self, memory: Arc<Segment>) -> LogSegment {
+        let hints = self.index.segment(memory.number());
+        LogSegment { memory, hints, loaded: Loaded::default() }
     }
 
-    fn sound_memory(&self, number: u64) -> Result<Arc<Segment>, SegmentError> {
+    fn sound_memory(&self, number: u64, pages: Pages) -> Result<Arc<Segment>, SegmentError> {
         let memory = self.memory.segment(number).map_err(|error| match error.kind() {
             // Only a process that retires a segment locks its file exclusively.
             io::ErrorKind::NotFound | io::ErrorKind::WouldBlock => {
@@ -178,7 +182,11 @@ impl Log {
             _ => SegmentError::Io(error),
         })?;
         let expected = SegmentHeader::new(self.kind, self.memory.segment_bytes(), number);
-        match memory.lines(Position(number * self.memory.segment_bytes()), 1) {
+        let start = Position(number * self.memory.segment_bytes());
+        if pages == Pages::Old && memory.first_unreadable(start..start.plus(1)).is_some() {
+            return Err(SegmentError::Damage(Damage::Short));
+        }
+        match memory.lines(start, 1) {
             Some([line]) if *line == expected.line() => Ok(memory),
             _ => Err(SegmentError::Damage(Damage::SegmentHeader)),
         }
@@ -197,30 +205,6 @@ pub(super) enum SegmentError {
     Damage(Damage),
     /// The segment was retired.
     Retired,
-}
-
-impl LogSegment {
-    /// The frame header at `start`, with its checksum and position checked.
-    ///
-    /// # Errors
-    /// What is wrong with the header.
-    pub(super) fn header(&self, start: Position) -> Result<&FrameHeader, Damage> {
-        header_at(&self.memory, start)
-    }
-
-    /// The payload of a frame in this segment. Its checksum is not checked.
-    ///
-    /// # Errors
-    /// [`Damage::Short`] if the segment or its committed part ends before the end of the payload.
-    pub(super) fn payload(&self, header: &FrameHeader) -> Result<&[Line], Damage> {
-        let lines = header.payload_bytes as usize / LINE_BYTES;
-        let first = header.start.plus(FRAME_HEADER_BYTES as u64);
-        self.memory.lines(first, lines).ok_or(Damage::Short)
-    }
-}
-
-fn header_at(memory: &Segment, start: Position) -> Result<&FrameHeader, Damage> {
-    checked_header(memory.lines(start, 1), start)
 }
 
 /// The header in the `line` at `start`, with its checksum and position checked.
@@ -265,7 +249,9 @@ pub(super) fn extent(log: &Log) -> Result<Position, StoreError> {
         let path = log.segment_path(number);
         let segment = log.memory.segment(number).map_err(StoreError::io("map", &path))?;
         let first = Position(number * segment_bytes + SEGMENT_HEADER_BYTES);
-        if segment.lines(first, 1).is_some_and(|line| line != [Line::ZERO]) {
+        if segment.first_unreadable(first..first.plus(1)).is_some()
+            || segment.lines(first, 1).is_some_and(|line| line != [Line::ZERO])
+        {
             return Ok(Position((number + 1) * segment_bytes));
         }
     }
@@ -289,7 +275,7 @@ pub(super) fn format_of(directory: &Path) -> Result<(u64, LogKind), StoreError> 
 }
 
 /// The header of segment `number` in `directory` with the log's kind; `None` if the header is
-/// missing or invalid.
+/// missing, unreadable or invalid.
 ///
 /// # Errors
 /// An error of the operating system, or [`StoreError::Version`].
@@ -304,8 +290,9 @@ pub(super) fn stored_header(
         Err(error) => return Err(StoreError::io("open", &path)(error)),
     };
     let mut line = Line::ZERO;
-    match file.read_exact_at(&mut line.0, 0) {
+    match sectors::read_exact_at(&file, &mut line.0, 0) {
         Ok(()) => {}
+        Err(error) if sectors::is_unreadable(&error) => return Ok(None),
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
         Err(error) => return Err(StoreError::io("read", &path)(error)),
     }

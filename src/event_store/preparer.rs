@@ -98,7 +98,7 @@ fn prepare_at(log: &Log, number: u64, pace: Pace) -> Result<LogSegment, StoreErr
         .memory
         .create_segment_at(number, header, pace)
         .map_err(StoreError::allocating(&log.segment_path(number), log.memory.segment_bytes()))?;
-    Ok(LogSegment { memory, hints: log.index.segment(number) })
+    Ok(log.segment_of(memory))
 }
 
 /// The data of the thread.

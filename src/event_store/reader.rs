@@ -13,6 +13,7 @@ use rialto_protocol::types::{
 use rialto_runtime::sys::file::DirectoryLock;
 use rialto_runtime::sys::log_memory::LogMemory;
 
+use super::loading::Pages;
 use super::log::{Log, LogSegment, SegmentError, format_of};
 use super::record_starts::RecordStarts;
 use super::recovery::find_end;
@@ -39,6 +40,10 @@ pub struct Reader {
     proven: Option<FrameChain>,
     /// Whether it belongs to the writer, and has reached the commit position since its last seek.
     is_tailing: bool,
+    /// Whether it has been at the commit position since it last went back, in any process.
+    has_caught_up: bool,
+    /// See [`Reader::assume_recent_from`].
+    recent: Position,
 }
 
 /// A committed frame.
@@ -102,8 +107,29 @@ impl Reader {
 
     pub(super) fn new(log: Arc<Log>) -> Self {
         let chain = log.beginning();
-        let (following, looked_up, records, is_tailing) = Default::default();
-        Self { log, end: chain.end, following, looked_up, records, proven: Some(chain), is_tailing }
+        Self {
+            log,
+            end: chain.end,
+            following: None,
+            looked_up: None,
+            records: RecordStarts::default(),
+            proven: Some(chain),
+            is_tailing: false,
+            has_caught_up: false,
+            recent: Position(u64::MAX),
+        }
+    }
+
+    /// Says that the frames from `position` on were written a moment ago. They are then looked up
+    /// without the system call that finds unreadable sectors.
+    #[doc(hidden)]
+    pub const fn assume_recent_from(&mut self, position: Position) {
+        self.recent = position;
+    }
+
+    /// What is known about the pages of a frame that is looked up.
+    fn pages(&self, at: Position) -> Pages {
+        if at >= self.recent { Pages::Recent } else { Pages::Old }
     }
 
     /// The next committed frame, or `None` if there is none yet.
@@ -125,15 +151,18 @@ impl Reader {
     ) -> Result<Option<Frame<'_>>, StoreError> {
         let committed = self.log.committed();
         if self.end >= committed {
+            self.has_caught_up = true;
             return Ok(None);
         }
         let start = self.log.next_start(self.end);
-        let segment = hold(&self.log, &mut self.following, start)?;
-        let frame = frame_at(&self.log, segment, start)?;
+        let is_fresh = start.plus(FRESH_BYTES) >= committed;
+        let pages = if self.has_caught_up && is_fresh { Pages::Recent } else { Pages::Old };
+        let segment = hold(&self.log, &mut self.following, start, pages)?;
+        let frame = frame_at(&self.log, segment, start, pages)?;
         if !wanted(&frame) {
             return Ok(None);
         }
-        if !self.is_tailing || start.plus(FRESH_BYTES) < committed {
+        if !self.is_tailing || !is_fresh {
             check_payload(&self.log, &frame)?;
             if self.log.memory.committed().is_none() {
                 self.proven = Some(prove(&self.log, &frame, self.proven)?);
@@ -141,6 +170,7 @@ impl Reader {
             self.is_tailing = self.log.is_writers && frame.end() >= committed;
         }
         self.end = frame.end();
+        self.has_caught_up |= self.end >= committed;
         Ok(Some(frame))
     }
 
@@ -155,12 +185,14 @@ impl Reader {
             return Err(StoreError::NotCommitted { position: to, committed });
         }
         (self.proven, self.is_tailing) = (None, false);
+        self.has_caught_up = to == committed;
         if to == committed {
             self.end = to;
             return Ok(());
         }
-        let segment = hold(&self.log, &mut self.following, to)?;
-        self.end = match first_after(&self.log, segment, to)? {
+        let pages = self.pages(to);
+        let segment = hold(&self.log, &mut self.following, to, pages)?;
+        self.end = match first_after(&self.log, segment, to, pages)? {
             Some(frame) => frame.header.start,
             // `to` is in the unused space at the end of the segment.
             None => Position((segment.memory.number() + 1) * self.log.memory.segment_bytes()),
@@ -175,12 +207,14 @@ impl Reader {
         let start = self.log.next_start(end);
         let follows = end.0.is_multiple_of(LINE_BYTES as u64)
             && start < self.committed()
-            && hold(&self.log, &mut self.following, start).is_ok_and(|segment| {
-                segment.header(start).is_ok_and(|next| next.previous_hash == hash)
-                    && frame_at(&self.log, segment, start).is_ok()
+            && hold(&self.log, &mut self.following, start, Pages::Old).is_ok_and(|segment| {
+                let next = segment.header(&self.log, start, Pages::Old);
+                next.is_ok_and(|next| next.previous_hash == hash)
+                    && frame_at(&self.log, segment, start, Pages::Old).is_ok()
             });
         if follows {
             (self.end, self.proven, self.is_tailing) = (end, None, false);
+            self.has_caught_up = false;
         }
         follows
     }
@@ -201,12 +235,13 @@ impl Reader {
             return Err(self.log.retired(Position(0)));
         }
         (self.proven, self.is_tailing) = (None, false);
+        self.has_caught_up = false;
         let number = after.saturating_sub(1).max(self.log.segment_number(beginning.end));
         let mut next = beginning.next_sequence;
         let mut start = Position(number * self.segment_bytes()).plus(SEGMENT_HEADER_BYTES);
         while start < committed {
-            let segment = hold(&self.log, &mut self.following, start)?;
-            let frame = frame_at(&self.log, segment, start)?;
+            let segment = hold(&self.log, &mut self.following, start, Pages::Old)?;
+            let frame = frame_at(&self.log, segment, start, Pages::Old)?;
             next = frame.header.first_sequence + u64::from(frame.header.count);
             if sequence < next {
                 self.end = start;
@@ -277,8 +312,8 @@ impl Reader {
         while low < high {
             let middle = low + (high - low) / 2;
             let start = Position(middle * self.segment_bytes()).plus(SEGMENT_HEADER_BYTES);
-            let segment = hold(&self.log, &mut self.looked_up, start)?;
-            if is_so(frame_at(&self.log, segment, start)?.header) {
+            let segment = hold(&self.log, &mut self.looked_up, start, Pages::Old)?;
+            if is_so(frame_at(&self.log, segment, start, Pages::Old)?.header) {
                 high = middle;
             } else {
                 low = middle + 1;
@@ -341,7 +376,8 @@ impl Reader {
     /// # Errors
     /// [`StoreError::NotCommitted`], [`StoreError::NoRecord`], or as [`Reader::next_frame`].
     pub fn record_at(&mut self, position: Position) -> Result<LogRecord<'_>, StoreError> {
-        let frame = look_up(&self.log, &mut self.looked_up, position)?;
+        let pages = self.pages(position);
+        let frame = look_up(&self.log, &mut self.looked_up, position, pages)?;
         if !self.records.is_of(&frame) {
             check_payload(&self.log, &frame)?;
             self.records = RecordStarts::of(&frame);
@@ -354,7 +390,8 @@ impl Reader {
     /// # Errors
     /// As [`Reader::record_at`].
     pub fn frame_containing(&mut self, position: Position) -> Result<Frame<'_>, StoreError> {
-        let frame = look_up(&self.log, &mut self.looked_up, position)?;
+        let pages = self.pages(position);
+        let frame = look_up(&self.log, &mut self.looked_up, position, pages)?;
         check_payload(&self.log, &frame).map(|()| frame)
     }
 
@@ -444,12 +481,13 @@ pub(super) fn hold<'a>(
     log: &Log,
     held: &'a mut Option<LogSegment>,
     at: Position,
+    pages: Pages,
 ) -> Result<&'a LogSegment, StoreError> {
     let number = log.segment_number(at);
     let segment = match held.take() {
         Some(segment) if segment.memory.number() == number => segment,
         _ => loop {
-            match log.segment(number) {
+            match log.segment(number, pages) {
                 Ok(segment) => break segment,
                 Err(SegmentError::Damage(damage)) => log.await_repair(at, damage)?,
                 Err(SegmentError::Retired) => return Err(log.retired(at)),
@@ -467,13 +505,14 @@ fn look_up<'a>(
     log: &Log,
     held: &'a mut Option<LogSegment>,
     position: Position,
+    pages: Pages,
 ) -> Result<Frame<'a>, StoreError> {
     let committed = log.committed();
     if position >= committed {
         return Err(StoreError::NotCommitted { position, committed });
     }
-    let segment = hold(log, held, position)?;
-    first_after(log, segment, position)?
+    let segment = hold(log, held, position, pages)?;
+    first_after(log, segment, position, pages)?
         .filter(|frame| frame.header.start <= position)
         .ok_or(StoreError::NoRecord { position })
 }
@@ -483,9 +522,11 @@ pub(super) fn frame_at<'a>(
     log: &Log,
     segment: &'a LogSegment,
     start: Position,
+    pages: Pages,
 ) -> Result<Frame<'a>, StoreError> {
     loop {
-        match segment.header(start).and_then(|header| Ok((header, segment.payload(header)?))) {
+        let header = segment.header(log, start, pages);
+        match header.and_then(|header| Ok((header, segment.payload(log, header, pages)?))) {
             Ok((header, payload)) => {
                 segment.hints.note(start);
                 return Ok(Frame { header, payload });
@@ -527,10 +568,11 @@ fn first_after<'a>(
     log: &Log,
     segment: &'a LogSegment,
     at: Position,
+    pages: Pages,
 ) -> Result<Option<Frame<'a>>, StoreError> {
     let mut start = segment.hints.at_or_before(at);
     while log.segment_number(start) == segment.memory.number() {
-        let frame = frame_at(log, segment, start)?;
+        let frame = frame_at(log, segment, start, pages)?;
         if at < frame.end() {
             return Ok(Some(frame));
         }

@@ -7,7 +7,7 @@
 //! one was complete.
 
 use std::fs::File;
-use std::io;
+use std::io::{self, Read as _};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
@@ -17,12 +17,14 @@ use rialto_protocol::types::{
 };
 use rialto_runtime::sys::file;
 use rialto_runtime::sys::log_memory::segment_path;
+use rialto_runtime::sys::sectors::{Cached, is_unreadable};
 use zerocopy::FromBytes;
 
 use super::beginning::was_retired;
+use super::loading::{Pages, next_block, readable_runs, unreadable_blocks};
 use super::log::{Log, LogSegment, SegmentError, extent, segment_numbers};
 use super::segment::SegmentHeader;
-use super::{Damage, StoreError};
+use super::{Damage, LogKind, StoreError};
 
 /// The state of a log when it was opened.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,11 +42,11 @@ pub struct Recovered {
 /// The end of a log that was not completely written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Torn {
-    /// The segment in which it begins.
+    /// The segment in which it begins, or that of its first unreadable sector.
     pub path: PathBuf,
     /// The position at which its first frame would start.
     pub position: Position,
-    /// Number of bytes in lines that are not blank.
+    /// Number of bytes in lines that are not blank, or unreadable.
     pub bytes: u64,
     /// Number of complete frames among them. A power loss can leave such frames, because pages
     /// reach the disk in any order.
@@ -190,16 +192,22 @@ pub(super) fn judge_end(
     let chain = &walk.chain;
     let after = scan_after(walk.log, chain)?;
     let window = chain.next_start().0.saturating_add(unsynced);
-    if after.farthest.is_some_and(|at| at.0 >= window) || chain.end < acknowledged {
+    // An unreadable sector may hold acknowledged commands, unless their loss is accepted anyway.
+    let hides_commands = stopped == Damage::Short
+        && after.unreadable.is_some()
+        && walk.log.kind == LogKind::Commands
+        && unsynced != u64::MAX;
+    let is_followed = after.farthest.is_some_and(|at| at.0 >= window);
+    if is_followed || hides_commands || chain.end < acknowledged {
         return Err(walk.error(SegmentError::Damage(stopped)));
     }
     Ok((after.bytes > 0).then(|| Torn {
-        path: walk.path(),
+        damage: if after.unreadable.is_some() { Damage::Short } else { stopped },
+        path: after.unreadable.unwrap_or_else(|| walk.path()),
         position: chain.next_start(),
         bytes: after.bytes,
         frames: after.frames,
         kept: None,
-        damage: stopped,
     }))
 }
 
@@ -263,14 +271,15 @@ impl<'a> Walk<'a> {
         let number = self.log.segment_number(start);
         let segment = match self.segment.take() {
             Some((mapped, segment)) if mapped == number => segment,
-            _ => self.log.segment(number)?,
+            _ => self.log.segment(number, Pages::Old)?,
         };
         let (_, segment) = self.segment.insert((number, segment));
-        let header = segment.header(start).map_err(SegmentError::Damage)?;
+        let header = segment.header(self.log, start, Pages::Old).map_err(SegmentError::Damage)?;
         if header.index > self.last_index {
             return Err(SegmentError::Damage(Damage::BehindLast));
         }
-        let payload = segment.payload(header).map_err(SegmentError::Damage)?;
+        let payload =
+            segment.payload(self.log, header, Pages::Old).map_err(SegmentError::Damage)?;
         check(header, payload, &mut self.chain).map_err(|e| SegmentError::Damage(e.into()))?;
         segment.hints.note(start);
         self.frames += 1;
@@ -321,8 +330,10 @@ struct Remains {
     frames: u64,
     /// The position of the last completely written frame.
     farthest: Option<Position>,
-    /// Number of bytes in lines that are not blank.
+    /// Number of bytes in lines that are not blank, or unreadable.
     bytes: u64,
+    /// The first segment with an unreadable sector.
+    unreadable: Option<PathBuf>,
 }
 
 /// Examines every line after the end of `chain`, in all segment files. Usually the lines are blank,
@@ -333,27 +344,40 @@ fn scan_after(log: &Log, chain: &FrameChain) -> Result<Remains, StoreError> {
         let path = log.segment_path(number);
         let memory = log.memory.segment(number).map_err(StoreError::io("map", &path))?;
         let segment_start = Position(number.saturating_mul(log.memory.segment_bytes()));
-        if let Some([line]) = memory.lines(segment_start, 1)
+        if memory.first_unreadable(segment_start..segment_start.plus(1)).is_none()
+            && let Some([line]) = memory.lines(segment_start, 1)
             && SegmentHeader::parse(line).is_some_and(|(header, _)| header.number != number)
         {
             // The file belongs to another segment, which an unfinished write cannot cause.
             after.farthest = Some(Position(u64::MAX));
         }
         let first = chain.end.max(segment_start.plus(SEGMENT_HEADER_BYTES));
-        let mut at = first;
-        let lines = memory.lines_from(first);
+        let unreadable = unreadable_blocks(&memory, first);
+        for (at, lines) in readable_runs(&memory, first, &unreadable) {
+            after.add(at, lines, chain);
+        }
+        if !unreadable.is_empty() {
+            after.bytes += unreadable.iter().map(|at| next_block(*at).0 - at.0).sum::<u64>();
+            after.unreadable.get_or_insert(path);
+        }
+    }
+    Ok(after)
+}
+
+impl Remains {
+    /// Adds the `lines` from position `at` on, which lie after the end of `chain`.
+    fn add(&mut self, mut at: Position, lines: &[Line], chain: &FrameChain) {
         for (place, line) in lines.iter().enumerate() {
             if *line != Line::ZERO {
-                after.bytes += LINE_BYTES as u64;
+                self.bytes += LINE_BYTES as u64;
                 if begins_with_frame(&lines[place..], at, chain) {
-                    after.frames += 1;
-                    after.farthest = after.farthest.max(Some(at));
+                    self.frames += 1;
+                    self.farthest = self.farthest.max(Some(at));
                 }
             }
             at = at.plus(LINE_BYTES as u64);
         }
     }
-    Ok(after)
 }
 
 /// The numbers of the existing segments that extend beyond `end`.
@@ -394,13 +418,15 @@ pub(super) fn keep_after(log: &Log, end: Position) -> Result<PathBuf, StoreError
     let copied = File::create_new(&kept).and_then(|file| {
         for &number in &numbers {
             let first = number.saturating_mul(log.memory.segment_bytes()) + SEGMENT_HEADER_BYTES;
-            let mut at = end.max(Position(first));
+            let from = end.max(Position(first));
             let memory = log.memory.segment(number)?;
-            for run in memory.lines_from(at).chunk_by(|a, b| is_blank(a) == is_blank(b)) {
-                if !is_blank(&run[0]) {
-                    file.write_all_at(Line::bytes(run), at.0 - end.0)?;
+            for (mut at, lines) in readable_runs(&memory, from, &unreadable_blocks(&memory, from)) {
+                for run in lines.chunk_by(|a, b| is_blank(a) == is_blank(b)) {
+                    if !is_blank(&run[0]) {
+                        file.write_all_at(Line::bytes(run), at.0 - end.0)?;
+                    }
+                    at = at.plus(size_of_val(run) as u64);
                 }
-                at = at.plus(size_of_val(run) as u64);
             }
         }
         file.sync_all()?;
@@ -438,12 +464,14 @@ pub fn is_blank_log(directory: &Path) -> Result<bool, StoreError> {
 
 fn is_blank_after_header(file: &File) -> io::Result<bool> {
     let mut bytes = vec![0; 1 << 16];
-    let mut at = SEGMENT_HEADER_BYTES;
+    let mut rest = Cached { file, offset: SEGMENT_HEADER_BYTES };
     loop {
-        match file.read_at(&mut bytes, at)? {
-            0 => return Ok(true),
-            read if bytes[..read].iter().any(|&byte| byte != 0) => return Ok(false),
-            read => at += read as u64,
+        match rest.read(&mut bytes) {
+            Ok(0) => return Ok(true),
+            Ok(read) if bytes[..read].iter().all(|&byte| byte == 0) => {}
+            Err(error) if !is_unreadable(&error) => return Err(error),
+            // An unreadable sector may hold frames.
+            _ => return Ok(false),
         }
     }
 }

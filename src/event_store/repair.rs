@@ -9,19 +9,17 @@ use std::fs::{self, File, TryLockError};
 use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use rialto_protocol::types::{
-    FrameChain, FrameHeader, LINE_BYTES, Line, Position, SEGMENT_HEADER_BYTES,
+    FRAME_BYTES_MAX, FrameChain, FrameHeader, LINE_BYTES, Line, Position, SEGMENT_HEADER_BYTES,
 };
-use rialto_runtime::sys::file;
 use rialto_runtime::sys::file::DirectoryLock;
-use rialto_runtime::sys::log_memory::Segment;
+use rialto_runtime::sys::{file, sectors};
 
-use super::log::{Log, SegmentError, extent, format_of};
+use super::loading::{Pages, readable_runs};
+use super::log::{Log, LogSegment, SegmentError, extent, format_of};
 use super::recovery::{Walk, begins_with_frame, judge_end, recover};
-use super::segment::SegmentHeader;
-use super::{LogKind, StoreError};
+use super::{Damage, LogKind, StoreError};
 
 /// The changes that a repair made, or would make.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -203,7 +201,11 @@ impl Plan {
                 Err(error) => return Err(rest.error(error).into()),
             }
         };
-        judge_end(&rest, stopped, Position::FIRST, 0)
+        // If the copy ends within an unreadable block, the repair leaves the rest of that blank.
+        let is_blanked = stopped == Damage::Short
+            && plan.mended.last().is_some_and(|run| run.to == rest.chain.end)
+            && !rest.chain.end.0.is_multiple_of(sectors::BLOCK_BYTES);
+        judge_end(&rest, if is_blanked { Damage::Blank } else { stopped }, Position::FIRST, 0)
             .map_err(|damage| RepairError::CopyEnds { end: copied.end, damage })?;
         plan.end = rest.chain.end;
         Ok(plan)
@@ -226,9 +228,14 @@ impl Plan {
 /// The damaged log, for comparisons with the copy.
 struct Beside<'a> {
     log: &'a Log,
-    /// The last segment that was compared, with its number; `None` inside if the segment is
-    /// missing.
-    segment: Option<(u64, Option<Arc<Segment>>)>,
+    /// The last segment that was compared.
+    segment: Option<Compared>,
+}
+
+/// A segment of the damaged log.
+struct Compared {
+    segment: LogSegment,
+    has_header: bool,
 }
 
 impl Beside<'_> {
@@ -244,14 +251,20 @@ impl Beside<'_> {
         start: Position,
         expected: &[Line],
     ) -> Result<bool, RepairError> {
-        let number = self.log.segment_number(start);
-        let header = SegmentHeader::new(self.log.kind, self.log.memory.segment_bytes(), number);
-        let Some(segment) = self.segment(number)? else { return Ok(false) };
-        let found = segment.lines_from(start);
-        if found.get(..expected.len()) == Some(expected) {
-            let first = Position(number * self.log.memory.segment_bytes());
-            return Ok(segment.lines(first, 1) == Some(&[header.line()]));
+        let (log, bytes) = (self.log, size_of_val(expected) as u64);
+        let Some(Compared { segment, has_header }) = self.segment(log.segment_number(start))?
+        else {
+            return Ok(false);
+        };
+        if segment.load(log, start, bytes, Pages::Old).is_ok()
+            && segment.memory.lines(start, expected.len()) == Some(expected)
+        {
+            return Ok(*has_header);
         }
+        // A rival may begin anywhere in the frame.
+        let unreadable =
+            segment.memory.first_unreadable(start..start.plus(bytes + FRAME_BYTES_MAX));
+        let (_, found) = readable_runs(&segment.memory, start, unreadable.as_slice())[0];
         for line in 0..expected.len().min(found.len()) {
             let at = start.plus((line * LINE_BYTES) as u64);
             // Another sound frame at this place means that the copy is of another log. But
@@ -264,19 +277,19 @@ impl Beside<'_> {
         Ok(false)
     }
 
-    fn segment(&mut self, number: u64) -> Result<Option<Arc<Segment>>, StoreError> {
-        if let Some((held, segment)) = &self.segment
-            && *held == number
-        {
-            return Ok(segment.clone());
+    /// Segment `number`; `None` if it is missing.
+    fn segment(&mut self, number: u64) -> Result<Option<&Compared>, StoreError> {
+        let log = self.log;
+        if self.segment.as_ref().is_none_or(|held| held.segment.memory.number() != number) {
+            let segment = match log.memory.segment(number) {
+                Ok(memory) => log.segment_of(memory),
+                Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+                Err(error) => return Err(StoreError::io("map", &log.segment_path(number))(error)),
+            };
+            let has_header = log.segment(number, Pages::Old).is_ok();
+            self.segment = Some(Compared { segment, has_header });
         }
-        let segment = match self.log.memory.segment(number) {
-            Ok(segment) => Some(segment),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            Err(error) => return Err(StoreError::io("map", &self.log.segment_path(number))(error)),
-        };
-        self.segment = Some((number, segment.clone()));
-        Ok(segment)
+        Ok(self.segment.as_ref())
     }
 }
 
@@ -318,12 +331,13 @@ fn mend(file: &File, copy: &Log, run: &Mended) -> Result<(), StoreError> {
     let header = lines(Position(start), SEGMENT_HEADER_BYTES);
     let frames = lines(run.from, run.to.0 - run.from.0);
     let mut found = Line::ZERO;
-    if file.read_exact_at(&mut found.0, 0).is_err() || found.0 != header {
+    if sectors::read_exact_at(file, &mut found.0, 0).is_err() || found.0 != header {
         file.set_len(0).map_err(StoreError::io("empty", path))?;
     }
     file::allocate(file, segment_bytes).map_err(StoreError::allocating(path, segment_bytes))?;
     // The header is written last. Without it, the segment counts as damaged after an interruption.
     let written = || -> io::Result<()> {
+        sectors::write_unreadable(file, frames, run.from.0 - start)?;
         file.write_all_at(frames, run.from.0 - start)?;
         file.sync_data()?;
         file.write_all_at(header, 0)?;

@@ -13,6 +13,7 @@ use rialto_protocol::types::{
 };
 use rialto_runtime::sys::log_memory::SPARE_FILE;
 
+use super::loading::Pages;
 use super::log::{Log, segment_numbers};
 use super::reader::{frame_at, hold};
 use super::rewriting::SegmentSync;
@@ -154,10 +155,10 @@ pub(super) fn chain_before(log: &Log, number: u64) -> Result<FrameChain, StoreEr
     let boundary = Position(number * segment_bytes);
     let last_line = Position(boundary.0 - LINE_BYTES as u64);
     let mut held = None;
-    let segment = hold(log, &mut held, last_line)?;
+    let segment = hold(log, &mut held, last_line, Pages::Old)?;
     let mut start = segment.hints.at_or_before(last_line);
     let last = loop {
-        let frame = frame_at(log, segment, start)?;
+        let frame = frame_at(log, segment, start, Pages::Old)?;
         start = log.next_start(frame.end());
         if start >= boundary {
             break frame;
@@ -165,7 +166,7 @@ pub(super) fn chain_before(log: &Log, number: u64) -> Result<FrameChain, StoreEr
     };
     let mut next_held = None;
     let first = boundary.plus(SEGMENT_HEADER_BYTES);
-    let next = frame_at(log, hold(log, &mut next_held, first)?, first)?;
+    let next = frame_at(log, hold(log, &mut next_held, first, Pages::Old)?, first, Pages::Old)?;
     let chain = FrameChain {
         segment_bytes,
         end: boundary,

@@ -4,7 +4,7 @@
 //! and fetches the bytes.
 
 use std::fs::{self, File};
-use std::io::{self, BufReader, ErrorKind, Read, Seek as _, SeekFrom};
+use std::io::{self, BufReader, ErrorKind, Read};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
@@ -12,6 +12,7 @@ use rialto_protocol::types::{FrameHeader, Line, Position};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sys::file;
 use rialto_runtime::sys::log_memory::segment_path;
+use rialto_runtime::sys::sectors::{self, Cached};
 use rialto_runtime::sys::uncached::Uncached;
 use serde::{Deserialize, Serialize};
 use zerocopy::{FromZeros as _, IntoBytes as _};
@@ -71,10 +72,16 @@ impl SegmentScrub {
     ///
     /// # Errors
     /// An error of the operating system.
-    pub fn cached(&self) -> io::Result<BufReader<File>> {
-        let mut file = File::open(&self.path)?;
-        file.seek(SeekFrom::Start(self.reached().0 - self.start))?;
-        Ok(BufReader::with_capacity(64 << 10, file))
+    pub fn cached(&self) -> io::Result<BufReader<Cached<File>>> {
+        let (file, offset) = (File::open(&self.path)?, self.reached().0 - self.start);
+        Ok(BufReader::with_capacity(64 << 10, Cached { file, offset }))
+    }
+
+    /// The blank bytes after the segment's last frame, if it has checked that frame.
+    #[must_use]
+    pub fn unused_end(&self) -> Option<Vec<u8>> {
+        let bytes = usize::try_from(self.end().0 - self.reached().0).ok()?;
+        self.has_reached(self.end()).then(|| vec![0; bytes])
     }
 
     /// Checks the frames that start before `end`: on the disk, or as the page cache has them.
@@ -89,7 +96,15 @@ impl SegmentScrub {
                 .and_then(|bytes| self.check.until(end, bytes)),
             false => self.cached().and_then(|bytes| self.check.until(end, bytes)),
         };
-        scanned.map_err(|error| self.check.blame(self.path.clone(), error))
+        scanned.map_err(|error| self.check.blame(self.path.clone(), error))?;
+        // Images and backups copy the unused end too, so it must be readable.
+        let Some(mut unused) = self.unused_end() else { return Ok(()) };
+        match self.cached().and_then(|mut bytes| bytes.read_exact(&mut unused)) {
+            Err(error) if sectors::is_unreadable(&error) => {
+                Err(StoreError::io("read", &self.path)(error))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Reads the next sound frames from a `copy` that begins at [`SegmentScrub::reached`]. Past
@@ -107,7 +122,8 @@ impl SegmentScrub {
         let (mut check, own) = (self.check.clone(), File::open(&self.path).ok());
         let own_header = |start: Position| {
             let mut header = FrameHeader::new_zeroed();
-            own.as_ref()?.read_exact_at(header.as_mut_bytes(), start.0 - self.start).ok()?;
+            sectors::read_exact_at(own.as_ref()?, header.as_mut_bytes(), start.0 - self.start)
+                .ok()?;
             (header.check().is_ok() && header.start == start).then_some(header)
         };
         let (mut patch, mut proven) = (Vec::new(), 0);
@@ -141,7 +157,9 @@ impl SegmentScrub {
             file::allocate(&file, self.bytes)
                 .map_err(StoreError::allocating(&self.path, self.bytes))?;
         }
-        file.write_all_at(patch, self.reached().0 - self.start)
+        let offset = self.reached().0 - self.start;
+        sectors::write_unreadable(&file, patch, offset)
+            .and_then(|()| file.write_all_at(patch, offset))
             .and_then(|()| file.sync_data())
             .and_then(|()| file::sync_name(&self.path))
             .map_err(StoreError::io("write", &self.path))

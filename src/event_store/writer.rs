@@ -10,12 +10,13 @@ use rialto_protocol::types::{
     Cause, FRAME_HEADER_BYTES, FRAME_PAYLOAD_LINES_MAX, FrameChain, FrameHeader, FrameKind,
     FrameSink, LINE_BYTES, Line, Position, chain_hash,
 };
-use rialto_runtime::sys::file;
 use rialto_runtime::sys::file::DirectoryLock;
 use rialto_runtime::sys::log_memory::{LogWriter, segment_path};
 use rialto_runtime::sys::log_positions::{POSITIONS_BYTES, POSITIONS_FILE, committed_in_this_boot};
+use rialto_runtime::sys::{file, sectors};
 use zerocopy::{FromBytes, IntoBytes};
 
+use super::loading::unreadable_blocks;
 use super::log::{Log, LogSegment, extent, segment_numbers, stored_header};
 use super::preparer::{Preparer, prepare};
 use super::recovery::{
@@ -326,7 +327,7 @@ impl Writer {
                 .memory
                 .open_segment(before)
                 .map_err(StoreError::allocating(&path, self.log.memory.segment_bytes()))?;
-            let segment = LogSegment { memory, hints: self.log.index.segment(before) };
+            let segment = self.log.segment_of(memory);
             self.blank.push(std::mem::replace(&mut self.segment, segment));
         }
         Ok(())
@@ -522,6 +523,12 @@ fn resume(
         .open_segment(last)
         .map_err(StoreError::allocating(&path, log.memory.segment_bytes()))?;
     if let Some(torn) = &recovered.torn {
+        for block in unreadable_blocks(&segment, end) {
+            let offset = block.0 % log.memory.segment_bytes();
+            let file = File::options().write(true).open(&path);
+            file.and_then(|file| sectors::write_unreadable(&file, &[0], offset))
+                .map_err(StoreError::io("overwrite an unreadable sector of", &path))?;
+        }
         let left = log.memory.segment_bytes() * (last + 1) - end.0;
         let lines = usize::try_from(left).expect("a 64-bit machine") / LINE_BYTES;
         for line in memory.room(&segment, end, lines).iter_mut().filter(|line| **line != Line::ZERO)
@@ -536,5 +543,5 @@ fn resume(
                 .map_err(StoreError::unsynced(&path))?;
         }
     }
-    Ok(LogSegment { memory: segment, hints: log.index.segment(last) })
+    Ok(log.segment_of(segment))
 }

@@ -62,6 +62,7 @@ impl History {
         if now >= self.next.1 {
             self.horizon = self.horizon.max(self.next.0);
             self.next = (end, now.after(RECENT));
+            self.log.assume_recent_from(self.horizon);
         }
     }
 

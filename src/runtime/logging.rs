@@ -71,6 +71,7 @@ impl LogArgs {
         W: for<'w> MakeWriter<'w> + Send + Sync + 'static,
     {
         let format = self.choose()?;
+        crate::sys::bus_error::name_the_file();
         let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(levels));
         let is_plain = std::env::var_os("NO_COLOR").is_some_and(|it| !it.is_empty())
             || std::env::var_os("TERM").is_some_and(|it| it == "dumb")

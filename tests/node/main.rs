@@ -33,6 +33,7 @@ mod admission;
 #[cfg(feature = "aeron")]
 mod aeron_feed;
 mod auction;
+mod bad_disk;
 mod bad_input;
 mod busts;
 mod client;
@@ -77,6 +78,7 @@ mod requests;
 mod resumed;
 mod retention;
 mod retired;
+mod sectors;
 mod sessions;
 mod shards;
 mod snapshots;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use rialto_admin::{CliError, units};
 use rialto_event_store as event_store;
-use rialto_event_store::{Control, Known, LogKind, StoreError, Survey};
+use rialto_event_store::{Control, Damage, Known, LogKind, StoreError, Survey};
 use rialto_node::{CommandLogPast, Progress};
 use rialto_protocol::types::{FrameHeader, Position};
 use rialto_runtime::sys::file::boot_id;
@@ -183,9 +183,13 @@ fn write_text(
 
 fn torn(survey: &Survey) -> Option<String> {
     let torn = survey.torn.as_ref()?;
+    let cause = match torn.damage {
+        Damage::Short => format!("{}: {}", torn.path.display(), torn.damage),
+        damage => damage.to_string(),
+    };
     Some(format!(
-        "{} bytes of an unfinished write from position {} on ({}); the next start removes them",
-        torn.bytes, torn.position, torn.damage
+        "{} bytes of an unfinished write from position {} on ({cause}); the next start removes them",
+        torn.bytes, torn.position
     ))
 }
 

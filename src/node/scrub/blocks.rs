@@ -2,7 +2,6 @@
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
-use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
@@ -11,6 +10,7 @@ use rialto_consensus::{IMAGE_PART_BYTES_MAX, LogBlock};
 use rialto_event_store::{LogKind, Reader};
 use rialto_protocol::types::Position;
 use rialto_runtime::sys::log_memory::segment_path;
+use rialto_runtime::sys::sectors;
 
 const BLOCK_BYTES: u64 = IMAGE_PART_BYTES_MAX as u64;
 const TIMEOUT: Duration = Duration::from_millis(300);
@@ -54,7 +54,7 @@ pub(super) fn read_stored_block(
     let length = end.0.checked_sub(start)?.min(BLOCK_BYTES);
     let mut bytes = vec![0; usize::try_from(length).ok()?];
     let file = File::open(segment_path(directory, start / size)).ok()?;
-    file.read_exact_at(&mut bytes, start % size).ok().map(|()| bytes)
+    sectors::read_exact_at(&file, &mut bytes, start % size).ok().map(|()| bytes)
 }
 
 impl BlockRelay {

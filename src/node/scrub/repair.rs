@@ -112,6 +112,9 @@ impl Repairer {
         segment: &SegmentScrub,
         committed: Position,
     ) -> Result<(String, Vec<u8>), Unrepaired> {
+        if let Some(blank) = segment.unused_end() {
+            return Ok(("nowhere: no frame is there".to_owned(), blank));
+        }
         if let Ok(patch) = segment.cached().and_then(|it| segment.patch(it, committed, false)) {
             return Ok(("the page cache".to_owned(), patch));
         }

@@ -272,10 +272,15 @@ pub fn drop_cached(file: &File) -> io::Result<()> {
 
 /// As [`drop_cached`], for the pages that lie wholly after `offset`.
 pub(super) fn drop_cached_from(file: &File, offset: u64) -> io::Result<()> {
+    advise(file, offset, 0, libc::POSIX_FADV_DONTNEED)
+}
+
+/// Calls `posix_fadvise` for `bytes` bytes from `offset` on; 0 = up to the end of the file.
+pub(super) fn advise(file: &File, offset: u64, bytes: u64, advice: libc::c_int) -> io::Result<()> {
     let offset = libc::off_t::try_from(offset).map_err(io::Error::other)?;
+    let bytes = libc::off_t::try_from(bytes).map_err(io::Error::other)?;
     // SAFETY: `posix_fadvise` takes no pointer; the descriptor is open while `file` is borrowed.
-    let status =
-        unsafe { libc::posix_fadvise(file.as_raw_fd(), offset, 0, libc::POSIX_FADV_DONTNEED) };
+    let status = unsafe { libc::posix_fadvise(file.as_raw_fd(), offset, bytes, advice) };
     if status == 0 { Ok(()) } else { Err(io::Error::from_raw_os_error(status)) }
 }
 

@@ -25,6 +25,7 @@
 //! so a full disk kills the process there: do not use them for logs.
 
 mod creating;
+mod loading;
 
 use std::fs::File;
 use std::io;

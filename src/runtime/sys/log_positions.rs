@@ -11,9 +11,9 @@ use std::path::Path;
 
 use rialto_protocol::types::Position;
 
-use super::cache_mark;
 use super::file::{self, BootId, Presence};
 use super::words::SharedWords;
+use super::{cache_mark, sectors};
 
 /// The name of the file in a log's directory.
 pub const POSITIONS_FILE: &str = "positions";
@@ -82,6 +82,10 @@ impl Positions {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(error),
         };
+        // A file that must come from a bad sector is not one of this boot.
+        if sectors::read_exact_at(&file, &mut [0], 0).is_err_and(|it| sectors::is_unreadable(&it)) {
+            return Ok(None);
+        }
         let words = match SharedWords::read(&file, WORDS) {
             Ok(words) => words,
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
@@ -102,6 +106,7 @@ impl Positions {
         let file =
             File::options().read(true).write(true).create(true).truncate(false).open(&path)?;
         file::allocate(&file, POSITIONS_BYTES)?;
+        sectors::write_unreadable(&file, &[0], 0)?;
         let words = SharedWords::write(&file, WORDS)?;
         // Checked before the file is marked again.
         let positions = Self { words, file: File::open(&path)? };

@@ -17,6 +17,7 @@ use std::time::SystemTime;
 use memmap2::{MmapMut, MmapOptions, MmapRaw};
 
 use super::file;
+use super::sectors::{BLOCK_BYTES, is_unreadable};
 
 /// A mapped file whose ranges can be made durable.
 #[derive(Debug)]
@@ -52,8 +53,6 @@ impl SyncMap {
 /// that it touches, with pages in it that the disk never got. A folio has at most 8 MiB and starts
 /// at a multiple of its size, so no folio crosses a part.
 const PART_BYTES: usize = 8 << 20;
-/// Direct writes start and end at multiples of this, whatever the block size of the disk.
-const BLOCK_BYTES: u64 = 4096;
 
 /// Writes the bytes of the file at `path` from `from` on to the disk again and makes the whole file
 /// durable, including its blank end. No process may have the file open for writing.
@@ -129,7 +128,14 @@ fn write_file_again(
         let end = if is_direct { blocks_end } else { range.end };
         let part = usize::try_from(end - at).unwrap_or(usize::MAX).min(PART_BYTES);
         let part = &mut bytes[..part];
-        file.read_exact_at(part, at)?;
+        match file.read_exact_at(part, at) {
+            Err(error) if is_unreadable(&error) => {
+                write_readable_again(file, part, at)?;
+                at += part.len() as u64;
+                continue;
+            }
+            read => read?,
+        }
         if let Some(to) = direct.as_ref().filter(|_| is_direct)
             && let Err(error) = to.write_all_at(part, at)
         {
@@ -145,19 +151,35 @@ fn write_file_again(
     Ok(())
 }
 
+/// Writes the blocks of a part at `offset` again through the page cache, with `part` as the buffer.
+/// It skips unreadable ones, which the cache does not have; opening the log then reports them.
+fn write_readable_again(file: &File, part: &mut [u8], mut offset: u64) -> io::Result<()> {
+    for block in part.chunks_mut(usize::try_from(BLOCK_BYTES).expect("a block")) {
+        match file.read_exact_at(block, offset) {
+            Err(error) if is_unreadable(&error) => {}
+            read => read.and_then(|()| file.write_all_at(block, offset))?,
+        }
+        offset += BLOCK_BYTES;
+    }
+    Ok(())
+}
+
 /// `None` for a file system without direct writes.
 fn no_direct(error: io::Error) -> io::Result<Option<File>> {
     if error.raw_os_error() == Some(libc::EINVAL) { Ok(None) } else { Err(error) }
 }
 
-/// The offset after the last byte that is not zero.
+/// The offset after the last byte that is not zero, or after the last part that is unreadable.
 fn data_end(file: &File, length: u64) -> io::Result<u64> {
     let mut bytes = vec![0; PART_BYTES];
     let mut end = length;
     while end > 0 {
         let start = end.saturating_sub(PART_BYTES as u64);
         let part = &mut bytes[..usize::try_from(end - start).expect("a part")];
-        file.read_exact_at(part, start)?;
+        match file.read_exact_at(part, start) {
+            Err(error) if is_unreadable(&error) => return Ok(end),
+            read => read?,
+        }
         if let Some(last) = part.iter().rposition(|byte| *byte != 0) {
             return Ok(start + last as u64 + 1);
         }

@@ -5,6 +5,7 @@
 #![allow(unsafe_code)]
 
 pub mod alloc_count;
+pub(crate) mod bus_error;
 mod cache_mark;
 #[doc(hidden)]
 pub mod clock;
@@ -29,6 +30,8 @@ pub mod process;
 pub mod reuse_port;
 #[doc(hidden)]
 pub mod scheduling;
+#[doc(hidden)]
+pub mod sectors;
 #[doc(hidden)]
 pub mod tcp;
 #[doc(hidden)]

@@ -6,6 +6,8 @@ use std::ops::Range;
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
+use super::sectors::is_unreadable;
+
 /// Direct I/O needs buffer, offset and length aligned to the disk's blocks.
 const BLOCK_BYTES: usize = 4_096;
 /// Too small for the allocator to map it: an unmapping interrupts all threads of the process.
@@ -18,6 +20,8 @@ pub struct Uncached {
     offset: u64,
     buffer: Vec<u8>,
     unread: Range<usize>,
+    /// The size of one read.
+    read_bytes: usize,
 }
 
 impl Uncached {
@@ -28,7 +32,8 @@ impl Uncached {
     pub fn open(path: &Path, offset: u64) -> io::Result<Self> {
         let direct = File::options().read(true).custom_flags(libc::O_DIRECT).open(path);
         let file = direct.or_else(|_| File::open(path))?;
-        Ok(Self { file, offset, buffer: vec![0; READ_BYTES + BLOCK_BYTES], unread: 0..0 })
+        let buffer = vec![0; READ_BYTES + BLOCK_BYTES];
+        Ok(Self { file, offset, buffer, unread: 0..0, read_bytes: READ_BYTES })
     }
 }
 
@@ -37,8 +42,16 @@ impl Read for Uncached {
         if self.unread.is_empty() {
             let start = self.buffer.as_ptr().addr().wrapping_neg() % BLOCK_BYTES;
             let skipped = usize::try_from(self.offset).map_err(io::Error::other)? % BLOCK_BYTES;
-            let blocks = &mut self.buffer[start..][..READ_BYTES];
-            let count = self.file.read_at(blocks, self.offset - skipped as u64)?;
+            let blocks = &mut self.buffer[start..][..self.read_bytes];
+            let first = self.offset - skipped as u64;
+            let count = match self.file.read_at(blocks, first) {
+                // The blocks before an unreadable one are still delivered.
+                Err(error) if is_unreadable(&error) => {
+                    self.read_bytes = BLOCK_BYTES;
+                    self.file.read_at(&mut blocks[..BLOCK_BYTES], first)?
+                }
+                read => read?,
+            };
             self.unread = start + skipped.min(count)..start + count;
         }
         let count = (&self.buffer[self.unread.clone()]).read(to)?;
