@@ -213,7 +213,8 @@ impl Scrub {
 
     fn publish(&mut self) {
         let worst = self.suspects.iter().filter_map(|(key, it)| Some((it.found?, *key))).max();
-        let is_better_elsewhere = |why| !matches!(why, Unrepaired::Alone | Unrepaired::Everywhere);
+        let is_better_elsewhere =
+            |why| !matches!(why, Unrepaired::Alone | Unrepaired::Everywhere | Unrepaired::OnlyCopy);
         let is_needed = |it: &Suspect| it.is_needed && it.found.is_some_and(is_better_elsewhere);
         let counters = ScrubCounters {
             logs_scrubbed_s: self.pace.map_or(0, |_| self.repairer.record.passed_s),

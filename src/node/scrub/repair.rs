@@ -17,35 +17,44 @@ pub(crate) enum Unrepaired {
     Everywhere,
     Unwritable,
     FailingDisk,
+    OnlyCopy,
 }
 
 impl Unrepaired {
     pub(crate) fn of(number: u64) -> Option<Self> {
-        let all =
-            [Self::Alone, Self::NoCopy, Self::Everywhere, Self::Unwritable, Self::FailingDisk];
+        let all = [
+            Self::Alone,
+            Self::NoCopy,
+            Self::Everywhere,
+            Self::Unwritable,
+            Self::FailingDisk,
+            Self::OnlyCopy,
+        ];
         all.into_iter().find(|it| *it as u64 == number)
     }
 
-    /// The cause and its remedy.
+    /// The cause and its remedy. No remedy gives up this host's files, because a host cannot know
+    /// that they are not the last copy.
     pub(crate) const fn words(self) -> (&'static str, &'static str) {
-        let from_backup = "unless another host can be started, get a copy of the log, such as \
-                           that of a backup restored off the venue's network. Only then stop the \
-                           node, which may not start unrepaired, and run `rialto log repair`";
+        let from_backup = "keep this host's files. Unless another host can be started, get a copy \
+                           of the log, such as that of a backup restored off the venue's network. \
+                           Only then stop the node, which may not start unrepaired, and run \
+                           `rialto log repair`";
         match self {
-            Self::Alone => ("this host is in no cluster", from_backup),
+            Self::Alone => ("this host is in no cluster, or is its only member", from_backup),
             Self::NoCopy => (
                 "no other host has sent its copy",
-                "start or upgrade the others; if they all run and have retired that segment, \
-                 empty this host and let it join",
+                "keep this host's files, and start or upgrade the others",
             ),
             Self::Everywhere => ("so are the copies of the hosts that answer", from_backup),
+            Self::OnlyCopy => ("the other hosts answer, but without these frames", from_backup),
             Self::Unwritable => (
                 "its repair cannot be written",
-                "make room on the disk of the logs, or replace it and let this host join",
+                "make room on the disk of the logs, or move this host's files to a new disk",
             ),
             Self::FailingDisk => (
                 "this disk has needed too many repairs today",
-                "replace the disk, and let this host join",
+                "move this host's files to a new disk",
             ),
         }
     }
@@ -118,20 +127,25 @@ impl Repairer {
         if let Ok(patch) = segment.cached().and_then(|it| segment.patch(it, committed, false)) {
             return Ok(("the page cache".to_owned(), patch));
         }
-        let (peers, mut damaged) = (self.peers.as_ref().ok_or(Unrepaired::Alone)?, 0);
+        let peers = self.peers.as_ref().ok_or(Unrepaired::Alone)?;
+        let mut failures = Vec::new();
         for host in self.hosts.clone() {
             let copy = peers.log_of(host, kind, segment.reached());
             match segment.patch(copy, committed, self.is_stopped) {
                 Ok(patch) => return Ok((format!("host {host}"), patch)),
-                Err(error) => damaged += usize::from(error.kind() == ErrorKind::InvalidData),
+                Err(error) => failures.push(error.kind()),
             }
             self.hosts.rotate_left(1);
         }
-        Err(match self.hosts.len() {
-            0 => Unrepaired::Alone,
+        Err(if failures.is_empty() {
+            Unrepaired::Alone
+        } else if failures.contains(&ErrorKind::InvalidData) {
             // A host that does not answer may not start, for the same damage.
-            _ if damaged > 0 => Unrepaired::Everywhere,
-            _ => Unrepaired::NoCopy,
+            Unrepaired::Everywhere
+        } else if failures.contains(&ErrorKind::TimedOut) {
+            Unrepaired::NoCopy
+        } else {
+            Unrepaired::OnlyCopy
         })
     }
 }

@@ -110,8 +110,20 @@ fn nothing_is_written_without_a_sound_copy_of_the_same_history() {
     assert_eq!(own.repair_from(&[]), Err(Unrepaired::Alone));
     assert_eq!(own.repair_from(&[&as_bad]), Err(Unrepaired::Everywhere));
     assert_eq!(own.repair_from(&[&as_bad, &foreign]), Err(Unrepaired::Everywhere));
-    assert_eq!(own.repair_from(&[&foreign]), Err(Unrepaired::NoCopy));
+    assert_eq!(own.repair_from(&[&foreign]), Err(Unrepaired::OnlyCopy));
     assert!(own.bytes() == damaged);
+}
+
+#[test]
+fn no_remedy_gives_up_the_files_of_a_host_that_may_have_the_only_copy() {
+    let [own, joining] = [7, 7].map(Host::new);
+    own.zero(5_000, 1);
+    fs::remove_file(joining.path()).unwrap();
+    assert_eq!(own.repair_from(&[&joining]), Err(Unrepaired::OnlyCopy));
+    for why in (1..).map_while(Unrepaired::of) {
+        let (_, remedy) = why.words();
+        assert!(!remedy.contains("empty") && !remedy.contains("join"), "{why:?}: {remedy}");
+    }
 }
 
 #[test]
