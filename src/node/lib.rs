@@ -69,8 +69,8 @@ pub use boot::has_begun;
 use cluster::Role;
 #[doc(hidden)]
 pub use cluster::{
-    Evidence, Found, Replica, ReplicaLog, answering_host, forget_lone_founding, founds,
-    setting_names, start_up,
+    Evidence, Found, LogEnd, Replica, ReplicaLog, answering_host, before_repair,
+    forget_lone_founding, founds, setting_names, start_up,
 };
 pub use cluster::{Link, LinkCounters};
 pub use cores::{cores_by_physical_core, physical_cores};

@@ -1,10 +1,9 @@
-//! Damage to the disks of running hosts. A repair takes only time here; the checker tests the real
-//! one.
+//! Damage to the disks of hosts. A repair takes only time here; the checker tests the real one.
 
 use rialto_consensus::FrameLog as _;
 use rialto_protocol::types::Nanos;
 
-use super::host::{Loss, SimNode};
+use super::host::{Host, Loss, SimNode};
 use super::world::{Event, World};
 
 impl World {
@@ -20,8 +19,25 @@ impl World {
             let count = if is_victim { self.rng.pick(&[1, 1, 30]) } else { 0 };
             log.damaged = (first..applied.min(first + count), count > 1 || self.rng.permille(500));
         }
+        let is_running = self.host(any).process.is_some();
+        if !self.calm && self.rng.permille(100) && is_running && self.may_lose(any) {
+            self.crash(any);
+            let behind = self.rng.below(50);
+            self.damage_end(any, behind);
+        }
         let next = self.rng.millis(100, 1_500);
         self.schedule(next, Event::Decay);
+    }
+
+    /// Blanks the log of a stopped host from before its durable position to its end, and repairs
+    /// it up to that position. The control file was `behind` the log by this many frames.
+    pub(super) fn damage_end(&mut self, host: u32, behind: u64) {
+        let Host { disk, loss, images, .. } = self.host_mut(host);
+        let (log, _) = disk.as_mut().expect("it was stopped");
+        let durable = log.committed().min(log.synced()).saturating_sub(behind);
+        // The log is synced before each image.
+        log.lose_after(durable.max(images.newest_index()));
+        *loss = Loss::End.max(*loss);
     }
 
     /// Puts a follower back to an earlier image of its disk, while the leader and its quorum stay

@@ -154,6 +154,12 @@ impl SimLog {
         true
     }
 
+    /// Loses all frames after the one with this index.
+    pub(super) fn lose_after(&mut self, index: u64) {
+        let kept = self.frames.iter().take_while(|frame| frame.0.index <= index);
+        self.open(&kept.cloned().collect::<Vec<_>>());
+    }
+
     /// Opens the log with the valid frames up to the first invalid one.
     fn open(&mut self, found: &[Frame]) {
         let mut chain = self.base;

@@ -263,7 +263,7 @@ impl World {
     }
 
     /// Kills the process. Written data stays in the page cache.
-    fn crash(&mut self, host: u32) {
+    pub(super) fn crash(&mut self, host: u32) {
         if self.host(host).process.is_some() {
             self.stop(host);
             let span = self.rng.millis(20, 2000);
@@ -345,7 +345,7 @@ impl World {
 
     /// Whether enough other voters still have all that they acknowledged, so that this host can
     /// lose data.
-    fn may_lose(&self, host: u32) -> bool {
+    pub(super) fn may_lose(&self, host: u32) -> bool {
         let nodes = self.hosts.iter().filter_map(|host| host.node());
         let Some(latest) = nodes.max_by_key(|node| node.committed()) else { return false };
         let members = latest.members();

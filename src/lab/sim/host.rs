@@ -34,6 +34,9 @@ pub(super) enum Loss {
     None,
     /// A power cut has taken the page cache.
     Cache,
+    /// Damage has reached the end of the log. Its repair has brought back only the frames that the
+    /// control file calls durable.
+    End,
     /// The log is damaged or wiped, so the operator passes `--new-incarnation`.
     Log,
 }

@@ -99,6 +99,8 @@ pub(crate) enum Sabotage {
     Flaw(rialto_consensus::sabotage::Flaw),
     /// A node that lost data keeps its incarnation.
     KeepIdentity,
+    /// A node keeps its incarnation after a repair of damage that reached its log's end.
+    KeepVoteAfterRepair,
     /// A restarted node has forgotten its vote.
     ForgetVoteAtRestart,
     /// Orders are acknowledged before their commit.
@@ -195,7 +197,12 @@ impl Plan {
     fn has_nights(&self) -> bool {
         match self.sabotage {
             None => self.only.is_none() && !self.blackout && self.seed.is_multiple_of(2),
-            Some(it) => matches!(it, Sabotage::RecordNightFirst | Sabotage::ClearNightLast),
+            Some(it) => matches!(
+                it,
+                Sabotage::RecordNightFirst
+                    | Sabotage::ClearNightLast
+                    | Sabotage::KeepVoteAfterRepair
+            ),
         }
     }
 

@@ -4,9 +4,9 @@ use rialto_consensus::FrameLog as _;
 use rialto_event_store::Durability;
 use rialto_protocol::types::Nanos;
 
-use super::Plan;
 use super::host::Loss;
 use super::world::World;
+use super::{Plan, Sabotage};
 
 fn in_memory() -> World {
     let durability = Durability::Memory;
@@ -36,6 +36,45 @@ fn votes_again(world: &mut World, host: u32) {
     run_for(world, 3_000);
     let id = world.host(host).id;
     assert!(world.host(host).node().unwrap().members().voters.contains(&id));
+}
+
+/// The third host is away while the leader and a follower commit. Both stop, and the follower comes
+/// back first, without the end of its log. Returns the violations.
+fn half_repaired_follower(sabotage: Option<Sabotage>) -> Vec<String> {
+    let durability = Durability::Disk;
+    let plan = Plan { voters: 3, learners: 0, durability, sabotage, ..Plan::lags(1, 0) };
+    let mut world = World::new(plan);
+    world.calm = true;
+    run_for(&mut world, 2_000);
+    let leader = world.leader().unwrap();
+    let [follower, third] = [leader % 3 + 1, (leader + 1) % 3 + 1];
+    world.stop(third);
+    let (shared, acknowledged) = (world.checks.committed(), world.checks.acknowledged());
+    let images = world.host(follower).images.copy();
+    while world.checks.acknowledged() < acknowledged + 2 {
+        run_for(&mut world, 1);
+    }
+    world.stop(leader);
+    world.stop(follower);
+    world.host_mut(follower).images = images;
+    let behind = world.host(follower).files().0.committed().saturating_sub(shared);
+    world.damage_end(follower, behind);
+    for host in [third, follower, leader] {
+        world.start(host);
+        world.run_until(world.now.after(Nanos::from_secs(3)));
+    }
+    if world.checks.violations.is_empty() {
+        votes_again(&mut world, follower);
+    }
+    world.checks.orders_are_in_the_log_once();
+    world.checks.violations
+}
+
+#[test]
+fn a_host_whose_damage_hides_its_acknowledgements_elects_nobody() {
+    assert_eq!(half_repaired_follower(None), [""; 0]);
+    let violations = half_repaired_follower(Some(Sabotage::KeepVoteAfterRepair));
+    assert!(violations[0].contains("committed another frame"), "{violations:?}");
 }
 
 #[test]

@@ -59,7 +59,7 @@ impl World {
             let is_durable = file.durability == Durability::Disk;
             // It may have acknowledged the frame just before it ended.
             let has_ended = host.id != **voter
-                || host.loss == Loss::Log
+                || host.loss >= Loss::End
                 || host.loss == Loss::Cache && !is_durable;
             let has_frame = log.chain_at(index) == node.log().chain_at(index);
             has_ended || has_frame && (!is_durable || index <= log.synced())

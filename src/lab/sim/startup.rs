@@ -4,8 +4,10 @@
 use rialto_consensus::{ControlState, FrameLog as _, Members, Node, Settings, Timing};
 use rialto_engine::VERSION_MAX;
 use rialto_event_store::{Control, Durability};
-use rialto_node::{Evidence, Found, Night, Replica, ReplicaLog as _, start_up};
-use rialto_protocol::types::{ClusterKey, Nanos, RECORD_LINES_MAX};
+use rialto_node::{
+    Evidence, Found, LogEnd, Night, Replica, ReplicaLog as _, before_repair, start_up,
+};
+use rialto_protocol::types::{ClusterKey, Nanos, Position, RECORD_LINES_MAX};
 use rialto_runtime::ring::ring;
 
 use super::Sabotage;
@@ -66,7 +68,7 @@ impl World {
         if self.plan.sabotage == Some(Sabotage::ForgetVoteAtRestart) {
             file.state.vote = 0;
         }
-        let was = Control {
+        let mut was = Control {
             incarnation: file.incarnation,
             vote: file.state.vote,
             members: file.state.members.to_records(),
@@ -74,6 +76,11 @@ impl World {
             durability: file.durability,
             ..Control::default()
         };
+        if loss == Loss::End && self.plan.sabotage != Some(Sabotage::KeepVoteAfterRepair) {
+            let known = log.chain().end;
+            was = before_repair(was, LogEnd { known, sound: Position(known.0 - 1) });
+            file.durability = was.durability;
+        }
         if self.plan.durability == Durability::Disk {
             file.durability = Durability::Disk;
         }

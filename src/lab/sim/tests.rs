@@ -118,6 +118,16 @@ fn a_node_that_lost_data_but_kept_its_incarnation_is_detected() {
 }
 
 #[test]
+fn a_node_that_votes_after_damage_has_hidden_its_logs_end_is_detected() {
+    let sabotage = Some(Sabotage::KeepVoteAfterRepair);
+    let on_disk = |seed| Plan { sabotage, durability: Durability::Disk, ..plan_of(seed) };
+    let violation = (1..=40).find_map(|seed| run(&on_disk(seed)).violations.into_iter().next());
+    let violation = violation.expect("a violation");
+    let seen = ["lost data", "another frame", "cut", "committed", "not in the log"];
+    assert!(seen.iter().any(|words| violation.contains(words)), "{violation}");
+}
+
+#[test]
 fn an_order_acknowledged_before_its_commit_is_detected_as_lost() {
     let violation = first_violation(Sabotage::AcknowledgeEarly, 20);
     assert!(violation.contains("acknowledged orders are not in the log"), "{violation}");

@@ -8,6 +8,7 @@ use rialto_protocol::types::{FrameChain, Nanos, Position};
 
 use super::ReplicaLog;
 use crate::data_loss::Gone;
+use crate::durable::RENOUNCED;
 
 /// What is known when a node of a cluster starts.
 #[derive(Clone, Copy, Debug)]
@@ -68,6 +69,29 @@ pub(super) fn life(evidence: Evidence<'_>) -> Result<Life, Gone> {
     }
     let lost = cache_lost && !known.clean && known.durability == Durability::Memory;
     Ok(if lost { Life::Begins(next) } else { Life::Goes(known.incarnation) })
+}
+
+/// The control file of a node that gives up its incarnation. The next start of any release takes it
+/// for a power cut that has lost acknowledged frames.
+pub(crate) fn renounced(was: Control) -> Control {
+    Control { boot_id: RENOUNCED, durability: Durability::Memory, clean: false, ..was }
+}
+
+/// The end of a damaged command log.
+#[derive(Clone, Copy, Debug)]
+pub struct LogEnd {
+    /// The log is known to have reached this position. The node may have acknowledged more.
+    pub known: Position,
+    /// The end of the last sound frame, whatever damage precedes it.
+    pub sound: Position,
+}
+
+/// The control file to store before the log is repaired. Damage that begins before the known
+/// position and reaches the end hides how much the node has acknowledged, and after the repair it
+/// would pass for an unfinished write.
+#[must_use]
+pub fn before_repair(was: Control, end: LogEnd) -> Control {
+    if end.sound < end.known { renounced(was) } else { was }
 }
 
 /// A starting node's state outside its control file and its log.
@@ -184,6 +208,20 @@ mod tests {
         let in_memory = Control { durable: Position::FIRST, clean: true, ..known };
         let gone = Evidence { log_is_empty: true, ..evidence(Some(&in_memory)) };
         assert_eq!(life(gone), Ok(Life::Begins(8)));
+    }
+
+    #[test]
+    fn damage_that_hides_the_end_of_the_log_costs_the_incarnation() {
+        for clean in [false, true] {
+            let was = Control { durability: Durability::Disk, boot_id: [1; 16], clean, ..known() };
+            let life_with = |sound| {
+                let stored = before_repair(was, LogEnd { known: was.durable, sound });
+                let cache_lost = stored.boot_id != was.boot_id;
+                life(Evidence { cache_lost, ..evidence(Some(&stored)) })
+            };
+            assert_eq!(life_with(Position(4_032)), Ok(Life::Begins(8)));
+            assert_eq!(life_with(Position(4_096)), Ok(Life::Goes(7)));
+        }
     }
 
     #[test]

@@ -22,7 +22,8 @@ mod settings;
 
 pub(super) use boot::boot;
 pub use founding::{answering_host, forget_lone_founding, founds};
-pub use identity::{Evidence, Found, start_up};
+pub(crate) use identity::renounced;
+pub use identity::{Evidence, Found, LogEnd, before_repair, start_up};
 pub(crate) use link::open as open_link;
 pub use link::{Link, LinkCounters};
 #[cfg(test)]
@@ -38,7 +39,7 @@ pub(super) use role::{Led, Role};
 pub use settings::setting_names;
 pub(crate) use settings::{ACCESS_FILE_BIT, SharedSettings};
 
-use super::durable::{RENOUNCED, SharedControl};
+use super::durable::SharedControl;
 
 /// The consensus node over a real command log and control file.
 pub(super) type ConsensusNode = consensus::Node<CommandLog, KeptControl>;
@@ -122,8 +123,7 @@ impl consensus::Control for KeptControl {
     fn supersede(&mut self, known: NodeId) -> Result<bool, StoreFailure> {
         warn!(%known, "this host lacks what it has acknowledged, as after a restored disk \
                       image: starting again above that incarnation");
-        let (incarnation, durability) = (known.incarnation, Durability::Memory);
-        self.file.update(|was| Control { incarnation, boot_id: RENOUNCED, durability, ..was })?;
+        self.file.update(|was| Control { incarnation: known.incarnation, ..renounced(was) })?;
         Ok(true)
     }
 
