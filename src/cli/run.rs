@@ -139,7 +139,8 @@ pub(super) fn run_to_end(
             beginning.compare(engine);
         }
     });
-    if started.is_err() && keeps_incarnation && repair_logs(config) && !stop.is_set() {
+    let is_repaired = |error| keeps_incarnation && repair_logs(config, error);
+    if started.as_ref().is_err_and(is_repaired) && !stop.is_set() {
         return Err(begin_anew(again, books_out.as_deref()).into());
     }
     let mut node = started?;
@@ -164,7 +165,9 @@ pub(super) fn run_to_end(
         {
             Err(begin_anew(again, books_out.as_deref()).into())
         }
-        Err(NodeError::Stage(_) | NodeError::Store(_)) if !stop.is_set() && repair_logs(config) => {
+        Err(ref error @ (NodeError::Stage(_) | NodeError::Store(_)))
+            if !stop.is_set() && repair_logs(config, error) =>
+        {
             Err(begin_anew(again, books_out.as_deref()).into())
         }
         Ok(()) if is_watched() && again.0 == "run" => {

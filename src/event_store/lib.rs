@@ -104,9 +104,9 @@ pub use limits::venue_limits;
 #[doc(hidden)]
 pub use node_counters::NodeCounters;
 pub use reader::{Frame, LogRecord, Reader, Records};
-#[doc(hidden)]
-pub use recovery::may_continue;
 pub use recovery::{CHECKED_AGAIN_BYTES, Landmark, Recovered, Torn, is_blank_log};
+#[doc(hidden)]
+pub use recovery::{may_continue, sound_end};
 pub use repair::{Mended, Repair, RepairError, repair};
 pub use retirement::{Retention, Retirement};
 #[doc(hidden)]

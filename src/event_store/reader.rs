@@ -581,7 +581,7 @@ fn first_after<'a>(
     Ok(None)
 }
 
-fn lock_to_read(directory: &Path) -> Result<DirectoryLock, StoreError> {
+pub(super) fn lock_to_read(directory: &Path) -> Result<DirectoryLock, StoreError> {
     DirectoryLock::shared(directory)
         .map_err(StoreError::io("lock", directory))?
         .ok_or_else(|| StoreError::Locked { path: directory.to_owned() })

@@ -12,17 +12,18 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::{
-    FRAME_PAYLOAD_LINES_MAX, FrameChain, FrameError, FrameHeader, LINE_BYTES, Line, Position,
-    RECORD_LINES_MAX, SEGMENT_HEADER_BYTES,
+    FRAME_BYTES_MAX, FRAME_PAYLOAD_LINES_MAX, FrameChain, FrameError, FrameHeader, LINE_BYTES,
+    Line, Position, RECORD_LINES_MAX, SEGMENT_HEADER_BYTES,
 };
 use rialto_runtime::sys::file;
 use rialto_runtime::sys::log_memory::segment_path;
 use rialto_runtime::sys::sectors::{Cached, is_unreadable};
-use zerocopy::FromBytes;
+use zerocopy::{FromBytes, transmute_ref};
 
 use super::beginning::was_retired;
 use super::loading::{Pages, next_block, readable_runs, unreadable_blocks};
-use super::log::{Log, LogSegment, SegmentError, extent, segment_numbers};
+use super::log::{Log, LogSegment, SegmentError, extent, format_of, segment_numbers};
+use super::reader::lock_to_read;
 use super::segment::SegmentHeader;
 use super::{Damage, LogKind, StoreError};
 
@@ -211,6 +212,20 @@ pub(super) fn judge_end(
     }))
 }
 
+/// The end of the last sound frame of the stopped log in `directory`, whatever damage precedes it.
+/// Only frames near or after `position` are read, so any result before that means only "earlier".
+///
+/// # Errors
+/// There is no log, a writer has it open, or an error of the operating system.
+#[doc(hidden)]
+pub fn sound_end(directory: &Path, position: Position) -> Result<Position, StoreError> {
+    let (segment_bytes, kind) = format_of(directory)?;
+    let log = Log::frozen(lock_to_read(directory)?, segment_bytes, kind)?;
+    let beginning = log.beginning();
+    let end = Position(position.0.saturating_sub(FRAME_BYTES_MAX)).max(beginning.end);
+    Ok(scan_after(&log, &FrameChain { end, ..beginning })?.end.unwrap_or(beginning.end))
+}
+
 /// Checks a log that another process is writing, up to `committed`, an earlier commit position.
 /// `see` gets each frame's header.
 ///
@@ -330,6 +345,8 @@ struct Remains {
     frames: u64,
     /// The position of the last completely written frame.
     farthest: Option<Position>,
+    /// The end of the last complete frame of this log.
+    end: Option<Position>,
     /// Number of bytes in lines that are not blank, or unreadable.
     bytes: u64,
     /// The first segment with an unreadable sector.
@@ -373,6 +390,8 @@ impl Remains {
                 if begins_with_frame(&lines[place..], at, chain) {
                     self.frames += 1;
                     self.farthest = self.farthest.max(Some(at));
+                    let header: &FrameHeader = transmute_ref!(line);
+                    self.end = Some(at.plus(header.frame_bytes()));
                 }
             }
             at = at.plus(LINE_BYTES as u64);

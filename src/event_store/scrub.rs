@@ -30,9 +30,19 @@ const REPAIRS_MAX: (usize, usize) = (3, 100);
 #[derive(Clone, Debug)]
 pub struct SegmentScrub {
     path: PathBuf,
+    kind: LogKind,
     start: u64,
     bytes: u64,
     check: FrameCheck,
+}
+
+/// Sound frames that replace damaged ones.
+#[derive(Debug)]
+pub struct Patch {
+    /// The bytes from [`SegmentScrub::reached`] on.
+    pub bytes: Vec<u8>,
+    /// Whether the damage of a stopped log goes on after them, or reaches the log's end.
+    pub leaves_gap: bool,
 }
 
 impl SegmentScrub {
@@ -41,7 +51,7 @@ impl SegmentScrub {
     pub fn new(directory: &Path, kind: LogKind, bytes: u64, position: Position) -> Self {
         let (path, start) =
             (segment_path(directory, position.0 / bytes), position.0 / bytes * bytes);
-        Self { path, start, bytes, check: FrameCheck::at(kind, bytes, Position(start)) }
+        Self { path, kind, start, bytes, check: FrameCheck::at(kind, bytes, Position(start)) }
     }
 
     /// The segment's file.
@@ -117,7 +127,7 @@ impl SegmentScrub {
         mut copy: impl Read,
         committed: Position,
         is_stopped: bool,
-    ) -> io::Result<Vec<u8>> {
+    ) -> io::Result<Patch> {
         let end = if is_stopped { self.end() } else { committed.min(self.end()) };
         let (mut check, own) = (self.check.clone(), File::open(&self.path).ok());
         let own_header = |start: Position| {
@@ -126,12 +136,20 @@ impl SegmentScrub {
                 .ok()?;
             (header.check().is_ok() && header.start == start).then_some(header)
         };
+        let is_own = |at: Position, bytes: &[u8]| {
+            let mut found = vec![0; bytes.len()];
+            let read = |own| sectors::read_exact_at(own, &mut found, at.0 - self.start).is_ok();
+            own.as_ref().is_some_and(read) && found == bytes
+        };
         let (mut patch, mut proven) = (Vec::new(), 0);
+        // The length up to the last frame that is sound here too.
+        let mut joined = None;
         while check.next_start() < end && patch.len() < PATCH_BYTES {
             let (header, lines) = match check.step(&mut copy) {
                 Err(_) if proven > 0 => break,
                 step => step?,
             };
+            let at = self.reached().plus(patch.len() as u64);
             patch.extend_from_slice(Line::bytes(lines));
             match (own_header(header.start).map(|own| own == header), header.start < committed) {
                 (Some(false), true) => return Err(io::Error::other("it has other frames there")),
@@ -139,9 +157,27 @@ impl SegmentScrub {
                 (None, false) => {}
                 _ => proven = patch.len(),
             }
+            if is_stopped && is_own(at, Line::bytes(lines)) {
+                joined = Some(proven);
+            }
         }
-        patch.truncate(proven);
-        if proven == 0 { Err(ErrorKind::UnexpectedEof.into()) } else { Ok(patch) }
+        if proven == 0 {
+            return Err(ErrorKind::UnexpectedEof.into());
+        }
+        // Damage after a sound frame gets a patch of its own, or is an unfinished write.
+        patch.truncate(joined.unwrap_or(proven));
+        let end = self.reached().plus(patch.len() as u64);
+        let leaves_gap = is_stopped && joined.is_none() && !self.has_frame_after(end);
+        Ok(Patch { bytes: patch, leaves_gap })
+    }
+
+    /// Whether the log has a sound frame right after the one that ends at `end`.
+    fn has_frame_after(&self, end: Position) -> bool {
+        let mut next = Self { check: FrameCheck::at(self.kind, self.bytes, end), ..self.clone() };
+        if next.has_reached(self.end()) {
+            next = Self::new(&self.path.with_file_name(""), self.kind, self.bytes, self.end());
+        }
+        next.cached().is_ok_and(|mut bytes| next.check.step(&mut bytes).is_ok())
     }
 
     /// Writes a [patch](SegmentScrub::patch) durably. The next scan reads it back.

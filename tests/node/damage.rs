@@ -1,11 +1,15 @@
 //! Hosts of a cluster whose logs are damaged.
 
 use std::fs::{self, File};
+use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 
-use rialto_site::{Logs, Node, eventually, must_say};
+use rialto::event_store::{Control, ControlFile};
+use rialto::types::Position;
+use rialto_site::{Logs, Node, QUICK_MS, eventually, must_say, wait_for};
 
 use crate::cluster::Cluster;
+use crate::recovery::{control_of, lose_power};
 use crate::replay::{damage_at, read_log};
 
 #[test]
@@ -69,4 +73,120 @@ fn without_the_others_a_damaged_log_is_refused_and_a_new_incarnation_copies_it_l
     cluster.rejoin(damaged, &["--new-incarnation"]);
     cluster.comes_to_have(damaged, leader);
     cluster.stop();
+}
+
+/// A cluster with a follower that has lost its power, when its control file was five frames behind
+/// its log.
+struct PowerCut {
+    cluster: Cluster,
+    follower: usize,
+    incarnation: u32,
+    /// The starts of the follower's last ten frames, and the end of its log.
+    starts: Vec<Position>,
+}
+
+impl PowerCut {
+    /// The place in `starts` of the durable position.
+    const DURABLE: usize = 5;
+
+    fn new() -> Self {
+        let mut cluster = Cluster::steady(Logs::OnDisk);
+        let (leader, mut alfa) = cluster.traded();
+        for _ in 0..10 {
+            alfa.bids(100, "ACME", "24.00");
+        }
+        let follower = (leader + 1) % 3;
+        cluster.comes_to_have(follower, leader);
+        let node = &mut cluster.nodes[follower];
+        node.kill9();
+        lose_power(node);
+        node.site.configure(&format!("cluster.election_ms = {QUICK_MS}"));
+        let frames = read_log(&node.site.commands()).0;
+        let headers: Vec<_> = frames[frames.len() - 10..].iter().map(|frame| frame.0).collect();
+        let end = headers[9].start.plus(headers[9].frame_bytes());
+        let starts = headers.iter().map(|header| header.start).chain([end]).collect();
+        let (was, next) = (control_of(node), headers[Self::DURABLE]);
+        let state = Control { durable: next.start, durable_sequence: next.first_sequence, ..was };
+        ControlFile::open(&node.site.disk.join("control/control")).unwrap().store(state).unwrap();
+        // The leader serves only committed frames for a repair.
+        let committed = || cluster.counter(leader, "replica.committed_index");
+        eventually("the leader has committed them", || committed() >= headers[9].index);
+        Self { cluster, follower, incarnation: was.incarnation, starts }
+    }
+
+    /// Blanks these of the last ten frames.
+    fn blank(&self, frames: Range<usize>) {
+        let Range { start, end } = self.starts[frames.start]..self.starts[frames.end];
+        let bytes = usize::try_from(end.0 - start.0).unwrap();
+        let commands = self.cluster.nodes[self.follower].site.commands();
+        damage_at(&commands, start, |rest| rest[..bytes].fill(0));
+    }
+
+    /// Starts the follower, and waits until it votes. Returns whether it has started in its old
+    /// incarnation: later the leader, which still runs, may tell it of the frames that it lacks.
+    fn keeps_incarnation(mut self) -> bool {
+        const START: &str = "starting as a node of the cluster";
+        let earlier = self.cluster.nodes[self.follower].site.log_text().matches(START).count();
+        self.cluster.rejoin(self.follower, &[]);
+        let site = &self.cluster.nodes[self.follower].site;
+        let start = wait_for("the start is logged", || {
+            let log = site.log_text();
+            log.lines().filter(|line| line.contains(START)).nth(earlier).map(str::to_owned)
+        });
+        start.contains(&format!("life=Goes({})", self.incarnation))
+    }
+}
+
+#[test]
+fn damage_from_before_the_durable_position_to_the_end_costs_the_incarnation() {
+    let cut = PowerCut::new();
+    cut.blank(PowerCut::DURABLE - 1..10);
+    assert!(!cut.keeps_incarnation());
+}
+
+#[test]
+fn a_torn_write_keeps_the_incarnation_also_beside_earlier_damage() {
+    let cut = PowerCut::new();
+    cut.blank(1..3);
+    cut.blank(PowerCut::DURABLE..10);
+    assert!(cut.keeps_incarnation());
+}
+
+#[test]
+fn damage_across_the_durable_position_keeps_the_incarnation_if_it_is_repaired_whole() {
+    let cut = PowerCut::new();
+    cut.blank(PowerCut::DURABLE - 2..8);
+    assert!(cut.keeps_incarnation());
+}
+
+#[test]
+fn damage_across_the_durable_position_costs_the_incarnation_if_a_gap_stays() {
+    let cut = PowerCut::new();
+    cut.blank(PowerCut::DURABLE - 2..8);
+    // The other hosts serve no frames after the durable position, as if they lacked them.
+    let others = (0..3).filter(|at| *at != cut.follower).map(|at| &cut.cluster.nodes[at]);
+    for node in others {
+        let segment = node.site.commands().join("00000000.seg");
+        let mut bytes = fs::read(&segment).unwrap();
+        bytes[usize::try_from(cut.starts[PowerCut::DURABLE].0).unwrap()] ^= 1;
+        // A new file, so that the node keeps its mapping of the sound one.
+        fs::remove_file(&segment).and_then(|()| fs::write(&segment, bytes)).unwrap();
+    }
+    assert!(!cut.keeps_incarnation());
+}
+
+#[test]
+fn a_log_whose_end_is_repaired_by_hand_does_not_vote_either() {
+    let cut = PowerCut::new();
+    let node = &cut.cluster.nodes[cut.follower];
+    let segment = node.site.commands().join("00000000.seg");
+    cut.blank(PowerCut::DURABLE..10);
+    let durable_part = fs::read(&segment).unwrap();
+    cut.blank(PowerCut::DURABLE - 1..10);
+    let others = || (0..3).filter(|at| *at != cut.follower).map(|at| &cut.cluster.nodes[at]);
+    others().for_each(Node::suspend);
+    must_say(&node.fails_to_start(), &["hides what this host has acknowledged"]);
+    others().for_each(|node| node.signal("CONT"));
+    fs::write(&segment, durable_part).unwrap();
+    assert!(!cut.keeps_incarnation());
 }

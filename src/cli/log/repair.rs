@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use rialto_admin::CliError;
 use rialto_event_store as event_store;
-use rialto_event_store::{Mended, Repair};
+use rialto_event_store::{LogKind, Mended, Reader, Repair};
 use rialto_node::Progress;
 use rialto_runtime::sys::owner::become_owner;
 
@@ -49,5 +49,13 @@ pub(super) fn run(args: &Args) -> Result<(), CliError> {
         writeln!(out, "nothing to repair")?;
     }
     writeln!(out, "the log ends at position {end}")?;
+    let is_commands = || Reader::open(&args.from).is_ok_and(|it| it.kind() == LogKind::Commands);
+    if mended.last().is_some_and(|last| last.to == end) && is_commands() {
+        writeln!(
+            out,
+            "the damage reaches the end, so later commands may be lost: start a host of a cluster \
+             once with --new-incarnation"
+        )?;
+    }
     Ok(())
 }

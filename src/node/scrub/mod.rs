@@ -1,5 +1,5 @@
 //! The thread that slowly reads both logs from the disk, and repairs the damage that it or any
-//! reader finds. A damaged host still knows what it has acknowledged, so it keeps its vote.
+//! reader finds. A running host still knows what it has acknowledged, so it keeps its vote.
 
 mod blocks;
 mod repair;
@@ -116,7 +116,7 @@ impl Scrub {
             logs: [booted.commands.clone(), booted.events.clone()],
             control,
             socket: socket.ok(),
-            repairer: Repairer { record, peers, hosts: Vec::new(), is_stopped: false },
+            repairer: Repairer { record, peers, hosts: Vec::new(), stopped: None },
             suspects: BTreeMap::new(),
             pace: config.scrub().map(|pace| (pace, Instant::now() + pace.delay())),
             pass: None,

@@ -2,12 +2,14 @@
 
 use std::io::ErrorKind;
 
-use rialto_event_store::scrub::{ScrubRecord, SegmentScrub};
-use rialto_event_store::{Control, LogKind, StoreError};
+use rialto_event_store::scrub::{Patch, ScrubRecord, SegmentScrub};
+use rialto_event_store::{Control, ControlError, LogKind, StoreError};
 use rialto_protocol::types::Position;
 use rialto_runtime::log::warn;
 
 use super::BlockClient;
+use crate::cluster::renounced;
+use crate::durable::SharedControl;
 
 /// Why damage stays. The numbers are those of `health.log_damage`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,7 +69,25 @@ pub(super) struct Repairer {
     pub(super) peers: Option<BlockClient>,
     /// In the order in which they are asked.
     pub(super) hosts: Vec<u32>,
-    pub(super) is_stopped: bool,
+    /// The control file, if the node is not running.
+    pub(super) stopped: Option<SharedControl>,
+}
+
+/// Stores the control file that `change` makes. Returns whether the node thereby loses its vote.
+pub(super) fn store_before_repair(
+    control: &SharedControl,
+    change: impl FnOnce(Control) -> Control,
+) -> Result<bool, ControlError> {
+    let was = control.state();
+    control.update(change)?;
+    let has_changed = control.state() != was;
+    if has_changed {
+        warn!(
+            "damage at the end of the command log hides what this host has acknowledged: it \
+             starts as a new incarnation, and votes again when it has caught up with a leader"
+        );
+    }
+    Ok(has_changed)
 }
 
 /// The other members. The one that got the vote comes last, because it probably leads.
@@ -100,8 +120,22 @@ impl Repairer {
                 if is_new && !self.record.may_repair(&place) {
                     return Err((Unrepaired::FailingDisk, damage));
                 }
-                let (from, patch) =
-                    self.fetch(kind, &segment, committed).map_err(|why| (why, damage))?;
+                let (from, Patch { bytes: patch, leaves_gap }) =
+                    match self.fetch(kind, &segment, committed) {
+                        // No other host has committed these frames. A new incarnation cuts them.
+                        Err(Unrepaired::OnlyCopy | Unrepaired::Everywhere)
+                            if position >= committed && self.renounce(kind).unwrap_or(false) =>
+                        {
+                            return Ok(true);
+                        }
+                        Err(why) => return Err((why, damage)),
+                        Ok(fetched) => fetched,
+                    };
+                // From the commit position on, the next start takes a gap for an unfinished write.
+                let hides_gap = leaves_gap && position.plus(patch.len() as u64) >= committed;
+                if hides_gap && self.renounce(kind).is_err() {
+                    return Err((Unrepaired::Unwritable, damage));
+                }
                 segment.write(&patch).map_err(|error| (Unrepaired::Unwritable, error))?;
                 if is_new {
                     self.record.note_repair(&place);
@@ -114,14 +148,22 @@ impl Repairer {
         Ok(patched.is_some())
     }
 
+    /// Makes a stopped node give up its incarnation, if the log is that of commands. Returns
+    /// whether it has done so just now.
+    fn renounce(&self, kind: LogKind) -> Result<bool, ControlError> {
+        let control = self.stopped.as_ref().filter(|_| kind == LogKind::Commands);
+        control.map_or(Ok(false), |control| store_before_repair(control, renounced))
+    }
+
     /// A patch, and the name of its source.
     fn fetch(
         &mut self,
         kind: LogKind,
         segment: &SegmentScrub,
         committed: Position,
-    ) -> Result<(String, Vec<u8>), Unrepaired> {
-        if let Some(blank) = segment.unused_end() {
+    ) -> Result<(String, Patch), Unrepaired> {
+        if let Some(bytes) = segment.unused_end() {
+            let blank = Patch { bytes, leaves_gap: false };
             return Ok(("nowhere: no frame is there".to_owned(), blank));
         }
         if let Ok(patch) = segment.cached().and_then(|it| segment.patch(it, committed, false)) {
@@ -131,7 +173,7 @@ impl Repairer {
         let mut failures = Vec::new();
         for host in self.hosts.clone() {
             let copy = peers.log_of(host, kind, segment.reached());
-            match segment.patch(copy, committed, self.is_stopped) {
+            match segment.patch(copy, committed, self.stopped.is_some()) {
                 Ok(patch) => return Ok((format!("host {host}"), patch)),
                 Err(error) => failures.push(error.kind()),
             }

@@ -1,4 +1,7 @@
 //! Repairs the damage that has stopped a node of a cluster, or kept it from starting.
+//!
+//! A stopped node knows what it has acknowledged only from its command log. If damage hides the end
+//! of that, the node gives up its incarnation before anything is repaired.
 
 use std::collections::BTreeMap;
 use std::thread;
@@ -9,34 +12,40 @@ use rialto_config::{Cluster, Config};
 use rialto_consensus::{Body, Codec, Fetch, LogBlock, NodeId, Packet};
 use rialto_event_store::damage::{Report, take_reports};
 use rialto_event_store::scrub::{ScrubRecord, SegmentScrub};
-use rialto_event_store::{LogKind, Snapshots, beginning_of};
+use rialto_event_store::{LogKind, Snapshots, StoreError, beginning_of, sound_end};
 use rialto_protocol::types::Position;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::log::warn;
 use rialto_runtime::sys::log_positions::committed_in_this_boot;
 
 use super::blocks::read_stored_block;
-use super::repair::Repairer;
+use super::repair::{Repairer, other_hosts, store_before_repair};
 use super::{BlockRelay, RECORD, block_channel, log_unrepaired};
 use crate::boot::landmarks;
-use crate::cluster::open_link;
+use crate::cluster::{LogEnd, before_repair, open_link};
+use crate::durable::SharedControl;
 use crate::locks::open_control;
 use crate::{Link, NodeError};
 
 const SURVEY_INTERVAL: Duration = Duration::from_millis(100);
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// Repairs the damage that this process has met, from the other hosts. Returns whether it has
-/// repaired any, so that another start gets further.
+/// Repairs the damage that this process has met before it failed with `error`, from the other
+/// hosts. Returns whether another start gets further.
 #[must_use]
-pub fn repair_logs(config: &Config) -> bool {
+pub fn repair_logs(config: &Config, error: &NodeError) -> bool {
     let reports = take_reports(&config.logs().directory);
     let Some(cluster) = config.cluster().filter(|_| !reports.is_empty()) else { return false };
-    let repaired = repair(config, cluster, &reports);
+    let repaired = repair(config, cluster, reports, error);
     repaired.inspect_err(|error| warn!(%error, "cannot repair the logs")).unwrap_or(false)
 }
 
-fn repair(config: &Config, cluster: &Cluster, reports: &[Report]) -> Result<bool, NodeError> {
+fn repair(
+    config: &Config,
+    cluster: &Cluster,
+    mut reports: Vec<Report>,
+    error: &NodeError,
+) -> Result<bool, NodeError> {
     let (file, logs) = (open_control(config)?, config.logs());
     let Some(&control) = file.state() else { return Ok(false) };
     let snapshot = landmarks(&Snapshots::new(&config.snapshots().directory))?;
@@ -46,8 +55,9 @@ fn repair(config: &Config, cluster: &Cluster, reports: &[Report]) -> Result<bool
     let hosts: Vec<_> =
         cluster.peers.iter().map(|it| it.host).filter(|it| *it != id.host).collect();
     let record = ScrubRecord::load(logs.directory.join(RECORD));
-    let mut repairer =
-        Repairer { record, peers: Some(client), hosts: hosts.clone(), is_stopped: true };
+    let file = SharedControl::new(file);
+    let stopped = Some(file.clone());
+    let mut repairer = Repairer { record, peers: Some(client), hosts: hosts.clone(), stopped };
     let stored = |kind| {
         let (directory, durable) = match kind {
             LogKind::Commands => (logs.commands(), control.durable),
@@ -57,6 +67,16 @@ fn repair(config: &Config, cluster: &Cluster, reports: &[Report]) -> Result<bool
         let committed = committed_in_this_boot(&directory).ok()?.unwrap_or(durable).max(durable);
         Some((directory, beginning, committed))
     };
+    if let Some((directory, _, known)) = stored(LogKind::Commands) {
+        // A reader that opens the log before the node does also reports an unfinished write.
+        reports.retain(|it| it.kind == LogKind::Events || it.position < known || names(error, it));
+        // Now, because the operator may repair the log by hand if no other host does.
+        let is_damaged = reports.iter().any(|it| it.kind == LogKind::Commands);
+        if is_damaged && !other_hosts(&control).is_empty() {
+            let end = LogEnd { known, sound: sound_end(&directory, known)? };
+            store_before_repair(&file, |was| before_repair(was, end))?;
+        }
+    }
     // Other members may not start either, with damage in other places.
     let serve = |to: NodeId, block: LogBlock| {
         control.members.iter().find(|it| (it.host, it.incarnation) == (to.host, to.incarnation))?;
@@ -75,6 +95,12 @@ fn repair(config: &Config, cluster: &Cluster, reports: &[Report]) -> Result<bool
         carry(&relay, (&mut *link, &codec), (id, &hosts), serve, || work.is_finished())?;
         Ok(work.join().unwrap_or(false))
     })
+}
+
+/// Whether `error` is the refusal of a log with the damage of this report.
+fn names(error: &NodeError, report: &Report) -> bool {
+    let NodeError::Store(StoreError::Damaged { position, .. }) = error else { return false };
+    *position == report.position
 }
 
 /// Carries requests and answers in place of the replica. It asks for the hosts' status, because a

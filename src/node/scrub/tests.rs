@@ -50,7 +50,7 @@ impl Host {
         let (client, relay) = block_channel();
         let record = ScrubRecord::load(self.directory.path().join(RECORD));
         let hosts = (0..).take(others.len()).collect();
-        let mut repairer = Repairer { record, peers: Some(client), hosts, is_stopped: false };
+        let mut repairer = Repairer { record, peers: Some(client), hosts, stopped: None };
         let (segment, end) =
             (segment_at(&self.log.reader(), Position::FIRST), self.log.committed());
         let work = std::thread::spawn(move || {
