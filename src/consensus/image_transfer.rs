@@ -2,7 +2,7 @@
 //! them. After it has received an image, a node ends, and its next start continues from the image.
 
 use raft::SnapshotStatus;
-use raft::eraftpb::Message;
+use raft::eraftpb::{Message, MessageType};
 use rialto_protocol::types::Nanos;
 
 use super::catch_up::{Ask, Came, Need, WINDOW_PARTS};
@@ -10,6 +10,7 @@ use super::codec::Body;
 use super::failure::NodeFailure;
 use super::log::{Control, FrameLog};
 use super::node::{Node, has};
+use super::read_ahead::CHUNK_FRAMES;
 use super::repair::FETCH_BYTES_MAX;
 use super::storage::snapshot_at;
 use super::{IMAGE_PART_BYTES_MAX, LogBlock, Moment, NodeId, Offer, Transport};
@@ -54,6 +55,35 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let to = message.to;
         self.send(NodeId::from_raft(to), Body::Raft(message), transport);
         self.raft.report_snapshot(to, SnapshotStatus::Failure);
+    }
+
+    /// Tells a follower whose log ends before damage of this leader's that the log begins after the
+    /// damage, as if those frames were retired. The follower then asks for an image, unless it gets
+    /// the frames in time after all.
+    pub(super) fn lead_past_damage(&mut self, to: NodeId, transport: &mut impl Transport) {
+        let Some(first) = self.images().first_after_damage() else { return };
+        let Some(matched) = self.progress(to).map(|progress| progress.matched) else { return };
+        // Old frames are read in whole chunks, and that of the first may include the damage.
+        let next_chunk = first.next_multiple_of(CHUNK_FRAMES);
+        if matched >= next_chunk {
+            return;
+        }
+        let index = if self.log().prefetch(first..=first) { first } else { next_chunk };
+        if matched < index
+            && index <= self.committed
+            && let Some(header) = self.log().header(index)
+        {
+            let message = Message {
+                msg_type: MessageType::MsgSnapshot,
+                to: to.raft(),
+                from: self.settings.id.raft(),
+                term: self.term(),
+                index,
+                log_term: header.term.into(),
+                ..Message::default()
+            };
+            self.send(to, Body::Raft(message), transport);
+        }
     }
 
     /// Handles all messages about images.

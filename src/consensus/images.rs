@@ -65,6 +65,12 @@ pub trait Images: Debug + Send {
         Vec::new()
     }
 
+    /// The index of a frame after all damage of this node's log that could not be repaired.
+    #[doc(hidden)]
+    fn first_after_damage(&self) -> Option<u64> {
+        None
+    }
+
     /// A block to request, with the host to ask.
     #[doc(hidden)]
     fn wanted_block(&mut self) -> Option<(u32, LogBlock)> {

@@ -14,7 +14,7 @@ use rialto_runtime::agent::Worker;
 /// So many of the last committed frames are taken to be in the page cache.
 const RECENT_FRAMES: u64 = 4_096;
 /// Frames of a chunk, which has 3 MiB at most. Chunk `n` begins at the index `n * CHUNK_FRAMES`.
-const CHUNK_FRAMES: u64 = 256;
+pub(super) const CHUNK_FRAMES: u64 = 256;
 /// Chunks that are read beyond the wanted one: more frames than Raft has in flight.
 const CHUNKS_AHEAD: u64 = 16;
 /// Enough for two hosts. The oldest chunk gives way.

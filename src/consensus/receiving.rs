@@ -224,7 +224,13 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             Contents::Notice(heartbeat) => {
                 self.step(Message { context: NOTICE.into(), ..heartbeat }, now)?;
             }
-            Contents::Body(Body::Raft(message)) => self.step(message, now)?,
+            Contents::Body(Body::Raft(message)) => {
+                let answers_heartbeat = message.msg_type == MessageType::MsgHeartbeatResponse;
+                self.step(message, now)?;
+                if answers_heartbeat {
+                    self.lead_past_damage(from, transport);
+                }
+            }
             // A hello, and a frame, have had their effect.
             Contents::Body(Body::Fetch(Fetch { wanted: 0, .. })) | Contents::Carried(_) => {}
             Contents::Body(Body::Fetch(fetch)) => {

@@ -9,15 +9,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use rialto_protocol::types::{
-    FrameChain, FrameError, LINE_BYTES, Nanos, Position, SEGMENT_HEADER_BYTES, chain_hash,
+    FRAME_BYTES_MAX, FrameChain, FrameError, FrameHeader, LINE_BYTES, Nanos, Position,
+    SEGMENT_HEADER_BYTES, chain_hash,
 };
 use rialto_runtime::sys::log_memory::SPARE_FILE;
 
-use super::loading::Pages;
-use super::log::{Log, segment_numbers};
+use super::loading::{Pages, next_block};
+use super::log::{Log, LogSegment, segment_numbers};
 use super::reader::{frame_at, hold};
 use super::rewriting::SegmentSync;
-use super::{Damage, Reader, StoreError, beginning};
+use super::{Damage, Frame, Reader, StoreError, beginning};
 
 /// A handle to release the oldest segments of a log that is being written.
 ///
@@ -149,40 +150,41 @@ fn discard(log: &Log) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// The chain at the start of segment `number`, checked against the segment's first frame.
+/// The chain at the start of segment `number`, checked against the segment's first frame. Of the
+/// segment before, only the last frame must be sound.
 pub(super) fn chain_before(log: &Log, number: u64) -> Result<FrameChain, StoreError> {
     let segment_bytes = log.memory.segment_bytes();
     let boundary = Position(number * segment_bytes);
-    let last_line = Position(boundary.0 - LINE_BYTES as u64);
-    let mut held = None;
-    let segment = hold(log, &mut held, last_line, Pages::Old)?;
-    let mut start = segment.hints.at_or_before(last_line);
-    let last = loop {
-        let frame = frame_at(log, segment, start, Pages::Old)?;
-        start = log.next_start(frame.end());
-        if start >= boundary {
-            break frame;
-        }
-    };
-    let mut next_held = None;
     let first = boundary.plus(SEGMENT_HEADER_BYTES);
+    let (mut held, mut next_held) = (None, None);
+    let last_line = Position(boundary.0 - LINE_BYTES as u64);
+    let segment = hold(log, &mut held, last_line, Pages::Old)?;
     let next = frame_at(log, hold(log, &mut next_held, first, Pages::Old)?, first, Pages::Old)?;
-    let chain = FrameChain {
-        segment_bytes,
-        end: boundary,
-        next_sequence: last.header.first_sequence + u64::from(last.header.count),
-        hash: chain_hash(last.header, last.payload),
-        index: last.header.index,
-        term: last.header.term,
-        time: last.header.time,
-    };
-    if (next.header.previous_hash, next.header.first_sequence) != (chain.hash, chain.next_sequence)
-    {
-        return Err(StoreError::Unreadable {
-            path: log.segment_path(number),
-            position: first,
-            damage: Damage::Frame(FrameError::Chain),
-        });
+    loop {
+        if let Some(last) = last_frame(log, segment, next.header) {
+            return Ok(FrameChain { end: boundary, ..last.chain(segment_bytes) });
+        }
+        log.await_repair(last_line, Damage::Frame(FrameError::Chain))?;
     }
-    Ok(chain)
+}
+
+/// The frame of `segment` whose chain hash is in `next`, the first header of the next segment.
+fn last_frame<'a>(log: &Log, segment: &'a LogSegment, next: &FrameHeader) -> Option<Frame<'a>> {
+    // A frame starts only where the longest one fits, and the last one leaves less room than that.
+    let latest = Position(next.start.0 - SEGMENT_HEADER_BYTES - FRAME_BYTES_MAX);
+    let mut start = Position(latest.0 - FRAME_BYTES_MAX);
+    while start <= latest {
+        if segment.load(log, start, LINE_BYTES as u64, Pages::Old).is_err() {
+            start = next_block(start);
+            continue;
+        }
+        if let Ok(header) = segment.header(log, start, Pages::Old)
+            && let Ok(payload) = segment.payload(log, header, Pages::Old)
+            && chain_hash(header, payload) == next.previous_hash
+        {
+            return Some(Frame { header, payload });
+        }
+        start = start.plus(LINE_BYTES as u64);
+    }
+    None
 }

@@ -3,14 +3,17 @@
 use std::fs::{self, File};
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
+use std::path::PathBuf;
 
-use rialto::event_store::{Control, ControlFile};
+use rialto::event_store::{Control, ControlFile, Reader, Snapshots};
 use rialto::types::Position;
-use rialto_site::{Logs, Node, QUICK_MS, eventually, must_say, wait_for};
+use rialto_site::{Logs, Node, Outcome as _, QUICK_MS, Setup, eventually, must_say, wait_for};
 
 use crate::cluster::Cluster;
 use crate::recovery::{control_of, lose_power};
 use crate::replay::{damage_at, read_log};
+use crate::retention::{self, Flood, first_is_gone};
+use crate::snapshots::snapshots_of;
 
 #[test]
 fn a_running_leader_repairs_what_another_program_cannot_read() {
@@ -21,7 +24,7 @@ fn a_running_leader_repairs_what_another_program_cannot_read() {
     let (segment, bytes) = (events.join("00000000.seg"), 64..512);
     let sound = fs::read(&segment).unwrap()[bytes.clone()].to_vec();
     File::options().write(true).open(&segment).unwrap().write_all_at(&[0; 448], 64).unwrap();
-    let mut reader = rialto::event_store::Reader::open(&events).unwrap();
+    let mut reader = Reader::open(&events).unwrap();
     eventually("the frame can be read", || reader.next_frame().is_ok());
     eventually("the repair is counted", || cluster.counter(leader, "health.log_repairs") == 1);
     assert_eq!(fs::read(&segment).unwrap()[bytes], sound);
@@ -189,4 +192,48 @@ fn a_log_whose_end_is_repaired_by_hand_does_not_vote_either() {
     others().for_each(|node| node.signal("CONT"));
     fs::write(&segment, durable_part).unwrap();
     assert!(!cut.keeps_incarnation());
+}
+
+#[test]
+fn a_host_joins_by_an_image_that_leaves_out_damage_which_nobody_can_repair() {
+    let mut cluster = Cluster::unstarted("");
+    let setup = Setup { logs: Logs::BehindOnDisk, ..retention::setup() };
+    let [founder, joining] = [1, 2].map(|host| {
+        let site = cluster.site(&Setup { host, ..setup }, QUICK_MS, [&[1], &[2]]);
+        // No day is archived, so nothing is retired, and an image would have both whole logs.
+        site.configure(&format!("retention.archive = '{}'", site.disk.join("archive").display()));
+        site
+    });
+    cluster.nodes.push(Node::start_at(founder));
+    let only = &cluster.nodes[0];
+    let logs = [only.site.commands(), only.site.events()];
+    let fill_to = |segment: u64| {
+        let mut flood = Flood::login(only, 0);
+        let is_filled = |log: &PathBuf| Reader::open(log).unwrap().committed().0 > segment << 20;
+        while !logs.iter().all(is_filled) {
+            flood.burst();
+        }
+    };
+    fill_to(1);
+    for command in ["day-end", "day-start"] {
+        only.market(&[command]).must_succeed();
+    }
+    fill_to(5);
+    eventually("a snapshot is far after the damage", || {
+        let mut marks = snapshots_of(&only.site).into_iter().flat_map(|it| Snapshots::mark(&it));
+        marks.any(|mark| mark.commands.end.0 > 4 << 20)
+    });
+    for log in &logs {
+        let segment = File::options().write(true).open(log.join("00000000.seg")).unwrap();
+        segment.write_all_at(&[0; 4_096], 300_000).unwrap();
+    }
+    let committed = cluster.counter(0, "replica.committed_index");
+    cluster.nodes.push(Node::launch_at(joining));
+    let joined = &cluster.nodes[1].site;
+    joined.await_log("begins with an image");
+    eventually("the host catches up", || {
+        cluster.counter_if_any(1, "replica.committed_index") >= Some(committed)
+    });
+    assert!(first_is_gone(&joined.commands()) && first_is_gone(&joined.events()));
+    assert!(!logs.iter().any(|log| first_is_gone(log)));
 }

@@ -14,10 +14,13 @@ impl World {
         let victim = self.rng.pick(&[any, self.leader().unwrap_or(any)]);
         for host in &mut self.hosts {
             let (applied, is_victim) = (host.machine.applied, host.id.host == victim && !self.calm);
+            let images = host.images.clone();
+            images.note_damage(None);
             let Some(log) = host.node_mut().map(SimNode::log_mut) else { continue };
             let first = self.rng.between(log.base().0.min(applied), applied);
             let count = if is_victim { self.rng.pick(&[1, 1, 30]) } else { 0 };
             log.damaged = (first..applied.min(first + count), count > 1 || self.rng.permille(500));
+            images.note_damage(Some(log.damaged.0.end).filter(|_| !log.damaged.0.is_empty()));
         }
         let is_running = self.host(any).process.is_some();
         if !self.calm && self.rng.permille(100) && is_running && self.may_lose(any) {

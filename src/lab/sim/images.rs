@@ -42,6 +42,8 @@ struct Kept {
     name: u64,
     /// A complete received image, for the next start.
     installed: Option<Image>,
+    /// The first frame after the damage of the node's log.
+    after_damage: Option<u64>,
 }
 
 impl SimImages {
@@ -62,6 +64,11 @@ impl SimImages {
             kept.images.remove(0);
         }
         if kept.images.len() < IMAGES_KEPT { 0 } else { kept.images[0].chain.index }
+    }
+
+    /// Says that the frames before this one cannot be repaired for now.
+    pub(super) fn note_damage(&self, first_after: Option<u64>) {
+        self.lock().after_damage = first_after;
     }
 
     /// The last frame in the newest image; 0 = none.
@@ -112,6 +119,10 @@ impl Images for SimImages {
             bytes.extend_from_slice(part);
             true
         })
+    }
+
+    fn first_after_damage(&self) -> Option<u64> {
+        self.lock().after_damage
     }
 
     fn rest(&mut self, _: Nanos) {}

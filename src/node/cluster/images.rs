@@ -1,6 +1,7 @@
 //! Images of a node. An image consists of the newest snapshot, the end of the command log from
 //! which the snapshot continues, and the day's events, which sessions replay. Where days are
-//! archived it has all retained commands, or the new node could not archive the open day.
+//! archived it has all retained commands, or the new node could not archive the open day. It
+//! leaves out the segments up to damage that no host could repair.
 //!
 //! The giving node reads them from its ordinary files. The receiving node assembles them next to
 //! its logs, and starts from them at its next start.
@@ -161,8 +162,11 @@ impl NodeImages {
         let last_line = |end: Position| Position(end.0.saturating_sub(LINE_BYTES as u64));
         let end = mark.commands.end;
         let from = if self.is_archived { self.commands.beginning().end } else { last_line(end) };
+        let sound = &self.relay.sound;
+        let from = sound.first_position(LogKind::Commands, from, end);
         let commands = OpenRange::open(&self.commands, from, end)?;
         let from = self.events.beginning().end;
+        let from = sound.first_position(LogKind::Events, from, mark.events.end);
         let events = OpenRange::open(&self.events, from, mark.events.end)?;
         let snapshot = File::open(&path)?;
         let control = self.control.state();
@@ -268,6 +272,10 @@ impl Images for NodeImages {
     fn read_block(&mut self, block: LogBlock) -> Vec<u8> {
         let log = if block.kind == LogKind::Commands { &self.commands } else { &self.events };
         read_block(log, block).unwrap_or_default()
+    }
+
+    fn first_after_damage(&self) -> Option<u64> {
+        self.relay.sound.first_index()
     }
 
     fn wanted_block(&mut self) -> Option<(u32, LogBlock)> {

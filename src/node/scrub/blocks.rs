@@ -12,6 +12,8 @@ use rialto_protocol::types::Position;
 use rialto_runtime::sys::log_memory::segment_path;
 use rialto_runtime::sys::sectors;
 
+use super::sound_parts::SoundParts;
+
 const BLOCK_BYTES: u64 = IMAGE_PART_BYTES_MAX as u64;
 const TIMEOUT: Duration = Duration::from_millis(300);
 const ATTEMPTS: usize = 4;
@@ -21,6 +23,7 @@ const ATTEMPTS: usize = 4;
 pub(crate) struct BlockClient {
     requests: SyncSender<(u32, LogBlock)>,
     answers: Receiver<(LogBlock, Vec<u8>)>,
+    pub(super) sound: SoundParts,
 }
 
 /// The end of the thread with the transport, which never waits.
@@ -28,13 +31,15 @@ pub(crate) struct BlockClient {
 pub(crate) struct BlockRelay {
     requests: Receiver<(u32, LogBlock)>,
     answers: SyncSender<(LogBlock, Vec<u8>)>,
+    pub(crate) sound: SoundParts,
 }
 
 pub(crate) fn block_channel() -> (BlockClient, BlockRelay) {
     let (requests, answers) = (sync_channel(1), sync_channel(ATTEMPTS));
+    let sound = SoundParts::default();
     (
-        BlockClient { requests: requests.0, answers: answers.1 },
-        BlockRelay { requests: requests.1, answers: answers.0 },
+        BlockClient { requests: requests.0, answers: answers.1, sound: sound.clone() },
+        BlockRelay { requests: requests.1, answers: answers.0, sound },
     )
 }
 

@@ -3,6 +3,7 @@
 
 mod blocks;
 mod repair;
+mod sound_parts;
 mod stopped;
 #[cfg(test)]
 mod tests;
@@ -180,6 +181,11 @@ impl Scrub {
                 suspect.due = Instant::now() + suspect.wait;
                 suspect.wait = RETRY.1.min(2 * suspect.wait);
             }
+        }
+        if let Some(peers) = &self.repairer.peers {
+            let mut of_log = self.suspects.range((key.0, 0)..=(key.0, u64::MAX));
+            let last = of_log.rfind(|(_, suspect)| suspect.found.is_some());
+            peers.sound.note(log, last.map(|((_, segment), _)| *segment));
         }
     }
 
