@@ -58,7 +58,10 @@ pub enum NodeFailure {
     /// The node has given up a lost quorum, as an operator asked.
     #[error(
         "from its next start on, this node is the only member of its cluster, with a log up to \
-         frame {index}; frames that only hosts {lost:?} had are lost"
+         frame {index}{}", match lost.as_slice() {
+            [] => String::new(),
+            _ => format!("; frames that only hosts {lost:?} had are lost"),
+        }
     )]
     Refounded {
         /// Index of the last frame in its log.
@@ -90,4 +93,16 @@ pub enum NodeFailure {
     /// An error of raft.
     #[error("raft: {0}")]
     Raft(#[from] raft::Error),
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_recovered_quorum_names_lost_hosts_only_if_there_are_some() {
+        let text = |lost| NodeFailure::Refounded { index: 9, lost }.to_string();
+        assert!(text(vec![]).ends_with("up to frame 9"));
+        assert!(text(vec![2, 3]).ends_with("frame 9; frames that only hosts [2, 3] had are lost"));
+    }
 }
