@@ -122,7 +122,8 @@ impl consensus::Control for KeptControl {
 
     fn supersede(&mut self, known: NodeId) -> Result<bool, StoreFailure> {
         warn!(%known, "this host lacks what it has acknowledged, as after a restored disk \
-                      image: starting again above that incarnation");
+                      image, or another machine runs with its host number: starting again above \
+                      that incarnation. If this repeats, stop one of the two machines");
         self.file.update(|was| Control { incarnation: known.incarnation, ..renounced(was) })?;
         Ok(true)
     }
