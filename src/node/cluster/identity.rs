@@ -73,8 +73,8 @@ pub(super) fn life(evidence: Evidence<'_>) -> Result<Life, Gone> {
 
 /// The control file of a node that gives up its incarnation. The next start of any release takes it
 /// for a power cut that has lost acknowledged frames.
-pub(crate) fn renounced(was: Control) -> Control {
-    Control { boot_id: RENOUNCED, durability: Durability::Memory, clean: false, ..was }
+pub(crate) fn renounced(was: &Control) -> Control {
+    Control { boot_id: RENOUNCED, durability: Durability::Memory, clean: false, ..*was }
 }
 
 /// The end of a damaged command log.
@@ -91,7 +91,7 @@ pub struct LogEnd {
 /// would pass for an unfinished write.
 #[must_use]
 pub fn before_repair(was: Control, end: LogEnd) -> Control {
-    if end.sound < end.known { renounced(was) } else { was }
+    if end.sound < end.known { renounced(&was) } else { was }
 }
 
 /// A starting node's state outside its control file and its log.

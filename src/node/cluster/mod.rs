@@ -124,7 +124,7 @@ impl consensus::Control for KeptControl {
         warn!(%known, "this host lacks what it has acknowledged, as after a restored disk \
                       image, or another machine runs with its host number: starting again above \
                       that incarnation. If this repeats, stop one of the two machines");
-        self.file.update(|was| Control { incarnation: known.incarnation, ..renounced(was) })?;
+        self.file.update(|was| Control { incarnation: known.incarnation, ..renounced(&was) })?;
         Ok(true)
     }
 

@@ -152,7 +152,7 @@ impl Repairer {
     /// whether it has done so just now.
     fn renounce(&self, kind: LogKind) -> Result<bool, ControlError> {
         let control = self.stopped.as_ref().filter(|_| kind == LogKind::Commands);
-        control.map_or(Ok(false), |control| store_before_repair(control, renounced))
+        control.map_or(Ok(false), |control| store_before_repair(control, |was| renounced(&was)))
     }
 
     /// A patch, and the name of its source.
