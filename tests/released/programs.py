@@ -74,6 +74,11 @@ LEFT_OUT = [
     "test(=replay::every_figure_is_reported_and_no_file_remains)",
     # It compares the release's number with that of the manifest that this script writes.
     "test(every_package_has_the_number_of_this_release)",
+    # These expect the backlog of a stopped firm to be read slowly, and to trade afterwards.
+    "test(a_flood_is_named_and_slowed_only_while_its_firm_is_stopped_also_after_a_restart)",
+    "test(a_stopped_firm_is_slowed_over_fix_where_the_gateway_rejects_by_itself)",
+    # It expects a flood to end with a reset, and not with a debug packet that has the reason.
+    "test(session_that_stays_over_its_limit_is_disconnected)",
 ]
 # Those that are left out of the releases before version 7 of the rules.
 BEFORE_VERSION_7 = [
