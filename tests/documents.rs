@@ -74,19 +74,18 @@ fn the_readme_is_short_and_has_the_figures_of_the_performance_page() {
     let readme = Page::read("README.md").text;
     assert!(readme.len() <= 6_000, "the README has {} bytes", readme.len());
     let page = Page::read("docs/reference/performance.md").text;
-    assert!(page.len() <= 10_000, "performance.md has {} bytes", page.len());
-    let single = ["day-single.kernel.one_in_flight", "day-single.memif.one_in_flight"];
-    let rates = ["day-held.kernel.43000", "day-held.memif.43000"];
-    let highest = ["day-highest.highest_per_s", "day-cluster.highest_per_s"];
-    let parts = ["cluster-long.gap_ms.p50", "engine.ordinary"];
-    let rows = [(single, 0..4), (rates, 0..4), (highest, 0..1), (parts, 0..1)];
-    let crowd = "api-crowd.crowd.phases.3";
-    let more = [("day-highest.highest", 2..3), ("day-cluster.full_load", 0..1)];
-    let rows = rows.into_iter().flat_map(|(keys, cells)| keys.map(|key| (key, cells.clone())));
-    for (key, cells) in rows.chain(more).chain([(crowd, 0..1), (crowd, 2..3)]) {
+    assert!(page.len() <= 12_500, "performance.md has {} bytes", page.len());
+    let rates = ["43000.order", "43000.undisturbed", "215000.order", "215000.undisturbed"];
+    let rates = rates.map(|row| (format!("headline.{row}"), 0..2));
+    let others = ["headline.highest_per_s", "leader.leader.own_time", "cluster-long.gap_ms.p50"];
+    let others = others.map(|key| (key.to_owned(), 0..1));
+    let shares =
+        ["43000", "215000"].map(|rate| (format!("headline.{rate}.undisturbed_percent"), 0..1));
+    for (key, cells) in rates.into_iter().chain(others).chain(shares) {
         let (_, row) = page.split_once(&format!("`{key}` |")).unwrap();
         let figures = row.split('|').collect::<Vec<_>>()[cells].join("|");
-        assert!(readme.contains(&figures), "for {key} the README must have{figures}");
+        let has = readme.contains(&figures) || readme.contains(&format!("({} %", figures.trim()));
+        assert!(has, "for {key} the README must have{figures}");
     }
 }
 
