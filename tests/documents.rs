@@ -76,11 +76,12 @@ fn the_readme_is_short_and_has_the_figures_of_the_performance_page() {
     let page = Page::read("docs/reference/performance.md").text;
     assert!(page.len() <= 12_500, "performance.md has {} bytes", page.len());
     let rates = ["43000.order", "43000.undisturbed", "215000.order", "215000.undisturbed"];
-    let rates = rates.map(|row| (format!("headline.{row}"), 0..2));
-    let others = ["headline.highest_per_s", "leader.leader.own_time", "cluster-long.gap_ms.p50"];
+    let rates = rates.map(|row| (format!("day-headline.{row}"), 0..2));
+    let others =
+        ["day-headline.highest_per_s", "day-leader.leader.own_time", "cluster-long.gap_ms.p50"];
     let others = others.map(|key| (key.to_owned(), 0..1));
     let shares =
-        ["43000", "215000"].map(|rate| (format!("headline.{rate}.undisturbed_percent"), 0..1));
+        ["43000", "215000"].map(|rate| (format!("day-headline.{rate}.undisturbed_percent"), 0..1));
     for (key, cells) in rates.into_iter().chain(others).chain(shares) {
         let (_, row) = page.split_once(&format!("`{key}` |")).unwrap();
         let figures = row.split('|').collect::<Vec<_>>()[cells].join("|");
