@@ -77,14 +77,16 @@ fn tshark_accepts_every_frame_and_finds_the_messages_of_the_log() {
 
 fn no_frame_is_malformed(files: &Capture) {
     let columns = ["frame.number", "_ws.malformed", "ip.checksum.status", "tcp.checksum.status"];
-    let columns = [&columns[..], &["udp.checksum.status", "_ws.expert.severity"]].concat();
-    let frames = files.fields(OURS, &columns);
+    let more = ["udp.checksum.status", "igmp.checksum.status", "_ws.expert.severity"];
+    let frames = files.fields(OURS, &[&columns[..], &more].concat());
     assert!(frames.len() > 30, "{} frames", frames.len());
     for frame in frames {
-        let [number, malformed, ip, tcp, udp, severity] = &frame[..] else { panic!("{frame:?}") };
+        let [number, malformed, ip, tcp, udp, igmp, severity] = &frame[..] else {
+            panic!("{frame:?}")
+        };
         assert_eq!(malformed, "", "frame {number}");
         assert_eq!(ip, "1", "frame {number}: IP checksum");
-        assert_eq!(format!("{tcp}{udp}"), "1", "frame {number}: TCP or UDP checksum");
+        assert_eq!(format!("{tcp}{udp}{igmp}"), "1", "frame {number}: checksum of the payload");
         let severities = severity.split(',').filter(|text| !text.is_empty());
         for severity in severities.map(|text| text.parse::<u32>().unwrap()) {
             assert!(severity < WARNING, "frame {number} has a warning");

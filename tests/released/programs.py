@@ -79,6 +79,8 @@ LEFT_OUT = [
     "test(a_stopped_firm_is_slowed_over_fix_where_the_gateway_rejects_by_itself)",
     # It expects a flood to end with a reset, and not with a debug packet that has the reason.
     "test(session_that_stays_over_its_limit_is_disconnected)",
+    # It expects only TCP and UDP from a DPDK port, which also sends IGMP reports for the feed.
+    "test(=tshark::tshark_accepts_every_frame_and_finds_the_messages_of_the_log)",
 ]
 # Those that are left out of the releases before version 7 of the rules.
 BEFORE_VERSION_7 = [
