@@ -1,5 +1,5 @@
-//! The demo over memif, which `make run` starts. Only the first test lets it spin, because that takes
-//! two cores from the other tests. The others give it one core.
+//! The demo over memif, which `make run` starts. Only the first test lets it spin, because that
+//! takes two cores from the other tests. The others give it one core.
 
 use std::fs;
 use std::net::TcpListener;
@@ -109,7 +109,7 @@ fn the_page_has_the_device_and_both_times_and_no_advice_on_tuning() {
     assert!(!server.contains("--host-checks"), "{server}");
     let notice = server.split('\0').skip_while(|word| *word != "--notice").nth(1).unwrap();
     eventually("the page's notice has the times", || {
-        let notice = fs::read_to_string(notice).unwrap();
+        let notice = fs::read_to_string(notice).unwrap_or_default();
         let parts = ["round trip", "in the node", "net_memif", "no network card and no wire"];
         parts.iter().all(|part| notice.contains(part))
     });
@@ -120,7 +120,9 @@ fn the_subscriber_catches_up_with_a_history() {
     let mut demo = start(&["--history", "10"]);
     demo.await_orders(100);
     let result = demo.stop();
-    assert!(result["feed_recovered"].as_u64() > Some(0), "{result}");
+    // The history has five trades a minute in each of 20 symbols.
+    let messages = 10 * 5 * 20 + result["accepted"].as_u64().unwrap();
+    assert!(result["feed_messages"].as_u64() >= Some(messages), "{result}");
     assert!(result["feed_gaps"] == 0 && result["books_equal"] == true, "{result}");
 }
 
