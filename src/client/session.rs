@@ -194,6 +194,17 @@ impl SessionClient {
         Ok(true)
     }
 
+    /// The exchange's last remark for people, such as its reason for ending the session. UFO has
+    /// no packet for it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn remark(&self) -> Option<&str> {
+        match &self.way {
+            Way::Soup { connection, .. } => connection.remark(),
+            Way::Ufo(_) => None,
+        }
+    }
+
     /// One above the highest sequence number known to exist in the stream. Only UFO tells it.
     #[doc(hidden)]
     #[must_use]

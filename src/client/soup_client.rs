@@ -67,6 +67,8 @@ pub struct SoupClient {
     last_sent: Instant,
     last_received: Instant,
     logged_in: bool,
+    /// The text of the last debug packet that was skipped and answers no question.
+    remark: Option<String>,
 }
 
 impl SoupClient {
@@ -89,6 +91,7 @@ impl SoupClient {
             last_sent: now,
             last_received: now,
             logged_in: false,
+            remark: None,
         })
     }
 
@@ -244,6 +247,10 @@ impl SoupClient {
         }
     }
 
+    pub(super) fn remark(&self) -> Option<&str> {
+        self.remark.as_deref()
+    }
+
     /// Waits until the next packet is at the front of the buffer, and returns its size. Skips
     /// heartbeats and debug packets that `wants` rejects.
     fn next_size(
@@ -263,6 +270,11 @@ impl SoupClient {
                 };
                 if is_wanted {
                     return Ok(Some(size));
+                }
+                if let Packet::Debug(text) = packet
+                    && Answer::parse(text).is_none()
+                {
+                    self.remark = Some(String::from_utf8_lossy(text).into_owned());
                 }
                 self.filled.start += size;
                 continue;

@@ -204,9 +204,10 @@ mod tests {
 
     fn args(address: SocketAddr, more: &[&str]) -> Args {
         let address = address.to_string();
-        let first =
-            ["client", "--connect", &address, "--user", "BRKR01", "--secret", "S", "--wait-ms=50"];
-        Command::try_parse_from(first.iter().chain(more)).unwrap().args
+        let first = ["client", "--connect", &address, "--user", "BRKR01", "--secret", "S"];
+        let has_wait = more.iter().any(|word| word.starts_with("--wait-ms"));
+        let wait = (!has_wait).then_some(&"--wait-ms=50");
+        Command::try_parse_from(first.iter().chain(wait).chain(more)).unwrap().args
     }
 
     /// The exchange's end of a session, in which ACME has prices with two decimals.
@@ -319,6 +320,19 @@ mod tests {
                         logged out of session 2611220001, next message 3\n";
         assert_eq!(said, expected);
         assert!(matches!(ended, Err(CliError::NotDone { failed: 2, made: 2 })), "{ended:?}");
+    }
+
+    #[test]
+    fn the_error_has_the_exchanges_reason_for_ending_the_session() {
+        let (_, ended) = run(&["--wait-ms=60000", "buy 100 ACME 10.50"], |listener| {
+            let mut exchange = Fake::accept(&listener, 1);
+            exchange.hears().unwrap();
+            exchange.says(Packet::Debug(b"the firm is stopped"));
+            exchange.stream.shutdown(std::net::Shutdown::Write).unwrap();
+            let _may_be_reset = io::copy(&mut exchange.stream, &mut io::sink());
+        });
+        let error = ended.unwrap_err().to_string();
+        assert_eq!(error, "the exchange closed the connection: the firm is stopped");
     }
 
     #[test]

@@ -92,6 +92,17 @@ impl<'a, W: Write> Terminal<'a, W> {
     }
 
     pub(super) fn run(mut self, given: &[Action], stop: &StopFlag) -> Result<(), CliError> {
+        let ended = self.trade(given, stop);
+        match (ended, self.exchange.client.remark()) {
+            (Err(CliError::Client(closed @ ClientError::Closed)), Some(reason)) => {
+                let message = format!("{closed}: {}", reason.escape_debug());
+                Err(io::Error::new(ErrorKind::ConnectionAborted, message).into())
+            }
+            (ended, _) => ended,
+        }
+    }
+
+    fn trade(&mut self, given: &[Action], stop: &StopFlag) -> Result<(), CliError> {
         let session = self.exchange.client.session();
         self.note(&format!("logged in to session {session}, next message {}", self.next))?;
         self.catch_up(stop)?;
