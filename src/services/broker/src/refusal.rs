@@ -15,8 +15,8 @@ pub const REASONS: [(u16, &str, &str); 31] = [
     (
         0x0C,
         "ACCOUNT_MAY_NOT_TRADE",
-        "the account is not approved for trading, or order entry is off: by an operator, or while \
-         the exchange lacks disk space",
+        "the account is not approved for trading, its firm is stopped, or order entry is off: by an \
+         operator, or while the exchange lacks disk space",
     ),
     (0x0D, "INVALID_MIN_QUANTITY", "the minimum quantity is not valid"),
     (0x0F, "NOT_ACCEPTED", "there are too many open orders, or the options cannot be combined"),
