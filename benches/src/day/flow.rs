@@ -1,5 +1,5 @@
-//! An OUCH broker's endless flow over its connection: it sends the requests of [`Orders`], and times
-//! their answers.
+//! An OUCH broker's endless flow over its connection: it sends the requests of [`Orders`], and
+//! times their answers.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};

@@ -46,7 +46,7 @@ pub(super) struct Orders {
     last_number: u32,
 }
 
-/// What a packet asks for.
+/// The kind of request in a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Request {
     Enter { number: u32, symbol: Symbol },
@@ -54,7 +54,7 @@ pub(super) enum Request {
     Cancel,
 }
 
-/// What a packet of the venue says of an order.
+/// The venue's answer about an order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Answer {
     /// A new order, which also gets a reference number, or a replace.
@@ -117,7 +117,8 @@ impl Orders {
         self.enter(None, out)
     }
 
-    /// Appends a plain order for the first symbol, below all prices of the flow. Returns its number.
+    /// Appends a plain order for the first symbol, below all prices of the flow, and returns
+    /// its number.
     pub(super) fn bid(&mut self, out: &mut Vec<u8>) -> u32 {
         self.last_number += 1;
         let number = UserRefNum(self.last_number);

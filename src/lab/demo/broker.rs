@@ -76,7 +76,7 @@ impl Trading {
     /// The trading of the broker with the number `broker`, counted from 0.
     pub(super) fn trader(&self, broker: u64, instruments: Vec<Instrument>) -> Trader {
         let mut trader = Trader::new(self.seed, broker, instruments);
-        trader.join((broker, self.brokers), Duration::from_mins(self.history));
+        trader.join(broker, self.brokers, Duration::from_mins(self.history));
         trader
     }
 }
@@ -190,9 +190,8 @@ impl Broker {
 
     /// Enters the opening quotes whatever the rate, and waits for their answers.
     fn quote(&mut self, args: &Args) -> Result<(), BrokerError> {
-        for orders in
-            self.desk.trader.opening_quotes((args.broker, args.trading.brokers)).chunks(HEARD_MAX)
-        {
+        let quotes = self.desk.trader.opening_quotes(args.broker, args.trading.brokers);
+        for orders in quotes.chunks(HEARD_MAX) {
             for order in orders {
                 self.session.enter(&order.message(), &Options::default())?;
                 self.desk.unanswered += 1;

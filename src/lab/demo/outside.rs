@@ -148,8 +148,8 @@ fn arguments(args: &Args, dir: &Path, logs: &Path, duration: u32, page: RawFd) -
 }
 
 /// Makes the directory of the node's logs: in memory if they fit, else on the disk of `dir`. Also
-/// returns how many seconds of trading fit. An endless demo takes at most half of the memory; if that
-/// is too little for a minute, as in a container, it takes a part of the disk.
+/// returns how many seconds of trading fit. An endless demo takes at most half of the memory; if
+/// that is too little for a minute, as in a container, it takes a part of the disk.
 fn make_logs(args: &Args, dir: &Path) -> Result<(Scratch, u32), DemoError> {
     let memory = Path::new("/dev/shm");
     remove_abandoned(memory);

@@ -115,9 +115,9 @@ impl Trader {
         }
     }
 
-    /// Makes it the market maker of its share of the instruments, as one of so many brokers, in a
-    /// market that has traded for `history`.
-    pub fn join(&mut self, (broker, brokers): (u64, u64), history: Duration) {
+    /// Makes it the market maker of its share of the instruments, as number `broker` of `brokers`,
+    /// in a market that has traded for `history`.
+    pub fn join(&mut self, broker: u64, brokers: u64, history: Duration) {
         let all = 0..self.instruments.len().min(MADE_MAX);
         self.made = all.filter(|index| *index as u64 % brokers == broker).collect();
         self.history = history;
@@ -149,8 +149,8 @@ impl Trader {
         self.order(quote, crossing, elapsed)
     }
 
-    /// The first bids and offers in its share of the instruments, as one of so many brokers.
-    pub fn opening_quotes(&mut self, (broker, brokers): (u64, u64)) -> Vec<NewOrder> {
+    /// The first bids and offers in its share of the instruments, as number `broker` of `brokers`.
+    pub fn opening_quotes(&mut self, broker: u64, brokers: u64) -> Vec<NewOrder> {
         let mut orders = Vec::new();
         for index in (0..self.instruments.len()).filter(|index| *index as u64 % brokers == broker) {
             let quotes = ladder(index, self.middle(index, Duration::ZERO), OPENING_LEVELS);
@@ -322,7 +322,7 @@ mod tests {
     #[test]
     fn a_market_maker_keeps_twenty_levels_on_each_side_of_a_moving_price() {
         let mut trader = trader(1);
-        trader.join((1, 2), Duration::from_hours(2));
+        trader.join(1, 2, Duration::from_hours(2));
         for millis in (0..600_000).step_by(50) {
             let elapsed = Duration::from_millis(millis);
             let order = trader.enter(elapsed);

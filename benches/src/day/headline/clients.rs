@@ -21,7 +21,7 @@ use crate::wire::ways::{DpdkWire, host_on};
 /// The sessions and their port.
 pub(super) struct Clients {
     host: ClientHost<DpdkDevice>,
-    /// Those of the exchange, and then their twins.
+    /// The sessions with the exchange, followed by as many with the echo.
     sessions: Vec<Session>,
     /// The session of each connection. A refused login has left one without.
     by_connection: Vec<Option<usize>>,
@@ -32,7 +32,7 @@ pub(super) struct Clients {
     scratch: Vec<u8>,
 }
 
-/// What answers the requests.
+/// The part of the node that answers the requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Target {
     Exchange,

@@ -24,7 +24,7 @@ pub(super) enum Load {
     Full,
 }
 
-/// What a load has brought. All times are of orders and replaces.
+/// The results of one load. All times are of orders and replaces.
 #[derive(Default)]
 pub(super) struct Pass {
     pub(super) requests: u64,
@@ -32,7 +32,7 @@ pub(super) struct Pass {
     pub(super) took: Nanos,
     /// From when a request was due until its answer.
     pub(super) from_due: Distribution,
-    /// The same, of the requests that no pause of the generator has touched.
+    /// The part of `from_due` that no pause of the generator has delayed.
     pub(super) undisturbed: Distribution,
     /// From when it was due until it was sent.
     pub(super) lateness: Distribution,
@@ -216,8 +216,8 @@ impl Generator<'_> {
 }
 
 /// The pauses of the generator, in which it has lost its core. They delay the requests that are
-/// in flight or due, and those that queue behind these at the node. A stall of the node is no pause,
-/// because the generator never waits for the node.
+/// in flight or due, and those that queue behind these at the node. A stall of the node is no
+/// pause, because the generator never waits for the node.
 #[derive(Clone, Default)]
 struct Pauses {
     cycle_start: Nanos,

@@ -4,8 +4,8 @@
 //! leader from outside, as taps on its cables would:
 //!
 //! ```text
-//! order in --> leader --> append out ... followers ... acknowledgement in --> leader --> answer out
-//!    |______ to_append ______|                                |________ to_answer ________|
+//! order in -> leader -> append out ... followers ... acknowledgement in -> leader -> answer out
+//!    |_____ to_append _____|                                |_______ to_answer _______|
 //! ```
 //!
 //! The followers have no cores of their own, so their part says nothing, and no round trip is

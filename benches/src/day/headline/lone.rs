@@ -57,7 +57,7 @@ struct Step {
     generator: Disturbance,
 }
 
-/// What has kept a thread from its work.
+/// The interruptions of a thread.
 #[derive(Clone, Copy, Debug, Serialize)]
 struct Disturbance {
     page_faults: u64,

@@ -82,7 +82,7 @@ fn take_clients_core(cores: &SpinningCores) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What runs where, and what is left out, as sentences.
+/// Describes which thread runs on which core, and what the figures leave out.
 fn describe(cores: &SpinningCores) -> String {
     let SpinningCores { node, clients, others } = cores;
     let rest = if cores.clients_share_their_core() {
