@@ -2,8 +2,10 @@
 //! questions in debug packets.
 
 use std::collections::{HashMap, VecDeque};
+use std::io;
 use std::time::{Duration, Instant};
 
+use rialto_admin::CliError;
 use rialto_client::{ClientError, Heard, Incoming, SessionClient};
 use rialto_protocol::types::{DisconnectPolicy, Symbol};
 use rialto_protocol::wire::inquiry::{Answer, Question};
@@ -51,6 +53,17 @@ pub(super) enum Decimals {
 impl Exchange {
     pub(super) fn new(client: SessionClient) -> Self {
         Self { client, unread: VecDeque::new(), is_mute: false, price_decimals: HashMap::new() }
+    }
+
+    /// Adds the exchange's reason, if it gave one, to the error of a closed connection.
+    pub(super) fn with_reason(&self, error: CliError) -> CliError {
+        match (&error, self.client.remark()) {
+            (CliError::Client(ClientError::Closed), Some(reason)) => {
+                let message = format!("{error}: {}", reason.escape_debug());
+                io::Error::new(io::ErrorKind::ConnectionAborted, message).into()
+            }
+            _ => error,
+        }
     }
 
     /// The next item of the stream, waited for up to `wait`.

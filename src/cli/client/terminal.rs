@@ -92,22 +92,32 @@ impl<'a, W: Write> Terminal<'a, W> {
     }
 
     pub(super) fn run(mut self, given: &[Action], stop: &StopFlag) -> Result<(), CliError> {
-        let ended = self.trade(given, stop);
-        match (ended, self.exchange.client.remark()) {
-            (Err(CliError::Client(closed @ ClientError::Closed)), Some(reason)) => {
-                let message = format!("{closed}: {}", reason.escape_debug());
-                Err(io::Error::new(ErrorKind::ConnectionAborted, message).into())
-            }
-            (ended, _) => ended,
-        }
-    }
-
-    fn trade(&mut self, given: &[Action], stop: &StopFlag) -> Result<(), CliError> {
         let session = self.exchange.client.session();
         self.note(&format!("logged in to session {session}, next message {}", self.next))?;
-        self.catch_up(stop)?;
         // A person at a terminal has seen the refusals. Scripts need the exit status.
         let is_person = given.is_empty() && io::stdin().is_terminal();
+        let traded = self.trade(given, is_person, stop);
+        let unreadable = traded.map_err(|error| self.exchange.with_reason(error))?;
+        self.warn_of_open_orders()?;
+        self.note(&format!("logged out of session {session}, next message {}", self.next))?;
+        if !self.is_over {
+            self.exchange.client.logout()?;
+        }
+        if let Some(error) = unreadable {
+            return Err(invalid(format!("standard input: {error}; no later line was sent")));
+        }
+        let Requests { made, failed, .. } = self.requests;
+        if failed == 0 || is_person { Ok(()) } else { Err(CliError::NotDone { failed, made }) }
+    }
+
+    /// Sends all requests and awaits their answers. Returns the error of an unreadable line.
+    fn trade(
+        &mut self,
+        given: &[Action],
+        is_person: bool,
+        stop: &StopFlag,
+    ) -> Result<Option<io::Error>, CliError> {
+        self.catch_up(stop)?;
         let mut unreadable = None;
         if given.is_empty() {
             unreadable = self.converse(&keyboard(), is_person, stop)?;
@@ -119,16 +129,7 @@ impl<'a, W: Write> Terminal<'a, W> {
         }
         self.listen(Duration::from_millis(self.args.wait_ms), stop)?;
         self.settle()?;
-        self.warn_of_open_orders()?;
-        self.note(&format!("logged out of session {session}, next message {}", self.next))?;
-        if !self.is_over {
-            self.exchange.client.logout()?;
-        }
-        if let Some(error) = unreadable {
-            return Err(invalid(format!("standard input: {error}; no later line was sent")));
-        }
-        let Requests { made, failed, .. } = self.requests;
-        if failed == 0 || is_person { Ok(()) } else { Err(CliError::NotDone { failed, made }) }
+        Ok(unreadable)
     }
 
     /// Prints the replayed messages.
