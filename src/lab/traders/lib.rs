@@ -6,7 +6,6 @@
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 #![expect(
-    clippy::missing_errors_doc,
     clippy::missing_panics_doc,
     clippy::must_use_candidate,
     reason = "these functions are public for the lab alone"
@@ -15,6 +14,7 @@
 mod companies;
 mod desk;
 #[cfg(feature = "dpdk")]
+#[expect(clippy::missing_errors_doc, reason = "these functions are public for the lab alone")]
 pub mod poll_loop;
 mod schedule;
 mod tally;
