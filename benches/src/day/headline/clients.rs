@@ -2,6 +2,7 @@
 //! only echoes, so the floor is measured with the same traffic and the same code.
 
 use std::collections::VecDeque;
+use std::mem::ManuallyDrop;
 use std::rc::Rc;
 
 use rialto::client::FeedOrder;
@@ -20,7 +21,9 @@ use crate::wire::ways::{DpdkWire, host_on};
 
 /// The sessions and their port.
 pub(super) struct Clients {
-    host: ClientHost<DpdkDevice>,
+    /// The port stays open until the process ends. DPDK handles the end of a memif link in its
+    /// interrupt thread, which crashes if EAL's clean-up unmaps the port's memory meanwhile.
+    host: ManuallyDrop<ClientHost<DpdkDevice>>,
     /// The sessions with the exchange, followed by as many with the echo.
     sessions: Vec<Session>,
     /// The session of each connection. A refused login has left one without.
@@ -105,7 +108,7 @@ impl Clients {
         let mut host = Rc::into_inner(host).expect("the wires are dropped").into_inner();
         host.subscribe(venue.feed());
         Ok(Self {
-            host,
+            host: ManuallyDrop::new(host),
             sessions,
             by_connection,
             feed: FeedOrder::new(false),

@@ -11,6 +11,7 @@
 //! The followers have no cores of their own, so their part says nothing, and no round trip is
 //! reported. One order is in flight at a time.
 
+use std::mem::ManuallyDrop;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -87,7 +88,9 @@ pub(super) fn run(
     host: &Host,
 ) -> Result<Outcome, Failure> {
     let plan = cluster_plan(args, transport, folder, cores)?;
-    let (mut network, brokers_port) = Network::open()?;
+    let (network, brokers_port) = Network::open()?;
+    // Like the clients' port, these stay open until the process ends.
+    let mut network = ManuallyDrop::new(network);
     let venue = network.forward_during(|| Ok(Venue::try_start(&plan)?))?;
     let with_log = |why| format!("{why}\n{}", last_warnings(&venue.log_text(1)));
     let warm_up = Nanos::from_secs(args.seconds.min(WARM_UP_SECONDS));
@@ -104,7 +107,7 @@ pub(super) fn run(
     let measured = measure(&mut network, &mut clients, Nanos::from_secs(args.seconds));
     set_real_time(false);
     let measured = measured.map_err(with_log);
-    // The nodes end first, while nothing polls here: closing memif unmaps it under the other end.
+    // The nodes end while nothing polls here: closing memif unmaps it under the other end.
     drop(venue);
     Ok(report(measured?, transport, cores, is_real_time).into_outcome(host))
 }

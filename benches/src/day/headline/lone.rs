@@ -91,9 +91,8 @@ pub(super) fn run(
     prefer_short_slices();
     let mut clients = Clients::connect(device, &venue).map_err(with_log)?;
     let report = measure(args, &mut clients, &venue, cores).map_err(with_log);
-    // The node ends first, while nothing polls here: closing memif unmaps it under the other end.
+    // The node ends while nothing polls here: closing memif unmaps it under the other end.
     drop(venue);
-    drop(clients);
     Ok(report?.into_outcome(host))
 }
 
