@@ -20,7 +20,7 @@ use crate::market::{self, Party};
 /// The default limit of a firm, less the few that its other requests need.
 pub(super) const ORDERS: u32 = 99_990;
 pub(super) const SHARES: u32 = 1_000;
-const BUSY: Party = Party { name: "heavy", port: "HEVY01", firm: "HEVY", account: 4001 };
+const BUSY: Party = Party { name: "heavy", port: "HEVY01", firm: "HEVY", account: 5001 };
 /// It has one message after each batch of the busy port, so its stream is spread over the log.
 pub(super) const QUIET: Party = Party { port: "HEVY02", ..BUSY };
 pub(super) const COPY: &str = "HEVYCC";
