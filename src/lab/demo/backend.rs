@@ -40,7 +40,7 @@ impl Backend {
         }
     }
 
-    /// What the round trips include and leave out. It fits into 80 columns.
+    /// A sentence of at most 80 columns on the path that the round trips take.
     pub(super) const fn caveat(self) -> &'static str {
         match self {
             Self::Kernel => "Frames pass through the kernel. There is no network card and no wire.",

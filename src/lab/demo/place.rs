@@ -21,7 +21,7 @@ pub(super) enum Place {
     Host(Host),
 }
 
-/// What a demo over memif has claimed of the host, until this is dropped.
+/// The resources of the host that a demo over memif holds until this is dropped.
 #[derive(Debug)]
 pub(super) struct Host {
     ports: PortBase,

@@ -9,7 +9,7 @@ use rialto_protocol::wire::ouch::{Cancel, Outbound};
 use super::tally::Tally;
 use super::trader::{NewOrder, Trader};
 
-/// What a broker knows of its orders.
+/// A broker's record of its orders.
 #[derive(Debug)]
 pub struct Desk {
     /// Decides what to enter and to cancel.

@@ -23,7 +23,7 @@ use self::session::Session;
 pub use self::subscriber::Subscriber;
 use crate::{Schedule, Tally, Trader};
 
-/// What the loop needs to begin.
+/// The settings and the clients with which the loop starts.
 #[derive(Debug)]
 pub struct Parts {
     /// The arguments of EAL, which name the port's device.
@@ -160,7 +160,7 @@ impl PollLoop {
             && steady_time().since(self.last_heard) >= time
     }
 
-    /// What has happened to the orders since the caller last cleared it.
+    /// The outcomes and times of the orders since the caller last cleared them.
     pub const fn tally(&mut self) -> &mut Tally {
         &mut self.tally
     }

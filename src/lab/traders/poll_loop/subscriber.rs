@@ -46,7 +46,7 @@ impl Subscriber {
         self.books.sequence
     }
 
-    /// What it has received and missed.
+    /// The counts of received messages and of gaps.
     pub fn counters(&self) -> FeedCounters {
         self.source.counters()
     }
