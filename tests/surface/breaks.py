@@ -69,9 +69,13 @@ def of_names(text: str) -> dict[str, Contract]:
     return contracts
 
 
+def of_targets(text: str) -> dict[str, Contract]:
+    return {target: Contract() for target in text.splitlines()}
+
+
 def between(name: str, old: str, new: str) -> list[str]:
     """The breaks from the old text of the list `name` to its new one."""
-    read = of_items if name == "items.txt" else of_names
+    read = {"items.txt": of_items, "targets.txt": of_targets}.get(name, of_names)
     contracts, found = read(new), []
     for owner, was in read(old).items():
         if now := contracts.get(owner):

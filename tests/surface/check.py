@@ -15,6 +15,7 @@ import breaks
 import items
 import names
 import options
+import log_targets
 
 HERE = Path(__file__).resolve().parent
 ADVICE = """The public surface differs from its lists. Nothing becomes public unless a user needs it.
@@ -59,6 +60,7 @@ def main() -> None:
         "options.txt": options.lines(sorted(programs)),
         "routes.txt": names.routes(),
         "keys.txt": names.keys(),
+        "targets.txt": log_targets.lines(),
         "python.txt": names.python(),
         "views.txt": subprocess.check_output(views, text=True).splitlines(),
     }

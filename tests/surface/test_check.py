@@ -21,6 +21,7 @@ a::Stage trait
     "options.txt": "a run: <FILE> --format=csv|json --quiet\na stop:\n",
     "routes.txt": "api /v1/orders GET: after limit\n",
     "keys.txt": "node.toml [logs]: directory prefault\n",
+    "targets.txt": "a::gateway\na::gateway::logins\n",
     "python.txt": "a.buy(): 1.symbol 2.price=\n",
     "views.txt": "reporter fees: 1.day 2.fee\n",
 }
@@ -34,6 +35,7 @@ ADDITIONS = [
     ("limit", "limit open\napi /v1/time GET:"),
     ("1.symbol 2.price=", "1.symbol= 2.price= hidden="),
     ("2.fee", "2.fee 3.firm"),
+    ("a::gateway::logins", "a::gateway::logins\na::gateway::tail"),
 ]
 BREAKS = [
     ("a::Side", "a::Way", "a::Side is removed"),
@@ -54,6 +56,7 @@ BREAKS = [
     ("2.price=", "2.side= 3.price=", "loses 2.price"),
     ("2.price=", "2.price= account", "gains account"),
     ("2.fee", "2.firm 3.fee", "reporter fees loses 2.fee"),
+    ("a::gateway::logins", "a::gateway::sessions", "a::gateway::logins is removed"),
 ]
 
 
