@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The crates in `src`, from bottom to top. A crate may depend on those in lower layers only.
+/// The crates in `src` by package name, from bottom to top. A crate may depend on those in lower
+/// layers only, wherever its folder lies.
 const LAYERS: &[&[&str]] = &[
     &["protocol", "text"],
     &["runtime"],
@@ -22,8 +23,8 @@ const LAYERS: &[&[&str]] = &[
     &["sandbox"],
 ];
 
-/// The crates of those layers that lie in the folder of another one.
-const NESTED: &[&str] = &["lab/traders"];
+/// The packages in `src` that are in no layer, because no library links them.
+const OUTSIDE_LAYERS: &[&str] = &["src/services", "src/tools/lab/checker", "src/tools/lab/harness"];
 
 /// Layers inside crates: a folder, and the only names of its crate that it may import besides
 /// itself.
@@ -92,18 +93,21 @@ const LONG_FILES: &[&str] = &[];
 fn crates_depend_only_on_lower_layers() {
     let mut broken = Vec::new();
     let mut found = 0;
-    let entries = fs::read_dir(root().join("src")).unwrap();
-    let folders = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    for folder in folders.chain(NESTED.iter().map(|&folder| folder.to_owned())) {
-        if !root().join("src").join(&folder).join("Cargo.toml").exists() {
+    for file in files_under(Path::new("src")) {
+        let is_outside = OUTSIDE_LAYERS.iter().any(|folder| file.starts_with(folder));
+        if !file.ends_with("Cargo.toml") || is_outside {
             continue;
         }
         found += 1;
-        let own = layer(&folder.rsplit('/').next().unwrap().replace('_', "-"));
-        for used in dependencies(&format!("src/{folder}")) {
+        let folder = file.parent().unwrap().to_str().unwrap();
+        let own = layer(&package_name(folder));
+        assert!(own.is_some(), "{folder} is in no layer");
+        for used in dependencies(folder) {
             // A library without dependencies of ours, for the manual pages of all programs.
             let is_lower = used == "manual" || layer(&used).is_some_and(|below| Some(below) < own);
-            broken.extend((!is_lower).then(|| format!("{folder} depends on {used}")));
+            if !is_lower {
+                broken.push(format!("{folder} depends on {used}"));
+            }
         }
     }
     assert_eq!(found, LAYERS.concat().len(), "every crate is in a layer");
@@ -325,10 +329,19 @@ fn layer(name: &str) -> Option<usize> {
     LAYERS.iter().position(|layer| layer.contains(&name))
 }
 
+fn manifest(folder: &str) -> toml::Table {
+    fs::read_to_string(root().join(folder).join("Cargo.toml")).unwrap().parse().unwrap()
+}
+
+/// The name of the package in `folder`, without the prefix `rialto-`.
+fn package_name(folder: &str) -> String {
+    let manifest = manifest(folder);
+    manifest["package"]["name"].as_str().unwrap().trim_start_matches("rialto-").to_owned()
+}
+
 /// Our own packages that the package in `folder` links, without the prefix `rialto-`.
 fn dependencies(folder: &str) -> BTreeSet<String> {
-    let manifest = fs::read_to_string(root().join(folder).join("Cargo.toml")).unwrap();
-    let manifest: toml::Table = manifest.parse().unwrap();
+    let manifest = manifest(folder);
     let names = manifest["dependencies"].as_table().unwrap().keys();
     let ours = names.filter(|name| name.starts_with("rialto"));
     ours.map(|name| name.trim_start_matches("rialto-").to_owned()).collect()

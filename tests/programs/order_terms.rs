@@ -83,7 +83,7 @@ const PLACES: &[(&str, &str, &[&str])] = &[
     ),
     (
         "rialto client",
-        "cli/client",
+        "tools/cli/client",
         &["bbo_weight capacity cross_type customer_type group_id route"],
     ),
 ];

@@ -12,7 +12,7 @@ use rialto_site::{
 };
 
 /// A library that sets the system's clock ahead by the seconds in a file.
-const AHEAD: &str = include_str!("../../../../lab/checker/src/clock.c");
+const AHEAD: &str = include_str!("../../../../tools/lab/checker/src/clock.c");
 
 /// Runs commands of host 1 with a clock that is ahead.
 pub(crate) struct ClockAhead<'a>(&'a Venue);

@@ -3,7 +3,7 @@
 //!
 //! A crate of its own, so that an edit of that page compiles no stage again.
 
-const PAGE: &str = include_str!("../../docs/reference/counters.md");
+const PAGE: &str = include_str!("../../../docs/reference/counters.md");
 
 /// How a value changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

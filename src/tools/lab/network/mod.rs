@@ -36,7 +36,7 @@ use rialto_protocol::types::PortName;
 use signal_hook::consts::{SIGINT, SIGTERM};
 
 /// Script that makes the network and then runs the given command in it.
-const LAB: &str = include_str!("../../../hwconfig/lab.sh");
+const LAB: &str = include_str!("../../../../hwconfig/lab.sh");
 
 /// The node's end of the network, which `lab.sh` leaves without an address for a DPDK port.
 pub const NODE_INTERFACE: &str = "rialto0";

@@ -91,7 +91,7 @@ mod tests {
     fn a_quiet_host_gets_the_default_that_the_reference_states() {
         let timeouts = [1, 25, 26, 110, 60_000].map(|ms| timeout_for(Duration::from_millis(ms)));
         assert_eq!(timeouts, [DEFAULT_MS, DEFAULT_MS, 250, 450, 2_000]);
-        let reference = include_str!("../../../docs/reference/configuration.md");
+        let reference = include_str!("../../../../docs/reference/configuration.md");
         let row = reference.lines().find(|row| row.starts_with("| `election_ms` |")).unwrap();
         assert_eq!(row.split(" | ").nth(2), Some(&*DEFAULT_MS.to_string()));
     }
