@@ -15,8 +15,8 @@ pub use {
     rialto_engine as engine, rialto_engine::matching, rialto_engine::order_manager,
     rialto_event_store as event_store, rialto_gateway as gateway, rialto_lab::sim,
     rialto_market_data as market_data, rialto_net as net, rialto_node as node,
-    rialto_node::sequencer, rialto_protocol::types, rialto_protocol::wire, rialto_runtime::agent,
-    rialto_runtime::ring,
+    rialto_protocol::types, rialto_protocol::wire, rialto_runtime::agent, rialto_runtime::ring,
+    rialto_sequencer as sequencer,
 };
 
 /// Counters of a running node, which other processes read from a memory-mapped file.

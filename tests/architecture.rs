@@ -13,7 +13,7 @@ const LAYERS: &[&[&str]] = &[
     &["protocol", "text"],
     &["runtime"],
     &["net", "event-store"],
-    &["engine", "gateway", "consensus", "client"],
+    &["engine", "gateway", "sequencer", "consensus", "client"],
     &["market-data", "traders"],
     &["config"],
     &["control-plane", "restart", "meanings"],
@@ -37,7 +37,6 @@ const INNER_LAYERS: &[(&str, &[&str])] = &[
     ("engine/matching", &[]),
     ("engine/order_manager", &[]),
     ("net/dpdk", &[]),
-    ("node/sequencer", &[]),
 ];
 
 /// The stages of the pipeline, which never import each other, by crate and folder.
@@ -46,7 +45,7 @@ const STAGES: &[(&str, &str)] = &[
     ("rialto_consensus", "src/consensus/"),
     ("rialto_engine", "src/engine/"),
     ("rialto_market_data", "src/market_data/"),
-    ("rialto_node", "src/node/sequencer/"),
+    ("rialto_sequencer", "src/sequencer/"),
 ];
 /// Modules of the engine's crate that are data structures, not the stage.
 const STRUCTURES: &[&str] = &["matching", "order_manager"];

@@ -7,7 +7,7 @@ use rialto_protocol::types::Position;
 use rialto_restart::NodeError;
 use rialto_runtime::sys::file::BootId;
 
-use crate::sequencer::UNSYNCED_BYTES_MAX;
+use rialto_sequencer::UNSYNCED_BYTES_MAX;
 
 /// What a control file says about the command log of a stopped node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -28,7 +28,7 @@ use super::exchange::ExchangeCounters;
 use super::health::{AnswerCounters, HealthCounters, Services, UpkeepCounters};
 use super::host::HostCounters;
 use super::reload::ReloadCounters;
-use crate::sequencer::SequencerCounters;
+use rialto_sequencer::SequencerCounters;
 
 /// The sets of counters, each with the stages that have one.
 fn sets() -> Vec<(&'static str, Vec<&'static str>)> {

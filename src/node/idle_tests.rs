@@ -9,7 +9,7 @@ use rialto_runtime::agent::{Agent as _, Alarm, SystemClock};
 use rialto_runtime::counters::CounterBlock;
 use zerocopy::FromZeros as _;
 
-use crate::sequencer::Sequencer;
+use rialto_sequencer::Sequencer;
 
 const SEGMENT_BYTES: u64 = 1 << 20;
 const START: Nanos = Nanos::from_secs(1_772_461_800);

@@ -5,8 +5,6 @@
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
-pub mod sequencer;
-
 mod access;
 mod alone;
 mod books;
@@ -119,11 +117,13 @@ use rialto_runtime::counters::{CounterBlock, CounterSet as _, ErrorsFile};
 use rialto_runtime::log::{error, info, warn};
 use rialto_runtime::ring::Producer;
 use rialto_runtime::sys::file::is_volatile;
+#[doc(inline)]
+pub use rialto_sequencer as sequencer;
+#[doc(hidden)]
+pub use rialto_sequencer::Night;
 #[doc(hidden)]
 pub use scrub::repair_logs;
 use scrub::{Scrub, ScrubThread};
-#[doc(hidden)]
-pub use sequencer::night::Night;
 use service_address::Addresses;
 use threads::{Running, in_order_of_stopping, start_threads, stop_in_order};
 use ticker::Ticker;

@@ -30,8 +30,8 @@ use super::boot::{holds_a_day, open_log, set_aside};
 use super::data_loss::CommandLogPast;
 use super::days::{day_around, used_by_now};
 use super::exchange::{self, KEYS_BLOCKED};
-use super::sequencer::Intake;
 use super::{NodeError, derived, time_jump};
+use rialto_sequencer::Intake;
 
 /// The row among the facts while which the market waits for an operator after a restore. It lists
 /// the symbols that were halted before.

@@ -23,7 +23,7 @@ use super::devices::Devices;
 use super::fronts::{Front, led, order_entry, order_entry_local, order_entry_tls, shard_name};
 use super::latency::Latency;
 use super::{Bench, NodeError};
-use crate::sequencer::{Sequencer, SequencerCounters};
+use rialto_sequencer::{Sequencer, SequencerCounters};
 
 /// Lines of a gateway's command ring: space for at least 4,096 orders.
 const COMMAND_RING_LINES: usize = 16 * 1024;

@@ -34,7 +34,7 @@ use super::requests::{Context, Pending, SURVEY_INTERVAL};
 use super::{KeptControl, Link, ReplicaLog, Role};
 use crate::Night;
 use crate::boot::lowered;
-use crate::sequencer::{FRAMES_PER_CYCLE_MAX, Intake, is_tick_due};
+use rialto_sequencer::{FRAMES_PER_CYCLE_MAX, Intake, is_tick_due};
 
 /// Longest time in which a leader without new commands proposes nothing. Each of its frames makes
 /// the others confirm that it leads; each confirmation lets it keep the service address for three

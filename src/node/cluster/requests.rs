@@ -13,8 +13,8 @@ use rialto_runtime::agent::AgentError;
 
 use super::Link;
 use crate::boot::activation;
-use crate::sequencer::Intake;
 use crate::time_jump::CONFIRM;
+use rialto_sequencer::Intake;
 
 /// Before a quorum is given up, the other hosts are asked for their state at this interval, and for
 /// this time: several election timeouts in ordinary configurations.

@@ -6,13 +6,17 @@
 //! batch becomes a frame with a log time. A node without a cluster commits the frames of a duty
 //! cycle at its end. The sequencer's only state is the end of the log, and the difference between
 //! log time and the other clocks.
+//!
+//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 mod intake;
-pub(crate) mod night;
+mod night;
 
 use std::sync::Arc;
 
 pub use intake::Intake;
+#[doc(hidden)]
+pub use night::Night;
 use rialto_event_store::{Durability, Syncer, Writer};
 use rialto_protocol::types::command::TermStart;
 use rialto_protocol::types::{Cause, FRAME_BYTES_MAX, FrameKind, Line, Nanos, Record};
@@ -21,8 +25,6 @@ use rialto_runtime::agent::{
 };
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::ring::Consumer;
-
-use self::night::Night;
 
 /// Shortest time without frames after which a [`Tick`](rialto_protocol::types::command::Tick) may
 /// advance log time.
@@ -128,12 +130,14 @@ impl Sequencer {
     /// Adjusts log time towards the system's clock, and advances it when something is due according
     /// to `alarm`.
     #[must_use]
-    pub(crate) fn keeping_time(self, system: SystemClock, alarm: Alarm) -> Self {
+    #[doc(hidden)]
+    pub fn keeping_time(self, system: SystemClock, alarm: Alarm) -> Self {
         Self { system: Some(system), alarm, ..self }
     }
 
     /// Leaves the syncs of [`Durability::Disk`] to another thread.
-    pub(crate) fn syncing_with(self, syncer: Syncer, night: Option<Night>) -> Self {
+    #[doc(hidden)]
+    pub fn syncing_with(self, syncer: Syncer, night: Option<Night>) -> Self {
         Self { syncer: Some(syncer), night, ..self }
     }
 
@@ -203,7 +207,8 @@ impl Sequencer {
 /// Whether to write a tick to a log without new commands, whose last frame has the time `last`.
 /// That is when a timer is due at `alarm`, and once a second. Views need the latter to close their
 /// candles, and readers to see that there is a leader.
-pub(crate) fn is_tick_due(last: Nanos, time: Nanos, alarm: Nanos) -> bool {
+#[doc(hidden)]
+pub fn is_tick_due(last: Nanos, time: Nanos, alarm: Nanos) -> bool {
     time.since(last) >= TICK_INTERVAL && (alarm <= time || time.second() != last.second())
 }
 

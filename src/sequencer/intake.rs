@@ -55,12 +55,14 @@ impl Intake {
 
     /// Takes only the commands that are received by the next duty cycle. A thread stops when it has
     /// no work, and a gateway on the same thread goes on reading as long as brokers send.
-    pub(crate) const fn close(&mut self) {
+    #[doc(hidden)]
+    pub const fn close(&mut self) {
         self.is_closing = true;
     }
 
     /// Makes the commands of each gateway in `progress` wait for the others' older arrivals.
-    pub(crate) fn share(&mut self, progress: &Arc<Progress>) {
+    #[doc(hidden)]
+    pub fn share(&mut self, progress: &Arc<Progress>) {
         self.holds = vec![Hold::default(); progress.gateways.len()];
         self.limits = vec![Nanos::ZERO; progress.gateways.len()];
         self.progress = Arc::clone(progress);
@@ -78,7 +80,8 @@ impl Intake {
     }
 
     /// Whether records wait that precede those in the rings.
-    pub(crate) const fn has_first(&self) -> bool {
+    #[doc(hidden)]
+    pub const fn has_first(&self) -> bool {
         self.first_taken < self.first.len()
     }
 
@@ -99,7 +102,8 @@ impl Intake {
     }
 
     /// Declares that the steady time `now` equals the log time `time`.
-    pub(crate) const fn set_time(&mut self, now: Nanos, time: Nanos) {
+    #[doc(hidden)]
+    pub const fn set_time(&mut self, now: Nanos, time: Nanos) {
         if self.is_closing {
             (self.is_closing, self.cutoff) = (false, now);
         }
@@ -108,7 +112,8 @@ impl Intake {
     }
 
     /// Converts a receive time from steady time to log time.
-    pub(crate) fn log_time(&self, received: Nanos) -> Nanos {
+    #[doc(hidden)]
+    pub fn log_time(&self, received: Nanos) -> Nanos {
         Nanos(received.0.saturating_add_signed(self.ahead))
     }
 
@@ -126,7 +131,8 @@ impl Intake {
     }
 
     /// Tells `tracer` if the order that it follows is in the batch.
-    pub(crate) fn tell(&self, tracer: &Tracer) {
+    #[doc(hidden)]
+    pub fn tell(&self, tracer: &Tracer) {
         let Some((port, received)) = tracer.command() else { return };
         let receive_time = self.log_time(received);
         let mut rest = self.batch();
@@ -139,7 +145,8 @@ impl Intake {
         }
     }
 
-    pub(crate) fn has_waiting(&mut self) -> bool {
+    #[doc(hidden)]
+    pub fn has_waiting(&mut self) -> bool {
         self.has_first() || self.oldest(0).is_some()
     }
 

@@ -52,7 +52,8 @@ impl Night {
 
     /// For the log's writer, which `is_synced` once it waits for the disk and that has all earlier
     /// frames. If it must wait for the disk, returns the position from which to sync.
-    pub(crate) fn steer(&self, is_synced: bool) -> Option<Position> {
+    #[doc(hidden)]
+    pub fn steer(&self, is_synced: bool) -> Option<Position> {
         let Shared { is_wanted, phase, durable } = &*self.0;
         match phase.load(Acquire) {
             DAY if !is_wanted.load(Acquire) => return None,
