@@ -104,7 +104,7 @@ mod tests {
                 ([2, 0, 2], Role::Follower { leader: None }),
                 ([2, term, 0], Role::Leader { host: 2, term }),
             ] {
-                block.is_due(Nanos::MAX);
+                block.rewind();
                 for value in values {
                     block.put(value.into());
                 }

@@ -64,7 +64,7 @@ impl Lag {
     /// Writes its counters.
     pub fn publish(self, reader: &str, block: &mut CounterBlock) {
         let millis = self.lag.as_millis().try_into().unwrap_or(u64::MAX);
-        block.is_due(Nanos::MAX);
+        block.rewind();
         for value in
             [millis, self.still.as_secs(), self.is_stalled.into(), self.verdict(reader) as u64]
         {

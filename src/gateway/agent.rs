@@ -173,7 +173,7 @@ impl<T: Transport> Gateway<T> {
             self.core.counters.ring_lines = self.core.commands.ring_lines() as u64;
             self.core.counters.publish(&mut self.published);
             if let Some((rejects, block)) = &mut self.core.rejects {
-                block.is_due(Nanos::MAX);
+                block.rewind();
                 rejects.counters(now).into_iter().for_each(|value| block.put(value));
             }
         }

@@ -81,8 +81,7 @@ fn write(shared: &Shared, mut published: CounterBlock, stop: &StopFlag) {
                 capture.end();
                 *running = None;
             }
-            published.is_due(Nanos::MAX);
-            capture.counters().publish(&mut published);
+            published.publish_now(&capture.counters());
             running.is_some()
         };
         match (is_last, is_running) {

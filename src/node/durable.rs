@@ -148,7 +148,7 @@ fn run(
                 })
             })?;
             // The counters change as often as the control file.
-            published.is_due(Nanos::MAX);
+            published.rewind();
             let (position, sequence) = (durable.position.0, durable.sequence);
             DurableCounters { position, sequence }.publish(&mut published);
             durable

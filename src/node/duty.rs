@@ -190,10 +190,9 @@ impl Thread {
             page_faults: self.times.page_faults,
             core: self.times.core as u64,
         };
-        self.published.is_due(Nanos::MAX);
-        self.counters.publish(&mut self.published);
+        self.published.publish_now(&self.counters);
         for (place, published) in self.agents.iter_mut().enumerate() {
-            published.is_due(Nanos::MAX);
+            published.rewind();
             published.put(duty.agent_busy(place).0);
         }
     }

@@ -158,8 +158,7 @@ impl Exchange {
                 + 2 * has(Table::EXCHANGE, TRANSFERS_BLOCKED)
                 + 4 * has(Table::FACTS, MARKET_HALTED),
         };
-        self.published.is_due(Nanos::MAX);
-        counters.publish(&mut self.published);
+        self.published.publish_now(&counters);
     }
 }
 

@@ -148,8 +148,7 @@ impl HostChecks {
         let work = move || match self.results() {
             Ok(checks) => {
                 let counters = report(&checks);
-                published.is_due(Nanos::MAX);
-                counters.publish(&mut published);
+                published.publish_now(&counters);
             }
             // Ctrl-C reaches the checks too, and the node is stopping.
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}

@@ -491,7 +491,7 @@ impl Node {
             }
         }
         self.note_days()?;
-        self.served.is_due(Nanos::MAX);
+        self.served.rewind();
         self.served.put(1);
         self.report_health();
         self.leases.iter().for_each(Ticker::tick);

@@ -96,8 +96,7 @@ impl Reload {
                 self.counters.reloads_refused += 1;
             }
         }
-        self.published.is_due(Nanos::MAX);
-        self.counters.publish(&mut self.published);
+        self.published.publish_now(&self.counters);
     }
 }
 

@@ -104,7 +104,7 @@ impl Supervisor {
                 "the companions can read all files of the node, the cluster key included: \
                  confining them needs Landlock, which Linux has since 5.19"
             );
-            self.unconfined.is_due(Nanos::MAX);
+            self.unconfined.rewind();
             self.unconfined.put(self.running.len() as u64);
         }
         self.starter = Some(starter);

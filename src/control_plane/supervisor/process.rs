@@ -161,8 +161,7 @@ fn supervise(
     let mut failures = 0;
     let mut tell = |fails: bool, still_s| {
         failing.store(fails, Ordering::Relaxed);
-        watched.is_due(Nanos::MAX);
-        WatchCounters { failing: fails.into(), still_s }.publish(&mut watched);
+        watched.publish_now(&WatchCounters { failing: fails.into(), still_s });
     };
     let (mut counters, mut back_off) = (CompanionCounters { restarts: 0 }, BACK_OFF_MIN);
     loop {
@@ -183,8 +182,7 @@ fn supervise(
         failures += 1;
         tell(failures >= FAILING_AFTER, 0);
         counters.restarts += 1;
-        published.is_due(Nanos::MAX);
-        counters.publish(&mut published);
+        published.publish_now(&counters);
         warn!(why, restarts = counters.restarts, ?back_off, "the {name} is started again");
         let again = Instant::now() + back_off;
         while Instant::now() < again {

@@ -106,9 +106,7 @@ impl PortCounters {
         if now >= self.link_due {
             self.link_due = now.after(self.link_interval);
             self.link.see(self.watch.links());
-            if self.link_state.is_due(Nanos::MAX) {
-                self.link.state().publish(&mut self.link_state);
-            }
+            self.link_state.publish_now(&self.link.state());
         }
         let Self { watch, pool, buffers, published, link_counters, queues, .. } = self;
         if !published.is_due(now) {
@@ -122,8 +120,7 @@ impl PortCounters {
             return;
         }
         for (stats, published) in watch.queues().iter().zip(queues) {
-            published.is_due(Nanos::MAX);
-            stats.publish(published);
+            published.publish_now(stats);
         }
         for value in LINK_COUNTERS.iter().filter_map(|(what, _)| watch.of_link(*what)) {
             link_counters.put(value);

@@ -208,7 +208,6 @@ impl Peers {
             unlinked_host: node.unlinked_host(now.monotonic).unwrap_or(0).into(),
             others_hear_probes: node.share_probes(now.monotonic, self.fitness.probes()).into(),
         };
-        self.published.is_due(Nanos::MAX);
-        self.last.publish(&mut self.published);
+        self.published.publish_now(&self.last);
     }
 }

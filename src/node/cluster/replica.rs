@@ -554,10 +554,8 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             slowest_behind_frames: node.slowest_behind(),
             ..self.counters
         };
-        self.published.is_due(Nanos::MAX);
-        self.counters.publish(&mut self.published);
-        self.moved.is_due(Nanos::MAX);
-        self.parts.link.moved().publish(&mut self.moved);
+        self.published.publish_now(&self.counters);
+        self.moved.publish_now(&self.parts.link.moved());
     }
 }
 

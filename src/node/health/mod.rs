@@ -286,13 +286,13 @@ impl Watchdog {
             commit_age_ms: u64::try_from(self.commit.1.elapsed().as_millis()).unwrap_or(u64::MAX),
         };
         let [facts, answers] = &mut self.published;
-        facts.is_due(Nanos::MAX);
-        counters.publish(facts);
+        facts.publish_now(&counters);
         let Diagnosis { can_trade, can_fail_over, .. } =
             Diagnosis::of(&Facts::new(&self.counters, now));
-        answers.is_due(Nanos::MAX);
-        AnswerCounters { can_trade: can_trade.into(), can_fail_over: can_fail_over.into() }
-            .publish(answers);
+        answers.publish_now(&AnswerCounters {
+            can_trade: can_trade.into(),
+            can_fail_over: can_fail_over.into(),
+        });
     }
 
     /// Names the threads that have stopped, and the disk if a sync of the command log has.

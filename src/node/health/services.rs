@@ -131,14 +131,14 @@ impl Services {
     pub(super) fn look(&mut self) {
         self.readers.iter_mut().for_each(Watched::look);
         if let Some((directory, block)) = &mut self.rejects {
-            block.is_due(Nanos::MAX);
+            block.rewind();
             for value in lags::rejects(directory, since_boot()) {
                 block.put(value);
             }
         }
         for (path, names, block) in &mut self.statuses {
             let status = read_status(path).unwrap_or_default();
-            block.is_due(Nanos::MAX);
+            block.rewind();
             for name in *names {
                 block.put(status.get(*name).copied().unwrap_or(0));
             }

@@ -91,7 +91,7 @@ impl UpkeepCounters {
     /// Without a snapshot or an archived day, the age is that of the log.
     fn look(&mut self, commands: &mut Reader) {
         let publish = |block: &mut CounterBlock, values: &[u64]| {
-            block.is_due(Nanos::MAX);
+            block.rewind();
             for value in values {
                 block.put(*value);
             }

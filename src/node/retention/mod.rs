@@ -333,9 +333,8 @@ impl Keeper {
         let start = reported.events;
         let end = self.events.frame_containing(start).map_or(start, |frame| frame.end());
         let behind = self.events.committed().0.saturating_sub(end.0);
-        if self.published.is_due(Nanos::MAX) {
-            self.published.put(behind);
-        }
+        self.published.rewind();
+        self.published.put(behind);
         Ok(reported)
     }
 

@@ -230,7 +230,6 @@ impl Scrub {
             log_damage_segment: worst.map_or(0, |(_, (_, segment))| segment),
             log_damage_needed: self.suspects.values().any(is_needed).into(),
         };
-        self.published.is_due(Nanos::MAX);
-        counters.publish(&mut self.published);
+        self.published.publish_now(&counters);
     }
 }
