@@ -19,6 +19,7 @@ mod busts;
 mod calendar;
 mod canceling;
 mod changes;
+mod compat;
 mod conditional;
 mod crossing;
 mod day;
@@ -54,7 +55,7 @@ mod version;
 use std::mem;
 
 #[doc(hidden)]
-pub use agent::Crash;
+pub use agent::{Crash, EngineBlocks, EngineParts, RecoveredEngine, RecoveryParts};
 pub use agent::{EngineAgent, EngineGauges, FastPathCounters, OnClose, RecoveryError, Replayed};
 pub use day::DAY_LENGTH_MAX;
 pub use error::{ApplyError, CommandError};

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use rialto_config::{Config, secrets};
-use rialto_engine::{EngineAgent, OnClose, VERSION_MAX};
+use rialto_engine::{EngineBlocks, OnClose, RecoveredEngine, VERSION_MAX};
 use rialto_event_store::{
     Control, ControlFile, Damage, Durability, Landmark, LogKind, Options, Reader, Recovered,
     Snapshots, StoreError, Syncer, Writer, check_space, is_blank_log,
@@ -38,7 +38,10 @@ use crate::entry_point::EntryPoint;
 /// The recovered parts from which the node's stages are made.
 pub(super) struct Booted {
     pub(super) order: Order,
-    pub(super) engine: EngineAgent,
+    pub(super) engine: RecoveredEngine,
+    pub(super) engine_blocks: EngineBlocks,
+    /// Writes the books to a file when the engine stops, if the start asked for that.
+    pub(super) on_close: Option<OnClose>,
     /// A reader before the first command.
     pub(super) commands: Reader,
     /// A reader before the first event, to be cloned.
@@ -167,7 +170,7 @@ pub(super) fn boot(
     let path = config.logs().counters();
     let mut counters = CounterFile::create(&path, node, now)
         .map_err(|source| NodeError::Counters { path, source })?;
-    let Derived { mut engine, events, entry_point, held } =
+    let Derived { engine, engine_blocks, events, entry_point, held } =
         derived::recover(config, (&commands, events), (&limits, restart), &mut counters, now)?;
     time_jump::check(config, engine.engine(), (commands.chain().time, now), time_jump::CONFIRM)?;
     if cut {
@@ -185,9 +188,7 @@ pub(super) fn boot(
             proposals.splice(..0, logged);
         }
     }
-    if let Some(path) = start.books_out {
-        engine = engine.on_close(books_to(path, config));
-    }
+    let on_close = start.books_out.map(|path| books_to(path, config));
     let start = TermStart {
         header: CommandHeader::internal::<TermStart>(now),
         term,
@@ -199,6 +200,8 @@ pub(super) fn boot(
     let syncer = Syncer::start(&config.logs().commands(), commands.chain().segment_bytes)?;
     let booted = Booted {
         engine,
+        engine_blocks,
+        on_close,
         commands: commands.reader(),
         events,
         entry_point,

@@ -2,14 +2,14 @@
 //! log what it lacks.
 
 use rialto_config::Config;
-use rialto_engine::{EngineAgent, EngineCounters, EngineGauges, FastPathCounters};
+use rialto_engine::{EngineBlocks, RecoveredEngine, RecoveryParts};
 use rialto_event_store::{
     CHECKED_AGAIN_BYTES, Landmark, LogKind, Options, Reader, Snapshots, StoreError, Writer,
 };
 use rialto_protocol::types::command::VenueLimits;
 use rialto_protocol::types::{Nanos, Position};
 use rialto_restart::{Restart, Resumed, lacks_beginning};
-use rialto_runtime::counters::{CounterFile, CounterSet as _};
+use rialto_runtime::counters::CounterFile;
 use rialto_runtime::log::{info, warn};
 
 use crate::NodeError;
@@ -20,7 +20,8 @@ use crate::retention::Held;
 
 /// The engine after the last committed command.
 pub(crate) struct Derived {
-    pub(crate) engine: EngineAgent,
+    pub(crate) engine: RecoveredEngine,
+    pub(crate) engine_blocks: EngineBlocks,
     /// A reader before the first event.
     pub(crate) events: Reader,
     pub(crate) entry_point: EntryPoint,
@@ -88,9 +89,7 @@ pub(crate) fn recover(
     counters: &mut CounterFile,
     now: Nanos,
 ) -> Result<Derived, NodeError> {
-    let published =
-        counters.block("engine", &[EngineCounters::NAMES, EngineGauges::NAMES].concat());
-    let fast_path = counters.block("engine", FastPathCounters::NAMES);
+    let engine_blocks = EngineBlocks::new(counters);
     let Resumed { engine, commands: to_apply, events: mut existing } =
         restart.resume(limits, commands.reader(), events.reader())?;
     if engine.next_command() == 1 && lacks_beginning(&existing) {
@@ -102,11 +101,10 @@ pub(crate) fn recover(
     let (reader, held) = (events.reader(), Held::new(commands, &events));
     let entry_point = EntryPoint::of(&engine, &reader);
     let mut progress = Progress::new("applying commands");
-    let (engine, replayed) =
-        EngineAgent::recover(engine, to_apply, existing, events, published, &mut |done| {
-            progress.at(done, commands.committed());
-        })?;
+    let logs = RecoveryParts { engine, commands: to_apply, existing_events: existing, events };
+    let engine =
+        RecoveredEngine::replay(logs, &mut |done| progress.at(done, commands.committed()))?;
     drop(progress);
-    info!(?replayed, "recovered");
-    Ok(Derived { engine: engine.counting_fast_path(fast_path), events: reader, entry_point, held })
+    info!(replayed = ?engine.replayed(), "recovered");
+    Ok(Derived { engine, engine_blocks, events: reader, entry_point, held })
 }

@@ -1,6 +1,8 @@
 //! Tests how much a node without orders writes, in an hour of log time, which passes in a second.
 
-use rialto_engine::{Capacity, Engine, EngineAgent, IndexSeed};
+use rialto_engine::{
+    Capacity, Engine, EngineAgent, EngineParts, IndexSeed, RecoveredEngine, RecoveryParts,
+};
 use rialto_event_store::{Durability, LogKind, Options, Writer};
 use rialto_protocol::types::command::{CommandHeader, DayStart, TermStart};
 use rialto_protocol::types::event::Event;
@@ -25,12 +27,18 @@ fn an_idle_hour_writes_a_frame_per_second_and_less_than_a_megabyte() {
     let (mut written, mut said) = (commands.reader(), events.reader());
     let limits = Capacity::SMALL.limits(SEGMENT_BYTES);
     let engine = Engine::new(&limits, IndexSeed::new([1; IndexSeed::BYTES]));
-    let (all, existing) = (commands.reader(), events.reader());
-    let (engine, _) =
-        EngineAgent::recover(engine, all, existing, events, CounterBlock::none(), &mut |_| {})
-            .unwrap();
+    let logs = RecoveryParts {
+        engine,
+        commands: commands.reader(),
+        existing_events: events.reader(),
+        events,
+    };
+    let recovered = RecoveredEngine::replay(logs, &mut |_| {}).unwrap();
     let alarm = Alarm::default();
-    let mut engine = engine.waking(alarm.clone());
+    let mut engine = EngineAgent::open(EngineParts {
+        alarm: alarm.clone(),
+        ..EngineParts::standalone(recovered)
+    });
     let header = CommandHeader::internal::<TermStart>(START);
     let start = TermStart { header, term: 1, node: 1, ..TermStart::new_zeroed() };
     let date = Date::of(START);

@@ -347,7 +347,7 @@ impl Node {
         if config.prefaults() {
             booted.engine.prefault();
         }
-        let refuses = booted.engine.refuses_orders();
+        let refuses = booted.engine.engine().refuses_orders();
         let (mut stages, access) = match config.service() {
             None => (wiring::wire_observer(booted), None),
             Some(service) => {

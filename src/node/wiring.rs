@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use rialto_config::{Config, Service, Stage};
-use rialto_engine::Engine;
 use rialto_engine::order_manager::Instrument;
+use rialto_engine::{Engine, EngineAgent, EngineParts};
 use rialto_event_store::Durability;
 use rialto_gateway::{GatewayConfig, GatewayCounters, Samples, Traces};
 use rialto_market_data::{CapCounters, FeedCounters, MarketData, MarketDataConfig};
@@ -140,7 +140,16 @@ pub(super) fn wire(
     let (hashes_in, hashes) = ring(HASH_RING_LINES, RECORD_LINES_MAX);
     let (datagrams_in, datagrams) = ring(DATAGRAM_RING_LINES, DATAGRAM_LINES_MAX);
     let Booted {
-        order, engine, events, entry_point, durability, cluster_key, mut counters, ..
+        order,
+        engine,
+        engine_blocks,
+        on_close,
+        events,
+        entry_point,
+        durability,
+        cluster_key,
+        mut counters,
+        ..
     } = booted;
     let (proposals, proposed) = ring(PROPOSAL_RING_LINES, RECORD_LINES_MAX);
     inputs.extend([operators, proposed]);
@@ -233,10 +242,18 @@ pub(super) fn wire(
     if let (Some(front), Some(local)) = (own_front, local) {
         admin = order_entry_local((config, entry), local, front, &mut counters, admin)?;
     }
-    let engine = engine.proposing(hashes_in).waking(alarm).sharing(Arc::clone(progress));
+    let engine = EngineAgent::open(EngineParts {
+        recovered: engine,
+        state_hashes: hashes_in,
+        alarm,
+        progress: Arc::clone(progress),
+        tracer,
+        published: engine_blocks,
+        on_close,
+    });
     stages.extend([
         (Stage::Sequencer, sequencer),
-        (Stage::Engine, Box::new(engine.traced(tracer)) as _),
+        (Stage::Engine, Box::new(engine) as _),
         (Stage::MarketData, led(market_data, role)),
         (Stage::Admin, admin),
     ]);
@@ -246,7 +263,7 @@ pub(super) fn wire(
 /// Makes the stages of an observer, which serves no participants: the replica follows the log, and
 /// the engine checks it.
 pub(super) fn wire_observer(booted: Booted) -> Stages {
-    let Booted { order, engine, durability, mut counters, .. } = booted;
+    let Booted { order, engine, engine_blocks, on_close, durability, mut counters, .. } = booted;
     let (hashes_in, hashes) = ring(HASH_RING_LINES, RECORD_LINES_MAX);
     let (proposals, proposed) = ring(PROPOSAL_RING_LINES, RECORD_LINES_MAX);
     let (_, times) = ring(TRACE_RING_LINES, 1);
@@ -255,11 +272,17 @@ pub(super) fn wire_observer(booted: Booted) -> Stages {
     let watched = (&Tracer::default(), &Alarm::default(), &progress);
     let Ordering { agent: replica, .. } =
         ordering(order, durability, inputs, watched, &mut counters);
+    let engine = EngineAgent::open(EngineParts {
+        recovered: engine,
+        state_hashes: hashes_in,
+        alarm: Alarm::default(),
+        progress,
+        tracer: Tracer::default(),
+        published: engine_blocks,
+        on_close,
+    });
     Stages {
-        agents: vec![
-            (Stage::Sequencer, replica),
-            (Stage::Engine, Box::new(engine.proposing(hashes_in).sharing(progress))),
-        ],
+        agents: vec![(Stage::Sequencer, replica), (Stage::Engine, Box::new(engine))],
         ready: Vec::new(),
         samples: Vec::new(),
         latency: Latency::new(times, &mut counters),

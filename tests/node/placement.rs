@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rialto::agent::{Agent, AgentThread, Composite, Idle, ReadyFlag, StopFlag, WorkResult};
 use rialto::counters::CounterBlock;
-use rialto::engine::{EngineAgent, FrameList};
+use rialto::engine::{EngineAgent, EngineParts, FrameList, RecoveredEngine, RecoveryParts};
 use rialto::event_store::{LogKind, Options, Reader, Writer};
 use rialto::market_data::{MarketData, MarketDataConfig};
 use rialto::net::{DATAGRAM_LINES_MAX, Datagram};
@@ -86,15 +86,14 @@ fn run_pipeline(
     let (to_feed, events) = (open("commands", LogKind::Commands), open("events", LogKind::Events));
     let reader = events.reader();
     let engine = new_engine(commands);
-    let (engine, _) = EngineAgent::recover(
+    let logs = RecoveryParts {
         engine,
-        to_feed.reader(),
-        reader.clone(),
+        commands: to_feed.reader(),
+        existing_events: reader.clone(),
         events,
-        CounterBlock::none(),
-        &mut |_| (),
-    )
-    .unwrap();
+    };
+    let recovered = RecoveredEngine::replay(logs, &mut |_| ()).unwrap();
+    let engine = EngineAgent::open(EngineParts::standalone(recovered));
     let (datagrams_in, datagrams) = ring(16 * 1024, DATAGRAM_LINES_MAX);
     let group = "239.1.2.3:4567".parse().unwrap();
     let market_data = MarketData::new(

@@ -3,8 +3,9 @@
 use rialto_event_store::{LogKind, Options};
 use rialto_protocol::types::command::Tick;
 use rialto_protocol::types::event::Event;
-use rialto_protocol::types::{Cause, FRAME_COMMANDS_MAX, FrameChain, FrameKind, RECORD_LINES_MAX};
-use rialto_runtime::ring::ring;
+use rialto_protocol::types::{
+    Cause, FRAME_COMMANDS_MAX, FrameChain, FrameHeader, FrameKind, Line, RECORD_LINES_MAX,
+};
 
 use super::*;
 use crate::{Capacity, IndexSeed, SAMPLE_INTERVAL};
@@ -39,12 +40,16 @@ fn leader_proposes_each_new_sample_once_and_the_event_log_confirms_it() {
         append(&mut commands, FRAME_COMMANDS_MAX, &ticks);
     }
     let engine = Engine::new(&limits, IndexSeed::new([1; IndexSeed::BYTES]));
-    let existing = events.reader();
-    let (all, blank) = (commands.reader(), CounterBlock::none());
-    let (agent, _) =
-        EngineAgent::recover(engine, all, existing, events, blank, &mut |_| {}).unwrap();
-    let (proposals, mut sequencer) = ring(16, RECORD_LINES_MAX);
-    let mut agent = agent.proposing(proposals);
+    let logs = RecoveryParts {
+        engine,
+        commands: commands.reader(),
+        existing_events: events.reader(),
+        events,
+    };
+    let recovered = RecoveredEngine::replay(logs, &mut |_| {}).unwrap();
+    let (state_hashes, mut sequencer) = ring(16, RECORD_LINES_MAX);
+    let mut agent =
+        EngineAgent::open(EngineParts { state_hashes, ..EngineParts::standalone(recovered) });
     agent.do_work(Nanos(1)).unwrap();
     assert!(
         agent.engine().last_sample().is_some() && sequencer.peek().is_none(),
@@ -89,7 +94,8 @@ fn a_panic_in_the_engine_is_followed_by_one_with_the_command_and_the_remedy() {
     let payload = &[limits.lines(), tick.lines()].concat();
     let cause = Cause { index: 1, term: 1, time: Nanos(1) };
     let header = &FrameChain::empty(SEGMENT_BYTES).seal(FrameKind::Normal, cause, 2, payload);
-    let crashes = AssertUnwindSafe(|| apply(&mut engine, &Frame { header, payload }, &mut Defect));
+    let crashes =
+        AssertUnwindSafe(|| apply_guarded(&mut engine, &Frame { header, payload }, &mut Defect));
     let Crash(words) = *catch_unwind(crashes).unwrap_err().downcast().unwrap();
     assert!(words.contains("in command 2, from the node itself"), "{words}");
     assert!(words.ends_with("--before 1") && !EngineAgent::is_applying(), "{words}");

@@ -9,11 +9,9 @@
 
 mod auction;
 mod book;
-
 mod collecting;
 mod depth;
 mod ladder;
-mod old_names;
 mod places;
 mod restoring;
 mod slab;

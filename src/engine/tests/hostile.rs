@@ -6,13 +6,12 @@ use rialto_protocol::types::Side;
 use rialto_protocol::types::command::NewOrder;
 use rialto_protocol::types::{Price, Quantity, Symbol, UserRefNum};
 use rialto_runtime::agent::Agent as _;
-use rialto_runtime::counters::CounterBlock;
 use zerocopy::FromZeros;
 
 use super::script;
 use super::world::{SEED, SEGMENT_BYTES, World};
 use crate::order_manager::Filter;
-use crate::{Capacity, Engine, EngineAgent};
+use crate::{Capacity, Engine, EngineAgent, EngineParts, RecoveredEngine, RecoveryParts};
 
 /// An index position computed without a secret key, as in common hash maps.
 fn unkeyed_home(key: u64, bits: u32) -> u64 {
@@ -168,9 +167,14 @@ fn a_duty_cycle_ends_after_a_frame_with_thousands_of_events() {
     }
     commands.commit(frames[frames.len() - lines.len()].0.start);
     let engine = Engine::new(&Capacity::SMALL.limits(SEGMENT_BYTES), SEED);
-    let (all, existing, blank) = (commands.reader(), events.reader(), CounterBlock::none());
-    let (mut agent, _) =
-        EngineAgent::recover(engine, all, existing, events, blank, &mut |_| {}).unwrap();
+    let logs = RecoveryParts {
+        engine,
+        commands: commands.reader(),
+        existing_events: events.reader(),
+        events,
+    };
+    let recovered = RecoveredEngine::replay(logs, &mut |_| {}).unwrap();
+    let mut agent = EngineAgent::open(EngineParts::standalone(recovered));
     commands.commit(commands.chain().end);
     assert_eq!([(); 3].map(|()| agent.do_work(world.now).unwrap()), [2, 1, 0]);
 }

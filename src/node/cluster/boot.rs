@@ -8,7 +8,7 @@ use rialto_consensus::{
     CommandLog, FrameLog as _, Members, Moment, NodeId, STAGING_BYTES_MAX, Settings, Timing,
 };
 use rialto_control_plane::requests::Queue;
-use rialto_engine::{EngineAgent, VERSION_MAX};
+use rialto_engine::{RecoveredEngine, VERSION_MAX};
 use rialto_event_store::{
     Control, Durability, Landmark, LogKind, Options, Snapshots, is_blank_log,
 };
@@ -129,11 +129,9 @@ pub(crate) fn boot(
     let mut counters = CounterFile::create(&path, id.host, now)
         .map_err(|source| NodeError::Counters { path, source })?;
     let opened = (commands.writer(), events);
-    let Derived { mut engine, events, entry_point, held } =
+    let Derived { engine, engine_blocks, events, entry_point, held } =
         derived::recover(config, opened, (&limits, restart), &mut counters, now)?;
-    if let Some(path) = start.books_out {
-        engine = engine.on_close(books_to(path, config));
-    }
+    let on_close = start.books_out.map(|path| books_to(path, config));
     let again = day_that_goes_on(config, &was, &engine, now)?;
     let control = SharedControl::new(file);
     let commands_reader = commands.reader();
@@ -178,6 +176,8 @@ pub(crate) fn boot(
             night,
         })),
         engine,
+        engine_blocks,
+        on_close,
         commands: commands_reader,
         events,
         entry_point,
@@ -223,7 +223,7 @@ fn name_missing(members: &Members, cluster: &config::Cluster) {
 fn day_that_goes_on(
     config: &Config,
     was: &Control,
-    engine: &EngineAgent,
+    engine: &RecoveredEngine,
     now: Nanos,
 ) -> Result<Vec<Line>, NodeError> {
     if !was.cut {

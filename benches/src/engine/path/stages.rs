@@ -10,7 +10,10 @@ use rialto::agent::{Progress, ReadyFlag};
 use rialto::config::market::Market;
 use rialto::config::secrets::{PortSecrets, load_or_create_cluster_key};
 use rialto::counters::{CounterBlock, CounterFile, CounterSet as _};
-use rialto::engine::{Capacity, Engine, EngineAgent, EngineCounters, EngineGauges, IndexSeed};
+use rialto::engine::{
+    Capacity, Engine, EngineAgent, EngineBlocks, EngineParts, IndexSeed, RecoveredEngine,
+    RecoveryParts,
+};
 use rialto::event_store::{Durability, LogKind, Options, Reader, Writer};
 use rialto::gateway::{Gateway, GatewayConfig, GatewayCounters};
 use rialto::market_data::{FeedCounters, MarketData, MarketDataConfig};
@@ -71,11 +74,14 @@ impl Core {
 
         let limits = capacity.limits(segment_bytes);
         let engine = Engine::new(&limits, IndexSeed::new([seed; IndexSeed::BYTES]));
-        let names = [EngineCounters::NAMES, EngineGauges::NAMES].concat();
-        let published = counters.block("engine", &names);
-        let (past, existing) = (command_log.reader(), events.clone());
-        let (engine, _) =
-            EngineAgent::recover(engine, past, existing, event_log, published, &mut |_| ())?;
+        let logs = RecoveryParts {
+            engine,
+            commands: command_log.reader(),
+            existing_events: events.clone(),
+            events: event_log,
+        };
+        let recovered = RecoveredEngine::replay(logs, &mut |_| ())?;
+        let engine_blocks = EngineBlocks::new(&mut counters);
 
         let today = Date::of(OPENING);
         let day = DayStart {
@@ -97,7 +103,11 @@ impl Core {
             Sequencer::new(command_log, Durability::Memory, &start, &proposals, inputs, published);
         let (now, scratch, progress) = (OPENING, None, Arc::new(Progress::of_gateways(gateways)));
         let sequencer = sequencer.sharing(Arc::clone(&progress));
-        let engine = engine.sharing(Arc::clone(&progress));
+        let engine = EngineAgent::open(EngineParts {
+            progress: Arc::clone(&progress),
+            published: engine_blocks,
+            ..EngineParts::standalone(recovered)
+        });
         Ok(Self {
             commands,
             rings,
