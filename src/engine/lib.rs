@@ -61,7 +61,7 @@ pub use day::DAY_LENGTH_MAX;
 pub use error::{ApplyError, CommandError};
 pub use memory::{CommandFrames, FrameList, MEMORY_SEGMENT_BYTES};
 use rialto_protocol::types::command::{
-    AnyCommand, AnyCommandKind, Command, Identity, TimeZone, VenueLimits,
+    AnyCommandKind, Identity, LogCommand, TimeZone, VenueLimits,
 };
 use rialto_protocol::types::event::{EventHeader, TimePassed};
 use rialto_protocol::types::{
@@ -476,56 +476,41 @@ impl Engine {
         lines: &'a [Line],
         out: &mut dyn Outlet,
     ) -> Result<&'a [Line], CommandError> {
-        let (command, identity, after) = self.read(lines)?;
-        if let Command::TermStart(start) = command
+        let ParsedCommand { command, identity, after } = self.parse_command(lines)?;
+        // A new term first makes up for the outage before it, or the timers that ran out meanwhile
+        // would fire.
+        if let LogCommand::TermStart(start) = command
             && start.header.port.is_none()
         {
             self.postpone_graces(start);
             self.end_outage(start.reopening_ms(), out);
         }
         self.fire_due(out);
-        match command {
-            Command::StateHash(theirs) => self.compare_state(theirs, out)?,
-            Command::ActivateVersion(c) => self.activate_version(c, out)?,
-            // Kinds that are newer than `Command` are read as ticks.
-            Command::Tick(_) => match AnyCommand::parse(lines) {
-                Ok(AnyCommand::Put(c)) => self.put(c, out),
-                Ok(AnyCommand::TickTableDefine(c)) => {
-                    self.administer(c, Self::define_tick_table, out);
-                }
-                Ok(AnyCommand::InstrumentName(c)) => self.administer(c, Self::name_instrument, out),
-                Ok(AnyCommand::CorporateAction(c)) => self.administer(c, Self::announce, out),
-                Ok(AnyCommand::IssueDefine(c)) => self.administer(c, Self::define_issue, out),
-                _ => {}
-            },
-            command => self.apply_command(command, identity, out),
-        }
+        self.dispatch(command, identity, out)?;
         Ok(after)
     }
 
-    /// Reads the first command of `lines` and returns it with the client order id, if it has one,
-    /// and the lines after it. A command of unknown kind or size is an error: skipping it would
-    /// give another state than that of the node that wrote the log.
-    fn read<'a>(
-        &self,
-        lines: &'a [Line],
-    ) -> Result<(Command<'a>, Option<&'a Identity>, &'a [Line]), CommandError> {
+    /// Parses the first command of `lines`. A command of unknown kind or size is an error: skipping
+    /// it would give another state than that of the node that wrote the log.
+    fn parse_command<'a>(&self, lines: &'a [Line]) -> Result<ParsedCommand<'a>, CommandError> {
         let sequence = self.sequence;
         let unreadable = |why| CommandError::Unreadable { sequence, why };
         let (record, after) = split_record(lines).map_err(unreadable)?;
-        let command = Command::parse(record).map_err(unreadable)?;
-        let (kind, size) = (record[0].0[0], record[0].0[1]);
+        let command = LogCommand::parse(record).map_err(unreadable)?;
+        let [kind, size, ..] = record[0].0;
         let mut identity = None;
         if AnyCommandKind::from_number(kind).is_none_or(|kind| kind.lines() != size) {
+            // The only permitted extra line is a client order id.
             identity = Identity::view(record).filter(|_| self.manager.rules.orders_have_ids());
             if identity.is_none() {
                 return Err(unreadable(RecordError::Lines { kind, lines: size }));
             }
         }
-        if !self.limits_set && !matches!(command, Command::TermStart(_) | Command::VenueLimits(_)) {
+        let may_be_first = matches!(command, LogCommand::TermStart(_) | LogCommand::VenueLimits(_));
+        if !self.limits_set && !may_be_first {
             return Err(CommandError::BeforeLimits { sequence });
         }
-        Ok((command, identity, after))
+        Ok(ParsedCommand { command, identity, after })
     }
 
     /// Sets log time to that of a later frame, and emits an event if a new second has begun.
@@ -540,54 +525,82 @@ impl Engine {
         self.now = time;
     }
 
-    /// Applies a command. `identity` is its client order id, if it has one.
-    fn apply_command(
+    /// Passes a command to its handler. `identity` is its client order id, if it has one.
+    ///
+    /// The match has no wildcard, so a new kind of command does not compile without a handler.
+    #[deny(clippy::wildcard_enum_match_arm)]
+    fn dispatch(
         &mut self,
-        command: Command<'_>,
+        command: LogCommand<'_>,
         identity: Option<&Identity>,
         out: &mut dyn Outlet,
-    ) {
+    ) -> Result<(), CommandError> {
         match command {
-            Command::VenueLimits(c) => self.set_limits(c, out),
-            Command::NewOrder(c) => self.new_order(c, identity, out),
-            Command::Cancel(c) => self.cancel(c, out),
-            Command::Replace(c) => self.replace(c, identity, out),
-            Command::Modify(c) => self.modify(c, out),
-            Command::MassCancel(c) => self.mass_cancel(c, out),
-            Command::DisableEntry(c) => self.disable_entry(c, out),
-            Command::EnableEntry(c) => self.enable_entry(c, out),
-            Command::AccountQuery(c) => self.answer_query(c, out),
-            Command::PortUp(c) => self.port_up(c, out),
-            Command::PortDown(c) => self.port_down(c, out),
-            Command::TermStart(c) => self.term_start(c, out),
-            // A tick only advances log time, which has happened already; `apply` carries out the
-            // other two.
-            Command::Tick(_) | Command::StateHash(_) | Command::ActivateVersion(_) => {}
-            Command::DayStart(c) => self.administer(c, Self::start_day, out),
-            Command::DayEnd(c) => self.administer(c, Self::end_day, out),
-            Command::CurrencyDefine(c) => self.administer(c, Self::define_currency, out),
-            Command::FirmDefine(c) => self.administer(c, Self::define_firm, out),
-            Command::PortDefine(c) => self.administer(c, Self::define_port, out),
-            Command::AccountOpen(c) => self.administer(c, Self::open_account, out),
-            Command::AccountUpdate(c) => self.administer(c, Self::update_account, out),
-            Command::Transfer(c) => self.administer(c, Self::transfer, out),
-            Command::InstrumentDefine(c) => self.administer(c, Self::define_instrument, out),
-            Command::Fee(c) => self.administer(c, Self::set_fee, out),
-            Command::RiskLimit(c) => self.administer(c, Self::set_limit, out),
-            Command::Calendar(c) => self.administer(c, Self::set_calendar, out),
-            Command::PriceBand(c) => self.administer(c, Self::set_price_band, out),
-            Command::InstrumentUpdate(c) => self.administer(c, Self::update_instrument, out),
-            Command::InstrumentSplit(c) => self.administer(c, Self::split_instrument, out),
-            Command::SecretReplace(c) => self.administer(c, Self::replace_secret, out),
-            Command::TimeZone(c) => self.administer(c, Self::set_time_zone, out),
-            Command::FeeRemove(c) => self.administer(c, Self::remove_fee, out),
-            Command::Halt(c) => self.administer(c, Self::halt, out),
-            Command::Resume(c) => self.administer(c, Self::resume, out),
-            Command::SetPhase(c) => self.administer(c, Self::override_phase, out),
-            Command::BustTrade(c) => self.administer(c, Self::bust_trade, out),
-            Command::TradeCorrection(c) => self.administer(c, Self::correct_trade, out),
+            // From brokers.
+            LogCommand::NewOrder(c) => self.new_order(c, identity, out),
+            LogCommand::Cancel(c) => self.cancel(c, out),
+            LogCommand::Replace(c) => self.replace(c, identity, out),
+            LogCommand::Modify(c) => self.modify(c, out),
+            LogCommand::MassCancel(c) => self.mass_cancel(c, out),
+            LogCommand::DisableEntry(c) => self.disable_entry(c, out),
+            LogCommand::EnableEntry(c) => self.enable_entry(c, out),
+            LogCommand::AccountQuery(c) => self.answer_query(c, out),
+
+            // From gateways, about their sessions.
+            LogCommand::PortUp(c) => self.port_up(c, out),
+            LogCommand::PortDown(c) => self.port_down(c, out),
+
+            // From the node itself.
+            LogCommand::VenueLimits(c) => self.set_limits(c, out),
+            LogCommand::TermStart(c) => self.term_start(c, out),
+            LogCommand::StateHash(c) => self.compare_state(c, out)?,
+            LogCommand::ActivateVersion(c) => self.activate_version(c, out)?,
+            // A tick only advances log time, which has happened already.
+            LogCommand::Tick(_) => {}
+
+            // From the programs around the engine, which keep their state in the registry.
+            LogCommand::Put(c) => self.put(c, out),
+
+            // From operators, or from the node on their behalf.
+            LogCommand::DayStart(c) => self.administer(c, Self::start_day, out),
+            LogCommand::DayEnd(c) => self.administer(c, Self::end_day, out),
+            LogCommand::CurrencyDefine(c) => self.administer(c, Self::define_currency, out),
+            LogCommand::FirmDefine(c) => self.administer(c, Self::define_firm, out),
+            LogCommand::PortDefine(c) => self.administer(c, Self::define_port, out),
+            LogCommand::AccountOpen(c) => self.administer(c, Self::open_account, out),
+            LogCommand::AccountUpdate(c) => self.administer(c, Self::update_account, out),
+            LogCommand::Transfer(c) => self.administer(c, Self::transfer, out),
+            LogCommand::InstrumentDefine(c) => self.administer(c, Self::define_instrument, out),
+            LogCommand::Fee(c) => self.administer(c, Self::set_fee, out),
+            LogCommand::RiskLimit(c) => self.administer(c, Self::set_limit, out),
+            LogCommand::Calendar(c) => self.administer(c, Self::set_calendar, out),
+            LogCommand::PriceBand(c) => self.administer(c, Self::set_price_band, out),
+            LogCommand::InstrumentUpdate(c) => self.administer(c, Self::update_instrument, out),
+            LogCommand::InstrumentSplit(c) => self.administer(c, Self::split_instrument, out),
+            LogCommand::SecretReplace(c) => self.administer(c, Self::replace_secret, out),
+            LogCommand::TimeZone(c) => self.administer(c, Self::set_time_zone, out),
+            LogCommand::FeeRemove(c) => self.administer(c, Self::remove_fee, out),
+            LogCommand::Halt(c) => self.administer(c, Self::halt, out),
+            LogCommand::Resume(c) => self.administer(c, Self::resume, out),
+            LogCommand::SetPhase(c) => self.administer(c, Self::override_phase, out),
+            LogCommand::BustTrade(c) => self.administer(c, Self::bust_trade, out),
+            LogCommand::TradeCorrection(c) => self.administer(c, Self::correct_trade, out),
+            LogCommand::TickTableDefine(c) => self.administer(c, Self::define_tick_table, out),
+            LogCommand::InstrumentName(c) => self.administer(c, Self::name_instrument, out),
+            LogCommand::CorporateAction(c) => self.administer(c, Self::announce, out),
+            LogCommand::IssueDefine(c) => self.administer(c, Self::define_issue, out),
         }
+        Ok(())
     }
+}
+
+/// The first command of some lines.
+struct ParsedCommand<'a> {
+    command: LogCommand<'a>,
+    /// The command's client order id, if it has one.
+    identity: Option<&'a Identity>,
+    /// The lines after the command.
+    after: &'a [Line],
 }
 
 /// The header of an event about an instrument.

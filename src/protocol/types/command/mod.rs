@@ -44,6 +44,7 @@ use super::{
 };
 
 records! {
+    all LogCommand;
     /// The kinds of command.
     CommandKind
     /// A command, borrowed from the lines that hold it.
