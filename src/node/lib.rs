@@ -5,53 +5,17 @@
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
-mod access;
-mod alone;
-mod books;
-mod boot;
-#[cfg(feature = "dpdk")]
-mod capture;
+mod administration;
 mod cluster;
-mod connections;
-mod cores;
 mod crash;
-mod data_loss;
-mod days;
-mod derived;
-#[cfg_attr(not(feature = "dpdk"), path = "no_devices.rs")]
-mod devices;
-mod disk;
-mod durable;
-mod duty;
-mod entry_point;
-mod exchange;
-#[cfg(test)]
-mod explained;
-mod fronts;
-mod health;
-mod host;
-#[cfg(test)]
-mod idle_tests;
-mod key_ring;
-mod latency;
-mod locks;
-mod observing;
-mod own_ports;
+mod monitoring;
+mod network;
 mod periodic;
-mod progress;
-mod recovery;
-mod rehearsal;
-mod reload;
-mod restoring;
-mod retention;
-mod scrub;
-mod service_address;
-mod threads;
-mod ticker;
-mod time_jump;
-mod unsynced;
+mod startup;
+mod storage;
 #[cfg(test)]
-mod views;
+mod tests;
+mod ticker;
 mod wiring;
 
 use std::ops::RangeInclusive;
@@ -61,9 +25,13 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 use std::{fmt, thread};
 
-use access::{AccessCounters, AccessFile};
+use administration::exchange::Exchange;
 #[doc(hidden)]
-pub use boot::has_begun;
+pub use administration::exchange::{KEYS_BLOCKED, LAST_BACKUP};
+use administration::key_ring::KeyRing;
+use administration::reload::Reload;
+#[doc(hidden)]
+pub use administration::reload::check_certificates;
 use cluster::Role;
 #[doc(hidden)]
 pub use cluster::{
@@ -71,31 +39,18 @@ pub use cluster::{
     forget_lone_founding, founds, setting_names, start_up,
 };
 pub use cluster::{Link, LinkCounters};
-pub use cores::{cores_by_physical_core, physical_cores};
-pub use data_loss::CommandLogPast;
-use devices::Devices;
-use disk::DiskGuard;
-use durable::{Background, DurableCounters, SharedControl};
-use duty::Threads;
-use exchange::Exchange;
+use monitoring::connections;
+use monitoring::duty::Threads;
+use monitoring::health::{Health, SharedFitness, UpkeepCounters};
 #[doc(hidden)]
-pub use exchange::{KEYS_BLOCKED, LAST_BACKUP};
-use health::{Health, SharedFitness, UpkeepCounters};
-#[doc(hidden)]
-pub use health::{check_file_system, checks};
-pub use host::{HostCheck, HostChecks};
-use key_ring::KeyRing;
-use latency::Latency;
-use observing::Observing;
-pub use progress::{Progress, per_second};
-use recovery::{ServiceCounters, Services};
-use reload::Reload;
-#[doc(hidden)]
-pub use reload::check_certificates;
-#[doc(hidden)]
-pub use restoring::{MARKET_HALTED, Restored, begin_generation, end_log_before, halted_symbols};
-use retention::Retention;
-pub use retention::{ArchiveSignError, Below, archived, reported};
+pub use monitoring::health::{check_file_system, checks};
+pub use monitoring::host::{HostCheck, HostChecks};
+use monitoring::latency::Latency;
+use monitoring::observing::Observing;
+use network::access::{AccessCounters, AccessFile};
+use network::devices::Devices;
+use network::recovery::{ServiceCounters, Services};
+use network::service_address::Addresses;
 use rialto_config as config;
 use rialto_config::{Config, ConfigError};
 #[doc(hidden)]
@@ -121,14 +76,27 @@ use rialto_runtime::sys::file::is_volatile;
 pub use rialto_sequencer as sequencer;
 #[doc(hidden)]
 pub use rialto_sequencer::Night;
+use startup::boot;
 #[doc(hidden)]
-pub use scrub::repair_logs;
-use scrub::{Scrub, ScrubThread};
-use service_address::Addresses;
-use threads::{Running, in_order_of_stopping, start_threads, stop_in_order};
+pub use startup::boot::has_begun;
+pub use startup::data_loss::CommandLogPast;
+pub use startup::progress::{Progress, per_second};
+#[doc(hidden)]
+pub use startup::restoring::{
+    MARKET_HALTED, Restored, begin_generation, end_log_before, halted_symbols,
+};
+#[doc(hidden)]
+pub use startup::time_jump::confirm_date;
+use storage::disk::DiskGuard;
+use storage::durable::{Background, DurableCounters, SharedControl};
+use storage::retention::Retention;
+pub use storage::retention::{ArchiveSignError, Below, archived, reported};
+#[doc(hidden)]
+pub use storage::scrub::repair_logs;
+use storage::scrub::{Scrub, ScrubThread};
 use ticker::Ticker;
-#[doc(hidden)]
-pub use time_jump::confirm_date;
+pub use wiring::cores::{cores_by_physical_core, physical_cores};
+use wiring::threads::{Running, in_order_of_stopping, start_threads, stop_in_order};
 
 /// The optional parts of this build.
 #[doc(hidden)]

@@ -10,9 +10,10 @@ use rialto_protocol::types::{LINE_BYTES, Position};
 use rialto_runtime::agent::{real_time, steady_time};
 use rialto_runtime::log::info;
 
-use super::cluster::Role;
-use super::health::Seen;
-use super::{Node, NodeError, alone};
+use crate::administration::alone;
+use crate::cluster::Role;
+use crate::monitoring::health::Seen;
+use crate::{Node, NodeError};
 
 /// Commands committed after the last record are checked or written again after a failure.
 const MARK_INTERVAL: Duration = Duration::from_secs(1);

@@ -60,6 +60,12 @@ const PREFIXES: &[(&str, &str)] = &[
     ("rialto_control_plane::requests::hosts", "rialto::admin::venue::steward"),
     ("rialto_control_plane::supervisor::process", "rialto::node::companion"),
     ("rialto_control_plane::supervisor", "rialto::cli::companions"),
+    ("rialto_node::administration::", "rialto::node::"),
+    ("rialto_node::monitoring::", "rialto::node::"),
+    ("rialto_node::network::", "rialto::node::"),
+    ("rialto_node::startup::", "rialto::node::"),
+    ("rialto_node::storage::", "rialto::node::"),
+    ("rialto_node::wiring::", "rialto::node::"),
     ("rialto_restart::resume", "rialto::node::restart"),
     ("rialto_runtime::", "rialto::"),
     ("rialto_", "rialto::"),
@@ -71,7 +77,7 @@ const fn starts_with(text: &str, prefix: &str) -> bool {
 }
 
 impl PublicPath {
-    /// `rialto_node::boot` is `rialto::node::boot`.
+    /// `rialto_gateway::logins` is `rialto::gateway::logins`.
     #[must_use]
     pub const fn of(module: &str) -> Self {
         let mut at = 0;

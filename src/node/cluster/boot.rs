@@ -26,19 +26,21 @@ use super::images::NodeImages;
 use super::installing::{INSTALLED, install, remove_taken};
 use super::peers::{PeerCounters, Peers};
 use super::{ConsensusNode, KeptControl, ReplicaParts, Role, SharedSettings, link};
-use crate::boot::{
+use crate::administration::exchange;
+use crate::startup::boot::{
     Booted, Order, TERM_GRACE_MS, books_to, check_place, first_commands, first_durability,
     landmarks, say_opened, set_aside,
 };
-use crate::days::{day_after_loss, first_day, used_by_now};
-use crate::derived::{self, Derived};
-use crate::durable::SharedControl;
-use crate::locks::{open_control, when_unlocked};
-use crate::progress::Progress;
-use crate::rehearsal::rehearse;
-use crate::scrub::block_channel;
-use crate::unsynced::{is_cache_lost, open_written_again, remove_positions};
-use crate::{NodeError, Start, exchange, known_limits, time_jump};
+use crate::startup::days::{day_after_loss, first_day, used_by_now};
+use crate::startup::derived::{self, Derived};
+use crate::startup::locks::{open_control, when_unlocked};
+use crate::startup::progress::Progress;
+use crate::startup::rehearsal::rehearse;
+use crate::startup::time_jump;
+use crate::startup::unsynced::{is_cache_lost, open_written_again, remove_positions};
+use crate::storage::durable::SharedControl;
+use crate::storage::scrub::block_channel;
+use crate::{NodeError, Start, known_limits};
 
 /// Recovers everything. Nothing is sent to other nodes yet.
 #[allow(clippy::too_many_lines, reason = "a start is one sequence of steps")]

@@ -21,7 +21,7 @@ use rialto_runtime::log::{info, warn};
 use super::identity::{Evidence, life};
 use super::images::remove;
 use super::link;
-use crate::locks::open_control;
+use crate::startup::locks::open_control;
 use crate::{NodeError, has_begun};
 
 /// A node asks in rounds of this length, and decides after each.

@@ -7,8 +7,8 @@ use rialto_event_store::{Control, Durability, MEMBERS_MAX, MemberRecord};
 use rialto_protocol::types::{FrameChain, Nanos, Position};
 
 use super::ReplicaLog;
-use crate::data_loss::Gone;
-use crate::durable::RENOUNCED;
+use crate::startup::data_loss::Gone;
+use crate::storage::durable::RENOUNCED;
 
 /// What is known when a node of a cluster starts.
 #[derive(Clone, Copy, Debug)]

@@ -25,8 +25,8 @@ use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
 
 use super::installing::{DESCRIPTION, INCOMING, INSTALLED, LOGS, SNAPSHOTS};
-use crate::durable::SharedControl;
-use crate::scrub::{BlockRelay, read_block};
+use crate::storage::durable::SharedControl;
+use crate::storage::scrub::{BlockRelay, read_block};
 
 /// Number of images that are held open at a time.
 const OPEN_MAX: usize = 2;

@@ -39,7 +39,7 @@ pub(super) use role::{Led, Role};
 pub use settings::setting_names;
 pub(crate) use settings::{ACCESS_FILE_BIT, SharedSettings};
 
-use super::durable::SharedControl;
+use crate::storage::durable::SharedControl;
 
 /// The consensus node over a real command log and control file.
 pub(super) type ConsensusNode = consensus::Node<CommandLog, KeptControl>;

@@ -11,9 +11,9 @@ use rialto_runtime::log::{error, info, warn};
 
 use super::Link;
 use super::settings::{ACCESS_FILE_BIT, SharedSettings, setting_names};
-use crate::exchange::KnownIdentity;
-use crate::health::SharedFitness;
-use crate::time_jump::CONFIRM;
+use crate::administration::exchange::KnownIdentity;
+use crate::monitoring::health::SharedFitness;
+use crate::startup::time_jump::CONFIRM;
 
 counter_set! {
     /// The cluster as a node sees it.

@@ -14,7 +14,7 @@ use rialto_protocol::types::Nanos;
 use rialto_runtime::sys::datagrams::Received;
 
 use crate::NodeError;
-use crate::devices::{keep_cluster_port, open_cluster_port};
+use crate::network::devices::{keep_cluster_port, open_cluster_port};
 
 /// Interval of the checks that every peer's Ethernet address is known. Followers send nothing to
 /// each other until an election, which must not wait for ARP.

@@ -33,7 +33,7 @@ use super::peers::Peers;
 use super::requests::{Context, Pending, SURVEY_INTERVAL};
 use super::{KeptControl, Link, ReplicaLog, Role};
 use crate::Night;
-use crate::boot::lowered;
+use crate::startup::boot::lowered;
 use rialto_sequencer::{FRAMES_PER_CYCLE_MAX, Intake, is_tick_due};
 
 /// Longest time in which a leader without new commands proposes nothing. Each of its frames makes

@@ -12,8 +12,8 @@ use rialto_protocol::types::{Nanos, Record as _};
 use rialto_runtime::agent::AgentError;
 
 use super::Link;
-use crate::boot::activation;
-use crate::time_jump::CONFIRM;
+use crate::startup::boot::activation;
+use crate::startup::time_jump::CONFIRM;
 use rialto_sequencer::Intake;
 
 /// Before a quorum is given up, the other hosts are asked for their state at this interval, and for

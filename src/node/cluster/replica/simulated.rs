@@ -8,8 +8,8 @@ use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::ring::Consumer;
 
 use super::{AddressCheck, HeapReserve, Link, Peers, Replica, ReplicaLog, ReplicaParts, Role};
-use crate::boot::TERM_GRACE_MS;
 use crate::cluster::SharedSettings;
+use crate::startup::boot::TERM_GRACE_MS;
 
 impl<L: ReplicaLog, C: Control> Replica<L, C> {
     /// A replica without counters, which begins an empty log with `market`.

@@ -1,0 +1,114 @@
+//! Reads the node's files again at SIGHUP. All of them are checked before any takes effect, so an
+//! invalid file changes nothing. The exception is the capture, which only its start can check.
+
+use std::error::Error;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::{fmt, io};
+
+use rialto_config::Config;
+use rialto_control_plane::supervisor::Supervisor;
+use rialto_protocol::types::Nanos;
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::log::{info, warn};
+
+use crate::cluster::SharedSettings;
+use crate::monitoring::health::{RenewedCertificate, UpkeepCounters};
+use crate::network::access::{AccessFile, Renewal};
+use crate::network::devices::Devices;
+use crate::startup::boot::{Booted, Order};
+
+counter_set! {
+    /// Counts the reloads.
+    pub(crate) struct ReloadCounters {
+        /// Reloads that took effect.
+        reloads,
+        /// Reloads that changed nothing, because a file was invalid.
+        reloads_refused,
+    }
+}
+
+/// Waits for SIGHUP.
+pub(crate) struct Reload {
+    /// The flag that the signal sets, and the node's file.
+    pub(crate) source: Option<(Arc<AtomicBool>, PathBuf)>,
+    /// The settings that the nodes of a cluster compare.
+    pub(crate) settings: Option<SharedSettings>,
+    counters: ReloadCounters,
+    published: CounterBlock,
+    certificate: RenewedCertificate,
+}
+
+impl fmt::Debug for Reload {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Reload").field("counters", &self.counters).finish_non_exhaustive()
+    }
+}
+
+impl Reload {
+    pub(crate) fn new(booted: &mut Booted, upkeep: &UpkeepCounters) -> Self {
+        Self {
+            certificate: upkeep.renewed.clone(),
+            source: None,
+            settings: match &booted.order {
+                Order::Alone(_) => None,
+                Order::Replicated(parts) => Some(parts.peers.settings.clone()),
+            },
+            counters: ReloadCounters::default(),
+            published: booted.counters.block("node", ReloadCounters::NAMES),
+        }
+    }
+
+    /// Reloads if the signal has come.
+    pub(crate) fn look(
+        &mut self,
+        access: Option<&mut AccessFile>,
+        supervisor: &Supervisor,
+        devices: &Devices,
+    ) {
+        let Some((flag, path)) = &self.source else { return };
+        if !flag.swap(false, Ordering::Relaxed) {
+            return;
+        }
+        let reload = || -> Result<(), Box<dyn Error>> {
+            let config = Config::load(path)?;
+            let entry = config.service().filter(|_| access.is_some());
+            let renewal =
+                entry.map(|service| Renewal::read(&config, &service.order_entry)).transpose()?;
+            check_certificates(&config)?;
+            devices.reload(&config)?;
+            supervisor.reload()?;
+            if let (Some(access), Some(renewal)) = (access, renewal) {
+                access.renew(renewal);
+            }
+            self.certificate.note(&config);
+            self.settings.iter().for_each(|settings| settings.reload(&config));
+            Ok(())
+        };
+        match reload() {
+            Ok(()) => {
+                info!("reloaded certificates, access lists and FIX sessions");
+                self.counters.reloads += 1;
+            }
+            Err(error) => {
+                warn!(%error, "reload refused: all settings stay as they were");
+                self.counters.reloads_refused += 1;
+            }
+        }
+        self.published.publish_now(&self.counters);
+    }
+}
+
+/// Checks that the certificates of a venue's API and FIX gateway can be used with their keys.
+///
+/// # Errors
+/// The first file that cannot.
+#[cfg_attr(not(feature = "tls"), expect(unused_variables, reason = "only TLS reads them"))]
+pub fn check_certificates(config: &Config) -> io::Result<()> {
+    #[cfg(feature = "tls")]
+    for tls in config.venue().into_iter().flat_map(|v| v.api.tls.iter().chain(&v.fix.tls)) {
+        rialto_net::tls::identity(&tls.certificate, &tls.key).map_err(io::Error::other)?;
+    }
+    Ok(())
+}

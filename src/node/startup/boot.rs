@@ -1,0 +1,455 @@
+//! Starts a node without a cluster: recovers the logs, begins a new term and restores the engine.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use rialto_config::{Config, secrets};
+use rialto_engine::{EngineBlocks, OnClose, RecoveredEngine, VERSION_MAX};
+use rialto_event_store::{
+    Control, ControlFile, Damage, Durability, Landmark, LogKind, Options, Reader, Recovered,
+    Snapshots, StoreError, Syncer, Writer, check_space, is_blank_log,
+};
+use rialto_protocol::types::command::{
+    ActivateVersion, AnyCommand, Command, CommandHeader, DayStart, TermStart, VenueLimits,
+};
+use rialto_protocol::types::{ClusterKey, Line, Nanos, Position, Record, SessionId, split_record};
+use rialto_protocol::wire::itch::PRICE_DECIMALS;
+use rialto_restart::{Restart, index_seed, lacks_beginning};
+use rialto_runtime::counters::CounterFile;
+use rialto_runtime::log::{error, info, warn};
+use rialto_runtime::sys::file::{boot_id, is_volatile, sync_name};
+use rialto_runtime::sys::log_memory::segment_path;
+use zerocopy::FromZeros as _;
+
+use crate::administration::books;
+use crate::administration::exchange;
+use crate::cluster::ReplicaParts;
+use crate::startup::data_loss::{Evidence, LogState, judge, unsynced};
+use crate::startup::days::{day_after_loss, first_day, used_by_now};
+use crate::startup::derived::{self, Derived};
+use crate::startup::locks::{open_control, when_unlocked};
+use crate::startup::progress::Progress;
+use crate::startup::rehearsal::rehearse;
+use crate::startup::time_jump;
+use crate::startup::unsynced::{is_cache_lost, open_written_again};
+use crate::storage::durable::SharedControl;
+use crate::storage::retention::Held;
+use crate::storage::scrub::BlockClient;
+use crate::wiring::entry_point::EntryPoint;
+use crate::{Night, NodeError, Start, known_limits};
+
+/// The recovered parts from which the node's stages are made.
+pub(crate) struct Booted {
+    pub(crate) order: Order,
+    pub(crate) engine: RecoveredEngine,
+    pub(crate) engine_blocks: EngineBlocks,
+    /// Writes the books to a file when the engine stops, if the start asked for that.
+    pub(crate) on_close: Option<OnClose>,
+    /// A reader before the first command.
+    pub(crate) commands: Reader,
+    /// A reader before the first event, to be cloned.
+    pub(crate) events: Reader,
+    pub(crate) entry_point: EntryPoint,
+    /// Limits the retirement of old segments in both logs.
+    pub(crate) held: Held,
+    /// That of the first commits.
+    pub(crate) durability: Durability,
+    /// For repairs from the other hosts.
+    pub(crate) blocks: Option<BlockClient>,
+    pub(crate) cluster_key: ClusterKey,
+    pub(crate) counters: CounterFile,
+    /// The session id of a day that starts with the node. It is recorded as used right before the
+    /// stages run, so that a start that fails earlier uses up none.
+    pub(crate) session: Option<SessionId>,
+}
+
+/// The part of the node that orders commands.
+pub(crate) enum Order {
+    /// The sequencer of a node without a cluster.
+    Alone(Box<Alone>),
+    /// The node's replica of the cluster's log.
+    Replicated(Box<ReplicaParts>),
+}
+
+/// What the sequencer of a node without a cluster starts with.
+pub(crate) struct Alone {
+    pub(crate) log: Writer,
+    pub(crate) syncer: Syncer,
+    pub(crate) night: Option<Night>,
+    /// The command that starts the node's term.
+    pub(crate) start: TermStart,
+    /// Commands that the sequencer proposes after `start`.
+    pub(crate) proposals: Vec<Line>,
+    /// The session of the trading day that starts with `proposals`, if any.
+    pub(crate) day: Option<SessionId>,
+}
+
+/// Minimum time that every port has to reconnect after a change of the leader.
+pub(crate) const TERM_GRACE_MS: u32 = 10_000;
+
+/// Recovers everything and begins a new term. The term is on disk before any command can carry it.
+#[allow(clippy::too_many_lines, reason = "a start is one sequence of steps")]
+pub(crate) fn boot(
+    config: &Config,
+    start: Start,
+    now: Nanos,
+) -> Result<(Booted, SharedControl), NodeError> {
+    let directory = &config.logs().directory;
+    let is_volatile = check_place(config)?;
+    let mut control = open_control(config)?;
+    let (durability, night) = first_durability(config, control.state(), is_volatile);
+    if control.state().is_some_and(|known| known.members_index > 0) {
+        return Err(NodeError::ClusterGone { directory: directory.clone() });
+    }
+    let boot_id = boot_id().map_err(NodeError::BootId)?;
+    let cache_lost = is_cache_lost(config, control.state(), boot_id)?;
+    let snapshots = Snapshots::new(&config.snapshots().directory);
+    let (landmark, events_landmark) =
+        landmarks(&snapshots)?.filter(|_| !cache_lost || control.has_synced_snapshots()).unzip();
+    let configured = config.capacity().tables().limits(config.logs().event_segment_bytes);
+    let seed = index_seed()?;
+    let restart = Restart::begin(&snapshots, (&configured, seed))?;
+    let (log_state, known, mut commands, recovered) =
+        open_commands(config, &start, &control, cache_lost, landmark)?;
+
+    let term = known.term.max(recovered.chain.term) + 1;
+    let is_empty = recovered.frames == 0;
+    // Without a cluster, appended commands are committed.
+    commands.commit(recovered.chain.end);
+    if !is_empty && !holds_a_day(&mut commands.reader())? {
+        return Err(NodeError::MarketIncomplete { directory: directory.clone() });
+    }
+    if is_empty {
+        exchange::begin_empty(config)?;
+    }
+    let mut day_begins = None;
+    let (limits, mut proposals) = match start.market {
+        Some(_) if !is_empty => {
+            return Err(NodeError::MarketNotWanted { directory: directory.clone() });
+        }
+        None if is_empty => return Err(NodeError::MarketWanted { directory: directory.clone() }),
+        Some(market) => {
+            let market = market()?;
+            let day = first_day(&market, now, known.session);
+            day_begins = Some(day.session);
+            let first =
+                first_commands(&configured, &[exchange::founding(config)?, market].concat(), &day);
+            rehearse(&configured, seed, &first, now)?;
+            (configured, first)
+        }
+        None => {
+            let limits = known_limits(&commands.reader(), &snapshots)?;
+            let limits = limits
+                .ok_or_else(|| NodeError::MarketIncomplete { directory: directory.clone() })?;
+            (limits, Vec::new())
+        }
+    };
+    let cluster_key = secrets::load_cluster_key(&config.control().cluster_key_file)?;
+    // The event log may have events of lost commands.
+    let is_whole = log_state == LogState::Whole;
+    let has_snapshot =
+        landmark.is_some_and(|it| it.end <= recovered.chain.end) && !start.new_incarnation;
+    if !is_whole && !has_snapshot && !lacks_beginning(&commands.reader()) {
+        set_aside(&config.logs().events(), now)?;
+    }
+    let options = Options {
+        unsynced: if cache_lost { u64::MAX } else { 0 },
+        last_index: if is_whole { u64::MAX } else { recovered.chain.index },
+        landmark: events_landmark,
+        ..Options::new(LogKind::Events, limits.event_segment_bytes)
+    };
+    let events = derived::open(config, &commands, options, now)?;
+    if durability == Durability::Disk {
+        // A new term implies that everything before it is on disk, even if the previous durability
+        // was "memory".
+        commands.sync()?;
+    }
+    let node = config.node().id;
+    let cut = log_state == LogState::MaybeCut;
+    let leading = Control { term, node, boot_id, clean: false, cut, durability, ..known };
+    control.begin(&leading, cache_lost)?;
+
+    // The logs belong to this process now, so it may replace the counters file.
+    let path = config.logs().counters();
+    let mut counters = CounterFile::create(&path, node, now)
+        .map_err(|source| NodeError::Counters { path, source })?;
+    let Derived { engine, engine_blocks, events, entry_point, held } =
+        derived::recover(config, (&commands, events), (&limits, restart), &mut counters, now)?;
+    time_jump::check(config, engine.engine(), (commands.chain().time, now), time_jump::CONFIRM)?;
+    if cut {
+        // A control file that is new, or comes from a backup, knows nothing of the lost days.
+        let is_restored = start.new_incarnation || known.session == SessionId::BLANK;
+        let mut used = known.session;
+        if is_restored {
+            used = used.max(used_by_now(engine.engine(), now));
+            control.store(Control { session: used, ..leading })?;
+        }
+        if let Some((again, session)) = day_after_loss(engine.engine(), used, now) {
+            (proposals, day_begins) = (again, Some(session));
+        }
+        if let Some((_, logged)) = exchange::after_loss(config, engine.engine(), now)? {
+            proposals.splice(..0, logged);
+        }
+    }
+    let on_close = start.books_out.map(|path| books_to(path, config));
+    let start = TermStart {
+        header: CommandHeader::internal::<TermStart>(now),
+        term,
+        node,
+        term_grace_ms: TERM_GRACE_MS,
+        ..TermStart::new_zeroed()
+    }
+    .with_reopening_ms(config.outage().reopening_ms(now.since(commands.chain().time)));
+    let syncer = Syncer::start(&config.logs().commands(), commands.chain().segment_bytes)?;
+    let booted = Booted {
+        engine,
+        engine_blocks,
+        on_close,
+        commands: commands.reader(),
+        events,
+        entry_point,
+        held,
+        durability,
+        blocks: None,
+        cluster_key,
+        counters,
+        session: day_begins,
+        order: Order::Alone(Box::new(Alone {
+            log: commands,
+            syncer,
+            night,
+            start,
+            proposals,
+            day: day_begins,
+        })),
+    };
+    Ok((booted, SharedControl::new(control)))
+}
+
+/// The first commands of a log: its limits, the newest version of the rules, the market and the
+/// first day.
+pub(crate) fn first_commands(limits: &VenueLimits, market: &[Line], day: &DayStart) -> Vec<Line> {
+    let activate = activation(VERSION_MAX);
+    [limits.lines(), activate.lines(), market, day.lines()].concat()
+}
+
+/// The commands of [`first_commands`] for nodes that know only an earlier `version`.
+pub(crate) fn lowered(mut first: &[Line], version: u32) -> Vec<Line> {
+    let mut commands = Vec::new();
+    while let Ok((command, rest)) = split_record(first) {
+        match AnyCommand::parse(command) {
+            Ok(AnyCommand::Released(Command::ActivateVersion(_))) => {
+                commands.extend_from_slice(activation(version).lines());
+            }
+            Ok(AnyCommand::Released(_)) => commands.extend_from_slice(command),
+            _ => {}
+        }
+        first = rest;
+    }
+    commands
+}
+
+/// The command that activates a version of the rules.
+pub(crate) fn activation(version: u32) -> ActivateVersion {
+    let header = CommandHeader::internal::<ActivateVersion>(Nanos::ZERO);
+    ActivateVersion { header, version, ..ActivateVersion::new_zeroed() }
+}
+
+/// Returns a function that writes the books to `path` when the engine stops.
+pub(crate) fn books_to(path: PathBuf, config: &Config) -> OnClose {
+    let decimals = config.service().map_or(PRICE_DECIMALS, |service| service.feed.price_decimals);
+    Box::new(move |engine| {
+        if let Err(error) = books::write(engine, decimals, &path) {
+            error!(path = %path.display(), %error, "cannot write the order books to their file");
+        }
+    })
+}
+
+/// The positions of the newest snapshot in both logs. A damaged snapshot is skipped here, and
+/// reported when it would be restored.
+pub(crate) fn landmarks(snapshots: &Snapshots) -> Result<Option<(Landmark, Landmark)>, NodeError> {
+    let newest = snapshots.newest_first()?.first().and_then(|path| Snapshots::mark(path).ok());
+    Ok(newest.map(|mark| (Landmark::of(&mark.commands), mark.events)))
+}
+
+/// The durability with which a node begins, and the switch of one that has nights. That begins as
+/// it has ended, so that a second power cut during the start loses nothing either.
+pub(crate) fn first_durability(
+    config: &Config,
+    was: Option<&Control>,
+    is_volatile: bool,
+) -> (Durability, Option<Night>) {
+    match config.logs().durability {
+        Durability::Memory if !is_volatile => {
+            let last = was.map_or(Durability::Memory, |was| was.durability);
+            (last, Some(Night::new(last)))
+        }
+        configured => (configured, None),
+    }
+}
+
+/// Fails if the logs' directory is unsuitable for the durability, or has too little space. Returns
+/// whether it is in memory.
+pub(crate) fn check_place(config: &Config) -> Result<bool, NodeError> {
+    let logs = config.logs();
+    let existing = logs.directory.ancestors().find(|path| path.exists());
+    let volatile = is_volatile(existing.unwrap_or(Path::new(".")))
+        .map_err(|source| NodeError::Examine { directory: logs.directory.clone(), source })?;
+    if volatile && logs.durability == Durability::Disk {
+        return Err(NodeError::VolatileLogs { directory: logs.directory.clone() });
+    }
+    // Each log starts with two segments. A node that failed earlier may have left some of them.
+    let sizes =
+        [(logs.commands(), logs.command_segment_bytes), (logs.events(), logs.event_segment_bytes)];
+    let lacking = |(directory, bytes): &(PathBuf, u64)| {
+        let there = |number| segment_path(directory, number).exists();
+        // An older log has later segments, too; only its first two are counted here.
+        bytes * (0..2).filter(|&number| !there(number)).count() as u64
+    };
+    let need = sizes.iter().map(lacking).sum();
+    check_space(&logs.directory, need)?;
+    Ok(volatile)
+}
+
+/// Opens the command log, and judges from its contents whether anything was lost.
+fn open_commands(
+    config: &Config,
+    start: &Start,
+    control: &ControlFile,
+    cache_lost: bool,
+    landmark: Option<Landmark>,
+) -> Result<(LogState, Control, Writer, Recovered), NodeError> {
+    let known = control.state().copied();
+    let evidence = |log_is_empty, cache_lost| Evidence {
+        control: known.as_ref(),
+        log_is_empty,
+        cache_lost,
+        new_incarnation: start.new_incarnation,
+    };
+    let judged = |is_empty, cache_lost| {
+        judge(evidence(is_empty, cache_lost)).map_err(|gone| gone.error(config))
+    };
+    if is_blank_log(&config.logs().commands())? {
+        // For a durable log that is missing, this error is more precise than that of opening it.
+        judged(true, cache_lost)?;
+    }
+    let was = known.unwrap_or_default();
+    let durable = if start.new_incarnation { Position::FIRST } else { was.durable };
+    let incarnation = was.incarnation + u32::from(start.new_incarnation);
+    let segment_bytes = config.logs().command_segment_bytes;
+    // If the log is in doubt, all of it is checked.
+    let landmark = landmark.filter(|_| !start.new_incarnation && !control.failed_syncs().commands);
+    let options = Options::new(LogKind::Commands, segment_bytes);
+    let open = |cache_lost| {
+        let unsynced = unsynced(evidence(false, cache_lost));
+        open_log(config, Options { durable, unsynced, landmark, ..options })
+    };
+    let ((writer, recovered), cache_lost) =
+        open_written_again(config, (known.as_ref(), control.failed_syncs(), cache_lost), open)?;
+    let log_state = judged(recovered.frames == 0, cache_lost)?;
+    let durable_sequence = if start.new_incarnation { 1 } else { was.durable_sequence };
+    let control = Control { incarnation, durable, durable_sequence, ..was };
+    Ok((log_state, control, writer, recovered))
+}
+
+/// Whether the command log of a stopped node has the start of a trading day, and therefore its
+/// whole market.
+///
+/// # Errors
+/// The command log cannot be read.
+#[doc(hidden)]
+pub fn has_begun(config: &Config) -> Result<bool, NodeError> {
+    let commands = config.logs().commands();
+    if is_blank_log(&commands)? {
+        return Ok(false);
+    }
+    match Reader::open(&commands) {
+        // The start repairs it, or names the remedy.
+        Err(StoreError::Damaged { .. }) => Ok(true),
+        log => holds_a_day(&mut log?),
+    }
+}
+
+/// Whether the log has the start of a trading day. The market's commands come before it, so they
+/// are complete.
+pub(crate) fn holds_a_day(commands: &mut Reader) -> Result<bool, NodeError> {
+    if lacks_beginning(commands) {
+        // Segments are retired only after a trading day has started.
+        return Ok(true);
+    }
+    loop {
+        let frame = match commands.next_frame() {
+            // A damaged log must never pass for one that can be discarded.
+            Err(StoreError::Unreadable { .. }) => return Ok(true),
+            frame => frame?,
+        };
+        let Some(frame) = frame else { return Ok(false) };
+        let mut records = frame.records().map_while(Result::ok);
+        if records.any(|record| matches!(Command::parse(record.lines), Ok(Command::DayStart(_)))) {
+            return Ok(true);
+        }
+    }
+}
+
+/// Renames the directory of a log that is not empty; the new name has the time. The files are kept
+/// for investigation.
+pub(crate) fn set_aside(directory: &Path, now: Nanos) -> Result<(), NodeError> {
+    if is_blank_log(directory)? {
+        return Ok(());
+    }
+    let aside = directory.with_extension(format!("aside-{}", now.0));
+    warn!(from = %directory.display(), to = %aside.display(), "renamed the log's directory");
+    fs::rename(directory, &aside)
+        .and_then(|()| sync_name(directory))
+        .map_err(|source| NodeError::SetAside { directory: directory.to_owned(), source })
+}
+
+pub(crate) fn open_log(
+    config: &Config,
+    options: Options,
+) -> Result<(Writer, Recovered), NodeError> {
+    let (logs, kind) = (config.logs(), options.kind);
+    let directory = match kind {
+        LogKind::Commands => logs.commands(),
+        LogKind::Events => logs.events(),
+    };
+    let mut progress = Progress::new(format!("checking {kind}"));
+    let mut open = |options| {
+        when_unlocked(|| {
+            Writer::open_watched(&directory, options, &mut |done, all| progress.at(done, all))
+        })
+    };
+    let opened = match open(options) {
+        Err(StoreError::SegmentSize { found, wanted, .. }) => {
+            warn!(log = %kind, found, wanted, "the configured segment size differs from the log's, \
+                                               which stays in force");
+            open(Options { segment_bytes: found, ..options })
+        }
+        opened => opened,
+    };
+    let (writer, recovered) = opened?;
+    drop(progress);
+    say_opened(kind, &recovered);
+    Ok((writer, recovered))
+}
+
+/// Logs the state in which a log was found.
+pub(crate) fn say_opened(kind: LogKind, recovered: &Recovered) {
+    match &recovered.torn {
+        Some(torn) if torn.damage == Damage::BehindLast => {
+            warn!(log = %kind, ?torn, "removed the frames after the last command that stays");
+        }
+        Some(torn) if torn.frames > 0 => {
+            error!(log = %kind, ?torn, "removed complete frames after a gap that a power loss \
+                                        left");
+        }
+        // The engine writes events directly into the log, so this is normal after a kill.
+        Some(torn) if kind == LogKind::Events => {
+            info!(log = %kind, ?torn, "removed events of commands that were being applied when the \
+                                       node stopped; they are applied again");
+        }
+        Some(torn) => warn!(log = %kind, ?torn, "removed the rest of an unfinished write"),
+        None => {}
+    }
+    info!(log = %kind, frames = recovered.frames, records = recovered.records, "opened");
+}

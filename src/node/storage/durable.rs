@@ -1,0 +1,165 @@
+//! The thread that makes the command log durable if appends count in memory, and records its
+//! progress in the control file.
+//!
+//! It keeps the usual priority. It maps files, and a starved thread that holds the process's
+//! `mmap_lock` stops the order thread at its next page fault.
+
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use rialto_event_store::{BackgroundSync, Control, ControlError, ControlFile, FailedSyncs};
+use rialto_protocol::types::{Nanos, Position};
+use rialto_runtime::agent::StopFlag;
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::sys::file::BootId;
+
+use crate::{Night, NodeError};
+
+/// Interval between syncs of the pages that the sequencer has filled.
+const SYNC_INTERVAL: Duration = Duration::from_millis(5);
+/// The same after a sync that found no such page.
+const IDLE_INTERVAL: Duration = Duration::from_millis(50);
+/// Interval between syncs that cover the whole log, including the page that is still being filled,
+/// and are recorded. So a record becomes durable after about this time, unless the disk is slow.
+const RECORD_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The boot id in the control file of a node that has given up its incarnation. With "memory", the
+/// next start of any release takes it for a power cut, and joins as a new member.
+pub(crate) const RENOUNCED: BootId = [0; 16];
+
+counter_set! {
+    /// Progress of the background sync. All zero if there is none: with logs in memory, or if the
+    /// sequencer waits for the disk itself.
+    pub(crate) struct DurableCounters {
+        /// The command log is durable up to this position, according to the control file.
+        position,
+        /// The sequence of the command at this position.
+        sequence,
+    }
+}
+
+/// The control file, which several threads of the node write.
+#[derive(Clone, Debug)]
+pub(crate) struct SharedControl(Arc<Mutex<ControlFile>>);
+
+impl SharedControl {
+    pub(crate) fn new(control: ControlFile) -> Self {
+        Self(Arc::new(Mutex::new(control)))
+    }
+
+    /// The last stored state; the default if there is none yet.
+    pub(crate) fn state(&self) -> Control {
+        self.lock().state().copied().unwrap_or_default()
+    }
+
+    /// The position up to which the command log is durable.
+    pub(crate) fn durable(&self) -> Position {
+        self.lock().state().map_or(Position::FIRST, |state| state.durable)
+    }
+
+    /// Applies `change` to the last state and stores the result, unless nothing has changed.
+    pub(crate) fn update(
+        &self,
+        change: impl FnOnce(Control) -> Control,
+    ) -> Result<(), ControlError> {
+        let mut control = self.lock();
+        let known = control.state().copied();
+        let state = known.unwrap_or_default();
+        let changed = change(state);
+        if known == Some(changed) { Ok(()) } else { control.store(changed) }
+    }
+
+    /// The logs with a failed sync.
+    pub(crate) fn failed_syncs(&self) -> FailedSyncs {
+        self.lock().failed_syncs()
+    }
+
+    /// Applies `change` to the set of logs with a failed sync, and records the result.
+    pub(crate) fn note_failed_syncs(
+        &self,
+        change: impl FnOnce(FailedSyncs) -> FailedSyncs,
+    ) -> Result<(), ControlError> {
+        let mut control = self.lock();
+        let failed = change(control.failed_syncs());
+        control.note_failed_syncs(failed)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, ControlFile> {
+        self.0.lock().expect("a panic ends the process")
+    }
+}
+
+/// The running background sync.
+#[derive(Debug)]
+pub(crate) struct Background {
+    thread: JoinHandle<Result<(), NodeError>>,
+    stop: StopFlag,
+}
+
+impl Background {
+    pub(crate) fn start(
+        log: BackgroundSync,
+        (control, night): (SharedControl, Night),
+        published: CounterBlock,
+    ) -> io::Result<Self> {
+        let stop = StopFlag::default();
+        let asked = stop.clone();
+        let thread = thread::Builder::new()
+            .name("durable".to_owned())
+            .spawn(move || run(log, (&control, &night), published, &asked))?;
+        Ok(Self { thread, stop })
+    }
+
+    /// Whether the thread has ended by itself, because a sync failed.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.thread.is_finished()
+    }
+
+    /// Stops the thread, after everything committed so far is durable.
+    pub(crate) fn stop(self) -> Result<(), NodeError> {
+        self.stop.stop();
+        self.thread.join().expect("a panic ends the process")
+    }
+}
+
+fn run(
+    mut log: BackgroundSync,
+    (control, night): (&SharedControl, &Night),
+    mut published: CounterBlock,
+    stop: &StopFlag,
+) -> Result<(), NodeError> {
+    let (mut record_at, mut synced) = (Instant::now() + RECORD_INTERVAL, None);
+    loop {
+        let last = stop.is_set();
+        let durable = if last || Instant::now() >= record_at {
+            record_at = Instant::now() + RECORD_INTERVAL;
+            let durable = log.sync_all()?;
+            control.update(|state| Control {
+                durable: durable.position,
+                durable_sequence: durable.sequence,
+                ..state
+            })?;
+            night.record(durable.position, |durability| {
+                control.update(|state| match state.boot_id {
+                    RENOUNCED => state,
+                    _ => Control { durability, ..state },
+                })
+            })?;
+            // The counters change as often as the control file.
+            published.rewind();
+            let (position, sequence) = (durable.position.0, durable.sequence);
+            DurableCounters { position, sequence }.publish(&mut published);
+            durable
+        } else {
+            log.sync()?
+        };
+        if last {
+            return Ok(());
+        }
+        let is_idle = synced.replace(durable) == Some(durable);
+        let pause = if is_idle { IDLE_INTERVAL } else { SYNC_INTERVAL };
+        thread::sleep(pause.min(record_at.saturating_duration_since(Instant::now())));
+    }
+}
