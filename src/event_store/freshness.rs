@@ -8,7 +8,7 @@ use std::fmt;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use rialto_protocol::types::{Nanos, Position};
+use rialto_protocol::types::Position;
 use rialto_runtime::counters::{CounterBlock, Verdict};
 use rialto_runtime::deadlines::READER_LAG;
 use rialto_runtime::sync::lock;

@@ -20,7 +20,6 @@ use std::sync::mpsc::Sender;
 
 use rialto_config::Config;
 use rialto_config::venue::Program;
-use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
 use rialto_runtime::log::warn;
 

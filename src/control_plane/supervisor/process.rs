@@ -13,9 +13,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::StopFlag;
-use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::counters::{CounterBlock, counter_set};
 use rialto_runtime::deadlines::{COMPANION_RESTART, COMPANION_SILENCE};
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::logging::{pass_on, queued_stderr};

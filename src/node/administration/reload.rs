@@ -9,7 +9,6 @@ use std::{fmt, io};
 
 use rialto_config::Config;
 use rialto_control_plane::supervisor::Supervisor;
-use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::{info, warn};
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rialto_consensus::{Control, FrameLog, JumpLimit, Moment, Node, Stranger, Troubles};
 use rialto_net::Probes;
 use rialto_protocol::types::Nanos;
-use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::counters::{CounterBlock, counter_set};
 use rialto_runtime::log::{error, info, warn};
 
 use super::Link;

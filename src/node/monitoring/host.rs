@@ -11,7 +11,6 @@ use std::sync::mpsc::channel;
 use std::thread;
 use std::time::Duration;
 
-use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterFile, CounterSet as _, counter_set};
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::process::give_way;

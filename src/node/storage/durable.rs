@@ -10,7 +10,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use rialto_event_store::{BackgroundSync, Control, ControlError, ControlFile, FailedSyncs};
-use rialto_protocol::types::{Nanos, Position};
+use rialto_protocol::types::Position;
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::sys::file::BootId;

@@ -12,7 +12,6 @@ use std::time::{Duration, Instant};
 use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_control_plane::lags::{self, READERS};
 use rialto_event_store::freshness::Lag;
-use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterBlock, CounterFile, Rejects};
 use rialto_runtime::deadlines::{COMPANION_PROGRESS, COMPANION_SILENCE, READER_LAG};
 use rialto_runtime::log::warn;

@@ -11,7 +11,7 @@ use std::{fs, io};
 use rialto_config::Config;
 use rialto_event_store::manifest::MANIFEST;
 use rialto_event_store::{Reader, Snapshots};
-use rialto_protocol::types::{LINE_BYTES, Nanos, Position};
+use rialto_protocol::types::{LINE_BYTES, Position};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::{CounterBlock, CounterFile};
 use rialto_text::pem;

@@ -23,7 +23,7 @@ use rialto_event_store::{
     SnapshotFileError, SnapshotMark, Snapshots, StoreError, Writer,
 };
 use rialto_protocol::types::event::LogEvent;
-use rialto_protocol::types::{LINE_BYTES, Nanos, Position};
+use rialto_protocol::types::{LINE_BYTES, Position};
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::log::{info, warn};

@@ -16,7 +16,7 @@ use rialto_config::{Config, ScrubPace};
 use rialto_event_store::damage::{Report, address, take_reports};
 use rialto_event_store::scrub::{ScrubRecord, SegmentScrub};
 use rialto_event_store::{LogKind, Reader, StoreError};
-use rialto_protocol::types::{Nanos, Position};
+use rialto_protocol::types::Position;
 use rialto_runtime::agent::{StopFlag, real_time};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::{error, warn};
