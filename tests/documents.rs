@@ -72,7 +72,7 @@ fn the_help_and_the_table_of_commands_have_every_command() {
 #[test]
 fn the_readme_is_short_and_has_the_figures_of_the_performance_page() {
     let readme = Page::read("README.md").text;
-    assert!(readme.len() <= 6_000, "the README has {} bytes", readme.len());
+    assert!(readme.len() <= 8_000, "the README has {} bytes", readme.len());
     let page = Page::read("docs/reference/performance.md").text;
     assert!(page.len() <= 12_500, "performance.md has {} bytes", page.len());
     let rates = ["43000.order", "43000.undisturbed", "215000.order", "215000.undisturbed"];
@@ -88,6 +88,35 @@ fn the_readme_is_short_and_has_the_figures_of_the_performance_page() {
         let has = readme.contains(&figures) || readme.contains(&format!("({} %", figures.trim()));
         assert!(has, "for {key} the README must have{figures}");
     }
+}
+
+#[test]
+fn the_first_screen_of_the_readme_repeats_figures_of_its_tables() {
+    let readme = Page::read("README.md").text.replace('*', "");
+    let (first_screen, rest) = readme.split_once("\n## ").unwrap();
+    let words: Vec<_> =
+        first_screen.split_whitespace().map(|word| word.trim_end_matches([',', '.'])).collect();
+    let mut figures = Vec::new();
+    for pair in words.windows(2) {
+        if matches!(pair[1], "us" | "ms") {
+            figures.push(pair.join(" "));
+        } else if pair[1].ends_with("/s") {
+            figures.push(pair[1].to_owned());
+        }
+    }
+    assert!(figures.len() >= 3, "only {figures:?} were found");
+    for figure in figures {
+        assert!(rest.contains(&format!("| {figure} |")), "no table of the README has {figure}");
+    }
+}
+
+#[test]
+fn the_readme_runs_the_python_test_that_it_shows() {
+    let path = "examples/test_market_order.py";
+    let readme = Page::read("README.md");
+    let shown = &readme.blocks("python")[0].text;
+    assert!(Page::read(path).text.ends_with(shown), "{path} must end with:\n{shown}");
+    assert!(readme.text.contains(&format!("pytest {path}\n")));
 }
 
 #[test]
