@@ -124,6 +124,7 @@ fn every_package_has_the_number_of_this_release() {
     let number = env!("CARGO_PKG_VERSION");
     let files = [
         ("docs/reference/compatibility.md", format!("| {number} | this tree |")),
+        ("CHANGELOG.md", format!("\n## {number}\n")),
         ("dpdk/Cargo.toml", format!("version = \"{number}\"")),
         ("src/client/python/pyproject.toml", format!("version = \"{number}\"")),
         ("benches/peers/Cargo.lock", format!("\"rialto\"\nversion = \"{number}\"")),
@@ -302,8 +303,8 @@ struct Block {
 fn pages() -> Vec<Page> {
     let below = files_under(Path::new("docs")).into_iter();
     let below = below.map(|path| path.to_str().unwrap().to_owned());
-    let paths =
-        ["README.md", "CONTRIBUTING.md", "SECURITY.md"].map(str::to_owned).into_iter().chain(below);
+    let at_the_top = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"];
+    let paths = at_the_top.map(str::to_owned).into_iter().chain(below);
     let is_page = |path: &String| Path::new(path).extension().is_some_and(|of| of == "md");
     paths.filter(is_page).map(|path| Page::read(&path)).collect()
 }

@@ -162,7 +162,7 @@ RELEASES["0.1.1"] = [
     # These expect shares left of a replaced order, or an unknown cost of 0.
     "test(the_life_of_an_order_has_those_that_it_replaced_and_that_replaced_it)",
     "test(busted_trades_are_in_no_candle_and_no_gain)",
-    # These expect a result that docs/reference/compatibility.md lists as corrected.
+    # These expect a result that CHANGELOG.md lists as corrected.
     "test(what_the_exchange_refuses_has_its_reason)",
     "test(instruments_and_phases_are_told_in_both_versions)",
     "test(a_log_without_a_control_file_is_refused_and_a_new_incarnation_continues_it)",
