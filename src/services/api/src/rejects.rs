@@ -19,11 +19,15 @@ mod tests {
 
     #[test]
     fn every_reason_is_documented() {
+        /// OUCH defines this reason, but the exchange never sends it.
+        const PROCESSING_ERROR: u16 = 0x0A;
+
         let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/connecting/api.md");
         let page = std::fs::read_to_string(page).unwrap();
         for (number, code, _) in REASONS {
             let row = format!("| `{code}` | 0x{number:02X} |\n");
-            assert!(page.contains(&row), "docs/connecting/api.md has no row {row}");
+            let is_sent = number != PROCESSING_ERROR;
+            assert_eq!(page.contains(&row), is_sent, "the row {row} in docs/connecting/api.md");
         }
         assert_eq!(rejected(0x1D).code, "INVALID_PRICE");
         assert_eq!(rejected(0xFFFF).code, "REFUSED");
