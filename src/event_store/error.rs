@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use rialto_protocol::types::{FrameError, Position};
 use rialto_runtime::sys::file;
 
-use super::segment::{LogKind, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN};
+use crate::log::segment::{LogKind, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN};
 
 /// Why a log cannot be opened, extended or read.
 #[derive(Debug, thiserror::Error)]
@@ -219,7 +219,7 @@ pub enum Damage {
     #[error("the file is cut short, or has an unreadable sector")]
     Short,
     /// The frame has a higher index than the log should have: see
-    /// [`Options::last_index`](super::Options::last_index).
+    /// [`Options::last_index`](crate::Options::last_index).
     #[error("it comes after the last valid index")]
     BehindLast,
 }
@@ -238,13 +238,13 @@ impl StoreError {
     }
 
     /// For `map_err`: a sync of the segment at `path` failed.
-    pub(super) fn unsynced(path: &Path) -> impl FnOnce(io::Error) -> Self {
+    pub(crate) fn unsynced(path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_owned();
         move |source| Self::Unsynced { path, source }
     }
 
     /// For `map_err`: the `need` bytes of the file at `path` could not be allocated.
-    pub(super) fn allocating(path: &Path, need: u64) -> impl FnOnce(io::Error) -> Self {
+    pub(crate) fn allocating(path: &Path, need: u64) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_owned();
         move |source| {
             if !file::is_full(&source) {

@@ -12,9 +12,9 @@ use rialto_protocol::types::{
     FRAME_HEADER_BYTES, FrameChain, FrameHeader, LINE_BYTES, Line, Position, SEGMENT_HEADER_BYTES,
 };
 
-use super::loading::Pages;
-use super::log::{LogSegment, checked_header};
-use super::{Durability, Frame, Options, Reader, Recovered, StoreError, Writer};
+use crate::log::loading::Pages;
+use crate::log::{LogSegment, checked_header};
+use crate::{Durability, Frame, Options, Reader, Recovered, StoreError, Writer};
 
 /// The writer of a log that can be read by index.
 #[derive(Debug)]

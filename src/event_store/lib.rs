@@ -5,6 +5,18 @@
 //! [`Reader`]s, in this or in other processes, see the frames before the commit position. The store
 //! does not decide what is committed or when it becomes durable, and does not interpret records.
 //!
+//! | module | subject |
+//! |---|---|
+//! | `writer`, `reader` | append, commit and read frames: every order passes here |
+//! | `indexed` | the writer of a cluster's command log, which finds frames by index |
+//! | `log` | the mapped segments that writer and readers share, from preparation to retirement |
+//! | `durability` | syncs to the disk |
+//! | `integrity` | recovery at a start, checks and repairs |
+//! | `node_state` | control file, identity and snapshots |
+//! | `copies` | copies of a log on other nodes and in the archive |
+//! | `following` | cursors, digests and freshness for programs that follow the logs |
+//! | `records` | fields of records and joined trades, for tools and services |
+//!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 //!
 //! ```no_run
@@ -32,92 +44,64 @@
 //!
 //! See `docs/reference/formats/log.md`.
 
-mod background;
-mod beginning;
-#[doc(hidden)]
-pub mod checkpoint;
-mod columns;
-mod control;
-mod copy;
-mod cursor;
-#[doc(hidden)]
-pub mod damage;
-#[doc(hidden)]
-pub mod difference;
-mod digest;
+mod copies;
+mod durability;
 mod error;
-#[doc(hidden)]
-pub mod fields;
-mod frame_check;
-#[doc(hidden)]
-pub mod freshness;
-mod identity;
-mod index;
+mod following;
 mod indexed;
-mod limits;
-mod loading;
+mod integrity;
 mod log;
-#[doc(hidden)]
-pub mod manifest;
-mod node_counters;
-mod pace;
-mod preparer;
+mod node_state;
 mod reader;
 mod record_starts;
-mod recovery;
-mod repair;
-mod retirement;
-mod rewriting;
-#[doc(hidden)]
-pub mod scrub;
-mod segment;
-mod snapshots;
-mod stream;
-mod survey;
-mod syncer;
-mod tail;
-#[doc(hidden)]
-pub mod trades;
-mod walk;
+mod records;
 mod writer;
 
-pub use background::{BackgroundSync, Watermark};
 #[doc(hidden)]
-pub use beginning::beginning_of;
+pub use copies::columns::ColumnWriter;
+pub use copies::copy::{LogCopy, LogRange, OpenRange};
 #[doc(hidden)]
-pub use columns::ColumnWriter;
+pub use copies::manifest;
+pub use copies::stream::{FrameStream, Frames};
+pub use copies::walk::{Cause, Causes, LogWalk, Passed, WalkError, WalkStart};
+pub use durability::background::{BackgroundSync, Watermark};
 #[doc(hidden)]
-pub use control::FailedSyncs;
-pub use control::{Control, ControlError, ControlFile, MEMBERS_MAX, MemberRecord};
-pub use copy::{LogCopy, LogRange, OpenRange};
-#[doc(hidden)]
-pub use cursor::{Cursor, Place};
-#[doc(hidden)]
-pub use digest::Digests;
+pub use durability::rewriting::{sync_committed, write_again};
+pub use durability::syncer::Syncer;
 pub use error::{Damage, StoreError};
 #[doc(hidden)]
-pub use frame_check::FrameCheck;
+pub use following::cursor::{Cursor, Place};
 #[doc(hidden)]
-pub use identity::{ExchangeId, Identity};
+pub use following::digest::Digests;
+#[doc(hidden)]
+pub use following::node_counters::NodeCounters;
+#[doc(hidden)]
+pub use following::tail::{LogTail, Stall, TailState};
+#[doc(hidden)]
+pub use following::{checkpoint, freshness};
 pub use indexed::IndexedWriter;
-pub use limits::venue_limits;
 #[doc(hidden)]
-pub use node_counters::NodeCounters;
+pub use integrity::frame_check::FrameCheck;
+pub use integrity::recovery::{CHECKED_AGAIN_BYTES, Landmark, Recovered, Torn, is_blank_log};
+#[doc(hidden)]
+pub use integrity::recovery::{may_continue, sound_end};
+pub use integrity::repair::{Mended, Repair, RepairError, repair};
+pub use integrity::survey::{Known, SegmentSurvey, Survey, survey, survey_knowing};
+#[doc(hidden)]
+pub use integrity::{damage, scrub};
+#[doc(hidden)]
+pub use log::beginning::beginning_of;
+pub use log::retirement::{Retention, Retirement};
+pub use log::segment::{LogKind, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN};
+#[doc(hidden)]
+pub use node_state::control::FailedSyncs;
+pub use node_state::control::{Control, ControlError, ControlFile, MEMBERS_MAX, MemberRecord};
+#[doc(hidden)]
+pub use node_state::identity::{ExchangeId, Identity};
+pub use node_state::snapshots::{SNAPSHOTS_KEPT, SnapshotFileError, SnapshotMark, Snapshots};
 pub use reader::{Frame, LogRecord, Reader, Records};
-pub use recovery::{CHECKED_AGAIN_BYTES, Landmark, Recovered, Torn, is_blank_log};
+pub use records::limits::venue_limits;
 #[doc(hidden)]
-pub use recovery::{may_continue, sound_end};
-pub use repair::{Mended, Repair, RepairError, repair};
-pub use retirement::{Retention, Retirement};
-#[doc(hidden)]
-pub use rewriting::{sync_committed, write_again};
+pub use records::{difference, fields, trades};
 pub use rialto_runtime::sys::log_positions::WriterState;
-pub use segment::{LogKind, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN};
-pub use snapshots::{SNAPSHOTS_KEPT, SnapshotFileError, SnapshotMark, Snapshots};
-pub use stream::{FrameStream, Frames};
-pub use survey::{Known, SegmentSurvey, Survey, survey, survey_knowing};
-pub use syncer::Syncer;
-#[doc(hidden)]
-pub use tail::{LogTail, Stall, TailState};
-pub use walk::{Cause, Causes, LogWalk, Passed, WalkError, WalkStart};
 pub use writer::{Durability, Options, Writer, check_space};

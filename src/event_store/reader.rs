@@ -13,11 +13,11 @@ use rialto_protocol::types::{
 use rialto_runtime::sys::file::DirectoryLock;
 use rialto_runtime::sys::log_memory::LogMemory;
 
-use super::loading::Pages;
-use super::log::{Log, LogSegment, SegmentError, format_of};
-use super::record_starts::RecordStarts;
-use super::recovery::find_end;
-use super::{Damage, LogKind, StoreError, WriterState};
+use crate::integrity::recovery::find_end;
+use crate::log::loading::Pages;
+use crate::log::{Log, LogSegment, SegmentError, format_of};
+use crate::record_starts::RecordStarts;
+use crate::{Damage, LogKind, StoreError, WriterState};
 
 /// A stage that lags by more bytes may get its frames from the disk.
 const FRESH_BYTES: u64 = 16 << 20;
@@ -27,9 +27,9 @@ const FRESH_BYTES: u64 = 16 << 20;
 /// Cloning is cheap. A clone starts from the same position and then moves independently.
 #[derive(Clone, Debug)]
 pub struct Reader {
-    pub(super) log: Arc<Log>,
+    pub(crate) log: Arc<Log>,
     /// The end of the last frame that was returned.
-    pub(super) end: Position,
+    pub(crate) end: Position,
     /// The segment of the last frame that was returned in order.
     following: Option<LogSegment>,
     /// The segment of the last frame that was looked up.
@@ -105,7 +105,7 @@ impl Reader {
         Ok(Self::new(Arc::new(log)))
     }
 
-    pub(super) fn new(log: Arc<Log>) -> Self {
+    pub(crate) fn new(log: Arc<Log>) -> Self {
         let chain = log.beginning();
         Self {
             log,
@@ -285,7 +285,7 @@ impl Reader {
 
     /// The number of the first segment whose first frame header satisfies `is_so`. All later
     /// segments must satisfy it, too. If there is none, the number after the last segment.
-    pub(super) fn first_segment_where(
+    pub(crate) fn first_segment_where(
         &mut self,
         is_so: impl Fn(&FrameHeader) -> bool,
     ) -> Result<u64, StoreError> {
@@ -323,7 +323,7 @@ impl Reader {
     }
 
     /// The path of segment `number`.
-    pub(super) fn segment_path(&self, number: u64) -> PathBuf {
+    pub(crate) fn segment_path(&self, number: u64) -> PathBuf {
         self.log.segment_path(number)
     }
 
@@ -396,7 +396,7 @@ impl Reader {
     }
 
     /// The frame that ends at `end`; `None` at the beginning of the log.
-    pub(super) fn frame_before(&mut self, end: Position) -> Result<Option<Frame<'_>>, StoreError> {
+    pub(crate) fn frame_before(&mut self, end: Position) -> Result<Option<Frame<'_>>, StoreError> {
         if end <= self.beginning().end {
             return Ok(None);
         }
@@ -425,7 +425,7 @@ impl<'a> Frame<'a> {
     }
 
     /// The chain after this frame, for a log with segments of this size.
-    pub(super) fn chain(&self, segment_bytes: u64) -> FrameChain {
+    pub(crate) fn chain(&self, segment_bytes: u64) -> FrameChain {
         let &Self { header, payload } = self;
         FrameChain {
             segment_bytes,
@@ -477,7 +477,7 @@ impl<'a> Iterator for Records<'a> {
 const SEARCHES_MAX: usize = 8;
 
 /// Returns the segment that contains `at`, and keeps it in `held` for the next call.
-pub(super) fn hold<'a>(
+pub(crate) fn hold<'a>(
     log: &Log,
     held: &'a mut Option<LogSegment>,
     at: Position,
@@ -518,7 +518,7 @@ fn look_up<'a>(
 }
 
 /// The frame that starts at `start` in this segment.
-pub(super) fn frame_at<'a>(
+pub(crate) fn frame_at<'a>(
     log: &Log,
     segment: &'a LogSegment,
     start: Position,
@@ -581,7 +581,7 @@ fn first_after<'a>(
     Ok(None)
 }
 
-pub(super) fn lock_to_read(directory: &Path) -> Result<DirectoryLock, StoreError> {
+pub(crate) fn lock_to_read(directory: &Path) -> Result<DirectoryLock, StoreError> {
     DirectoryLock::shared(directory)
         .map_err(StoreError::io("lock", directory))?
         .ok_or_else(|| StoreError::Locked { path: directory.to_owned() })

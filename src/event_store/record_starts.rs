@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 
 use rialto_protocol::types::{FRAME_PAYLOAD_LINES_MAX, LINE_BYTES, Position, split_record};
 
-use super::{Frame, LogRecord};
+use crate::{Frame, LogRecord};
 
 /// After this time a frame may have left the page cache, and is checked again.
 const CHECKED_FOR: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct RecordStarts {
+pub(crate) struct RecordStarts {
     /// The start of the frame, and when it was checked.
     frame: Option<(Position, Instant)>,
     /// A bit for each line of the payload.
@@ -20,7 +20,7 @@ pub(super) struct RecordStarts {
 
 impl RecordStarts {
     /// Walks a frame that has just been checked.
-    pub(super) fn of(frame: &Frame<'_>) -> Self {
+    pub(crate) fn of(frame: &Frame<'_>) -> Self {
         let mut starts =
             Self { frame: Some((frame.header.start, Instant::now())), ..Self::default() };
         let mut line = 0;
@@ -31,13 +31,13 @@ impl RecordStarts {
         starts
     }
 
-    pub(super) fn is_of(&self, frame: &Frame<'_>) -> bool {
+    pub(crate) fn is_of(&self, frame: &Frame<'_>) -> bool {
         self.frame
             .is_some_and(|(start, at)| start == frame.header.start && at.elapsed() < CHECKED_FOR)
     }
 
     /// The record that begins at `position`, which is within the committed `frame`.
-    pub(super) fn find<'a>(&self, frame: &Frame<'a>, position: Position) -> Option<LogRecord<'a>> {
+    pub(crate) fn find<'a>(&self, frame: &Frame<'a>, position: Position) -> Option<LogRecord<'a>> {
         let &Frame { header, payload } = frame;
         let offset = usize::try_from(position.0 - header.start.0).ok()?;
         let line = (offset / LINE_BYTES).checked_sub(1)?;

@@ -16,15 +16,15 @@ use rialto_runtime::sys::log_positions::{POSITIONS_BYTES, POSITIONS_FILE, commit
 use rialto_runtime::sys::{file, sectors};
 use zerocopy::{FromBytes, IntoBytes};
 
-use super::loading::unreadable_blocks;
-use super::log::{Log, LogSegment, extent, segment_numbers, stored_header};
-use super::preparer::{Preparer, prepare};
-use super::recovery::{
+use crate::integrity::recovery::{
     CHECKED_AGAIN_BYTES, Landmark, Recovered, keep_after, may_continue, recover,
 };
-use super::retirement::{Retirement, discard_left};
-use super::segment::is_segment_size;
-use super::{Frame, LogKind, Reader, StoreError};
+use crate::log::loading::unreadable_blocks;
+use crate::log::preparer::{Preparer, prepare};
+use crate::log::retirement::{Retirement, discard_left};
+use crate::log::segment::is_segment_size;
+use crate::log::{Log, LogSegment, extent, segment_numbers, stored_header};
+use crate::{Frame, LogKind, Reader, StoreError};
 
 /// Options for opening a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,7 +85,7 @@ pub struct Writer {
     segment: LogSegment,
     /// Blank segments after `segment` that a cut has left; the next one is at the end of the list.
     blank: Vec<LogSegment>,
-    pub(super) log: Arc<Log>,
+    pub(crate) log: Arc<Log>,
     /// The start of the next frame, if its records are being written into the current segment.
     room: Position,
     /// Everything before this position is durable.
@@ -283,7 +283,7 @@ impl Writer {
     ///
     /// # Panics
     /// If `to` is before the commit position, because committed frames are never removed.
-    pub(super) fn cut(
+    pub(crate) fn cut(
         &mut self,
         to: FrameChain,
         cut: &[FrameHeader],
@@ -339,7 +339,7 @@ impl Writer {
     }
 
     /// Appended lines, committed or not: see [`LogWriter::written`].
-    pub(super) fn written<'a>(
+    pub(crate) fn written<'a>(
         &'a self,
         segment: &'a LogSegment,
         at: Position,
@@ -495,7 +495,7 @@ fn check_format(directory: &Path, kind: LogKind, segment_bytes: u64) -> Result<(
 }
 
 /// The maximum number of bytes of a cut that are synced at once.
-pub(super) const CUT_BYTES_MAX: u64 = 1 << 20;
+pub(crate) const CUT_BYTES_MAX: u64 = 1 << 20;
 
 /// Blank lines, written over the rest of an unfinished write.
 static BLANK: [Line; 1024] = [Line::ZERO; 1024];

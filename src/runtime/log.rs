@@ -60,6 +60,8 @@ const PREFIXES: &[(&str, &str)] = &[
     ("rialto_control_plane::requests::hosts", "rialto::admin::venue::steward"),
     ("rialto_control_plane::supervisor::process", "rialto::node::companion"),
     ("rialto_control_plane::supervisor", "rialto::cli::companions"),
+    ("rialto_event_store::following::", "rialto::event_store::"),
+    ("rialto_event_store::log::", "rialto::event_store::"),
     ("rialto_node::administration::", "rialto::node::"),
     ("rialto_node::monitoring::", "rialto::node::"),
     ("rialto_node::network::", "rialto::node::"),

@@ -1,0 +1,8 @@
+//! Copies of a log, on another node or in the archive, and the walk that reads a log or its copy.
+
+pub(crate) mod columns;
+pub(crate) mod copy;
+#[doc(hidden)]
+pub mod manifest;
+pub(crate) mod stream;
+pub(crate) mod walk;

@@ -1,0 +1,132 @@
+//! Makes a log durable in the background, for logs whose appends count as soon as they are in
+//! memory.
+//!
+//! Usually syncs only pages that the writer has finished, because a write to a page waits while the
+//! page is being written to the disk. The caller decides when to sync, on a thread for which
+//! nothing waits.
+
+use std::sync::Arc;
+
+use rialto_protocol::types::Position;
+use rialto_runtime::sys::log_memory::LogMemory;
+use rialto_runtime::sys::log_sync::SyncMap;
+
+use crate::{Reader, StoreError};
+
+/// The durable part of a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Watermark {
+    /// The end of a frame. Everything before it is durable.
+    pub position: Position,
+    /// The sequence of the next record.
+    pub sequence: u64,
+}
+
+/// Reads a log and makes it durable.
+#[derive(Debug)]
+pub struct BackgroundSync {
+    /// Positioned after the frame that ends at `ahead`, or else at the watermark.
+    reader: Reader,
+    durable: Watermark,
+    /// The end of a frame that was read but is not durable yet.
+    ahead: Option<Watermark>,
+    /// The segment that was synced last, with its number.
+    mapped: Option<(u64, SyncMap)>,
+    /// The writer's mappings, if it is in this process.
+    written: Option<Arc<LogMemory>>,
+}
+
+/// The unit of writes to the disk. It also works with larger pages, whose sizes are multiples of
+/// it.
+const PAGE_BYTES: u64 = 4096;
+
+impl BackgroundSync {
+    /// Starts with the log of `reader`, which is known to be durable up to `durable`.
+    ///
+    /// The reader must have been opened for this purpose ([`Reader::open`]). A clone shares locks
+    /// with other readers, and a low-priority thread must not hold a lock that a stage may need.
+    ///
+    /// # Errors
+    /// As [`Reader::seek`].
+    pub fn new(mut reader: Reader, durable: Watermark) -> Result<Self, StoreError> {
+        // Retired segments were durable, so the remaining log begins at a durable position.
+        let begins = reader.beginning();
+        let begins = Watermark { position: begins.end, sequence: begins.next_sequence };
+        let durable = if durable.position < begins.position { begins } else { durable };
+        reader.seek(durable.position)?;
+        Ok(Self { reader, durable, ahead: None, mapped: None, written: None })
+    }
+
+    /// Has each sync release its full pages from the mappings of the writer of this reader first.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn releasing(self, reader: &Reader) -> Self {
+        Self { written: Some(Arc::clone(&reader.log.memory)), ..self }
+    }
+
+    /// Makes all complete pages of committed frames durable. Blocks until the disk has them.
+    ///
+    /// # Errors
+    /// An error of the operating system. It is then unknown what is durable, and the node should
+    /// stop.
+    pub fn sync(&mut self) -> Result<Watermark, StoreError> {
+        let committed = self.reader.committed().0;
+        self.sync_below(Position(committed - committed % PAGE_BYTES))
+    }
+
+    /// Makes all committed frames durable.
+    ///
+    /// # Errors
+    /// As [`BackgroundSync::sync`].
+    pub fn sync_all(&mut self) -> Result<Watermark, StoreError> {
+        self.sync_below(self.reader.committed())
+    }
+
+    /// Makes the frames durable that end at `bound` or before.
+    fn sync_below(&mut self, bound: Position) -> Result<Watermark, StoreError> {
+        let mut reached = self.durable;
+        while reached.position < bound {
+            let Some(ahead) = self.next()?.filter(|ahead| ahead.position <= bound) else { break };
+            reached = ahead;
+            self.ahead = None;
+        }
+        if reached != self.durable {
+            self.sync_range(self.durable.position, reached.position)?;
+            self.durable = reached;
+        }
+        Ok(reached)
+    }
+
+    /// Syncs the committed bytes between `from` and `to`, with the other bytes of their pages.
+    fn sync_range(&mut self, from: Position, to: Position) -> Result<(), StoreError> {
+        if let Some(written) = &self.written {
+            written.release(from.0 - from.0 % PAGE_BYTES..to.0 - to.0 % PAGE_BYTES);
+        }
+        let segment_bytes = self.reader.segment_bytes();
+        for number in from.0 / segment_bytes..=(to.0 - 1) / segment_bytes {
+            let path = self.reader.segment_path(number);
+            let map = match self.mapped.take() {
+                Some((mapped, map)) if mapped == number => map,
+                _ => SyncMap::open(&path).map_err(StoreError::io("map to sync", &path))?,
+            };
+            let (_, map) = self.mapped.insert((number, map));
+            let within = |at: Position| {
+                usize::try_from(at.0.saturating_sub(number * segment_bytes)).expect("64 bits")
+            };
+            map.sync(within(from)..within(to)).map_err(StoreError::unsynced(&path))?;
+        }
+        Ok(())
+    }
+
+    /// The end of the next frame. Returns the same frame until the caller clears `ahead`.
+    fn next(&mut self) -> Result<Option<Watermark>, StoreError> {
+        if self.ahead.is_none() {
+            let frame = self.reader.next_frame()?;
+            self.ahead = frame.map(|frame| Watermark {
+                position: frame.end(),
+                sequence: frame.header.first_sequence + u64::from(frame.header.count),
+            });
+        }
+        Ok(self.ahead)
+    }
+}

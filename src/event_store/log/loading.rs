@@ -1,0 +1,131 @@
+//! Keeps readers from touching a mapped page that the disk cannot read.
+//!
+//! Such a page counts as [`Damage::Short`]: the readable part of the file ends there.
+
+use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader, LINE_BYTES, Line, Position};
+use rialto_runtime::sys::log_memory::Segment;
+use rialto_runtime::sys::sectors::BLOCK_BYTES;
+
+use crate::Damage;
+use crate::log::{Log, LogSegment};
+
+/// One system call loads pages up to the next multiple of this.
+const STEP_BYTES: u64 = 64 << 10;
+
+/// What a reader knows about the pages that it is about to read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Pages {
+    /// They were written a moment ago, so they are in memory and need no system call.
+    Recent,
+    /// They may have to come from the disk.
+    Old,
+}
+
+/// The positions that a reader has loaded last. They are atomic only so that readers are `Sync`.
+#[derive(Debug, Default)]
+pub(crate) struct Loaded {
+    start: AtomicU64,
+    end: AtomicU64,
+}
+
+impl Clone for Loaded {
+    /// The clone may be used much later, when the pages have left the page cache.
+    fn clone(&self) -> Self {
+        Self::default()
+    }
+}
+
+impl LogSegment {
+    /// Makes sure that `bytes` bytes from `start` on can be read, as far as the file has them.
+    ///
+    /// # Errors
+    /// The disk cannot read them.
+    #[inline]
+    pub(crate) fn load(
+        &self,
+        log: &Log,
+        start: Position,
+        bytes: u64,
+        pages: Pages,
+    ) -> Result<(), Damage> {
+        let wanted = start..start.plus(bytes);
+        if pages == Pages::Recent || self.has_loaded(&wanted) {
+            return Ok(());
+        }
+        // The pages after the commit position are the writer's.
+        let limit = log.memory.committed().unwrap_or(Position(u64::MAX)).max(wanted.end);
+        let end = Position(wanted.end.0.next_multiple_of(STEP_BYTES)).min(limit);
+        let end = self.memory.first_unreadable(start..end).unwrap_or(end);
+        self.loaded.start.store(start.0, Relaxed);
+        self.loaded.end.store(end.0, Relaxed);
+        if end < wanted.end { Err(Damage::Short) } else { Ok(()) }
+    }
+
+    fn has_loaded(&self, wanted: &Range<Position>) -> bool {
+        self.loaded.start.load(Relaxed) <= wanted.start.0
+            && wanted.end.0 <= self.loaded.end.load(Relaxed)
+    }
+
+    /// Loads the frame header at `start`, and checks its checksum and position.
+    ///
+    /// # Errors
+    /// What is wrong with the header.
+    #[inline]
+    pub(crate) fn header(
+        &self,
+        log: &Log,
+        start: Position,
+        pages: Pages,
+    ) -> Result<&FrameHeader, Damage> {
+        self.load(log, start, FRAME_HEADER_BYTES as u64, pages)?;
+        crate::log::checked_header(self.memory.lines(start, 1), start)
+    }
+
+    /// Loads the payload of a frame in this segment. Its checksum is not checked.
+    ///
+    /// # Errors
+    /// [`Damage::Short`] if the readable or the committed part of the segment ends before the end
+    /// of the payload.
+    #[inline]
+    pub(crate) fn payload(
+        &self,
+        log: &Log,
+        header: &FrameHeader,
+        pages: Pages,
+    ) -> Result<&[Line], Damage> {
+        self.load(log, header.start, header.frame_bytes(), pages)?;
+        let first = header.start.plus(FRAME_HEADER_BYTES as u64);
+        self.memory.lines(first, header.payload_bytes as usize / LINE_BYTES).ok_or(Damage::Short)
+    }
+}
+
+/// The position after the block that contains `at`.
+pub(crate) const fn next_block(at: Position) -> Position {
+    Position((at.0 + 1).next_multiple_of(BLOCK_BYTES))
+}
+
+/// A position in each block of `segment` that the disk cannot read, from `from` on.
+pub(crate) fn unreadable_blocks(segment: &Segment, from: Position) -> Vec<Position> {
+    let first_from = |from| segment.first_unreadable(from..Position(u64::MAX));
+    std::iter::successors(first_from(from), |last| first_from(next_block(*last))).collect()
+}
+
+/// The lines of a frozen log's segment from `from` on, around the `unreadable` blocks, which are
+/// those of [`unreadable_blocks`]. Each run of lines comes with its position.
+pub(crate) fn readable_runs<'a>(
+    segment: &'a Segment,
+    mut from: Position,
+    unreadable: &[Position],
+) -> Vec<(Position, &'a [Line])> {
+    let mut runs = Vec::new();
+    for &block in unreadable {
+        let count = usize::try_from(block.0.saturating_sub(from.0)).expect("64 bits") / LINE_BYTES;
+        runs.push((from, segment.lines(from, count).unwrap_or_default()));
+        from = next_block(block);
+    }
+    runs.push((from, segment.lines_from(from)));
+    runs
+}

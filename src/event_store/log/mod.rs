@@ -1,0 +1,312 @@
+//! The parts of a log that its writer and its readers share: memory, format and frame index.
+//!
+//! Finds and checks single frames; does not keep a position.
+
+pub(crate) mod beginning;
+pub(crate) mod index;
+pub(crate) mod loading;
+pub(crate) mod preparer;
+pub(crate) mod retirement;
+pub(crate) mod segment;
+
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use rialto_protocol::types::{
+    FrameChain, FrameError, FrameHeader, Line, Position, SEGMENT_HEADER_BYTES,
+};
+use rialto_runtime::sys::file::DirectoryLock;
+use rialto_runtime::sys::log_memory::{LogMemory, LogWriter, Segment, segment_path};
+use rialto_runtime::sys::sectors;
+use zerocopy::FromBytes;
+
+use self::index::{FrameIndex, Hints};
+use self::loading::{Loaded, Pages};
+use self::segment::SegmentHeader;
+use crate::integrity::damage::Report;
+use crate::{Damage, LogKind, StoreError};
+
+/// A log in this process.
+#[derive(Debug)]
+pub(crate) struct Log {
+    pub(crate) memory: Arc<LogMemory>,
+    pub(crate) kind: LogKind,
+    /// The end of a frozen log, whose commit position is unknown.
+    pub(crate) frozen_end: Position,
+    pub(crate) index: Arc<FrameIndex>,
+    /// Whether it belongs to the writer, whose readers are the node's stages.
+    pub(crate) is_writers: bool,
+    /// The chain after the retired segments, as far as this process knows.
+    beginning: Mutex<FrameChain>,
+}
+
+/// A mapped segment.
+#[derive(Clone, Debug)]
+pub(crate) struct LogSegment {
+    pub(crate) memory: Arc<Segment>,
+    pub(crate) hints: Arc<Hints>,
+    pub(crate) loaded: Loaded,
+}
+
+impl Log {
+    /// Opens the log in the locked directory. Its contents do not change while it is locked.
+    ///
+    /// # Errors
+    /// As [`beginning::load`].
+    pub(crate) fn frozen(
+        lock: DirectoryLock,
+        segment_bytes: u64,
+        kind: LogKind,
+    ) -> Result<Self, StoreError> {
+        Self::new(LogMemory::frozen(lock, segment_bytes), kind)
+    }
+
+    /// Opens the log of `memory`. No frame starts are known yet.
+    ///
+    /// # Errors
+    /// As [`beginning::load`].
+    pub(crate) fn new(memory: Arc<LogMemory>, kind: LogKind) -> Result<Self, StoreError> {
+        let index = Arc::new(FrameIndex::new(memory.segment_bytes()));
+        let beginning = Mutex::new(beginning::load(memory.directory(), memory.segment_bytes())?);
+        Ok(Self { memory, kind, frozen_end: Position::FIRST, index, is_writers: false, beginning })
+    }
+
+    /// Turns a frozen log that ends at `end` into one that can be written.
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    pub(crate) fn thaw(self, end: Position) -> io::Result<(LogWriter, Self)> {
+        let Self { memory, kind, index, beginning, .. } = self;
+        let segment_bytes = memory.segment_bytes();
+        let begin = beginning.lock().unwrap_or_else(PoisonError::into_inner).end;
+        let lock = memory.into_lock().expect("the walk unmapped its segments");
+        let writer = LogWriter::start(lock, segment_bytes, begin, end)?;
+        if kind == LogKind::Events {
+            writer.allow_large_folios();
+        }
+        let memory = Arc::clone(writer.log());
+        Ok((writer, Self { memory, kind, frozen_end: end, index, is_writers: true, beginning }))
+    }
+
+    /// The chain after the retired segments; empty if none were retired.
+    pub(crate) fn beginning(&self) -> FrameChain {
+        *self.beginning.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Sets the beginning of the log to the end of `chain`.
+    pub(crate) fn begin_after(&self, chain: FrameChain) {
+        *self.beginning.lock().unwrap_or_else(PoisonError::into_inner) = chain;
+    }
+
+    /// Whether segment `number` was retired, possibly just now by another process.
+    fn is_retired(&self, number: u64) -> bool {
+        let segment_bytes = self.memory.segment_bytes();
+        if let Ok(beginning) = beginning::load(self.memory.directory(), segment_bytes) {
+            self.begin_after(beginning);
+        }
+        number < self.segment_number(self.beginning().end)
+    }
+
+    /// The error for a position before the beginning of the log.
+    pub(crate) fn retired(&self, position: Position) -> StoreError {
+        let FrameChain { end, next_sequence, .. } = self.beginning();
+        StoreError::Retired { position, first: end, sequence: next_sequence }
+    }
+
+    /// The report of damage at this position.
+    pub(crate) const fn report(&self, position: Position) -> Report {
+        Report { kind: self.kind, position, is_needed: self.is_writers }
+    }
+
+    /// Reports damage. Returns its error, unless the caller should read again.
+    #[cold]
+    pub(crate) fn await_repair(
+        &self,
+        position: Position,
+        damage: Damage,
+    ) -> Result<(), StoreError> {
+        if self.report(position).await_repair(self.memory.directory()) {
+            return Ok(());
+        }
+        let path = self.segment_path(self.segment_number(position));
+        Err(StoreError::Unreadable { path, position, damage })
+    }
+
+    /// The position up to which readers may read.
+    #[inline]
+    pub(crate) fn committed(&self) -> Position {
+        self.memory.committed().unwrap_or(self.frozen_end)
+    }
+
+    /// The number of the segment that contains `at`.
+    pub(crate) fn segment_number(&self, at: Position) -> u64 {
+        at.0 / self.memory.segment_bytes()
+    }
+
+    /// The path of segment `number`.
+    pub(crate) fn segment_path(&self, number: u64) -> PathBuf {
+        segment_path(self.memory.directory(), number)
+    }
+
+    /// Maps segment `number` and checks its header.
+    ///
+    /// # Errors
+    /// The segment was retired, is damaged, or cannot be mapped.
+    pub(crate) fn segment(&self, number: u64, pages: Pages) -> Result<LogSegment, SegmentError> {
+        // The beginning of the log is read only after an error. Until then, a reader need not know
+        // of retired segments.
+        self.sound_memory(number, pages)
+            .map(|memory| self.segment_of(memory))
+            .map_err(|error| if self.is_retired(number) { SegmentError::Retired } else { error })
+    }
+
+    /// The header of the first frame of segment `number`, if the segment header and the frame
+    /// header are valid. A start asks this of every segment, so it maps none: a page fault would
+    /// read megabytes around it.
+    pub(crate) fn first_header(&self, number: u64) -> Option<FrameHeader> {
+        let (mut lines, bytes) = ([Line::ZERO; 2], self.memory.segment_bytes());
+        let file = File::open(self.segment_path(number)).ok()?;
+        sectors::read_exact_at(&file, Line::bytes_mut(&mut lines), 0).ok()?;
+        let is_sound = lines[0] == SegmentHeader::new(self.kind, bytes, number).line();
+        let start = Position(number * bytes).plus(SEGMENT_HEADER_BYTES);
+        checked_header(is_sound.then(|| &lines[1..]), start).ok().copied()
+    }
+
+    /// The mapped segment `memory` with its hints. Its header is not checked.
+    pub(crate) fn segment_of(&self, memory: Arc<Segment>) -> LogSegment {
+        let hints = self.index.segment(memory.number());
+        LogSegment { memory, hints, loaded: Loaded::default() }
+    }
+
+    fn sound_memory(&self, number: u64, pages: Pages) -> Result<Arc<Segment>, SegmentError> {
+        let memory = self.memory.segment(number).map_err(|error| match error.kind() {
+            // Only a process that retires a segment locks its file exclusively.
+            io::ErrorKind::NotFound | io::ErrorKind::WouldBlock => {
+                SegmentError::Damage(Damage::SegmentMissing)
+            }
+            _ => SegmentError::Io(error),
+        })?;
+        let expected = SegmentHeader::new(self.kind, self.memory.segment_bytes(), number);
+        let start = Position(number * self.memory.segment_bytes());
+        if pages == Pages::Old && memory.first_unreadable(start..start.plus(1)).is_some() {
+            return Err(SegmentError::Damage(Damage::Short));
+        }
+        match memory.lines(start, 1) {
+            Some([line]) if *line == expected.line() => Ok(memory),
+            _ => Err(SegmentError::Damage(Damage::SegmentHeader)),
+        }
+    }
+
+    /// The position of the next frame after one that ends at `end`.
+    pub(crate) fn next_start(&self, end: Position) -> Position {
+        FrameChain { end, ..FrameChain::empty(self.memory.segment_bytes()) }.next_start()
+    }
+}
+
+/// Why a segment cannot be used.
+#[derive(Debug)]
+pub(crate) enum SegmentError {
+    Io(io::Error),
+    Damage(Damage),
+    /// The segment was retired.
+    Retired,
+}
+
+/// The header in the `line` at `start`, with its checksum and position checked.
+#[inline]
+pub(crate) fn checked_header(
+    line: Option<&[Line]>,
+    start: Position,
+) -> Result<&FrameHeader, Damage> {
+    let line = line.ok_or(Damage::Short)?;
+    let header = FrameHeader::ref_from_bytes(Line::bytes(line)).expect("a line is a header");
+    if header.is_blank() {
+        return Err(Damage::Blank);
+    }
+    header.check()?;
+    if header.start != start {
+        return Err(FrameError::Chain.into());
+    }
+    Ok(header)
+}
+
+/// The numbers of the segment files in `directory`, in ascending order.
+pub(crate) fn segment_numbers(directory: &Path) -> Result<Vec<u64>, StoreError> {
+    let entries = std::fs::read_dir(directory).map_err(StoreError::io("list", directory))?;
+    let mut numbers = Vec::new();
+    for entry in entries {
+        let path = entry.map_err(StoreError::io("list", directory))?.path();
+        let number = path.file_stem().and_then(|stem| stem.to_str()?.parse().ok());
+        if let Some(number) = number
+            && path == segment_path(directory, number)
+        {
+            numbers.push(number);
+        }
+    }
+    numbers.sort_unstable();
+    Ok(numbers)
+}
+
+/// An upper bound for the end of a frozen log: the end of the last segment with frames.
+pub(crate) fn extent(log: &Log) -> Result<Position, StoreError> {
+    let segment_bytes = log.memory.segment_bytes();
+    for number in segment_numbers(log.memory.directory())?.into_iter().rev() {
+        let path = log.segment_path(number);
+        let segment = log.memory.segment(number).map_err(StoreError::io("map", &path))?;
+        let first = Position(number * segment_bytes + SEGMENT_HEADER_BYTES);
+        if segment.first_unreadable(first..first.plus(1)).is_some()
+            || segment.lines(first, 1).is_some_and(|line| line != [Line::ZERO])
+        {
+            return Ok(Position((number + 1) * segment_bytes));
+        }
+    }
+    Ok(Position::FIRST)
+}
+
+/// The segment size and the kind of the log in `directory`, from the first segment with a valid
+/// header. A segment without one is reported later, when the log is checked.
+///
+/// # Errors
+/// [`StoreError::NoLog`], [`StoreError::NoFormat`], or as [`stored_header`].
+pub(crate) fn format_of(directory: &Path) -> Result<(u64, LogKind), StoreError> {
+    let numbers = segment_numbers(directory)?;
+    for &number in &numbers {
+        if let Some((header, kind)) = stored_header(directory, number)? {
+            return Ok((header.segment_bytes, kind));
+        }
+    }
+    let path = directory.to_owned();
+    Err(if numbers.is_empty() { StoreError::NoLog { path } } else { StoreError::NoFormat { path } })
+}
+
+/// The header of segment `number` in `directory` with the log's kind; `None` if the header is
+/// missing, unreadable or invalid.
+///
+/// # Errors
+/// An error of the operating system, or [`StoreError::Version`].
+pub(crate) fn stored_header(
+    directory: &Path,
+    number: u64,
+) -> Result<Option<(SegmentHeader, LogKind)>, StoreError> {
+    let path = segment_path(directory, number);
+    let file = match File::open(&path) {
+        Ok(file) => file,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        Err(error) => return Err(StoreError::io("open", &path)(error)),
+    };
+    let mut line = Line::ZERO;
+    match sectors::read_exact_at(&file, &mut line.0, 0) {
+        Ok(()) => {}
+        Err(error) if sectors::is_unreadable(&error) => return Ok(None),
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
+        Err(error) => return Err(StoreError::io("read", &path)(error)),
+    }
+    let Some((header, kind)) = SegmentHeader::parse(&line) else { return Ok(None) };
+    let reads = SegmentHeader::VERSION;
+    if header.version != reads {
+        return Err(StoreError::Version { path, found: header.version, reads });
+    }
+    Ok(Some((header, kind)))
+}
