@@ -53,7 +53,6 @@ mod integrity;
 mod log;
 mod node_state;
 mod reader;
-mod record_starts;
 mod records;
 mod writer;
 

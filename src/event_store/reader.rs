@@ -5,10 +5,11 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use rialto_protocol::types::{
-    FRAME_HEADER_BYTES, FrameChain, FrameHeader, LINE_BYTES, Line, Position, RecordError,
-    SEGMENT_HEADER_BYTES, chain_hash, split_record,
+    FRAME_HEADER_BYTES, FRAME_PAYLOAD_LINES_MAX, FrameChain, FrameHeader, LINE_BYTES, Line,
+    Position, RecordError, SEGMENT_HEADER_BYTES, chain_hash, split_record,
 };
 use rialto_runtime::sys::file::DirectoryLock;
 use rialto_runtime::sys::log_memory::LogMemory;
@@ -16,7 +17,6 @@ use rialto_runtime::sys::log_memory::LogMemory;
 use crate::integrity::recovery::find_end;
 use crate::log::loading::Pages;
 use crate::log::{Log, LogSegment, SegmentError, format_of};
-use crate::record_starts::RecordStarts;
 use crate::{Damage, LogKind, StoreError, WriterState};
 
 /// A stage that lags by more bytes may get its frames from the disk.
@@ -322,6 +322,18 @@ impl Reader {
         Ok(low)
     }
 
+    /// The log's directory.
+    #[must_use]
+    pub fn directory(&self) -> PathBuf {
+        self.segment_path(0).with_file_name("").components().collect()
+    }
+
+    /// The beginning of the segment that contains `position`.
+    #[must_use]
+    pub fn segment_start(&self, position: Position) -> Position {
+        Position(position.0 - position.0 % self.segment_bytes())
+    }
+
     /// The path of segment `number`.
     pub(crate) fn segment_path(&self, number: u64) -> PathBuf {
         self.log.segment_path(number)
@@ -469,6 +481,57 @@ impl<'a> Iterator for Records<'a> {
         self.sequence += 1;
         self.position = position.plus((lines.len() * LINE_BYTES) as u64);
         Some(Ok(LogRecord { header, sequence, position, lines }))
+    }
+}
+
+/// After this time a frame may have left the page cache, and is checked again.
+const CHECKED_FOR: Duration = Duration::from_millis(10);
+
+/// Where the records of one frame begin. A replay asks for each of up to a thousand, backwards and
+/// then forwards, and would otherwise walk the frame each time.
+#[derive(Clone, Debug, Default)]
+struct RecordStarts {
+    /// The start of the frame, and when it was checked.
+    frame: Option<(Position, Instant)>,
+    /// A bit for each line of the payload.
+    bits: [u64; FRAME_PAYLOAD_LINES_MAX / 64],
+}
+
+impl RecordStarts {
+    /// Walks a frame that has just been checked.
+    fn of(frame: &Frame<'_>) -> Self {
+        let mut starts =
+            Self { frame: Some((frame.header.start, Instant::now())), ..Self::default() };
+        let mut line = 0;
+        for record in frame.records().map_while(Result::ok) {
+            starts.bits[line / 64] |= 1 << (line % 64);
+            line += record.lines.len();
+        }
+        starts
+    }
+
+    fn is_of(&self, frame: &Frame<'_>) -> bool {
+        self.frame
+            .is_some_and(|(start, at)| start == frame.header.start && at.elapsed() < CHECKED_FOR)
+    }
+
+    /// The record that begins at `position`, which is within the committed `frame`.
+    fn find<'a>(&self, frame: &Frame<'a>, position: Position) -> Option<LogRecord<'a>> {
+        let &Frame { header, payload } = frame;
+        let offset = usize::try_from(position.0 - header.start.0).ok()?;
+        let line = (offset / LINE_BYTES).checked_sub(1)?;
+        let (word, bit) = (self.bits[line / 64], 1 << (line % 64));
+        if word & bit == 0 || !offset.is_multiple_of(LINE_BYTES) {
+            return None;
+        }
+        let earlier = self.bits[..line / 64].iter().copied().chain([word & (bit - 1)]);
+        let sequence = header.first_sequence + u64::from(earlier.map(u64::count_ones).sum::<u32>());
+        Some(LogRecord {
+            header,
+            sequence,
+            position,
+            lines: split_record(&payload[line..]).ok()?.0,
+        })
     }
 }
 

@@ -1,4 +1,5 @@
-//! Writes parts of a log to the disk again that a failed sync may have lost: see [`log_sync`].
+//! Syncs segments of a log, and writes those parts to the disk again that a failed sync may have
+//! lost: see [`log_sync`].
 //!
 //! Does not change the contents of a log, and does not decide how far it was durable.
 
@@ -85,6 +86,18 @@ impl SegmentSync {
 }
 
 impl Reader {
+    /// Makes the segments from that of `from` to that of `to` durable, as far as they exist. Blocks
+    /// until the disk has them.
+    ///
+    /// # Errors
+    /// [`StoreError::Unsynced`]. The kernel reports it only once: a second call succeeds even if
+    /// the disk lacks the data.
+    pub fn sync_segments(&self, from: Position, to: Position) -> Result<(), StoreError> {
+        let mut sync = SegmentSync::default();
+        let mut segments = from.0 / self.segment_bytes()..=to.0 / self.segment_bytes();
+        segments.try_for_each(|number| sync.sync(&self.log, number))
+    }
+
     /// Makes the committed bytes between two positions durable, as far as they exist. The pages
     /// that the writer is about to fill are left alone, if this process may write the files.
     ///

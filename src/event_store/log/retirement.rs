@@ -4,7 +4,6 @@
 //! snapshots. Later segments, and segments that are being read, are never touched.
 
 use std::fs;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -63,32 +62,6 @@ impl Retention {
         let by_bytes = reader.committed().0.saturating_sub(self.bytes);
         let below = by_time.min(by_bytes);
         Ok(Position(below - below % reader.segment_bytes()))
-    }
-}
-
-impl Reader {
-    /// The log's directory.
-    #[must_use]
-    pub fn directory(&self) -> PathBuf {
-        self.segment_path(0).with_file_name("").components().collect()
-    }
-
-    /// The beginning of the segment that contains `position`.
-    #[must_use]
-    pub fn segment_start(&self, position: Position) -> Position {
-        Position(position.0 - position.0 % self.segment_bytes())
-    }
-
-    /// Makes the segments from that of `from` to that of `to` durable, as far as they exist. Blocks
-    /// until the disk has them.
-    ///
-    /// # Errors
-    /// [`StoreError::Unsynced`]. The kernel reports it only once: a second call succeeds even if
-    /// the disk lacks the data.
-    pub fn sync_segments(&self, from: Position, to: Position) -> Result<(), StoreError> {
-        let mut sync = SegmentSync::default();
-        let mut segments = from.0 / self.segment_bytes()..=to.0 / self.segment_bytes();
-        segments.try_for_each(|number| sync.sync(&self.log, number))
     }
 }
 
