@@ -44,6 +44,7 @@
 //!
 //! See `docs/reference/formats/log.md`.
 
+mod compat;
 mod copies;
 mod durability;
 mod error;
@@ -63,6 +64,8 @@ pub use copies::copy::{LogCopy, LogRange, OpenRange};
 pub use copies::manifest;
 pub use copies::stream::{FrameStream, Frames};
 pub use copies::walk::{Cause, Causes, LogWalk, Passed, WalkError, WalkStart};
+#[doc(hidden)]
+pub use durability::background::BackgroundSyncParts;
 pub use durability::background::{BackgroundSync, Watermark};
 #[doc(hidden)]
 pub use durability::rewriting::{sync_committed, write_again};

@@ -427,7 +427,11 @@ impl Node {
         // With a reader of its own, as in another process: a stage must never wait for a lock that
         // this thread holds while it opens a file.
         let commands = Reader::open(&config.logs().commands())?;
-        let log = BackgroundSync::new(commands, durable)?.releasing(&self.commands);
+        let log = BackgroundSync::open(rialto_event_store::BackgroundSyncParts {
+            reader: commands,
+            durable,
+            writers_reader: Some(&self.commands),
+        })?;
         let background = Background::start(log, (self.control.clone(), night), published)
             .map_err(NodeError::Thread)?;
         self.background = Some(background);

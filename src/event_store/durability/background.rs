@@ -22,6 +22,20 @@ pub struct Watermark {
     pub sequence: u64,
 }
 
+/// All that a [`BackgroundSync`] needs.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct BackgroundSyncParts<'a> {
+    /// A reader that was opened for this purpose ([`Reader::open`]). A clone shares locks with
+    /// other readers, and a low-priority thread must not hold a lock that a stage may need.
+    pub reader: Reader,
+    /// The log is known to be durable up to here.
+    pub durable: Watermark,
+    /// A reader that shares the writer's mappings, if the writer is in this process. Each sync
+    /// first releases its full pages from these mappings.
+    pub writers_reader: Option<&'a Reader>,
+}
+
 /// Reads a log and makes it durable.
 #[derive(Debug)]
 pub struct BackgroundSync {
@@ -41,27 +55,21 @@ pub struct BackgroundSync {
 const PAGE_BYTES: u64 = 4096;
 
 impl BackgroundSync {
-    /// Starts with the log of `reader`, which is known to be durable up to `durable`.
-    ///
-    /// The reader must have been opened for this purpose ([`Reader::open`]). A clone shares locks
-    /// with other readers, and a low-priority thread must not hold a lock that a stage may need.
+    /// Starts after the part of the log that is known to be durable.
     ///
     /// # Errors
     /// As [`Reader::seek`].
-    pub fn new(mut reader: Reader, durable: Watermark) -> Result<Self, StoreError> {
-        // Retired segments were durable, so the remaining log begins at a durable position.
-        let begins = reader.beginning();
-        let begins = Watermark { position: begins.end, sequence: begins.next_sequence };
-        let durable = if durable.position < begins.position { begins } else { durable };
-        reader.seek(durable.position)?;
-        Ok(Self { reader, durable, ahead: None, mapped: None, written: None })
-    }
-
-    /// Has each sync release its full pages from the mappings of the writer of this reader first.
     #[doc(hidden)]
-    #[must_use]
-    pub fn releasing(self, reader: &Reader) -> Self {
-        Self { written: Some(Arc::clone(&reader.log.memory)), ..self }
+    pub fn open(parts: BackgroundSyncParts<'_>) -> Result<Self, StoreError> {
+        let BackgroundSyncParts { mut reader, mut durable, writers_reader } = parts;
+        // Retired segments were durable, so the remaining log begins at a durable position.
+        let beginning = reader.beginning();
+        if durable.position < beginning.end {
+            durable = Watermark { position: beginning.end, sequence: beginning.next_sequence };
+        }
+        reader.seek(durable.position)?;
+        let written = writers_reader.map(|reader| Arc::clone(&reader.log.memory));
+        Ok(Self { reader, durable, ahead: None, mapped: None, written })
     }
 
     /// Makes all complete pages of committed frames durable. Blocks until the disk has them.
