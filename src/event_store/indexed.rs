@@ -1,6 +1,9 @@
 //! The command log of a cluster: frames are found by their index, whether committed or not, and an
 //! uncommitted end can be removed. Indexes have no gaps.
 //!
+//! A header is found in one of three ways: among the last ones, which are kept in memory; at a
+//! *mark*, the recorded position of every 64th frame; or by reading headers from the mark before.
+//!
 //! This module does not decide what to commit or to remove.
 
 use std::cell::Cell;
@@ -9,11 +12,11 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 use rialto_protocol::types::{
-    FRAME_HEADER_BYTES, FrameChain, FrameHeader, LINE_BYTES, Line, Position, SEGMENT_HEADER_BYTES,
+    FRAME_HEADER_BYTES, FrameChain, FrameHeader, Line, Position, SEGMENT_HEADER_BYTES,
 };
 
 use crate::log::loading::Pages;
-use crate::log::{LogSegment, checked_header};
+use crate::log::{Log, LogSegment, checked_header, frame_end, payload_lines, payload_start};
 use crate::{Durability, Frame, Options, Reader, Recovered, StoreError, Writer};
 
 /// The writer of a log that can be read by index.
@@ -23,9 +26,8 @@ pub struct IndexedWriter {
     starts: FrameStarts,
     /// The last headers. Raft cannot go on without them, so they do not depend on the disk.
     recent: VecDeque<FrameHeader>,
-    /// The index and the position of the frame that was last found by reading headers. A follower
-    /// that lags asks for the next one.
-    found: Cell<(u64, Position)>,
+    /// The frame that was last found by reading headers. A lagging follower asks for the next.
+    last_found: Cell<Mark>,
     /// The mapped segments, by number. They are mapped on demand, and released when another segment
     /// begins.
     segments: Vec<OnceLock<LogSegment>>,
@@ -44,42 +46,35 @@ impl IndexedWriter {
         options: Options,
         progress: &mut dyn FnMut(Position, Position),
     ) -> Result<(Self, Recovered), StoreError> {
-        let mut found: Vec<Position> = Vec::new();
-        let (writer, recovered) = Writer::open_watched(directory, options, &mut |start, all| {
-            // If the walk from a landmark fails, a second walk covers the whole log.
-            if found.last().is_some_and(|last| *last >= start) {
-                found.clear();
-            }
-            found.push(start);
-            progress(start, all);
-        })?;
-        let mut starts = FrameStarts::after(&writer.log.beginning());
+        // The starts of the frames that recovery checks.
+        let mut checked: Vec<Position> = Vec::new();
+        let (writer, recovered) =
+            Writer::open_watched(directory, options, &mut |start, extent| {
+                // If the walk from a landmark fails, a second walk covers the whole log.
+                if checked.last().is_some_and(|last| *last >= start) {
+                    checked.clear();
+                }
+                checked.push(start);
+                progress(start, extent);
+            })?;
         // The walk also reads a frame after the last valid index, which is not in the log.
-        let frames = usize::try_from(recovered.frames).expect("a 64-bit machine");
-        found.truncate(frames);
-        let log = &writer.log;
-        let begins = log.segment_number(log.beginning().end);
-        let first = found.first().map_or(begins, |first| log.segment_number(*first));
-        if first > begins {
-            // The walk skipped these segments, which are committed. Only their first frames are
-            // recorded.
-            let header = |number| log.first_header(number).expect("a landmark follows the segment");
-            for number in begins..first {
-                let FrameHeader { index, start, .. } = header(number);
-                starts.pass_over(index, start);
-            }
-            starts.last = header(first).index - 1;
-        }
-        for start in &found {
-            starts.note(*start);
-        }
+        checked.truncate(usize::try_from(recovered.frames).expect("a 64-bit machine"));
+        let starts = FrameStarts::recovered(&writer.log, &checked);
         assert_eq!(starts.last, recovered.chain.index, "a log of frames without gaps");
-        let (last, found) = (found.iter().rev().take(RECENT_MAX), Cell::new((0, Position::FIRST)));
-        let recent = VecDeque::with_capacity(RECENT_MAX);
-        let mut log = Self { writer, starts, recent, found, segments: Vec::new() };
+
+        let mut log = Self {
+            writer,
+            starts,
+            recent: VecDeque::with_capacity(RECENT_MAX),
+            last_found: Cell::new(Mark::NONE),
+            segments: Vec::new(),
+        };
+        // `header_at` finds only segments for which there is room.
         log.make_room_for_segments();
-        let last: Vec<_> = last.map_while(|start| log.header_at(*start).copied()).collect();
-        log.recent.extend(last.into_iter().rev());
+        for &start in checked.iter().rev().take(RECENT_MAX) {
+            let Some(&header) = log.header_at(start) else { break };
+            log.recent.push_front(header);
+        }
         Ok((log, recovered))
     }
 
@@ -105,20 +100,22 @@ impl IndexedWriter {
         if index == self.chain().index {
             return Some(*self.chain());
         }
-        let (header, hash) = (self.header(index)?, self.header(index + 1)?.previous_hash);
+        let header = self.header(index)?;
+        // The next header has this frame's chain hash, so the payload need not be read.
+        let hash = self.header(index + 1)?.previous_hash;
         Some(FrameChain { hash, ..Frame { header, payload: &[] }.chain(beginning.segment_bytes) })
     }
 
     /// The frame with this index, if the log has it undamaged.
     #[must_use]
     pub fn frame(&self, index: u64) -> Option<Frame<'_>> {
-        let header @ &FrameHeader { start, .. } = self.header(index)?;
-        let lines = header.payload_bytes as usize / LINE_BYTES;
-        let first = start.plus(FRAME_HEADER_BYTES as u64);
-        let payload = self.writer.written(self.load(start, header.frame_bytes())?, first, lines)?;
-        // Later frames were checked just now, when they arrived or the log was opened.
+        let header = self.header(index)?;
+        let start = header.start;
+        let segment = self.load(start, header.frame_bytes())?;
+        let payload = self.writer.written(segment, payload_start(start), payload_lines(header))?;
+        // Uncommitted frames were checked just now, when they arrived or the log was opened.
         if start < self.writer.committed() {
-            header.check_payload(payload).inspect_err(|_| self.report(start)).ok()?;
+            self.report_if_damaged(start, header.check_payload(payload))?;
         }
         Some(Frame { header, payload })
     }
@@ -126,16 +123,21 @@ impl IndexedWriter {
     /// The header of the frame with this index, if the log has it.
     #[must_use]
     pub fn header(&self, index: u64) -> Option<&FrameHeader> {
-        let from_end = self.starts.last.checked_sub(index).filter(|_| index > self.starts.base)?;
-        let recent = self.recent.len().checked_sub(usize::try_from(from_end).ok()? + 1);
-        recent.map(|at| &self.recent[at]).or_else(|| self.header_at(self.start_of(index)?))
+        if !self.starts.contains(index) {
+            return None;
+        }
+        let from_end = usize::try_from(self.starts.last - index).ok()?;
+        match self.recent.len().checked_sub(from_end + 1) {
+            Some(place) => Some(&self.recent[place]),
+            None => self.header_at(self.start_of(index)?),
+        }
     }
 
     /// The index and the start of this frame or of one before it in its segment. Reads no frame.
     #[doc(hidden)]
     #[must_use]
     pub fn mark_before(&self, index: u64) -> Option<(u64, Position)> {
-        self.starts.near(index).map(|(start, steps)| (index - steps, start))
+        self.starts.near(index).map(|mark| (mark.index, mark.start))
     }
 
     /// The index of the last committed frame.
@@ -149,7 +151,7 @@ impl IndexedWriter {
     pub fn last_before(&self, position: Position) -> u64 {
         let mut index = self.starts.marked_before(position);
         while let Some(header) = self.header(index + 1)
-            && header.start.plus(header.frame_bytes()) <= position
+            && frame_end(header) <= position
         {
             index += 1;
         }
@@ -181,7 +183,7 @@ impl IndexedWriter {
     /// If the log has no such frame.
     pub fn commit(&mut self, index: u64) {
         let header = self.header(index).expect("a frame that is committed is in the log");
-        let end = header.start.plus(header.frame_bytes());
+        let end = frame_end(header);
         if end > self.writer.committed() {
             self.writer.commit(end);
         }
@@ -197,11 +199,11 @@ impl IndexedWriter {
     pub fn cut(&mut self, last: u64, durability: Durability) -> Result<(), StoreError> {
         let to = self.chain_at(last).expect("what stays is in the log");
         let header = |index| *self.header(index).expect("what goes is in the log");
-        let headers: Vec<_> = (last + 1..=self.starts.last).map(header).collect();
-        self.writer.cut(to, &headers, durability == Durability::Disk)?;
+        let removed: Vec<_> = (last + 1..=self.starts.last).map(header).collect();
+        self.writer.cut(to, &removed, durability)?;
         self.starts.truncate(last);
-        self.recent.truncate(self.recent.len().saturating_sub(headers.len()));
-        self.found.set((0, Position::FIRST));
+        self.recent.truncate(self.recent.len().saturating_sub(removed.len()));
+        self.last_found.set(Mark::NONE);
         Ok(())
     }
 
@@ -225,30 +227,39 @@ impl IndexedWriter {
         &self.writer
     }
 
+    /// Finds a frame by reading the headers from the nearest known frame before it.
     fn start_of(&self, index: u64) -> Option<Position> {
-        let (mut start, mut steps) = self.starts.near(index)?;
-        if steps == 0 {
-            return Some(start);
+        let mut known = self.starts.near(index)?;
+        if known.index == index {
+            return Some(known.start);
         }
-        let (found, at) = self.found.get();
-        if let Some(fewer) = index.checked_sub(found).filter(|fewer| *fewer < steps) {
-            (start, steps) = (at, fewer);
+        let last_found = self.last_found.get();
+        if known.index < last_found.index && last_found.index <= index {
+            known = last_found;
         }
-        for _ in 0..steps {
+        let mut start = known.start;
+        for _ in known.index..index {
             let header = self.header_at(start)?;
-            start = self.writer.log.next_start(start.plus(header.frame_bytes()));
+            start = self.writer.log.next_start(frame_end(header));
         }
-        self.found.set((index, start));
+        self.last_found.set(Mark { index, start });
         Some(start)
     }
 
     fn header_at(&self, start: Position) -> Option<&FrameHeader> {
-        let line = self.writer.written(self.load(start, FRAME_HEADER_BYTES as u64)?, start, 1);
-        checked_header(line, start).inspect_err(|_| self.report(start)).ok()
+        let segment = self.load(start, FRAME_HEADER_BYTES as u64)?;
+        let line = self.writer.written(segment, start, 1);
+        self.report_if_damaged(start, checked_header(line, start))
     }
 
-    fn report(&self, damaged: Position) {
-        self.writer.log.report(damaged).send(self.writer.log.memory.directory());
+    /// Returns the value of a read at `at`. If the read has failed, asks the node for a repair,
+    /// without waiting for it.
+    fn report_if_damaged<T, E>(&self, at: Position, read: Result<T, E>) -> Option<T> {
+        if read.is_err() {
+            let log = &self.writer.log;
+            log.report(at).send(log.memory.directory());
+        }
+        read.ok()
     }
 
     /// The segment with `bytes` bytes from `start` on, if the disk can read them.
@@ -256,8 +267,8 @@ impl IndexedWriter {
         let is_recent = start.plus(RECENT_BYTES) >= self.writer.committed();
         let pages = if is_recent { Pages::Recent } else { Pages::Old };
         let segment = self.segment(start)?;
-        let loaded = segment.load(&self.writer.log, start, bytes, pages);
-        loaded.inspect_err(|_| self.report(start)).ok().map(|()| segment)
+        self.report_if_damaged(start, segment.load(&self.writer.log, start, bytes, pages))?;
+        Some(segment)
     }
 
     /// The segment that contains `at`. If it cannot be mapped, its frames cannot be found.
@@ -265,38 +276,53 @@ impl IndexedWriter {
         let log = &self.writer.log;
         let number = log.segment_number(at);
         let cell = self.segments.get(usize::try_from(number).ok()?)?;
-        if cell.get().is_none() {
-            let memory = log.memory.segment(number).inspect_err(|_| self.report(at)).ok()?;
-            let _ = cell.set(log.segment_of(memory));
+        if let Some(segment) = cell.get() {
+            return Some(segment);
         }
-        cell.get()
+        let memory = self.report_if_damaged(at, log.memory.segment(number))?;
+        Some(cell.get_or_init(|| log.segment_of(memory)))
     }
 
-    /// Called when a new segment begins. Unmaps all but the last two segments, so that their files
-    /// can be reused, and drops the frame starts of retired segments.
+    /// Does nothing unless a new segment has begun. Then unmaps all but the last two segments, so
+    /// that their files can be reused, and drops the marks of retired segments.
     fn make_room_for_segments(&mut self) {
         let last = self.writer.log.segment_number(self.chain().end);
         let room = usize::try_from(last).expect("a 64-bit machine") + 1;
         if self.segments.len() < room {
             self.segments.resize_with(room, OnceLock::new);
             let old = room.saturating_sub(2);
-            self.segments[..old].iter_mut().for_each(|segment| drop(segment.take()));
+            for segment in &mut self.segments[..old] {
+                *segment = OnceLock::new();
+            }
             self.starts.forget(self.writer.log.beginning().index);
         }
     }
 }
 
-/// The positions of frames: of some, including the first frame of each segment.
+/// A frame whose position is known.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Mark {
+    index: u64,
+    start: Position,
+}
+
+impl Mark {
+    /// Before every frame, because indexes begin at 1.
+    const NONE: Self = Self { index: 0, start: Position::FIRST };
+}
+
+/// A sparse index of the log. The first frame of each segment always has a mark.
 #[derive(Debug)]
 struct FrameStarts {
     segment_bytes: u64,
     /// The index before the first frame.
     base: u64,
+    /// The index of the last frame.
     last: u64,
     /// Number of frames between two marks.
     spacing: u64,
-    /// Marked frames: their index and their position.
-    marks: VecDeque<(u64, Position)>,
+    /// In the order of the log.
+    marks: VecDeque<Mark>,
 }
 
 /// Number of frames between two marks, until there are too many marks. A mark takes 16 bytes, so
@@ -320,16 +346,39 @@ impl FrameStarts {
         Self { segment_bytes, base, last: base, spacing: SPACING, marks }
     }
 
-    /// Marks the first frame of a segment whose other frames were not read.
-    fn pass_over(&mut self, index: u64, start: Position) {
-        self.marks.push_back((index, start));
+    /// The marks of a log of which recovery has checked the frames that start at `checked`.
+    fn recovered(log: &Log, checked: &[Position]) -> Self {
+        let beginning = log.beginning();
+        let mut starts = Self::after(&beginning);
+        let first_kept = log.segment_number(beginning.end);
+        let first_checked = checked.first().map_or(first_kept, |start| log.segment_number(*start));
+        if first_checked > first_kept {
+            // Recovery skipped these segments, which are committed. Only their first frames are
+            // marked.
+            let header = |number| log.first_header(number).expect("a landmark follows the segment");
+            for number in first_kept..first_checked {
+                let FrameHeader { index, start, .. } = header(number);
+                starts.marks.push_back(Mark { index, start });
+            }
+            starts.last = header(first_checked).index - 1;
+        }
+        for &start in checked {
+            starts.note(start);
+        }
+        starts
     }
 
+    /// Whether the log has the frame with this index.
+    const fn contains(&self, index: u64) -> bool {
+        self.base < index && index <= self.last
+    }
+
+    /// Counts the next frame, and marks it if a mark is due.
     fn note(&mut self, start: Position) {
         self.last += 1;
-        let is_due = self.marks.back().is_none_or(|mark| self.last >= mark.0 + self.spacing);
+        let is_due = self.marks.back().is_none_or(|mark| self.last >= mark.index + self.spacing);
         if is_due || begins_segment(start, self.segment_bytes) {
-            self.marks.push_back((self.last, start));
+            self.marks.push_back(Mark { index: self.last, start });
             self.thin_out(MARKS_MAX);
         }
     }
@@ -339,17 +388,18 @@ impl FrameStarts {
     fn thin_out(&mut self, most: usize) {
         if self.marks.len() > most && self.spacing < MARKS_MAX as u64 {
             self.spacing *= 2;
-            let (mut keep, segment_bytes) = (false, self.segment_bytes);
-            self.marks.retain(|(_, start)| {
+            let mut keep = false;
+            self.marks.retain(|mark| {
                 keep = !keep;
-                keep || begins_segment(*start, segment_bytes)
+                keep || begins_segment(mark.start, self.segment_bytes)
             });
         }
     }
 
+    /// Drops the frames after index `last`.
     fn truncate(&mut self, last: u64) {
         self.last = last;
-        while self.marks.back().is_some_and(|mark| mark.0 > last) {
+        while self.marks.back().is_some_and(|mark| mark.index > last) {
             self.marks.pop_back();
         }
     }
@@ -357,26 +407,24 @@ impl FrameStarts {
     /// Drops the frames up to this index, which is the last one of a retired segment.
     fn forget(&mut self, base: u64) {
         self.base = self.base.max(base);
-        while self.marks.front().is_some_and(|mark| mark.0 <= base) {
+        while self.marks.front().is_some_and(|mark| mark.index <= base) {
             self.marks.pop_front();
         }
     }
 
-    /// A known frame at or before the one with this index, in the same segment, and the distance in
-    /// frames.
-    fn near(&self, index: u64) -> Option<(Position, u64)> {
-        if index <= self.base || index > self.last {
+    /// The last mark at or before the frame with this index. It is in the same segment.
+    fn near(&self, index: u64) -> Option<Mark> {
+        if !self.contains(index) {
             return None;
         }
-        let after = self.marks.partition_point(|mark| mark.0 <= index);
-        let (marked, start) = *self.marks.get(after.checked_sub(1)?)?;
-        Some((start, index - marked))
+        let after = self.marks.partition_point(|mark| mark.index <= index);
+        self.marks.get(after.checked_sub(1)?).copied()
     }
 
     /// The index before the last marked frame that starts before `position`.
     fn marked_before(&self, position: Position) -> u64 {
-        let after = self.marks.partition_point(|mark| mark.1 < position);
-        after.checked_sub(1).map_or(self.base, |place| self.marks[place].0 - 1)
+        let after = self.marks.partition_point(|mark| mark.start < position);
+        after.checked_sub(1).map_or(self.base, |place| self.marks[place].index - 1)
     }
 }
 
@@ -401,7 +449,8 @@ mod tests {
     fn check(starts: &FrameStarts, base: u64, last: u64, spacing: u64) {
         assert_eq!((starts.near(base), starts.near(last + 1)), (None, None));
         for index in base + 1..=last {
-            let (near, steps) = starts.near(index).unwrap();
+            let Mark { index: marked, start: near } = starts.near(index).unwrap();
+            let steps = index - marked;
             assert_eq!(near, start(index - steps), "of {index}");
             assert_eq!(near.0 / SEGMENT, start(index).0 / SEGMENT, "{index} is in its segment");
             assert!(steps < spacing);
@@ -410,7 +459,9 @@ mod tests {
 
     fn starts(last: u64) -> FrameStarts {
         let mut starts = FrameStarts::after(&FrameChain::empty(SEGMENT));
-        (1..=last).for_each(|index| starts.note(start(index)));
+        for index in 1..=last {
+            starts.note(start(index));
+        }
         starts
     }
 
@@ -433,7 +484,7 @@ mod tests {
         let mut starts = starts(30_000);
         starts.forget(16_000);
         check(&starts, 16_000, 30_000, SPACING);
-        assert_eq!(starts.marks.front(), Some(&(16_001, start(16_001))));
+        assert_eq!(starts.marks.front(), Some(&Mark { index: 16_001, start: start(16_001) }));
         starts.forget(8_000);
         check(&starts, 16_000, 30_000, SPACING);
     }

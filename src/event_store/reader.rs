@@ -1,25 +1,30 @@
 //! Readers of a log: they follow the writer in order, or read anywhere before the commit position.
 //!
-//! Readers never slow the writer and never see uncommitted bytes. They test all checksums.
-//! Only the node's stages skip the payload's, for the frames that were written while they followed.
+//! Readers never slow the writer and never see uncommitted bytes. They test all checksums, with one
+//! exception: a stage of the node that keeps up with the writer skips the checksum of the payload,
+//! which has just been written to memory.
+//!
+//! An order passes [`Reader::next_frame`] and [`Frame::records`]. Seeks and lookups serve replays,
+//! recovery and tools.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rialto_protocol::types::{
-    FRAME_HEADER_BYTES, FRAME_PAYLOAD_LINES_MAX, FrameChain, FrameHeader, LINE_BYTES, Line,
-    Position, RecordError, SEGMENT_HEADER_BYTES, chain_hash, split_record,
+    FRAME_PAYLOAD_LINES_MAX, FrameChain, FrameHeader, LINE_BYTES, Line, Position, RecordError,
+    chain_hash, split_record,
 };
 use rialto_runtime::sys::file::DirectoryLock;
 use rialto_runtime::sys::log_memory::LogMemory;
 
 use crate::integrity::recovery::find_end;
 use crate::log::loading::Pages;
-use crate::log::{Log, LogSegment, SegmentError, format_of};
+use crate::log::{Log, LogSegment, SegmentError, format_of, frame_end, payload_start};
 use crate::{Damage, LogKind, StoreError, WriterState};
 
-/// A stage that lags by more bytes may get its frames from the disk.
+/// Frames within this many bytes of the commit position are fresh. Older ones may have left the
+/// page cache.
 const FRESH_BYTES: u64 = 16 << 20;
 
 /// A position in a log, with access to everything before the commit position.
@@ -34,13 +39,15 @@ pub struct Reader {
     following: Option<LogSegment>,
     /// The segment of the last frame that was looked up.
     looked_up: Option<LogSegment>,
-    /// The records of that frame.
+    /// The record starts of the last frame in which a record was looked up.
     records: RecordStarts,
     /// For a frozen log: the chain after the last frame that was returned in order.
     proven: Option<FrameChain>,
-    /// Whether it belongs to the writer, and has reached the commit position since its last seek.
+    /// Whether the reader is in the writer's process, and was at the commit position after the last
+    /// payload that it checked. It then skips the checksums of fresh payloads.
     is_tailing: bool,
-    /// Whether it has been at the commit position since it last went back, in any process.
+    /// Whether the reader has reached the commit position since its last seek. Fresh frames are
+    /// then in memory, and are read without the system call that finds unreadable sectors.
     has_caught_up: bool,
     /// See [`Reader::assume_recent_from`].
     recent: Position,
@@ -99,7 +106,7 @@ impl Reader {
             Some(live) => Log::new(live, kind)?,
             None => Log::frozen(lock_to_read(directory)?, segment_bytes, kind)?,
         };
-        if log.memory.committed().is_none() {
+        if !log.is_live() {
             log.frozen_end = find_end(&log, progress)?;
         }
         Ok(Self::new(Arc::new(log)))
@@ -127,7 +134,7 @@ impl Reader {
         self.recent = position;
     }
 
-    /// What is known about the pages of a frame that is looked up.
+    /// The age of the pages at `at`, for a lookup or a seek.
     fn pages(&self, at: Position) -> Pages {
         if at >= self.recent { Pages::Recent } else { Pages::Old }
     }
@@ -162,13 +169,16 @@ impl Reader {
         if !wanted(&frame) {
             return Ok(None);
         }
-        if !self.is_tailing || !is_fresh {
+        let is_trusted = self.is_tailing && is_fresh;
+        if !is_trusted {
             check_payload(&self.log, &frame)?;
-            if self.log.memory.committed().is_none() {
+            // No writer has recovered a frozen log, so the reader checks its hash chain, too.
+            if !self.log.is_live() {
                 self.proven = Some(prove(&self.log, &frame, self.proven)?);
             }
-            self.is_tailing = self.log.is_writers && frame.end() >= committed;
+            self.is_tailing = self.log.has_local_writer && frame.end() >= committed;
         }
+        // The reader moves last, so that a frame that has failed a check stays the next one.
         self.end = frame.end();
         self.has_caught_up |= self.end >= committed;
         Ok(Some(frame))
@@ -184,9 +194,9 @@ impl Reader {
         if to > committed {
             return Err(StoreError::NotCommitted { position: to, committed });
         }
-        (self.proven, self.is_tailing) = (None, false);
-        self.has_caught_up = to == committed;
+        self.forget_progress();
         if to == committed {
+            self.has_caught_up = true;
             self.end = to;
             return Ok(());
         }
@@ -200,23 +210,33 @@ impl Reader {
         Ok(())
     }
 
-    /// Moves to `end`, if the frame before it has this chain hash and a committed one follows. It
-    /// reads no earlier frame, and later searches after `end` begin there.
+    /// Moves to `end`, if the frame before it has this chain hash and a committed one follows.
+    /// Returns whether it has moved. Reads no earlier frame, and leaves a hint for later lookups.
     #[doc(hidden)]
     pub fn resume(&mut self, end: Position, hash: u64) -> bool {
         let start = self.log.next_start(end);
-        let follows = end.0.is_multiple_of(LINE_BYTES as u64)
-            && start < self.committed()
-            && hold(&self.log, &mut self.following, start, Pages::Old).is_ok_and(|segment| {
-                let next = segment.header(&self.log, start, Pages::Old);
-                next.is_ok_and(|next| next.previous_hash == hash)
-                    && frame_at(&self.log, segment, start, Pages::Old).is_ok()
-            });
-        if follows {
-            (self.end, self.proven, self.is_tailing) = (end, None, false);
-            self.has_caught_up = false;
+        if !end.0.is_multiple_of(LINE_BYTES as u64) || start >= self.committed() {
+            return false;
         }
-        follows
+        let Ok(segment) = hold(&self.log, &mut self.following, start, Pages::Old) else {
+            return false;
+        };
+        // The header alone comes first: `frame_at` would report a wrong position as damage.
+        let next = segment.header(&self.log, start, Pages::Old);
+        let follows = next.is_ok_and(|next| next.previous_hash == hash);
+        if !follows || frame_at(&self.log, segment, start, Pages::Old).is_err() {
+            return false;
+        }
+        self.end = end;
+        self.forget_progress();
+        true
+    }
+
+    /// Forgets what reading in order has established, because the reader jumps.
+    const fn forget_progress(&mut self) {
+        self.proven = None;
+        self.is_tailing = false;
+        self.has_caught_up = false;
     }
 
     /// Moves to the record with `sequence`: the next frame is the one that contains it. Use the
@@ -234,11 +254,10 @@ impl Reader {
         if sequence < beginning.next_sequence {
             return Err(self.log.retired(Position(0)));
         }
-        (self.proven, self.is_tailing) = (None, false);
-        self.has_caught_up = false;
+        self.forget_progress();
         let number = after.saturating_sub(1).max(self.log.segment_number(beginning.end));
         let mut next = beginning.next_sequence;
-        let mut start = Position(number * self.segment_bytes()).plus(SEGMENT_HEADER_BYTES);
+        let mut start = self.log.first_start(number);
         while start < committed {
             let segment = hold(&self.log, &mut self.following, start, Pages::Old)?;
             let frame = frame_at(&self.log, segment, start, Pages::Old)?;
@@ -283,24 +302,25 @@ impl Reader {
         }
     }
 
-    /// The number of the first segment whose first frame header satisfies `is_so`. All later
+    /// The number of the first segment whose first frame header satisfies `predicate`. All later
     /// segments must satisfy it, too. If there is none, the number after the last segment.
     pub(crate) fn first_segment_where(
         &mut self,
-        is_so: impl Fn(&FrameHeader) -> bool,
+        predicate: impl Fn(&FrameHeader) -> bool,
     ) -> Result<u64, StoreError> {
-        let mut searched = self.search_segments(&is_so);
+        let mut searched = self.search_segments(&predicate);
         for _ in 0..SEARCHES_MAX {
             // A segment was retired during the search. The next search starts after it.
             let Err(StoreError::Retired { .. }) = searched else { break };
-            searched = self.search_segments(&is_so);
+            searched = self.search_segments(&predicate);
         }
         searched
     }
 
+    /// One binary search for [`Reader::first_segment_where`].
     fn search_segments(
         &mut self,
-        is_so: &impl Fn(&FrameHeader) -> bool,
+        predicate: &impl Fn(&FrameHeader) -> bool,
     ) -> Result<u64, StoreError> {
         let committed = self.committed();
         let mut low = self.log.segment_number(self.log.beginning().end);
@@ -311,9 +331,9 @@ impl Reader {
         }
         while low < high {
             let middle = low + (high - low) / 2;
-            let start = Position(middle * self.segment_bytes()).plus(SEGMENT_HEADER_BYTES);
+            let start = self.log.first_start(middle);
             let segment = hold(&self.log, &mut self.looked_up, start, Pages::Old)?;
-            if is_so(frame_at(&self.log, segment, start, Pages::Old)?.header) {
+            if predicate(frame_at(&self.log, segment, start, Pages::Old)?.header) {
                 high = middle;
             } else {
                 low = middle + 1;
@@ -355,7 +375,7 @@ impl Reader {
     /// machine's boot, no writer can open it while this reader exists.
     #[must_use]
     pub fn is_live(&self) -> bool {
-        self.log.memory.committed().is_some()
+        self.log.is_live()
     }
 
     /// The state of the log's writer. If there is no writer, a reader that has reached the commit
@@ -404,7 +424,8 @@ impl Reader {
     pub fn frame_containing(&mut self, position: Position) -> Result<Frame<'_>, StoreError> {
         let pages = self.pages(position);
         let frame = look_up(&self.log, &mut self.looked_up, position, pages)?;
-        check_payload(&self.log, &frame).map(|()| frame)
+        check_payload(&self.log, &frame)?;
+        Ok(frame)
     }
 
     /// The frame that ends at `end`; `None` at the beginning of the log.
@@ -420,11 +441,10 @@ impl<'a> Frame<'a> {
     /// The frame's records in order. A frame may have no records.
     #[must_use]
     pub const fn records(&self) -> Records<'a> {
-        let position = self.header.start.plus(FRAME_HEADER_BYTES as u64);
         Records {
             header: self.header,
             sequence: self.header.first_sequence,
-            position,
+            position: payload_start(self.header.start),
             left: self.header.count,
             rest: self.payload,
         }
@@ -433,7 +453,7 @@ impl<'a> Frame<'a> {
     /// The position after the frame.
     #[must_use]
     pub const fn end(&self) -> Position {
-        self.header.start.plus(self.header.frame_bytes())
+        frame_end(self.header)
     }
 
     /// The chain after this frame, for a log with segments of this size.
@@ -491,17 +511,23 @@ const CHECKED_FOR: Duration = Duration::from_millis(10);
 /// then forwards, and would otherwise walk the frame each time.
 #[derive(Clone, Debug, Default)]
 struct RecordStarts {
-    /// The start of the frame, and when it was checked.
-    frame: Option<(Position, Instant)>,
-    /// A bit for each line of the payload.
+    /// The frame that `bits` describes.
+    frame: Option<CheckedFrame>,
+    /// A bit for each line of the payload, which is set if a record begins there.
     bits: [u64; FRAME_PAYLOAD_LINES_MAX / 64],
+}
+
+#[derive(Clone, Copy, Debug)]
+struct CheckedFrame {
+    start: Position,
+    checked_at: Instant,
 }
 
 impl RecordStarts {
     /// Walks a frame that has just been checked.
     fn of(frame: &Frame<'_>) -> Self {
-        let mut starts =
-            Self { frame: Some((frame.header.start, Instant::now())), ..Self::default() };
+        let checked = CheckedFrame { start: frame.header.start, checked_at: Instant::now() };
+        let mut starts = Self { frame: Some(checked), ..Self::default() };
         let mut line = 0;
         for record in frame.records().map_while(Result::ok) {
             starts.bits[line / 64] |= 1 << (line % 64);
@@ -510,28 +536,30 @@ impl RecordStarts {
         starts
     }
 
+    /// Whether these are the starts of `frame`, and its check is still valid.
     fn is_of(&self, frame: &Frame<'_>) -> bool {
-        self.frame
-            .is_some_and(|(start, at)| start == frame.header.start && at.elapsed() < CHECKED_FOR)
+        self.frame.is_some_and(|known| {
+            known.start == frame.header.start && known.checked_at.elapsed() < CHECKED_FOR
+        })
     }
 
     /// The record that begins at `position`, which is within the committed `frame`.
     fn find<'a>(&self, frame: &Frame<'a>, position: Position) -> Option<LogRecord<'a>> {
         let &Frame { header, payload } = frame;
         let offset = usize::try_from(position.0 - header.start.0).ok()?;
+        // The frame's first line is its header.
         let line = (offset / LINE_BYTES).checked_sub(1)?;
-        let (word, bit) = (self.bits[line / 64], 1 << (line % 64));
+        let word = self.bits[line / 64];
+        let bit = 1 << (line % 64);
         if word & bit == 0 || !offset.is_multiple_of(LINE_BYTES) {
             return None;
         }
-        let earlier = self.bits[..line / 64].iter().copied().chain([word & (bit - 1)]);
-        let sequence = header.first_sequence + u64::from(earlier.map(u64::count_ones).sum::<u32>());
-        Some(LogRecord {
-            header,
-            sequence,
-            position,
-            lines: split_record(&payload[line..]).ok()?.0,
-        })
+        // Each lower bit that is set is an earlier record of the frame.
+        let in_earlier_words: u32 = self.bits[..line / 64].iter().map(|it| it.count_ones()).sum();
+        let earlier_records = in_earlier_words + (word & (bit - 1)).count_ones();
+        let sequence = header.first_sequence + u64::from(earlier_records);
+        let (lines, _) = split_record(&payload[line..]).ok()?;
+        Some(LogRecord { header, sequence, position, lines })
     }
 }
 
@@ -580,7 +608,8 @@ fn look_up<'a>(
         .ok_or(StoreError::NoRecord { position })
 }
 
-/// The frame that starts at `start` in this segment.
+/// The frame that starts at `start` in this segment. Only its header is checked. Damage is
+/// reported, and the frame is read again while a repair can be awaited.
 pub(crate) fn frame_at<'a>(
     log: &Log,
     segment: &'a LogSegment,
@@ -588,18 +617,23 @@ pub(crate) fn frame_at<'a>(
     pages: Pages,
 ) -> Result<Frame<'a>, StoreError> {
     loop {
-        let header = segment.header(log, start, pages);
-        match header.and_then(|header| Ok((header, segment.payload(log, header, pages)?))) {
-            Ok((header, payload)) => {
+        let frame = segment.header(log, start, pages).and_then(|header| {
+            let payload = segment.payload(log, header, pages)?;
+            Ok(Frame { header, payload })
+        });
+        match frame {
+            Ok(frame) => {
                 segment.hints.note(start);
-                return Ok(Frame { header, payload });
+                return Ok(frame);
             }
             Err(damage) => log.await_repair(start, damage)?,
         }
     }
 }
 
-fn check_payload(log: &Log, &Frame { header, payload }: &Frame<'_>) -> Result<(), StoreError> {
+/// Tests the checksum of a frame's payload, again and again while a repair can be awaited.
+fn check_payload(log: &Log, frame: &Frame<'_>) -> Result<(), StoreError> {
+    let &Frame { header, payload } = frame;
     // A repair changes the bytes, so the compiler must not reuse the last checksum.
     while let Err(error) = header.check_payload(std::hint::black_box(payload)) {
         log.await_repair(header.start, error.into())?;
@@ -644,6 +678,7 @@ fn first_after<'a>(
     Ok(None)
 }
 
+/// Locks a log against writers, but not against other readers.
 pub(crate) fn lock_to_read(directory: &Path) -> Result<DirectoryLock, StoreError> {
     DirectoryLock::shared(directory)
         .map_err(StoreError::io("lock", directory))?

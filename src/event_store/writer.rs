@@ -1,29 +1,37 @@
 //! The writer of a log: recovers the end of the log, appends frames, and moves the commit position.
 //!
 //! The caller decides what is committed, and when it is made durable.
+//!
+//! A frame gets into the log in one of two ways. [`Writer::append`] and [`Writer::seal`] copy a
+//! finished payload. A [`FrameSink`]'s caller can instead write its records straight into the
+//! mapped segment (`room`), and then add the header (`sealed_in_room`). Both ways end in
+//! `end_frame`.
 
 use std::fs::{self, File};
 use std::path::Path;
 use std::sync::Arc;
 
 use rialto_protocol::types::{
-    Cause, FRAME_HEADER_BYTES, FRAME_PAYLOAD_LINES_MAX, FrameChain, FrameHeader, FrameKind,
-    FrameSink, LINE_BYTES, Line, Position, chain_hash,
+    Cause, FRAME_PAYLOAD_LINES_MAX, FrameChain, FrameHeader, FrameKind, FrameSink, LINE_BYTES,
+    Line, Position, chain_hash,
 };
 use rialto_runtime::sys::file::DirectoryLock;
-use rialto_runtime::sys::log_memory::{LogWriter, segment_path};
+use rialto_runtime::sys::log_memory::{LogWriter, Segment, segment_path};
 use rialto_runtime::sys::log_positions::{POSITIONS_BYTES, POSITIONS_FILE, committed_in_this_boot};
 use rialto_runtime::sys::{file, sectors};
 use zerocopy::{FromBytes, IntoBytes};
 
 use crate::integrity::recovery::{
-    CHECKED_AGAIN_BYTES, Landmark, Recovered, keep_after, may_continue, recover,
+    CHECKED_AGAIN_BYTES, Expectation, Landmark, Recovered, keep_after, may_continue, recover,
 };
 use crate::log::loading::unreadable_blocks;
 use crate::log::preparer::{Preparer, prepare};
 use crate::log::retirement::{Retirement, discard_left};
 use crate::log::segment::is_segment_size;
-use crate::log::{Log, LogSegment, extent, segment_numbers, stored_header};
+use crate::log::{
+    Log, LogSegment, extent, frame_end, payload_lines, payload_start, segment_numbers,
+    stored_header,
+};
 use crate::{Frame, LogKind, Reader, StoreError};
 
 /// Options for opening a log.
@@ -54,8 +62,29 @@ impl Options {
     /// Options for a log of which nothing is known to be durable, and whose machine did not fail.
     #[must_use]
     pub const fn new(kind: LogKind, segment_bytes: u64) -> Self {
-        let (durable, unsynced, last_index) = (Position::FIRST, 0, u64::MAX);
-        Self { kind, segment_bytes, durable, unsynced, last_index, landmark: None }
+        Self {
+            kind,
+            segment_bytes,
+            durable: Position::FIRST,
+            unsynced: 0,
+            last_index: u64::MAX,
+            landmark: None,
+        }
+    }
+
+    /// What recovery may assume, given the log's commit position in this boot of the machine.
+    fn expectation(&self, committed: Option<Position>) -> Expectation {
+        let acknowledged = match committed {
+            // A log that is cut after `last_index` need not reach its commit position.
+            Some(committed) if self.last_index == u64::MAX => self.durable.max(committed),
+            _ => self.durable,
+        };
+        // The frames before a landmark may be skipped only if no power loss can have damaged them.
+        let landmark = self.landmark.filter(|landmark| {
+            let was_committed_in_this_boot = committed >= Some(landmark.end);
+            was_committed_in_this_boot || self.durable.plus(CHECKED_AGAIN_BYTES) >= landmark.end
+        });
+        Expectation { acknowledged, unsynced: self.unsynced, last_index: self.last_index, landmark }
     }
 }
 
@@ -73,7 +102,10 @@ pub enum Durability {
 /// Number of lines after the end of the log that are prefetched for the next frame: enough for the
 /// command of a single order, or for its events. Reduces the sequencer's time for such an order
 /// from about 300 ns to 230 ns.
-const LINES_EXPECTED: usize = 12;
+const PREFETCH_LINES: usize = 12;
+
+/// No frame starts here, because a segment begins with its header.
+const NO_ROOM: Position = Position(0);
 
 /// The only writer of a log.
 ///
@@ -81,12 +113,15 @@ const LINES_EXPECTED: usize = 12;
 /// without a cluster does both at once.
 #[derive(Debug)]
 pub struct Writer {
+    /// The chain after the last appended frame.
     chain: FrameChain,
+    /// The segment that is being written.
     segment: LogSegment,
     /// Blank segments after `segment` that a cut has left; the next one is at the end of the list.
     blank: Vec<LogSegment>,
     pub(crate) log: Arc<Log>,
-    /// The start of the next frame, if its records are being written into the current segment.
+    /// The start of the next frame while its records are written straight into the current segment;
+    /// otherwise [`NO_ROOM`].
     room: Position,
     /// Everything before this position is durable.
     synced: Position,
@@ -122,7 +157,7 @@ impl Writer {
         options: Options,
         progress: &mut dyn FnMut(Position, Position),
     ) -> Result<(Self, Recovered), StoreError> {
-        let Options { kind, segment_bytes, durable, unsynced, last_index, landmark } = options;
+        let Options { kind, segment_bytes, .. } = options;
         if !is_segment_size(segment_bytes) {
             return Err(StoreError::SegmentSizeRange { bytes: segment_bytes });
         }
@@ -132,49 +167,49 @@ impl Writer {
             .ok_or_else(|| StoreError::Locked { path: directory.to_owned() })?;
         check_format(directory, kind, segment_bytes)?;
 
+        // Recovery only reads, so a damaged log is refused before anything has changed.
         let committed = committed_in_this_boot(directory)
             .map_err(StoreError::io("read the positions file in", directory))?;
         let frozen = Log::frozen(lock, segment_bytes, kind)?;
-        // If the log must lose frames with higher indexes, its earlier commit position does not
-        // matter.
-        let holds = committed.filter(|_| last_index == u64::MAX);
-        let acknowledged = durable.max(holds.unwrap_or(Position::FIRST));
         let extent = extent(&frozen)?;
-        let (mut whole, mut last) = (Position::FIRST, (0, Position::FIRST));
-        let mut see = |header: &FrameHeader| {
-            let end = header.start.plus(header.frame_bytes());
-            if !may_continue(header) {
-                whole = end;
-            } else if header.index > last.0 {
-                whole = last.1;
-            }
-            last = (header.index, end);
+        let mut whole = WholeCommands::new();
+        let mut recovered = recover(&frozen, options.expectation(committed), &mut |header| {
+            whole.note(header);
             progress(header.start, extent);
-        };
-        let landmark = landmark
-            .filter(|it| committed >= Some(it.end) || durable.plus(CHECKED_AGAIN_BYTES) >= it.end);
-        let mut recovered =
-            recover(&frozen, acknowledged, unsynced, last_index, landmark, &mut see)?;
-        if let Some(torn) = recovered.torn.as_mut().filter(|torn| torn.frames > 0) {
-            torn.kept = Some(keep_after(&frozen, recovered.chain.end)?);
+        })?;
+        let end = recovered.chain.end;
+
+        // Complete frames after the end are saved to a file before `resume` erases them.
+        if let Some(torn) = &mut recovered.torn
+            && torn.frames > 0
+        {
+            torn.kept = Some(keep_after(&frozen, end)?);
         }
         discard_left(&frozen)?;
-        let end = recovered.chain.end;
+        // A commit position never goes back, so a log that was cut below it gets a new file.
         let positions = directory.join(POSITIONS_FILE);
         if committed.is_some_and(|committed| committed > end) {
             fs::remove_file(&positions).map_err(StoreError::io("remove", &positions))?;
         }
+
         let (mut memory, log) =
             frozen.thaw(end).map_err(StoreError::allocating(&positions, POSITIONS_BYTES))?;
         let log = Arc::new(log);
+        // `resume` removes the segments after the end, so the preparer must start after it.
         let segment = resume(&log, &mut memory, &recovered)?;
         let preparer = Preparer::start(&log, segment.clone())?;
-        let chain = recovered.chain;
-        let (blank, room) = (Vec::new(), Position::default());
-        Ok((
-            Self { chain, segment, blank, log, room, synced: durable, whole, preparer, memory },
-            recovered,
-        ))
+        let writer = Self {
+            chain: recovered.chain,
+            segment,
+            blank: Vec::new(),
+            log,
+            room: NO_ROOM,
+            synced: options.durable,
+            whole: whole.end,
+            preparer,
+            memory,
+        };
+        Ok((writer, recovered))
     }
 
     /// Appends a frame that was sealed after the last one. Readers do not see it before it is
@@ -227,8 +262,7 @@ impl Writer {
         chain: FrameChain,
     ) -> Result<(), StoreError> {
         self.enter_segment(header.start)?;
-        let first = header.start.plus(FRAME_HEADER_BYTES as u64);
-        self.memory.write(&self.segment.memory, first, payload);
+        self.memory.write(&self.segment.memory, payload_start(header.start), payload);
         self.end_frame(header, chain);
         Ok(())
     }
@@ -252,31 +286,32 @@ impl Writer {
         let line = Line::ref_from_bytes(header.as_bytes()).expect("a header is a line");
         self.memory.write(&self.segment.memory, start, std::slice::from_ref(line));
         self.chain = chain;
-        self.room = Position::default();
+        self.room = NO_ROOM;
+        // The append position moves first, because `written` returns only appended lines.
         self.memory.append(self.chain.end);
         if self.log.kind == LogKind::Events {
-            let lines = header.payload_bytes as usize / LINE_BYTES;
-            let payload = self.written(&self.segment, start.plus(FRAME_HEADER_BYTES as u64), lines);
-            let is_routine = |payload| Frame { header, payload }.rare_events().next().is_none();
-            let is_routine = payload.is_some_and(is_routine);
+            // Programs that want only rare events skip the frames that are noted as routine.
+            let payload = self.written(&self.segment, payload_start(start), payload_lines(header));
+            let is_routine = payload
+                .is_some_and(|payload| Frame { header, payload }.rare_events().next().is_none());
             self.memory.note_frame(start..self.chain.end, is_routine);
         }
         self.segment.hints.note(start);
-        self.memory.prefetch(&self.segment.memory, self.chain.end, LINES_EXPECTED);
+        self.memory.prefetch(&self.segment.memory, self.chain.end, PREFETCH_LINES);
     }
 
     /// Asserts that a frame continues this log. `chain` is the chain after it.
     fn assert_continued(&self, header: &FrameHeader, chain: &FrameChain) {
         let continues = self.chain.precedes(header)
             && chain.segment_bytes == self.chain.segment_bytes
-            && chain.end == header.start.plus(header.frame_bytes());
+            && chain.end == frame_end(header);
         assert!(continues, "the frame does not continue the log");
     }
 
-    /// Removes the frames after `to`, none of which is committed; `cut` has their headers. Frames
-    /// are overwritten from the last to the first, so that a process that dies in between leaves no
-    /// frame after a gap. With `durably` the same holds for the disk, except within
-    /// [`CUT_BYTES_MAX`].
+    /// Removes the frames after `to`, none of which is committed; `removed` has their headers.
+    /// Frames are overwritten from the last to the first, so that a process that dies in between
+    /// leaves no frame after a gap. With [`Durability::Disk`] the same holds for the disk, except
+    /// within [`CUT_BYTES_MAX`].
     ///
     /// # Errors
     /// An error of the operating system. This writer can then no longer be used.
@@ -286,39 +321,49 @@ impl Writer {
     pub(crate) fn cut(
         &mut self,
         to: FrameChain,
-        cut: &[FrameHeader],
-        durably: bool,
+        removed: &[FrameHeader],
+        durability: Durability,
     ) -> Result<(), StoreError> {
         assert!(to.end >= self.committed(), "a cut at {}, before the commit position", to.end);
         self.synced = self.synced.min(to.end);
-        self.room = Position::default();
+        self.room = NO_ROOM;
         let mut unsynced = 0;
-        for &FrameHeader { start, payload_bytes, .. } in cut.iter().rev() {
-            self.go_back(self.log.segment_number(start), durably)?;
-            self.memory.write(&self.segment.memory, start, &[Line::ZERO]);
-            let lines = payload_bytes as usize / LINE_BYTES;
-            let first = start.plus(FRAME_HEADER_BYTES as u64);
-            self.memory.write(&self.segment.memory, first, &BLANK[..lines]);
-            self.memory.append(start);
-            self.segment.hints.forget_from(start);
-            unsynced += FRAME_HEADER_BYTES as u64 + u64::from(payload_bytes);
-            if durably && unsynced > CUT_BYTES_MAX {
+        for header in removed.iter().rev() {
+            self.go_back(self.log.segment_number(header.start), durability)?;
+            self.erase(header);
+            unsynced += header.frame_bytes();
+            if durability == Durability::Disk && unsynced > CUT_BYTES_MAX {
                 self.sync_segment()?;
                 unsynced = 0;
             }
         }
+        // The last frame that stays may be in the segment before the first removed one.
         if to.end > Position::FIRST {
-            self.go_back(self.log.segment_number(Position(to.end.0 - 1)), durably)?;
+            self.go_back(self.log.segment_number(Position(to.end.0 - 1)), durability)?;
         }
         self.memory.append(to.end);
         self.chain = to;
-        if durably { self.sync_segment() } else { Ok(()) }
+        if durability == Durability::Disk {
+            self.sync_segment()?;
+        }
+        Ok(())
+    }
+
+    /// Overwrites the last frame, which is in the current segment, with blank lines.
+    fn erase(&mut self, header: &FrameHeader) {
+        let start = header.start;
+        // The header goes first, so that recovery never finds it with a partly erased payload.
+        self.memory.write(&self.segment.memory, start, &[Line::ZERO]);
+        let blank = &BLANK[..payload_lines(header)];
+        self.memory.write(&self.segment.memory, payload_start(start), blank);
+        self.memory.append(start);
+        self.segment.hints.forget_from(start);
     }
 
     /// Makes segment `number` the current one. It must be the current one or an earlier one.
-    fn go_back(&mut self, number: u64, durably: bool) -> Result<(), StoreError> {
+    fn go_back(&mut self, number: u64, durability: Durability) -> Result<(), StoreError> {
         while self.segment.memory.number() > number {
-            if durably {
+            if durability == Durability::Disk {
                 self.sync_segment()?;
             }
             let before = self.segment.memory.number() - 1;
@@ -357,8 +402,8 @@ impl Writer {
         self.memory.commit(to);
     }
 
-    /// For an event log: up to this position it had all events of their command frames when it was
-    /// opened. Later frames may be the first part of a large command in which the engine crashed.
+    /// For an event log as it was opened: up to this position, each command frame has all its
+    /// events. Later frames may be the first events of a large command in which the engine crashed.
     #[doc(hidden)]
     #[must_use]
     pub fn found_whole(&self) -> Position {
@@ -384,15 +429,15 @@ impl Writer {
     /// stop.
     pub fn sync(&mut self) -> Result<(), StoreError> {
         let current = self.segment.memory.number();
-        // Retired segments are not needed. They may be retired during this call.
-        let begins = || self.log.segment_number(self.log.beginning().end);
-        for number in self.log.segment_number(self.synced).max(begins())..current {
+        // Read anew each time, because the preparer's thread may retire segments during this call.
+        let first_kept = || self.log.segment_number(self.log.beginning().end);
+        let first_unsynced = self.log.segment_number(self.synced).max(first_kept());
+        for number in first_unsynced..current {
             let path = self.log.segment_path(number);
-            match File::open(&path).and_then(|file| file.sync_data()) {
-                Err(error) if number >= begins() => {
-                    return Err(StoreError::unsynced(&path)(error));
-                }
-                _ => {}
+            if let Err(error) = File::open(&path).and_then(|file| file.sync_data())
+                && number >= first_kept()
+            {
+                return Err(StoreError::unsynced(&path)(error));
             }
         }
         self.sync_segment()?;
@@ -447,8 +492,7 @@ impl FrameSink for Writer {
             }
             self.room = start;
         }
-        let first = start.plus(FRAME_HEADER_BYTES as u64);
-        Some(self.memory.room(&self.segment.memory, first, FRAME_PAYLOAD_LINES_MAX))
+        Some(self.memory.room(&self.segment.memory, payload_start(start), FRAME_PAYLOAD_LINES_MAX))
     }
 
     fn sealed_in_room(
@@ -460,6 +504,33 @@ impl FrameSink for Writer {
         self.assert_continued(header, chain);
         self.end_frame(header, *chain);
         Ok(())
+    }
+}
+
+/// Finds [`Writer::found_whole`] from the headers of an event log, in their order.
+struct WholeCommands {
+    /// Up to here, each command frame has all its events.
+    end: Position,
+    /// The index of the command frame that caused the last event frame.
+    last_index: u64,
+    /// The end of the last event frame.
+    last_end: Position,
+}
+
+impl WholeCommands {
+    const fn new() -> Self {
+        Self { end: Position::FIRST, last_index: 0, last_end: Position::FIRST }
+    }
+
+    fn note(&mut self, header: &FrameHeader) {
+        if !may_continue(header) {
+            self.end = frame_end(header);
+        } else if header.index > self.last_index {
+            // The events of another command frame begin here, so the earlier ones are complete.
+            self.end = self.last_end;
+        }
+        self.last_index = header.index;
+        self.last_end = frame_end(header);
     }
 }
 
@@ -495,9 +566,9 @@ fn check_format(directory: &Path, kind: LogKind, segment_bytes: u64) -> Result<(
 }
 
 /// The maximum number of bytes of a cut that are synced at once.
-pub(crate) const CUT_BYTES_MAX: u64 = 1 << 20;
+const CUT_BYTES_MAX: u64 = 1 << 20;
 
-/// Blank lines, written over the rest of an unfinished write.
+/// Blank lines, written over the payload of a frame that is cut.
 static BLANK: [Line; 1024] = [Line::ZERO; 1024];
 
 /// Opens the segment in which the log ends, and removes everything after the end.
@@ -523,25 +594,38 @@ fn resume(
         .open_segment(last)
         .map_err(StoreError::allocating(&path, log.memory.segment_bytes()))?;
     if let Some(torn) = &recovered.torn {
-        for block in unreadable_blocks(&segment, end) {
-            let offset = block.0 % log.memory.segment_bytes();
-            let file = File::options().write(true).open(&path);
-            file.and_then(|file| sectors::write_unreadable(&file, &[0], offset))
-                .map_err(StoreError::io("overwrite an unreadable sector of", &path))?;
-        }
-        let left = log.memory.segment_bytes() * (last + 1) - end.0;
-        let lines = usize::try_from(left).expect("a 64-bit machine") / LINE_BYTES;
-        for line in memory.room(&segment, end, lines).iter_mut().filter(|line| **line != Line::ZERO)
-        {
-            *line = Line::ZERO;
-        }
+        blank_after(log, memory, &segment, end)?;
         // After a power loss, complete frames must not return. Other lines would be removed again.
         if torn.frames > 0 {
-            segment
-                .sync()
-                .and_then(|()| file::sync_name(&path))
-                .map_err(StoreError::unsynced(&path))?;
+            segment.sync().map_err(StoreError::unsynced(&path))?;
+            file::sync_name(&path).map_err(StoreError::unsynced(&path))?;
         }
     }
     Ok(log.segment_of(segment))
+}
+
+/// Overwrites the rest of an unfinished write, from `end` to the end of `segment`.
+fn blank_after(
+    log: &Log,
+    memory: &mut LogWriter,
+    segment: &Segment,
+    end: Position,
+) -> Result<(), StoreError> {
+    let segment_bytes = log.memory.segment_bytes();
+    // Unreadable sectors come first, because touching one through the mapping ends the process.
+    let path = log.segment_path(segment.number());
+    for block in unreadable_blocks(segment, end) {
+        let file = File::options().write(true).open(&path);
+        file.and_then(|file| sectors::write_unreadable(&file, &[0], block.0 % segment_bytes))
+            .map_err(StoreError::io("overwrite an unreadable sector of", &path))?;
+    }
+    let bytes_left = segment_bytes * (segment.number() + 1) - end.0;
+    let lines_left = usize::try_from(bytes_left).expect("a 64-bit machine") / LINE_BYTES;
+    for line in memory.room(segment, end, lines_left) {
+        // Blank lines are only read, so that their pages stay clean.
+        if *line != Line::ZERO {
+            *line = Line::ZERO;
+        }
+    }
+    Ok(())
 }

@@ -12,7 +12,7 @@ use rialto_runtime::sys::log_sync::SyncMap;
 
 use crate::StoreError;
 
-/// The thread, with its requests and results.
+/// A handle to the thread that syncs a log.
 #[derive(Debug)]
 pub struct Syncer {
     /// `None` only during `drop`.
@@ -28,20 +28,12 @@ impl Syncer {
     /// # Errors
     /// A thread cannot be started.
     pub fn start(directory: &Path, segment_bytes: u64) -> Result<Self, StoreError> {
-        let (requests, asked) = sync_channel::<Range<Position>>(1);
-        let (done, results) = sync_channel(1);
-        let mut files = Files { directory: directory.to_owned(), segment_bytes, mapped: None };
-        let run = move || {
-            while let Ok(range) = asked.recv() {
-                if done.send(files.sync(&range)).is_err() {
-                    return;
-                }
-                rialto_runtime::agent::wake::others();
-            }
-        };
+        let (requests, request_receiver) = sync_channel(1);
+        let (result_sender, results) = sync_channel(1);
+        let worker = Worker { directory: directory.to_owned(), segment_bytes, mapped: None };
         let thread = thread::Builder::new()
             .name("syncer".to_owned())
-            .spawn(run)
+            .spawn(move || worker.run(&request_receiver, &result_sender))
             .map_err(StoreError::io("start a thread for", directory))?;
         Ok(Self { requests: Some(requests), results, thread: Some(thread), is_busy: false })
     }
@@ -76,9 +68,10 @@ impl Syncer {
     /// An error of the operating system. It is then unknown what is durable, and the node should
     /// stop.
     pub fn wait(&mut self) -> Result<(), StoreError> {
-        if !std::mem::take(&mut self.is_busy) {
+        if !self.is_busy {
             return Ok(());
         }
+        self.is_busy = false;
         match self.results.recv() {
             Ok(result) => result,
             Err(_) => unreachable!("the thread ends when this does"),
@@ -94,6 +87,7 @@ impl Syncer {
 
 impl Drop for Syncer {
     fn drop(&mut self) {
+        // Closing the channel makes the thread return.
         self.requests = None;
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
@@ -101,28 +95,53 @@ impl Drop for Syncer {
     }
 }
 
-/// The data of the thread.
+/// The syncer's thread.
 #[derive(Debug)]
-struct Files {
+struct Worker {
     directory: PathBuf,
     segment_bytes: u64,
-    /// The segment that was synced last, with its number.
-    mapped: Option<(u64, SyncMap)>,
+    /// The segment that was synced last.
+    mapped: Option<MappedSegment>,
 }
 
-impl Files {
+#[derive(Debug)]
+struct MappedSegment {
+    number: u64,
+    map: SyncMap,
+}
+
+impl Worker {
+    /// Syncs each requested range, until the [`Syncer`] is dropped.
+    fn run(
+        mut self,
+        requests: &Receiver<Range<Position>>,
+        results: &SyncSender<Result<(), StoreError>>,
+    ) {
+        while let Ok(range) = requests.recv() {
+            let result = self.sync(&range);
+            if results.send(result).is_err() {
+                return;
+            }
+            // After the send, so that a sleeping stage finds the result when it wakes.
+            rialto_runtime::agent::wake::others();
+        }
+    }
+
     fn sync(&mut self, range: &Range<Position>) -> Result<(), StoreError> {
-        let (from, to) = (range.start.0, range.end.0);
-        for number in from / self.segment_bytes..to.div_ceil(self.segment_bytes) {
+        let segments = range.start.0 / self.segment_bytes..range.end.0.div_ceil(self.segment_bytes);
+        for number in segments {
             let path = segment_path(&self.directory, number);
             let map = match self.mapped.take() {
-                Some((mapped, map)) if mapped == number => map,
+                Some(mapped) if mapped.number == number => mapped.map,
                 _ => SyncMap::open(&path).map_err(StoreError::io("map to sync", &path))?,
             };
-            let (_, map) = self.mapped.insert((number, map));
-            let start = number * self.segment_bytes;
-            let within = |at: u64| usize::try_from(at.saturating_sub(start)).expect("64 bits");
-            map.sync(within(from)..within(to)).map_err(StoreError::unsynced(&path))?;
+            let mapped = self.mapped.insert(MappedSegment { number, map });
+            let segment_start = number * self.segment_bytes;
+            let offset_of = |at: Position| {
+                usize::try_from(at.0.saturating_sub(segment_start)).expect("a 64-bit machine")
+            };
+            let offsets = offset_of(range.start)..offset_of(range.end);
+            mapped.map.sync(offsets).map_err(StoreError::unsynced(&path))?;
         }
         Ok(())
     }

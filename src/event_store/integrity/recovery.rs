@@ -54,7 +54,7 @@ pub struct Torn {
     pub frames: u64,
     /// The file to which it was copied before it was removed; `None` if it had no complete frame.
     pub kept: Option<PathBuf>,
-    /// What is wrong with its first frame.
+    /// The damage of its first frame.
     pub damage: Damage,
 }
 
@@ -86,26 +86,41 @@ pub const fn may_continue(events: &FrameHeader) -> bool {
     events.payload_bytes as usize / LINE_BYTES + RECORD_LINES_MAX > FRAME_PAYLOAD_LINES_MAX
 }
 
-/// Checks a frozen log and finds its end, which is before any frame with an index above
-/// `last_index`. The log must reach `acknowledged`. Sound frames less than `unsynced` bytes after
-/// the first damage do not prove that it was complete. Frames far before `landmark` are skipped if
-/// all segments begin correctly and the log matches the landmark. `see` gets each frame's header.
+/// What is known about a log apart from its own bytes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Expectation {
+    /// The log must reach this position.
+    pub(crate) acknowledged: Position,
+    /// Sound frames less than this many bytes after the first damage do not prove that the damaged
+    /// frame was complete.
+    pub(crate) unsynced: u64,
+    /// The log ends before any frame with a higher index.
+    pub(crate) last_index: u64,
+    /// Frames far before it are skipped, if all segments begin correctly and the log matches it.
+    pub(crate) landmark: Option<Landmark>,
+}
+
+impl Expectation {
+    /// Nothing is known.
+    pub(crate) const NONE: Self =
+        Self { acknowledged: Position::FIRST, unsynced: 0, last_index: u64::MAX, landmark: None };
+}
+
+/// Checks a frozen log and finds its end. `see` gets each frame's header.
 ///
 /// # Errors
-/// [`StoreError::Damaged`] if the log ends before sound frames or before `acknowledged`, or an
-/// error of the operating system.
+/// [`StoreError::Damaged`] if the log ends before sound frames or before its acknowledged position,
+/// or an error of the operating system.
 pub(crate) fn recover(
     log: &Log,
-    acknowledged: Position,
-    unsynced: u64,
-    last_index: u64,
-    landmark: Option<Landmark>,
+    expectation: Expectation,
     see: &mut dyn FnMut(&FrameHeader),
 ) -> Result<Recovered, StoreError> {
+    let Expectation { last_index, landmark, .. } = expectation;
     let from_there = landmark.and_then(|landmark| walk_past(log, landmark, last_index, see));
     let mut walk = from_there.unwrap_or_else(|| Walk { last_index, ..Walk::new(log) });
     let stopped = walk.walk_on(see)?;
-    let torn = judge_end(&walk, stopped, acknowledged, unsynced)?;
+    let torn = judge_end(&walk, stopped, expectation)?;
     if walk.frames == 0 && log.beginning().end > Position::FIRST {
         // The log has lost frames: retired segments always lie before a durable frame.
         return Err(walk.error(SegmentError::Damage(stopped)));
@@ -150,11 +165,11 @@ pub(crate) fn find_end(
         let mut walk = Walk::after(log, chain);
         let stopped = walk.walk_on(&mut see)?;
         if walk.frames > 0 {
-            judge_end(&walk, stopped, Position::FIRST, 0)?;
+            judge_end(&walk, stopped, Expectation::NONE)?;
             return Ok(walk.chain.end);
         }
     }
-    Ok(recover(log, Position::FIRST, 0, u64::MAX, None, &mut see)?.chain.end)
+    Ok(recover(log, Expectation::NONE, &mut see)?.chain.end)
 }
 
 /// The chain before segment `last`, as its first frame header tells it. `None` if it is the first
@@ -187,9 +202,9 @@ fn before_segment(log: &Log, last: u64) -> Option<FrameChain> {
 pub(crate) fn judge_end(
     walk: &Walk<'_>,
     stopped: Damage,
-    acknowledged: Position,
-    unsynced: u64,
+    expectation: Expectation,
 ) -> Result<Option<Torn>, StoreError> {
+    let Expectation { acknowledged, unsynced, .. } = expectation;
     let chain = &walk.chain;
     let after = scan_after(walk.log, chain)?;
     let window = chain.next_start().0.saturating_add(unsynced);
@@ -338,7 +353,7 @@ fn check(header: &FrameHeader, payload: &[Line], chain: &mut FrameChain) -> Resu
     chain.follow(header, payload)
 }
 
-/// What follows the last sound frame.
+/// The bytes after the last sound frame.
 #[derive(Default)]
 struct Remains {
     /// Number of complete frames of this log.

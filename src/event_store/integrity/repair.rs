@@ -16,7 +16,7 @@ use rialto_protocol::types::{
 use rialto_runtime::sys::file::DirectoryLock;
 use rialto_runtime::sys::{file, sectors};
 
-use crate::integrity::recovery::{Walk, begins_with_frame, judge_end, recover};
+use crate::integrity::recovery::{Expectation, Walk, begins_with_frame, judge_end, recover};
 use crate::log::loading::{Pages, readable_runs};
 use crate::log::{Log, LogSegment, SegmentError, extent, format_of};
 use crate::{Damage, LogKind, StoreError};
@@ -130,8 +130,9 @@ pub fn repair(
             }
         }
         let own = Log::frozen(lock, segment_bytes, kind)?;
-        let mended = recover(&own, end, 0, u64::MAX, None, &mut |_| ())?;
-        assert_eq!(mended.chain.end, end, "the repaired log differs from the plan");
+        let expectation = Expectation { acknowledged: end, ..Expectation::NONE };
+        let repaired = recover(&own, expectation, &mut |_| ())?;
+        assert_eq!(repaired.chain.end, end, "the repaired log differs from the plan");
     }
     if !dry_run {
         // This also syncs segments that an earlier repair created before it failed.
@@ -184,7 +185,7 @@ impl Plan {
                 }
                 Err(SegmentError::Damage(damage)) => {
                     // An unfinished write at its end does not make the copy's frames suspect.
-                    judge_end(&walk, damage, Position::FIRST, 0).map_err(RepairError::Copy)?;
+                    judge_end(&walk, damage, Expectation::NONE).map_err(RepairError::Copy)?;
                     break walk.chain;
                 }
                 Err(error) => return Err(walk.error(error).into()),
@@ -205,7 +206,7 @@ impl Plan {
         let is_blanked = stopped == Damage::Short
             && plan.mended.last().is_some_and(|run| run.to == rest.chain.end)
             && !rest.chain.end.0.is_multiple_of(sectors::BLOCK_BYTES);
-        judge_end(&rest, if is_blanked { Damage::Blank } else { stopped }, Position::FIRST, 0)
+        judge_end(&rest, if is_blanked { Damage::Blank } else { stopped }, Expectation::NONE)
             .map_err(|damage| RepairError::CopyEnds { end: copied.end, damage })?;
         plan.end = rest.chain.end;
         Ok(plan)

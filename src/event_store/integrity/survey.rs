@@ -12,7 +12,7 @@ use rialto_runtime::sys::file::DirectoryLock;
 use rialto_runtime::sys::log_memory::LogMemory;
 use rialto_runtime::sys::log_positions::committed_in_this_boot;
 
-use crate::integrity::recovery::{check_committed, recover};
+use crate::integrity::recovery::{Expectation, check_committed, recover};
 use crate::log::{Log, format_of, segment_numbers};
 use crate::{LogKind, StoreError, Torn};
 
@@ -124,8 +124,9 @@ pub fn survey_knowing(
     let walked = if in_use {
         check_committed(&log, committed.unwrap_or(Position::FIRST), &mut see).map(|()| None)
     } else {
-        recover(&log, acknowledged, known.unsynced, u64::MAX, None, &mut see)
-            .map(|recovered| recovered.torn)
+        let expectation =
+            Expectation { acknowledged, unsynced: known.unsynced, ..Expectation::NONE };
+        recover(&log, expectation, &mut see).map(|recovered| recovered.torn)
     };
     match walked {
         Ok(torn) => survey.torn = torn,

@@ -16,7 +16,7 @@ use rialto_runtime::sync::lock;
 const STEP_BYTES: u64 = 16 * 1024;
 /// Segments that keep all their hints, besides those in use.
 const RECENT_MAX: usize = 32;
-/// An older segment keeps one of this many.
+/// An older segment keeps one hint in this many.
 const THINNING: usize = 64;
 
 /// The hints of a log.
@@ -28,8 +28,9 @@ pub(crate) struct FrameIndex {
 
 #[derive(Debug, Default)]
 struct Segments {
+    /// The segments with all their hints, in the order in which they were added.
     recent: VecDeque<Arc<Hints>>,
-    /// Some of [`Hints::lines`], by the segment's start.
+    /// The remaining [`Hints::lines`] of the other segments, by the segment's start.
     thinned: BTreeMap<u64, Box<[u32]>>,
 }
 
@@ -50,6 +51,7 @@ impl FrameIndex {
         for line in thinned.remove(&start).unwrap_or_default() {
             hints.note(Position(start + u64::from(line) * LINE_BYTES as u64));
         }
+        // Makes room by thinning the oldest segment that no reader or writer holds.
         if recent.len() >= RECENT_MAX
             && let Some(unused) = recent.iter().position(|hints| Arc::strong_count(hints) == 1)
             && let Some(old) = recent.remove(unused)
@@ -74,7 +76,7 @@ impl FrameIndex {
 pub(crate) struct Hints {
     segment_start: u64,
     /// For each step, the first known frame start in it, as a number of lines from the beginning of
-    /// the segment.
+    /// the segment. 0 means none, because the segment's header is there.
     lines: Box<[AtomicU32]>,
 }
 
@@ -84,6 +86,7 @@ impl Hints {
         Self { segment_start: number * segment_bytes, lines }
     }
 
+    /// The first hint of each [`THINNING`] steps.
     fn thinned(&self) -> Box<[u32]> {
         let first = |hints: &[AtomicU32]| {
             hints.iter().map(|hint| hint.load(Ordering::Relaxed)).find(|line| *line != 0)
@@ -117,14 +120,17 @@ impl Hints {
     /// frame.
     pub(crate) fn at_or_before(&self, at: Position) -> Position {
         let offset = at.0 - self.segment_start;
-        let known = self.lines[..=step(offset)].iter().rev().find_map(|hint| {
+        for hint in self.lines[..=step(offset)].iter().rev() {
             let start = u64::from(hint.load(Ordering::Relaxed)) * LINE_BYTES as u64;
-            (start != 0 && start <= offset).then_some(start)
-        });
-        Position(self.segment_start + known.unwrap_or(SEGMENT_HEADER_BYTES))
+            if start != 0 && start <= offset {
+                return Position(self.segment_start + start);
+            }
+        }
+        Position(self.segment_start + SEGMENT_HEADER_BYTES)
     }
 }
 
+/// The step that contains this offset in a segment.
 fn step(offset: u64) -> usize {
     usize::try_from(offset / STEP_BYTES).expect("a 64-bit machine")
 }

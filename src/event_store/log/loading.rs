@@ -10,12 +10,12 @@ use rialto_runtime::sys::log_memory::Segment;
 use rialto_runtime::sys::sectors::BLOCK_BYTES;
 
 use crate::Damage;
-use crate::log::{Log, LogSegment};
+use crate::log::{Log, LogSegment, checked_header, payload_lines, payload_start};
 
 /// One system call loads pages up to the next multiple of this.
 const STEP_BYTES: u64 = 64 << 10;
 
-/// What a reader knows about the pages that it is about to read.
+/// The age of the pages that a reader is about to read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Pages {
     /// They were written a moment ago, so they are in memory and need no system call.
@@ -72,7 +72,7 @@ impl LogSegment {
     /// Loads the frame header at `start`, and checks its checksum and position.
     ///
     /// # Errors
-    /// What is wrong with the header.
+    /// The damage of the header.
     #[inline]
     pub(crate) fn header(
         &self,
@@ -81,7 +81,7 @@ impl LogSegment {
         pages: Pages,
     ) -> Result<&FrameHeader, Damage> {
         self.load(log, start, FRAME_HEADER_BYTES as u64, pages)?;
-        crate::log::checked_header(self.memory.lines(start, 1), start)
+        checked_header(self.memory.lines(start, 1), start)
     }
 
     /// Loads the payload of a frame in this segment. Its checksum is not checked.
@@ -97,8 +97,7 @@ impl LogSegment {
         pages: Pages,
     ) -> Result<&[Line], Damage> {
         self.load(log, header.start, header.frame_bytes(), pages)?;
-        let first = header.start.plus(FRAME_HEADER_BYTES as u64);
-        self.memory.lines(first, header.payload_bytes as usize / LINE_BYTES).ok_or(Damage::Short)
+        self.memory.lines(payload_start(header.start), payload_lines(header)).ok_or(Damage::Short)
     }
 }
 

@@ -1,6 +1,10 @@
 //! The parts of a log that its writer and its readers share: memory, format and frame index.
 //!
 //! Finds and checks single frames; does not keep a position.
+//!
+//! A log is *live* once a writer has opened it in this boot of the machine: its commit position is
+//! then in shared memory. A *frozen* log is locked against writers, and its end must be found by
+//! reading it. A writer recovers its log frozen, and then thaws it.
 
 pub(crate) mod beginning;
 pub(crate) mod index;
@@ -15,7 +19,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use rialto_protocol::types::{
-    FrameChain, FrameError, FrameHeader, Line, Position, SEGMENT_HEADER_BYTES,
+    FRAME_HEADER_BYTES, FrameChain, FrameError, FrameHeader, LINE_BYTES, Line, Position,
+    SEGMENT_HEADER_BYTES,
 };
 use rialto_runtime::sys::file::DirectoryLock;
 use rialto_runtime::sys::log_memory::{LogMemory, LogWriter, Segment, segment_path};
@@ -36,8 +41,8 @@ pub(crate) struct Log {
     /// The end of a frozen log, whose commit position is unknown.
     pub(crate) frozen_end: Position,
     pub(crate) index: Arc<FrameIndex>,
-    /// Whether it belongs to the writer, whose readers are the node's stages.
-    pub(crate) is_writers: bool,
+    /// Whether the writer opened this log. Its readers are then the node's stages.
+    pub(crate) has_local_writer: bool,
     /// The chain after the retired segments, as far as this process knows.
     beginning: Mutex<FrameChain>,
 }
@@ -70,7 +75,14 @@ impl Log {
     pub(crate) fn new(memory: Arc<LogMemory>, kind: LogKind) -> Result<Self, StoreError> {
         let index = Arc::new(FrameIndex::new(memory.segment_bytes()));
         let beginning = Mutex::new(beginning::load(memory.directory(), memory.segment_bytes())?);
-        Ok(Self { memory, kind, frozen_end: Position::FIRST, index, is_writers: false, beginning })
+        Ok(Self {
+            memory,
+            kind,
+            frozen_end: Position::FIRST,
+            index,
+            has_local_writer: false,
+            beginning,
+        })
     }
 
     /// Turns a frozen log that ends at `end` into one that can be written.
@@ -87,7 +99,8 @@ impl Log {
             writer.allow_large_folios();
         }
         let memory = Arc::clone(writer.log());
-        Ok((writer, Self { memory, kind, frozen_end: end, index, is_writers: true, beginning }))
+        let log = Self { memory, kind, frozen_end: end, index, has_local_writer: true, beginning };
+        Ok((writer, log))
     }
 
     /// The chain after the retired segments; empty if none were retired.
@@ -117,10 +130,11 @@ impl Log {
 
     /// The report of damage at this position.
     pub(crate) const fn report(&self, position: Position) -> Report {
-        Report { kind: self.kind, position, is_needed: self.is_writers }
+        Report { kind: self.kind, position, is_needed: self.has_local_writer }
     }
 
-    /// Reports damage. Returns its error, unless the caller should read again.
+    /// Reports damage to the node, which repairs it from another host. Returns `Ok` after a pause
+    /// if the caller should read again, and the error if no repair can be awaited.
     #[cold]
     pub(crate) fn await_repair(
         &self,
@@ -132,6 +146,12 @@ impl Log {
         }
         let path = self.segment_path(self.segment_number(position));
         Err(StoreError::Unreadable { path, position, damage })
+    }
+
+    /// Whether the commit position is in shared memory, and so may still move.
+    #[inline]
+    pub(crate) fn is_live(&self) -> bool {
+        self.memory.committed().is_some()
     }
 
     /// The position up to which readers may read.
@@ -155,23 +175,32 @@ impl Log {
     /// # Errors
     /// The segment was retired, is damaged, or cannot be mapped.
     pub(crate) fn segment(&self, number: u64, pages: Pages) -> Result<LogSegment, SegmentError> {
-        // The beginning of the log is read only after an error. Until then, a reader need not know
-        // of retired segments.
-        self.sound_memory(number, pages)
-            .map(|memory| self.segment_of(memory))
-            .map_err(|error| if self.is_retired(number) { SegmentError::Retired } else { error })
+        match self.sound_memory(number, pages) {
+            Ok(memory) => Ok(self.segment_of(memory)),
+            // The beginning of the log is read only after an error. Until then, a reader need not
+            // know of retired segments.
+            Err(_) if self.is_retired(number) => Err(SegmentError::Retired),
+            Err(error) => Err(error),
+        }
     }
 
     /// The header of the first frame of segment `number`, if the segment header and the frame
     /// header are valid. A start asks this of every segment, so it maps none: a page fault would
     /// read megabytes around it.
     pub(crate) fn first_header(&self, number: u64) -> Option<FrameHeader> {
-        let (mut lines, bytes) = ([Line::ZERO; 2], self.memory.segment_bytes());
+        let segment_bytes = self.memory.segment_bytes();
+        let mut lines = [Line::ZERO; 2];
         let file = File::open(self.segment_path(number)).ok()?;
         sectors::read_exact_at(&file, Line::bytes_mut(&mut lines), 0).ok()?;
-        let is_sound = lines[0] == SegmentHeader::new(self.kind, bytes, number).line();
-        let start = Position(number * bytes).plus(SEGMENT_HEADER_BYTES);
-        checked_header(is_sound.then(|| &lines[1..]), start).ok().copied()
+        if lines[0] != SegmentHeader::new(self.kind, segment_bytes, number).line() {
+            return None;
+        }
+        checked_header(Some(&lines[1..]), self.first_start(number)).ok().copied()
+    }
+
+    /// The position of the first frame of segment `number`.
+    pub(crate) fn first_start(&self, number: u64) -> Position {
+        Position(number * self.memory.segment_bytes()).plus(SEGMENT_HEADER_BYTES)
     }
 
     /// The mapped segment `memory` with its hints. Its header is not checked.
@@ -180,6 +209,7 @@ impl Log {
         LogSegment { memory, hints, loaded: Loaded::default() }
     }
 
+    /// Maps segment `number`, if it has the header that this log expects there.
     fn sound_memory(&self, number: u64, pages: Pages) -> Result<Arc<Segment>, SegmentError> {
         let memory = self.memory.segment(number).map_err(|error| match error.kind() {
             // Only a process that retires a segment locks its file exclusively.
@@ -212,6 +242,24 @@ pub(crate) enum SegmentError {
     Damage(Damage),
     /// The segment was retired.
     Retired,
+}
+
+/// The position of the payload of the frame that starts at `start`.
+#[inline]
+pub(crate) const fn payload_start(start: Position) -> Position {
+    start.plus(FRAME_HEADER_BYTES as u64)
+}
+
+/// The number of lines in a frame's payload.
+#[inline]
+pub(crate) const fn payload_lines(header: &FrameHeader) -> usize {
+    header.payload_bytes as usize / LINE_BYTES
+}
+
+/// The position after a frame.
+#[inline]
+pub(crate) const fn frame_end(header: &FrameHeader) -> Position {
+    header.start.plus(header.frame_bytes())
 }
 
 /// The header in the `line` at `start`, with its checksum and position checked.
@@ -255,7 +303,7 @@ pub(crate) fn extent(log: &Log) -> Result<Position, StoreError> {
     for number in segment_numbers(log.memory.directory())?.into_iter().rev() {
         let path = log.segment_path(number);
         let segment = log.memory.segment(number).map_err(StoreError::io("map", &path))?;
-        let first = Position(number * segment_bytes + SEGMENT_HEADER_BYTES);
+        let first = log.first_start(number);
         if segment.first_unreadable(first..first.plus(1)).is_some()
             || segment.lines(first, 1).is_some_and(|line| line != [Line::ZERO])
         {

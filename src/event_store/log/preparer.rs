@@ -35,13 +35,18 @@ impl Preparer {
         // Without a buffer, the thread prepares only one segment ahead.
         let (sender, ready) = sync_channel(0);
         let retirement = Retirement::default();
-        let ahead = Ahead { log: Arc::clone(log), retirement: retirement.clone() };
+        let worker = Worker { log: Arc::clone(log), retirement: retirement.clone() };
         let thread = thread::Builder::new()
             .name("segments".to_owned())
-            .spawn(move || ahead.run(current, first, &sender))
+            .spawn(move || worker.run(current, first, &sender))
             .map_err(StoreError::io("start a thread for", log.memory.directory()))?;
-        let (log, ready, thread) = (Arc::clone(log), Some(ready), Some(thread));
-        Ok(Self { log, ready, thread, retirement, late: 0 })
+        Ok(Self {
+            log: Arc::clone(log),
+            ready: Some(ready),
+            thread: Some(thread),
+            retirement,
+            late: 0,
+        })
     }
 
     /// The handle through which old segments are released.
@@ -62,8 +67,11 @@ impl Preparer {
             // The segment is not ready, or the last attempt has failed. The attempt under way may
             // have begun before there was room, so only the failure of the next one counts.
             self.late += 1;
-            let next = || ready.recv().expect("the thread ends when this does");
-            next().or_else(|_| next())?
+            let next_attempt = || ready.recv().expect("the thread ends when this does");
+            match next_attempt() {
+                Ok(segment) => segment,
+                Err(_) => next_attempt()?,
+            }
         };
         assert_eq!(segment.memory.number(), number, "segments are taken in their order");
         Ok(segment)
@@ -78,6 +86,7 @@ impl Preparer {
 impl Drop for Preparer {
     /// Ends the thread before the writer releases its lock, because the thread creates files.
     fn drop(&mut self) {
+        // Closing the channel makes the thread return.
         self.ready = None;
         if let Some(thread) = self.thread.take()
             && thread.join().is_err()
@@ -87,7 +96,7 @@ impl Drop for Preparer {
     }
 }
 
-/// Creates segment `number`.
+/// Creates segment `number` at full speed, for a caller that waits for it.
 pub(crate) fn prepare(log: &Log, number: u64) -> Result<LogSegment, StoreError> {
     prepare_at(log, number, Pace::AtOnce)
 }
@@ -101,13 +110,14 @@ fn prepare_at(log: &Log, number: u64, pace: Pace) -> Result<LogSegment, StoreErr
     Ok(log.segment_of(memory))
 }
 
-/// The data of the thread.
-struct Ahead {
+/// The preparer's thread.
+struct Worker {
     log: Arc<Log>,
     retirement: Retirement,
 }
 
-impl Ahead {
+impl Worker {
+    /// Offers `first` and then one segment after the other, until the [`Preparer`] is dropped.
     fn run(
         &self,
         current: LogSegment,
@@ -115,6 +125,7 @@ impl Ahead {
         ready: &SyncSender<Result<LogSegment, StoreError>>,
     ) {
         let mut number = first.memory.number();
+        // With a reference to every segment, this thread is the one that unmaps it.
         let mut held = vec![current];
         let mut sync = SegmentSync::default();
         let mut next = Ok(first);
@@ -126,12 +137,14 @@ impl Ahead {
                 }
                 Err(error) => warn!(%error, "cannot prepare the next segment"),
             }
+            // Blocks until the writer needs the segment.
             if ready.send(next).is_err() {
                 return;
             }
             for unused in held.extract_if(.., |segment| Arc::strong_count(&segment.memory) == 1) {
                 unused.memory.unmap_in_steps();
             }
+            // Retiring comes before preparing, which then reuses the file of a retired segment.
             if let Err(error) = retire(&self.log, self.retirement.position(), &mut sync) {
                 warn!(%error, "cannot retire segments");
             }
