@@ -11,13 +11,13 @@ use zerocopy::IntoBytes as _;
 
 use crate::Frame;
 
-/// Stands in the place of a frame's header.
+/// Begins a block of columns, where a frame's header would otherwise be.
 pub(crate) const MARK: &[u8; LINE_BYTES] =
     b"Rialto frames in columns, format 2.                            \n";
-/// A block ends with the frame that brings it to so many lines: 8 MiB.
+/// A block ends with the frame that brings it to this many lines: 8 MiB.
 const BLOCK_LINES: usize = 1 << 17;
 const CLASSES: usize = 256;
-/// A plane of so many bytes is worth an entropy table of its own.
+/// A plane of this many bytes is worth an entropy table of its own.
 const LONG_PLANE: usize = 512;
 
 /// The words of the lines of a class.
@@ -66,7 +66,8 @@ impl ColumnWriter {
         }
     }
 
-    /// Writes the frames that were added. `out` is flushed where the nature of the bytes changes.
+    /// Writes the frames that were added. `out` is flushed after each long byte plane, so that a
+    /// compressor starts a new entropy table there.
     ///
     /// # Errors
     /// If writing to `out` fails.
@@ -79,7 +80,7 @@ impl ColumnWriter {
         out.write_all(&self.classes)?;
         let mut plane = Vec::new();
         for words in self.columns.iter_mut().flatten().filter(|words| !words.is_empty()) {
-            let is_delta = is_calmer_as_deltas(words);
+            let is_delta = compresses_better_as_deltas(words);
             if is_delta {
                 let mut last = 0;
                 for word in &mut *words {
@@ -107,9 +108,9 @@ impl ColumnWriter {
     }
 }
 
-/// Whether the bytes of the first differences take no more values than those of the first words,
-/// as those of sequences and times do.
-fn is_calmer_as_deltas(words: &[u64]) -> bool {
+/// Whether the bytes of the differences between words take no more distinct values than those of
+/// the words themselves, as with sequences and times. Only the first words are sampled.
+fn compresses_better_as_deltas(words: &[u64]) -> bool {
     let variety = |value: fn(&[u64]) -> u64| {
         let mut seen = [[0_u64; 4]; 8];
         for pair in words.windows(2).take(512) {

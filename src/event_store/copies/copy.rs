@@ -36,7 +36,7 @@ pub struct OpenRange {
     /// The files of the segments.
     files: Vec<File>,
     directory: PathBuf,
-    /// Without its position.
+    /// The template of damage reports; each report sets its own position.
     report: Report,
 }
 
@@ -47,7 +47,7 @@ impl Read for RangeBytes<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let Self(open, offset) = self;
         let length = match open.read_up_to(*offset, buffer, u64::MAX) {
-            // The check must come as far as the sector, to name its segment.
+            // The check must reach an unreadable sector, so that its error names the right segment.
             Err(error) if sectors::is_unreadable(&error) => {
                 open.read_up_to(*offset, buffer, (*offset + 1).next_multiple_of(BLOCK_BYTES))?
             }
@@ -116,7 +116,7 @@ impl OpenRange {
         let mut files = Vec::new();
         for number in first..end.0.div_ceil(segment_bytes) {
             let held = || hold(&directory, number, reader.kind());
-            // The reader tells damage from retention, and waits for a repair.
+            // If the file cannot be opened, a seek reports it as retired or waits for its repair.
             let seek = || reader.clone().seek(Position(number * segment_bytes));
             files.push(held().or_else(|_| seek().and_then(|()| held()))?);
         }

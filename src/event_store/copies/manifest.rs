@@ -105,7 +105,7 @@ pub fn verify_copy(day: &Path) -> Result<Summary, String> {
     Ok(summary)
 }
 
-/// A copy that `cp` or `rsync` has made reads well long before the disk has it.
+/// Makes the copy of a day durable. After `cp` or `rsync` it may be only in the page cache.
 ///
 /// # Errors
 /// An error of the operating system.
@@ -201,7 +201,7 @@ pub fn manifests(archive: &Path) -> Result<Vec<(PathBuf, Vec<u8>)>, Unreadable> 
     newest_first(archive)?.collect()
 }
 
-/// As [`manifests`], by falling names, and each is read only when it is asked for.
+/// As [`manifests`], in descending order of names, and each is read only when it is asked for.
 ///
 /// # Errors
 /// If the directory cannot be read.

@@ -11,7 +11,7 @@ use crate::copies::columns;
 use crate::copies::walk::{WalkError, WalkStart};
 use crate::{Frame, Reader};
 
-/// What a [`LogWalk`](crate::LogWalk) reads.
+/// The source of the frames of a [`LogWalk`](crate::LogWalk).
 pub trait Frames {
     /// The next frame; `None` if there is none yet, or at the end of a copy.
     ///

@@ -1,5 +1,5 @@
-//! Both logs, read side by side: events, and the commands that caused them. For programs that keep
-//! the past elsewhere: the archive and the reporter.
+//! Both logs, read side by side: events, and the commands that caused them. For programs that store
+//! the history elsewhere: the archive and the reporter.
 //!
 //! Every frame is checked on the way, its checksum and its link to the frame before. At most one
 //! frame of each log is held.
@@ -24,7 +24,7 @@ pub enum WalkError {
         path: PathBuf,
         /// The record, or the first of its frame.
         sequence: u64,
-        /// What is wrong.
+        /// A description of the damage.
         what: String,
     },
     /// The two logs do not belong together.
@@ -38,7 +38,7 @@ pub enum WalkError {
         path: PathBuf,
         /// The index that the event frame names.
         index: u64,
-        /// What was there instead.
+        /// A description of the frame that was found instead.
         found: String,
     },
 }
@@ -124,13 +124,13 @@ impl<F: Frames> LogWalk<F> {
         &self.path
     }
 
-    /// What is walked over, at the end of the last frame.
+    /// The source of the frames, at the end of the last frame.
     #[must_use]
     pub const fn frames(&self) -> &F {
         &self.frames
     }
 
-    /// Ends the walk, and returns what was walked over.
+    /// Ends the walk, and returns the source of its frames.
     #[must_use]
     pub fn into_frames(self) -> F {
         self.frames

@@ -1,6 +1,6 @@
 //! A file with state that a program has derived, so that its restart need not derive it again.
 //!
-//! A checkpoint is a cache. It holds only for the same executable in the same boot, so it needs
+//! A checkpoint is a cache. It is valid only for the same executable in the same boot, so it needs
 //! neither a stable format nor a sync, and neither do the files that it names.
 
 use std::fs::{self, File};
@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
-/// The place of a checkpoint.
+/// The path of a checkpoint, and the settings for which it is valid.
 #[derive(Clone, Debug)]
 pub struct Checkpoint {
     path: PathBuf,
@@ -25,13 +25,13 @@ pub struct Checkpoint {
 }
 
 impl Checkpoint {
-    /// `settings` describes what the state depends on. A file with others is ignored.
+    /// `settings` describes what the state depends on. A file with other settings is ignored.
     #[must_use]
     pub const fn new(path: PathBuf, settings: String) -> Self {
         Self { path, settings }
     }
 
-    /// The state, if the file holds. Otherwise the reason is logged.
+    /// The state, if the file is valid. Otherwise the reason is logged.
     #[must_use]
     pub fn read<T: DeserializeOwned>(&self) -> Option<T> {
         let read = |bytes: Vec<u8>| match bytes.split_last_chunk() {
@@ -45,7 +45,7 @@ impl Checkpoint {
         }
     }
 
-    /// Replaces the file, and returns its size. After a failure, which is logged, there is none.
+    /// Replaces the file, and returns its size. A failure is logged, and leaves no file.
     pub fn write(&self, state: &impl Serialize) -> usize {
         self.store(postcard::to_stdvec(state))
     }
@@ -96,11 +96,11 @@ impl Checkpoint {
     }
 }
 
-/// A checkpoint on its way to the file.
+/// A checkpoint that another thread is writing.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct Writing {
-    /// Its size.
+    /// The checkpoint's size.
     pub bytes: usize,
     thread: Option<JoinHandle<usize>>,
 }
@@ -111,12 +111,12 @@ impl Drop for Writing {
     }
 }
 
-/// Tells a file that a checkpoint names from a later one with its name.
+/// Identifies a file that a checkpoint refers to, so that a later file of that name is detected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileId(Option<(u64, Option<SystemTime>)>);
 
 impl FileId {
-    /// Its inode and its time of birth.
+    /// The file's inode and creation time.
     #[must_use]
     pub fn of(file: &File) -> Self {
         Self(file.metadata().ok().map(|metadata| (metadata.ino(), metadata.created().ok())))

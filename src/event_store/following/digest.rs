@@ -3,7 +3,7 @@
 //! A full segment has a digest, a file with copies of these rare events, so that a program which
 //! starts in the afternoon need not read the morning. A digest that is missing, damaged or of
 //! another history is ignored, and the segment is read instead. A program that follows the log
-//! skips the frames between the last rare events, which the writer names in the positions file.
+//! skips the frames between the last rare events, which the writer notes in the positions file.
 
 use std::fs;
 use std::ops::Range;
@@ -25,7 +25,7 @@ use crate::{Frame, LogRecord, Reader, StoreError};
 
 const EXTENSION: &str = "digest";
 const MAGIC: u64 = u64::from_le_bytes(*b"RLDIGST1");
-/// A digest must be at least so many times smaller than its segment.
+/// A digest must be at least this many times smaller than its segment.
 const GAIN_MIN: u64 = 8;
 
 #[inline]
@@ -120,15 +120,15 @@ impl Reader {
         Ok(last)
     }
 
-    /// Skips order flow, but not the first frame of a segment. `known` starts empty, and saves the
-    /// next calls a search.
+    /// Skips order flow, but not the first frame of a segment. `known` starts empty, and caches
+    /// the range of order flow for the next calls.
     pub fn skip_routine(&mut self, known: &mut Range<Position>) {
         if let Some(next) = self.routine_end(known).filter(|next| *next < self.committed()) {
             self.end = next.min(Position(self.end.0.next_multiple_of(self.segment_bytes())));
         }
     }
 
-    /// The end of the order flow that follows here, if the writer has named it.
+    /// The end of the order flow that follows here, if the writer has recorded it.
     fn routine_end(&self, known: &mut Range<Position>) -> Option<Position> {
         if known.end <= self.end {
             let none = || self.committed()..self.committed();
@@ -137,7 +137,7 @@ impl Reader {
         known.contains(&self.end).then_some(known.end)
     }
 
-    /// The frame in which the last day begins that began at `until` or earlier.
+    /// The frame that starts the last trading day which began at `until` or earlier.
     ///
     /// # Errors
     /// The log cannot be read.
@@ -145,7 +145,7 @@ impl Reader {
         self.day_back(until, 0)
     }
 
-    /// As [`Reader::last_day`], but so many days `earlier`.
+    /// As [`Reader::last_day`], but goes back by `earlier` further days.
     ///
     /// # Errors
     /// The log cannot be read.
@@ -175,7 +175,7 @@ impl Reader {
         Ok(None)
     }
 
-    /// The starts of the trading days, newest first, with their frames. Damage ends them.
+    /// The starts of the trading days, newest first, with their frames. Stops at damage.
     pub fn days_back(&self) -> impl Iterator<Item = (FrameHeader, DayStarted)> + use<> {
         let (mut log, mut until) = (self.clone(), Nanos::MAX);
         std::iter::from_fn(move || {
@@ -247,11 +247,11 @@ impl Reader {
 /// Writes the digests of a log, for a thread that reads its rare events anyway.
 #[derive(Debug)]
 pub struct Digests {
-    /// For the log's size and files. It maps no segment.
+    /// Gives the log's segment size and paths. This reader maps no segment.
     log: Reader,
     /// The start of the segment that `entries` are of.
     segment: Position,
-    /// `None` if they are too many, or some cannot be read.
+    /// The segment's rare events so far; `None` if they are too many, or some cannot be read.
     entries: Option<Vec<Line>>,
     /// The digests before this position are removed.
     beginning: Position,

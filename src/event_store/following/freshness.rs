@@ -1,7 +1,7 @@
 //! The one rule for whether a reader of the logs may show what it has read as current.
 //!
-//! A reader's lag is the steady time since it last had everything that was committed. Only its
-//! progress renews that, so a reader that is slow, hung or paused is behind without saying so.
+//! A reader's lag is the monotonic time since it last had everything that was committed. Only
+//! progress resets the lag, so a slow, hung or paused reader counts as behind without reporting it.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -18,16 +18,16 @@ use crate::{Stall, TailState};
 /// A reader is current again when its lag has stayed low for this long, so that it does not flap.
 /// That also refuses the orders that have waited in the sockets of a paused process.
 pub(crate) const HOLD_DOWN: Duration = Duration::from_secs(1);
-/// Samples are this share of the lag apart, which bounds their number and the error.
+/// Samples are at least the lag divided by this apart, which bounds their number and the error.
 const RESOLUTION: u32 = 64;
 
-/// Why a reader does not show the present.
+/// Why a reader's state is not current.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Stale {
-    /// Its log does not.
+    /// The log is stalled.
     Log(Stall),
-    /// It is behind its log.
+    /// The reader lags behind the log.
     Reader,
 }
 
@@ -95,8 +95,8 @@ impl Freshness {
         lock(&self.0).note_log(Instant::now(), log);
     }
 
-    /// Nobody needs the reader until its next [`Freshness::note`]. It has no lag, and is not
-    /// current.
+    /// Marks the reader as idle until its next [`Freshness::note`]. An idle reader has no lag, and
+    /// is not current.
     pub fn rest(&self) {
         *lock(&self.0) = State { phase: Phase::Resting, ..State::new(Instant::now()) };
     }
@@ -116,7 +116,7 @@ impl Freshness {
         lock(&self.0).is_behind(Instant::now())
     }
 
-    /// Why the reader does not show the present; `None` if it does.
+    /// Why the reader's state is not current; `None` if it is.
     #[must_use]
     pub fn stale(&self) -> Option<Stale> {
         let state = lock(&self.0);
@@ -137,7 +137,7 @@ impl Freshness {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     Resting,
-    /// It reads what was committed before its start.
+    /// The reader replays the frames that were committed before its start.
     Replaying,
     Current,
     Behind,
@@ -147,7 +147,7 @@ enum Phase {
 struct State {
     phase: Phase,
     backlog: Backlog,
-    /// It has all that was committed by then.
+    /// The reader has all frames that were committed by this time.
     as_of: Instant,
     /// When it last advanced or had everything, and its position.
     advanced: (Instant, u64),
@@ -176,7 +176,7 @@ impl State {
         if self.phase == Phase::Resting {
             *self = Self::new(now);
         }
-        // Before the progress counts, so that a pause is not forgotten.
+        // The lag is taken before `as_of` advances, so that a pause is still noticed after it.
         let lag = now - self.as_of;
         let reached = self.backlog.note(now, read, committed);
         self.as_of = reached.unwrap_or(self.as_of);
@@ -216,7 +216,8 @@ impl State {
 pub(crate) struct Backlog(VecDeque<(Instant, u64)>);
 
 impl Backlog {
-    /// Returns the latest time at which no more was committed than is read now, if that is news.
+    /// Samples `committed`, and drops the samples that `read` has reached. Returns the time of the
+    /// newest of those: the follower has all that was committed then.
     pub(crate) fn note(&mut self, now: Instant, read: u64, committed: u64) -> Option<Instant> {
         if read >= committed {
             self.0.clear();
@@ -277,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn a_paused_reader_is_behind_without_a_word_and_for_a_second_afterwards() {
+    fn a_paused_reader_is_behind_without_reporting_it_and_for_a_second_afterwards() {
         let poll = |ms| (!(5_001..9_000).contains(&ms)).then_some((0, 0));
         assert_eq!(changes(20_000, poll), [6_010, 10_000]);
     }

@@ -1,5 +1,5 @@
 //! Judges whether a node's commits keep pace with time. No wall clock takes part, so a clock that
-//! is wrong or is set closes nothing.
+//! is wrong or is stepped never makes the logs count as stalled.
 
 use std::time::{Duration, Instant};
 
@@ -8,7 +8,8 @@ use rialto_runtime::deadlines::{LOG_SILENCE, READER_LAG};
 use crate::following::freshness::{Backlog, HOLD_DOWN};
 use crate::{NodeCounters, Stall};
 
-/// Log time may lose this share of steady time. It loses a tenth while it is slewed.
+/// Log time may run slower than the monotonic clock by one part in this many. While it is slewed,
+/// it runs slower by a tenth.
 const SLACK: u32 = 8;
 /// When late commands have arrived, the engine needs this long to show whether it lags.
 const SETTLING: Duration = Duration::from_millis(350);
@@ -24,8 +25,9 @@ pub(crate) struct Commit {
 /// The node's role and progress, from its counters.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Node {
-    /// The frames that it has committed, and the further ones that its leader has.
+    /// The index of the last frame that the node has committed.
     committed: u64,
+    /// Number of further frames that its leader has.
     behind: u64,
     /// The commands that its engine has applied.
     applied: Option<u64>,
@@ -50,13 +52,13 @@ impl Node {
     }
 }
 
-/// A follower's state since the first look or the last silence. Until it has reached a commit of
-/// its leader, its own can have any age.
+/// A follower's state since the first check or the last silence. Until the follower has reached a
+/// commit position of its leader, its own commits can have any age.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum CatchUp {
     #[default]
     Unknown,
-    /// It has committed nothing after this frame, so it may not know yet that it is behind.
+    /// The follower has committed nothing after this frame, and may not know yet that it lags.
     StandsAt(u64),
     Running,
     Done,
@@ -126,7 +128,7 @@ impl Pace {
         (is_slow || hangs).then_some(Stall::EngineLags)
     }
 
-    /// How old a command is at least. Between two terms log time may stand still.
+    /// A lower bound for a command's age. Between two terms log time may stand still.
     fn age(&self, command: Commit, now: Instant) -> Duration {
         let known = self.newest.filter(|(known, ..)| known.term == command.term);
         known.map_or(Duration::ZERO, |(known, seen, age)| {
@@ -162,7 +164,7 @@ mod tests {
         Node { committed, behind, applied: None, is_follower: true }
     }
 
-    /// A tick each second, while log time runs at so many tenths of steady time.
+    /// A tick each second, while log time runs at `tenths` tenths of the monotonic clock.
     fn ticks(count: u64, tenths: u64) -> Vec<(u64, Option<u64>, Option<u64>)> {
         (0..count).map(|at| (at, Some(40 + at * tenths / 10), None)).collect()
     }
@@ -177,19 +179,19 @@ mod tests {
 
     #[test]
     fn a_follower_is_live_only_once_a_commit_has_arrived() {
-        let looks = [(0, Some(20), None), (1, None, None), (2, Some(102), None)];
+        let observed = [(0, Some(20), None), (1, None, None), (2, Some(102), None)];
         let follower = |at| follower(at / 2, 0);
         let silent = Some(Stall::Silent);
-        assert_eq!(verdicts_with(&looks, follower), [silent, silent, None]);
+        assert_eq!(verdicts_with(&observed, follower), [silent, silent, None]);
     }
 
     #[test]
     fn the_first_commit_after_a_start_without_a_quorum_does_not_hide_the_engines_backlog() {
-        let looks = [(0, Some(20), None), (18, None, None), (18, Some(47), None)];
-        let looks = [&looks[..], &[(19, None, Some(21)), (20, Some(49), Some(49))]].concat();
+        let observed = [(0, Some(20), None), (18, None, None), (18, Some(47), None)];
+        let observed = [&observed[..], &[(19, None, Some(21)), (20, Some(49), Some(49))]].concat();
         let follower = |at| follower(at / 19, 0);
         let expected = [Some(Stall::Silent), Some(Stall::EngineLags), None];
-        assert_eq!(verdicts_with(&looks, follower)[2..], expected);
+        assert_eq!(verdicts_with(&observed, follower)[2..], expected);
     }
 
     #[test]

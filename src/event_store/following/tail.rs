@@ -17,7 +17,7 @@ use crate::{Identity, NodeCounters, Reader, StoreError, WriterState};
 
 /// The logs are examined at most this often; that takes some system calls.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
-/// A tick, with a margin.
+/// The interval between two ticks, with a margin.
 const TICK_WAIT: Duration = Duration::from_millis(1_500);
 
 /// The two logs of a node, watched by a program beside it.
@@ -30,19 +30,19 @@ pub struct LogTail {
     checked: Option<(Instant, TailState)>,
 }
 
-/// Whether the logs show the present. Exhaustive, so that no program can ignore a state.
+/// Whether the logs are current. Exhaustive, so that no program can ignore a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TailState {
-    /// They do.
+    /// The logs are current.
     Live,
-    /// They do not, for now: the exchange may be trading on elsewhere.
+    /// The logs are stale for now: the exchange may be trading on elsewhere.
     Stalled(Stall),
     /// Other logs have taken their place, by an image or a restore. This is final: the program
     /// must start again, and find its [`Cursor`](crate::Cursor) in them.
     Replaced,
 }
 
-/// Why the logs do not show the present.
+/// Why the logs are stale.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stall {
     /// No node has them open.

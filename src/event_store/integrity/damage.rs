@@ -1,4 +1,5 @@
-//! How a reader tells the log's node of damage, so that it is repaired long before the scrub comes.
+//! Damage reports from a reader to the log's node, which then repairs the frame without waiting for
+//! its next scrub.
 //!
 //! Companions may write nothing beside the logs, so a report is a datagram to an abstract socket.
 //! Any local process can send one. It only makes the node check a segment.
@@ -20,7 +21,7 @@ use zerocopy::IntoBytes as _;
 use crate::LogKind;
 
 /// Readers wait this long for a repair, from their first report on.
-const PATIENCE: Duration = Duration::from_secs(3);
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY: Duration = Duration::from_millis(20);
 /// The least time between two reports of one frame.
 const REPEAT: Duration = Duration::from_secs(1);
@@ -29,11 +30,11 @@ const REMEMBERED_MAX: usize = 64;
 /// A frame that a reader cannot read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Report {
-    /// Its log.
+    /// The log that has the frame.
     pub kind: LogKind,
-    /// A position in its segment.
+    /// A position in the frame's segment.
     pub position: Position,
-    /// Whether the node itself wants it, for a broker, a subscriber or another host.
+    /// Whether the node itself needs the frame, for a broker, a subscriber or another host.
     pub is_needed: bool,
 }
 
@@ -48,12 +49,12 @@ struct Reported {
 static REPORTED: Mutex<VecDeque<Reported>> = Mutex::new(VecDeque::new());
 
 thread_local! {
-    static IS_PATIENT: Cell<bool> = const { Cell::new(false) };
+    static WAITS_FOR_REPAIRS: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Lets this thread of a node wait for repairs, as the readers in other processes do.
 pub fn wait_for_repairs() {
-    IS_PATIENT.set(true);
+    WAITS_FOR_REPAIRS.set(true);
 }
 
 /// Takes this process's reports about the logs in the directory `logs`.
@@ -84,7 +85,7 @@ impl Report {
         Some(Self { kind, position: Position(words[1]), is_needed: words[2] != 0 })
     }
 
-    /// Reports it for the log in `directory`. Returns whether a repair may be under way.
+    /// Sends the report for the log in `directory`. Returns whether a repair may be under way.
     #[cold]
     pub(crate) fn send(self, directory: &Path) -> bool {
         let mut all = lock(&REPORTED);
@@ -103,16 +104,17 @@ impl Report {
             });
             known.sent = Some((Instant::now(), sent.is_ok()));
         }
-        let has_hope = matches!(known.sent, Some((_, true))) && known.first.elapsed() < PATIENCE;
+        let may_be_repaired =
+            matches!(known.sent, Some((_, true))) && known.first.elapsed() < REPAIR_TIMEOUT;
         all.truncate(REMEMBERED_MAX - 1);
         all.push_front(known);
-        has_hope
+        may_be_repaired
     }
 
-    /// Reports it, and pauses if this thread may wait. Returns whether to read the frame again.
+    /// Sends the report, and pauses if this thread may wait. Returns whether to read again.
     #[cold]
     pub(crate) fn await_repair(self, directory: &Path) -> bool {
-        let waits = self.send(directory) && (!self.is_needed || IS_PATIENT.get());
+        let waits = self.send(directory) && (!self.is_needed || WAITS_FOR_REPAIRS.get());
         if waits {
             thread::sleep(RETRY);
         }

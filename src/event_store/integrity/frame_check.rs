@@ -1,4 +1,4 @@
-//! Checks the bytes of a log that come from no mapping: from a disk, a backup or another host.
+//! Checks the bytes of a log that are read as a stream: from a disk, a backup or another host.
 
 use std::io::{self, ErrorKind, Read};
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use zerocopy::transmute;
 use crate::log::segment::SegmentHeader;
 use crate::{Damage, Frame, LogKind, StoreError};
 
-/// A place in a log up to which the frames were sound.
+/// The progress of a check: the position up to which the frames were sound.
 #[derive(Clone, Debug)]
 pub struct FrameCheck {
     kind: LogKind,

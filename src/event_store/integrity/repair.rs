@@ -121,12 +121,12 @@ pub fn repair(
         let lock = own.memory.into_lock().expect("the plan unmapped its segments");
         let by_segment = || mended.chunk_by(|a, b| a.path == b.path);
         for runs in by_segment() {
-            open_to_mend(&runs[0].path)?;
+            open_to_repair(&runs[0].path)?;
         }
         for runs in by_segment() {
-            let file = open_to_mend(&runs[0].path)?;
+            let file = open_to_repair(&runs[0].path)?;
             for run in runs {
-                mend(&file.0, &copy, run)?;
+                replace_frames(&file.0, &copy, run)?;
             }
         }
         let own = Log::frozen(lock, segment_bytes, kind)?;
@@ -160,7 +160,7 @@ impl Plan {
             return Err(RepairError::CopyBegins { copy: copy.beginning().end, log: begins.end });
         }
         let mut walk = Walk::new(copy);
-        let mut beside = Beside { log: own, segment: None };
+        let mut damaged = DamagedLog { log: own, segment: None };
         let copied = loop {
             let before = walk.chain;
             match walk.step() {
@@ -168,11 +168,11 @@ impl Plan {
                 Ok(header) if header.start < begins.end => {}
                 Ok(header) => {
                     let frame = walk.last_frame(&header);
-                    match beside.holds(&before, header.start, frame) {
+                    match damaged.holds(&before, header.start, frame) {
                         Ok(true) => {}
                         Ok(false) => plan.add(own, &header),
-                        // A restored backup goes on differently. The log's own next frame has the
-                        // hash of all earlier ones, so it vouches for those of the copy.
+                        // The copy diverges here, as a restored backup does. The log's own frame
+                        // has the hash of all earlier ones, which proves the replacements so far.
                         Err(RepairError::Rival { .. })
                             if !plan.mended.is_empty()
                                 && Walk::after(own, before).step().is_ok() =>
@@ -227,7 +227,7 @@ impl Plan {
 }
 
 /// The damaged log, for comparisons with the copy.
-struct Beside<'a> {
+struct DamagedLog<'a> {
     log: &'a Log,
     /// The last segment that was compared.
     segment: Option<Compared>,
@@ -239,7 +239,7 @@ struct Compared {
     has_header: bool,
 }
 
-impl Beside<'_> {
+impl DamagedLog<'_> {
     /// Whether the log has the copy's frame, whose lines are `expected`. `before` is the chain
     /// before it.
     ///
@@ -262,7 +262,7 @@ impl Beside<'_> {
         {
             return Ok(*has_header);
         }
-        // A rival may begin anywhere in the frame.
+        // A conflicting frame may begin anywhere within the expected one.
         let unreadable =
             segment.memory.first_unreadable(start..start.plus(bytes + FRAME_BYTES_MAX));
         let (_, found) = readable_runs(&segment.memory, start, unreadable.as_slice())[0];
@@ -296,7 +296,7 @@ impl Beside<'_> {
 
 /// Opens the file of a segment with an exclusive lock. This fails if another process has mapped it,
 /// such as a reader that was started while the node ran.
-fn open_to_mend(path: &Path) -> Result<Locked, StoreError> {
+fn open_to_repair(path: &Path) -> Result<Locked, StoreError> {
     let file = File::options().read(true).write(true).create(true).truncate(false).open(path);
     let file = file.map_err(StoreError::io("open", path))?;
     match file.try_lock() {
@@ -319,7 +319,7 @@ impl Drop for Locked {
 
 /// Replaces consecutive frames. If the file has no valid segment header, its contents are
 /// discarded; the frames to replace are then all those of the segment.
-fn mend(file: &File, copy: &Log, run: &Mended) -> Result<(), StoreError> {
+fn replace_frames(file: &File, copy: &Log, run: &Mended) -> Result<(), StoreError> {
     let segment_bytes = copy.memory.segment_bytes();
     let number = copy.segment_number(run.from);
     let path = &run.path;

@@ -23,8 +23,10 @@ use crate::{FrameCheck, LogKind, StoreError};
 /// show that it is of this log.
 const PATCH_BYTES: usize = 256 << 10;
 const DAY_S: u64 = 86_400;
-/// Repairs within a day: of one place, and of all. A disk that needs more is failing.
-const REPAIRS_MAX: (usize, usize) = (3, 100);
+/// The most repairs within a day. A disk that needs more is failing.
+const REPAIRS_MAX: usize = 100;
+/// The most repairs of one place within a day.
+const REPAIRS_OF_PLACE_MAX: usize = 3;
 
 /// The check of one segment.
 #[derive(Clone, Debug)]
@@ -72,7 +74,7 @@ impl SegmentScrub {
         Position(self.start + self.bytes)
     }
 
-    /// Whether it has checked all frames of the segment that start before `end`.
+    /// Whether all frames of the segment that start before `end` are checked.
     #[must_use]
     pub fn has_reached(&self, end: Position) -> bool {
         self.check.next_start() >= end.min(self.end())
@@ -87,7 +89,7 @@ impl SegmentScrub {
         Ok(BufReader::with_capacity(64 << 10, Cached { file, offset }))
     }
 
-    /// The blank bytes after the segment's last frame, if it has checked that frame.
+    /// The blank bytes after the segment's last frame, once that frame is checked.
     #[must_use]
     pub fn unused_end(&self) -> Option<Vec<u8>> {
         let bytes = usize::try_from(self.end().0 - self.reached().0).ok()?;
@@ -118,7 +120,8 @@ impl SegmentScrub {
     }
 
     /// Reads the next sound frames from a `copy` that begins at [`SegmentScrub::reached`]. Past
-    /// `committed`, it takes only those of a stopped log that a later header there vouches for.
+    /// `committed`, frames are taken only for a stopped log, and only up to one whose header equals
+    /// the local one.
     ///
     /// # Errors
     /// The copy lacks the first frame, has it damaged too, or is of another log.
@@ -142,7 +145,7 @@ impl SegmentScrub {
             own.as_ref().is_some_and(read) && found == bytes
         };
         let (mut patch, mut proven) = (Vec::new(), 0);
-        // The length up to the last frame that is sound here too.
+        // The patch's length up to the last frame that is also sound in the local segment.
         let mut joined = None;
         while check.next_start() < end && patch.len() < PATCH_BYTES {
             let (header, lines) = match check.step(&mut copy) {
@@ -212,7 +215,7 @@ pub struct ScrubRecord {
     pub passed_s: u64,
     /// The last day that an unfinished pass of an archive has read.
     pub last_day: Option<String>,
-    /// The days in which it has found damage.
+    /// The archived days in which the pass has found damage.
     pub damaged_days: Vec<String>,
     /// The UNIX second and the place of each recent repair.
     repairs: Vec<(u64, String)>,
@@ -227,7 +230,7 @@ impl ScrubRecord {
         Self { path, ..stored.unwrap_or_else(first) }
     }
 
-    /// Writes the file, if the disk takes it.
+    /// Writes the file. A failure is ignored.
     pub fn store(&self) {
         let (text, new) = (serde_json::to_vec(self), self.path.with_added_extension("new"));
         drop(fs::write(&new, text.unwrap_or_default()).and_then(|()| fs::rename(new, &self.path)));
@@ -240,10 +243,10 @@ impl ScrubRecord {
         self.repairs.len()
     }
 
-    /// Whether the disk deserves another repair at this place.
+    /// Whether another repair at this place stays within the daily limits.
     pub fn may_repair(&mut self, place: &str) -> bool {
-        self.repairs() < REPAIRS_MAX.1
-            && self.repairs.iter().filter(|it| it.1 == place).count() < REPAIRS_MAX.0
+        self.repairs() < REPAIRS_MAX
+            && self.repairs.iter().filter(|it| it.1 == place).count() < REPAIRS_OF_PLACE_MAX
     }
 
     /// Counts a repair.

@@ -158,7 +158,7 @@ impl Snapshots {
     /// As [`Snapshots::store`], but removes none.
     ///
     /// # Errors
-    /// As there.
+    /// As [`Snapshots::store`].
     #[doc(hidden)]
     pub fn add(&self, mark: &SnapshotMark, content: &[u8]) -> Result<PathBuf, SnapshotFileError> {
         create_directory(&self.directory).map_err(io_error("create", &self.directory))?;

@@ -80,8 +80,8 @@ fn field_at(content: &Content<'_>, offset: usize) -> (String, String) {
 fn of_headers(one: &FrameHeader, other: &FrameHeader) -> Difference {
     let offset = differing(one.as_bytes(), other.as_bytes());
     let (mut end, mut found) = (0, ("header", [0; 2]));
-    // Looks at every field, in the order of the bytes.
-    macro_rules! look {
+    // Compares every field, in the order of the bytes.
+    macro_rules! compare {
         ($($field:ident)*) => {
             let [FrameHeader { $($field: _),* }, _] = [one, other];
             $(
@@ -94,7 +94,7 @@ fn of_headers(one: &FrameHeader, other: &FrameHeader) -> Difference {
             )*
         };
     }
-    look!(magic version kind count reserved index term payload_bytes start first_sequence time
+    compare!(magic version kind count reserved index term payload_bytes start first_sequence time
         previous_hash payload_crc header_crc);
     let (field, values) = found;
     Difference {

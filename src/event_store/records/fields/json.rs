@@ -7,11 +7,11 @@ use rialto_protocol::types::Line;
 use super::{Content, Form, Value};
 use crate::LogKind;
 
-/// The name of an event's kind, and its own fields as a JSON object, for programs that keep what
-/// operators do.
+/// The name of an event's kind, and its own fields as a JSON object, for programs that record the
+/// actions of operators.
 ///
-/// Left out are the fields that every event has, those that say nothing, and what proves a port's
-/// secret.
+/// Left out are the fields that every event has, those without information, and the verifier
+/// of a port's secret.
 ///
 /// # Panics
 /// Never: all fields are shown as ASCII.

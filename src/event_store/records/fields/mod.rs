@@ -25,7 +25,7 @@ struct Table {
     name: String,
     lines: u8,
     columns: Vec<Column>,
-    /// With their places in the whole record.
+    /// The subfields, with offsets from the start of the record.
     subfields: Vec<Subfield>,
 }
 
@@ -181,7 +181,7 @@ impl<'a> Content<'a> {
         })
     }
 
-    /// Whether subfields explain all that is set in a field.
+    /// Whether `field` is reserved, and each of its non-zero bytes belongs to a subfield.
     #[must_use]
     pub fn explains(&self, field: &Field<'_>) -> bool {
         let is_named =
@@ -244,7 +244,7 @@ pub fn number(bytes: &[u8]) -> u64 {
     u64::from_le_bytes(number)
 }
 
-/// The form for people.
+/// The human-readable form.
 impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
