@@ -1,6 +1,9 @@
 //! The state that gateways and the feed need to follow the event log from its current end.
 
-use rialto_protocol::types::{Date, Nanos, OuchVersion, PortStanding, SessionId, Standing};
+use rialto_protocol::types::event::DayStarted;
+use rialto_protocol::types::{
+    Date, FrameHeader, Nanos, OuchVersion, PortStanding, ResumeState, SessionId, Standing,
+};
 
 use super::Engine;
 use super::definitions::port_defined;
@@ -26,10 +29,29 @@ impl Engine {
         (!has_tokens).then(|| self.standing_in(day.session, day.midnight))
     }
 
-    /// As [`Engine::standing`], for a reader with the events of the last day, which may be over.
+    /// The state from which a node's gateways and feed start. `last_day` is the last start of a day
+    /// in the event log, with its frame; that day may be over.
     #[doc(hidden)]
     #[must_use]
-    pub fn standing_in(&self, session: SessionId, midnight: Nanos) -> Standing {
+    pub fn resume_state(&self, last_day: Option<&(FrameHeader, DayStarted)>) -> ResumeState {
+        let standing = match last_day {
+            Some((frame, started)) => {
+                let standing = self.standing_in(started.session, started.midnight);
+                // A snapshot from before the start of the day says nothing about its streams.
+                (standing.position > frame.start).then_some(standing)
+            }
+            None => self.standing(),
+        };
+        let firms = self.manager.firms.rows().iter();
+        ResumeState {
+            day_start: last_day.map(|(frame, _)| frame.start),
+            standing,
+            is_day_over: self.day.is_none(),
+            stopped_firms: firms.filter(|firm| firm.is_stopped()).map(|firm| firm.id).collect(),
+        }
+    }
+
+    fn standing_in(&self, session: SessionId, midnight: Nanos) -> Standing {
         let manager = &self.manager;
         let ports = manager.ports.rows().iter().map(|port| PortStanding {
             defined: port_defined(port, 0),

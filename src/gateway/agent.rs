@@ -6,21 +6,18 @@
 
 use std::sync::Arc;
 
-use rialto_event_store::{Frame, Reader, StoreError};
+use rialto_event_store::{Frame, Reader};
 use rialto_net::Transport;
-use rialto_protocol::types::event::DayStarted;
-use rialto_protocol::types::{FirmId, Nanos, PortKind, Position, Standing};
+use rialto_protocol::types::{Nanos, PortKind};
 use rialto_runtime::agent::{Agent, AgentError, Leads, Progress, WorkResult};
-use rialto_runtime::counters::{CounterBlock, CounterSet as _, Rejects};
+use rialto_runtime::counters::{CounterBlock, CounterSet as _};
 use rialto_runtime::log::info;
-use rialto_runtime::ring;
 
-use super::core::{Core, Day};
+use super::GatewayCounters;
+use super::core::Core;
 use super::feed::{Embargo, Relay};
-use super::merge::Merge;
-use super::ports::Ports;
-use super::sampler::{Sampler, Samples};
-use super::{GatewayConfig, GatewayCounters};
+use super::sampler::Sampler;
+use super::with_arrivals::WithArrivals;
 
 /// Event frames read in one duty cycle.
 const FRAMES_PER_CYCLE_MAX: usize = 8;
@@ -31,134 +28,19 @@ const PAST_FRAMES_PER_CYCLE_MAX: usize = 1_024;
 /// The stage between sessions and the logs.
 #[derive(Debug)]
 pub struct Gateway<T: Transport> {
-    transport: T,
+    pub(super) transport: WithArrivals<T>,
     /// The feed, if it leaves through this gateway's device.
-    relay: Option<Relay>,
+    pub(super) relay: Option<Relay>,
     /// `None` if reports do not wait for the feed.
-    embargo: Option<Embargo>,
-    progress: Arc<Progress>,
-    tail: Reader,
-    core: Core,
-    sampler: Sampler,
-    published: CounterBlock,
+    pub(super) embargo: Option<Embargo>,
+    pub(super) progress: Arc<Progress>,
+    pub(super) tail: Reader,
+    pub(super) core: Core,
+    pub(super) sampler: Sampler,
+    pub(super) published: CounterBlock,
 }
 
 impl<T: Transport> Gateway<T> {
-    /// Creates a gateway that serves the ports of `config` over `transport`.
-    ///
-    /// `tail` and `history` read the same event log. `tail` starts at the first record that the log
-    /// still has. If older segments were removed, events before the first start of a day are
-    /// skipped, because the definitions they refer to are gone.
-    #[must_use]
-    pub fn new(
-        config: GatewayConfig,
-        mut transport: T,
-        commands: ring::Producer,
-        datagrams: Option<ring::Consumer>,
-        tail: Reader,
-        history: Reader,
-        published: CounterBlock,
-    ) -> Self {
-        let mut core = Core::new(config, commands, history);
-        core.dating = transport.report_arrivals();
-        core.awaits_day = tail.position() > Position::FIRST;
-        let (relay, progress) = (datagrams.map(Relay::new), Arc::default());
-        let sampler = Sampler::new(None);
-        Self { transport, relay, embargo: None, progress, tail, core, sampler, published }
-    }
-
-    /// Makes commands wait for a slow engine, and reports of trades for the feed. The sequencer,
-    /// the engine, the publisher and the gateway that sends the feed must all share `progress`.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn following(self, progress: Arc<Progress>) -> Self {
-        let embargo = (self.core.config.serves != PortKind::Admin).then(Embargo::default);
-        Self { embargo, progress, ..self }
-    }
-
-    /// Makes it the gateway `index` of those in the shared [`Progress`], of which the first
-    /// `shards` serve the trading port.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn merged(mut self, index: usize, shards: usize) -> Self {
-        self.core.merge = Merge::new(index, shards, Arc::clone(&self.progress));
-        self
-    }
-
-    /// Leaves all but the log's last second to a thread of its own, so that no replay makes the
-    /// gateway wait for the disk.
-    ///
-    /// # Errors
-    /// No thread can be started.
-    #[doc(hidden)]
-    pub fn with_history_thread(mut self) -> std::io::Result<Self> {
-        self.core.history.start_thread().map(|()| self)
-    }
-
-    /// Continues from a known state instead of reading the event log from its start. `standing`
-    /// holds the state and the position in the log at which it is valid.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the log does not have that position.
-    pub fn resume(mut self, standing: &Standing) -> Result<Self, StoreError> {
-        self.core.resume(standing);
-        self.core.ports.day_start = self.tail.position();
-        self.core.ports.recall_tokens(&mut self.tail.clone())?;
-        self.tail.seek(standing.position)?;
-        Ok(self)
-    }
-
-    /// For a gateway that starts in the log's last day: recalls the streams of the day before, if
-    /// the log has them undamaged.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_day_before(mut self) -> Self {
-        if self.core.config.serves != PortKind::Admin
-            && let [(_, last), (frame, DayStarted { session, midnight, .. })] =
-                self.tail.days_back().take(2).collect::<Vec<_>>()[..]
-            && !super::tail::follows_loss(&last)
-        {
-            let ports = Ports::of_ended_day(self.tail.clone(), frame.start, session).ok();
-            self.core.day_before = Some(Day { session, midnight, open: false }).zip(ports);
-        }
-        self
-    }
-
-    /// For a [`Standing`] at which these firms were stopped.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_stopped(mut self, firms: &[FirmId]) -> Self {
-        for firm in firms {
-            self.core.stopped.insert(*firm);
-        }
-        self
-    }
-
-    /// Publishes [`Rejects`] in this block.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn counting_rejects(mut self, published: Option<CounterBlock>) -> Self {
-        self.core.rejects = published.map(|block| (Rejects::default(), block));
-        self
-    }
-
-    /// For a [`Standing`] from after the end of its day.
-    #[doc(hidden)]
-    #[must_use]
-    pub const fn after_the_close(mut self) -> Self {
-        if let Some(day) = &mut self.core.day {
-            day.open = false;
-        }
-        self
-    }
-
-    /// Keeps the state of its connections in `samples`.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn sampled(self, samples: Option<Samples>) -> Self {
-        Self { sampler: Sampler::new(samples), ..self }
-    }
-
     /// Ends a duty cycle that has done `work`.
     fn sample(&mut self, work: usize) -> usize {
         if self.core.now > self.sampler.due_at {
@@ -259,7 +141,7 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
         if let Some(traces) = &mut self.core.traces {
             traces.look(now);
         }
-        self.core.merge.own().inspect(|marks| marks.heartbeat.set(now.0));
+        self.core.merge.publish_heartbeat(now);
         let received = self.transport.poll(now);
         if received > 0
             && let Some(traces) = &mut self.core.traces
@@ -267,10 +149,10 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
             traces.received();
         }
         work += received;
-        work += self.core.take_arrivals(&mut self.transport, now);
+        work += self.core.take_input(&mut self.transport);
         let read = self.core.read_arrivals(&mut self.transport);
-        let polled = (self.core.dating, self.transport.watermark());
-        self.core.merge.publish(&self.core.arrivals, polled, received + read, now);
+        let is_idle = received + read == 0;
+        self.core.merge.publish(&self.core.arrivals, self.transport.watermark(), is_idle, now);
         Ok(self.sample(work + read))
     }
 

@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 
 use rialto_event_store::Reader;
-use rialto_net::{ConnectionId, Dating, Transport, Wheel};
+use rialto_net::{ConnectionId, Transport, Wheel};
 use rialto_protocol::types;
 use rialto_protocol::types::{
     DownReason, Line, Nanos, RECORD_LINES_MAX, Rules, SessionId, Standing,
@@ -69,8 +69,6 @@ pub(super) struct Core {
     pub(super) peers: Peers,
     pub(super) arrivals: Arrivals,
     pub(super) merge: Merge,
-    /// `None` if the transport reports no arrivals.
-    pub(super) dating: Option<Dating>,
     /// Sessions that read the log to catch up, or that end once they have caught up. Each at most
     /// once; tokens of closed connections are skipped.
     pub(super) lagging: VecDeque<types::Connection>,
@@ -99,6 +97,9 @@ impl Core {
         mut config: GatewayConfig,
         commands: ring::Producer,
         history: Reader,
+        merge: Merge,
+        rejects: Option<CounterBlock>,
+        awaits_day: bool,
     ) -> Self {
         let peers = Peers::new(config.ufo_sessions_max);
         let slots = peers.slots() as usize;
@@ -106,7 +107,7 @@ impl Core {
             admission: Admission::new(config.networks.take()),
             traces: config.traces.take(),
             stopped: StoppedFirms::default(),
-            rejects: None,
+            rejects: rejects.map(|block| (Rejects::default(), block)),
             lines: Lines::new(),
             asked: Asked::default(),
             leadership: Leadership::new(config.term, config.day),
@@ -120,10 +121,9 @@ impl Core {
             connections: std::iter::repeat_with(|| None).take(slots).collect(),
             peers,
             arrivals: Arrivals::new(slots),
-            merge: Merge::default(),
-            dating: None,
+            merge,
             lagging: VecDeque::new(),
-            awaits_day: false,
+            awaits_day,
             timers: Wheel::new(slots, Nanos::ZERO),
             now: Nanos::ZERO,
             out: Outgoing::new(),
@@ -133,7 +133,7 @@ impl Core {
     }
 
     /// Takes over the state that the log had at the position from which it is read on.
-    pub(super) fn resume(&mut self, standing: &Standing) {
+    pub(super) fn resume(&mut self, standing: &Standing, is_day_over: bool) {
         let Standing { session, midnight, version, symbols, price_decimals, .. } = standing;
         let (session, midnight) = (*session, *midnight);
         self.ports = Ports::resume(standing);
@@ -141,7 +141,7 @@ impl Core {
             price_decimals: symbols.iter().copied().zip(price_decimals.iter().copied()).collect(),
             rules: Rules::of(*version),
         };
-        self.day = Some(Day { session, midnight, open: true });
+        self.day = Some(Day { session, midnight, open: !is_day_over });
         self.awaits_day = false;
     }
 

@@ -7,7 +7,6 @@
 use std::net::SocketAddrV4;
 
 use rialto_net::Transport;
-use rialto_net::device::RX_BURST_MAX;
 use rialto_protocol::types::{Connection, DownReason, Nanos, PortId, SessionId};
 use rialto_protocol::wire::soup;
 use rialto_protocol::wire::ufo::{LoginRequest, RetransmissionRequest, Upstream};
@@ -21,18 +20,10 @@ use super::link::Link;
 use super::stopped::TOO_MANY_REQUESTS;
 use super::throttle::Throttle;
 
-/// Datagrams taken in one duty cycle: as many as the stack takes from the device and from other
-/// shards. So the stack's shared queue never fills up with the datagrams of one sender.
-const DATAGRAMS_PER_CYCLE_MAX: usize = 2 * RX_BURST_MAX;
 /// Messages sent again for one request.
 const AGAIN_PER_REQUEST_MAX: u32 = 512;
 
 impl Core {
-    /// Takes the datagrams that have arrived.
-    pub(super) fn take_datagrams<T: Transport>(&mut self, transport: &mut T) -> usize {
-        (0..DATAGRAMS_PER_CYCLE_MAX).take_while(|_| self.take_datagram(transport, self.now)).count()
-    }
-
     /// Queues the transport's next datagram, or counts why not; `false` if there is none.
     pub(super) fn take_datagram<T: Transport>(&mut self, transport: &mut T, time: Nanos) -> bool {
         if self.peers.slots() == 0 {

@@ -4,7 +4,7 @@
 use rialto_event_store::Frame;
 use rialto_net::{Datagram, Transport};
 use rialto_protocol::types::event::{EventHeader, Executed};
-use rialto_protocol::types::{Nanos, Position, Record as _};
+use rialto_protocol::types::{Nanos, PortKind, Position, Record as _};
 use rialto_runtime::agent::Progress;
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::ring::Consumer;
@@ -89,6 +89,11 @@ pub(super) struct Embargo {
 }
 
 impl Embargo {
+    /// The gate of a gateway for this kind of port. Operators do not trade, so theirs has none.
+    pub(super) fn of(serves: PortKind) -> Option<Self> {
+        (serves != PortKind::Admin).then(Self::default)
+    }
+
     #[inline]
     pub(super) fn lets_pass(&mut self, frame: &Frame<'_>, progress: &Progress) -> bool {
         let has_trade = || {

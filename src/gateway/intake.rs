@@ -24,9 +24,10 @@ use super::link::Link;
 use super::session::{PACKET_LENGTH_MAX, Received, Request, Violation};
 use super::stopped::TOO_MANY_REQUESTS;
 use super::throttle::{OVER_TOO_LONG, Throttle, Verdict};
+use super::with_arrivals::WithArrivals;
 
 /// Network events handled in one duty cycle.
-const NET_EVENTS_PER_CYCLE_MAX: usize = 256;
+pub(super) const NET_EVENTS_PER_CYCLE_MAX: usize = 256;
 /// Messages read in one duty cycle. A gateway on the sequencer's thread runs twice in each of its
 /// cycles, and so fills the frames that the sequencer writes at once.
 const MESSAGES_PER_CYCLE_MAX: usize = 2 * FRAME_COMMANDS_MAX;
@@ -47,20 +48,29 @@ enum Read {
 }
 
 impl Core {
-    /// Queues what the last poll has brought, in the order of the wire. A library user's own
-    /// transport does not report that: its connections come in the order of their events, and
-    /// then its datagrams.
-    pub(super) fn take_arrivals<T: Transport>(&mut self, transport: &mut T, now: Nanos) -> usize {
-        if self.dating.is_none() {
-            return self.take_net_events(transport, now) + self.take_datagrams(transport);
-        }
-        while let Some((arrival, time)) = transport.next_arrival() {
-            match arrival {
-                Arrival::Bytes(id, unread) => self.arrived(id, unread, time),
-                Arrival::Datagram => _ = self.take_datagram(transport, time),
+    /// Queues the input of the last poll in the order of the wire, and handles the transport's
+    /// events. Returns the number of events and datagrams.
+    pub(super) fn take_input<T: Transport>(&mut self, transport: &mut T) -> usize {
+        let mut events = 0;
+        let mut datagrams = 0;
+        loop {
+            // Arrivals come before events: the end of a connection must not pass its last bytes.
+            while let Some((arrival, time)) = transport.next_arrival() {
+                match arrival {
+                    Arrival::Bytes(id, unread) => self.arrived(id, unread, time),
+                    Arrival::Datagram => {
+                        datagrams += usize::from(self.take_datagram(transport, time));
+                    }
+                }
             }
+            if events == NET_EVENTS_PER_CYCLE_MAX {
+                break;
+            }
+            let Some(event) = transport.next_event() else { break };
+            self.on_net_event(event, transport);
+            events += 1;
         }
-        self.take_net_events(transport, now)
+        events + datagrams
     }
 
     #[inline]
@@ -72,31 +82,28 @@ impl Core {
         }
     }
 
-    fn take_net_events<T: Transport>(&mut self, transport: &mut T, now: Nanos) -> usize {
-        for taken in 0..NET_EVENTS_PER_CYCLE_MAX {
-            let Some(event) = transport.next_event() else { return taken };
-            match event {
-                NetEvent::Opened { connection, peer } => {
-                    self.opened(connection, peer, now);
-                    // Arrivals before this event found no session.
-                    self.arrived(connection, transport.received(connection).len(), now);
+    #[inline]
+    fn on_net_event<T: Transport>(&mut self, event: NetEvent, transport: &mut T) {
+        match event {
+            // Its bytes were reported as an arrival.
+            NetEvent::Readable(_) => {}
+            NetEvent::Opened { connection, peer } => {
+                self.opened(connection, peer, self.now);
+                // Arrivals before this event found no session.
+                self.arrived(connection, transport.received(connection).len(), self.now);
+            }
+            NetEvent::Writable(id) => {
+                if let Some(slot) = self.current(id) {
+                    self.unpark(slot);
                 }
-                NetEvent::Readable(_) if self.dating.is_some() => {}
-                NetEvent::Readable(id) => self.arrived(id, transport.received(id).len(), now),
-                NetEvent::Writable(id) => {
-                    if let Some(slot) = self.current(id) {
-                        self.unpark(slot);
-                    }
-                }
-                NetEvent::Ended(id) => self.ended(id),
-                NetEvent::Closed(id) => {
-                    if let Some(slot) = self.current(id) {
-                        self.depart(slot, DownReason::Lost);
-                    }
+            }
+            NetEvent::Ended(id) => self.ended(id),
+            NetEvent::Closed(id) => {
+                if let Some(slot) = self.current(id) {
+                    self.depart(slot, DownReason::Lost);
                 }
             }
         }
-        NET_EVENTS_PER_CYCLE_MAX
     }
 
     fn opened(&mut self, id: ConnectionId, peer: SocketAddrV4, now: Nanos) {
@@ -142,7 +149,7 @@ impl Core {
     }
 
     /// Reads the queue from its first place on, as far as the duty cycle and the window allow.
-    pub(super) fn read_arrivals<T: Transport>(&mut self, transport: &mut T) -> usize {
+    pub(super) fn read_arrivals<T: Transport>(&mut self, transport: &mut WithArrivals<T>) -> usize {
         let mut work = 0;
         self.merge.release(&mut self.arrivals, self.now);
         while !self.arrivals.is_empty()
@@ -184,7 +191,7 @@ impl Core {
         end: u32,
         time: Nanos,
         work: &mut usize,
-        transport: &mut T,
+        transport: &mut WithArrivals<T>,
     ) -> Read {
         let read = loop {
             match self.read_message(slot, end, time, work, transport) {
@@ -199,9 +206,7 @@ impl Core {
         let (Read::All, 0, Link::Tcp(id)) = (read, input.places, connection.link) else {
             return read;
         };
-        if self.dating.is_none() {
-            input.unread = length(transport.received(id).len());
-        }
+        input.unread = length(transport.unread_bytes(id, input.unread as usize));
         if input.unread > input.before(end) {
             self.place(slot, self.now);
         } else if connection.ended {

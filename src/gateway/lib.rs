@@ -29,6 +29,7 @@ mod admission;
 mod agent;
 mod arrivals;
 mod catch_up;
+mod compat;
 mod connection;
 mod core;
 mod datagrams;
@@ -42,6 +43,7 @@ mod lines;
 mod link;
 mod logins;
 mod merge;
+mod open;
 mod operators;
 mod outbound;
 mod peers;
@@ -56,10 +58,15 @@ mod throttle;
 mod tokens;
 mod traces;
 mod window;
+mod with_arrivals;
 
 pub use agent::Gateway;
 #[doc(hidden)]
 pub use inbound::{Market, command_of};
+#[doc(hidden)]
+pub use merge::MergePosition;
+#[doc(hidden)]
+pub use open::{GatewayParts, OldEventsReader, OpenError};
 use rialto_net::PortNetworks;
 use rialto_protocol::types::{ClusterKey, PortKind, Position, SessionId};
 use rialto_runtime::agent::{ReadyFlag, Watch};

@@ -1,8 +1,8 @@
-//! A gateway's part in the node's one order of arrival; see [`Watermarks`].
+//! A gateway's part in the node's single order of arrival; see [`Watermarks`].
 //!
-//! A DPDK port has no timestamps, so a frame that has waited in the device seems younger than it
-//! is. Arrivals at sockets would pass it. They therefore wait until each such device was drained,
-//! and take the time of that poll.
+//! A DPDK device has no timestamps, so a frame that has waited in it seems younger than it is, and
+//! arrivals at sockets would pass it. They therefore wait until each such device was drained, and
+//! take the time of that poll.
 
 use std::sync::Arc;
 
@@ -12,12 +12,30 @@ use rialto_runtime::agent::{Hold, Progress, Watermarks};
 
 use super::arrivals::Arrivals;
 
-/// The gateway's position among the node's.
-#[derive(Debug, Default)]
+/// The position of a gateway among a node's gateways for brokers.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MergePosition {
+    /// The index of its marks in the [`Progress`], and of its ring at the sequencer.
+    pub index: usize,
+    /// The number of shards of the trading port, which are the first gateways.
+    pub shards: usize,
+}
+
+impl MergePosition {
+    const fn is_shard(self) -> bool {
+        self.index < self.shards
+    }
+}
+
+/// Publishes this gateway's watermarks, and holds its arrivals back according to the others'.
+#[derive(Debug)]
 pub(super) struct Merge {
-    /// The index of its marks and of its ring; `None` if it is merged with no other.
-    index: Option<usize>,
-    /// One for each shard of the trading port. These are the first gateways.
+    /// `None` if the gateway is merged with no other.
+    position: Option<MergePosition>,
+    /// The source of the times of this gateway's arrivals, if its transport has one.
+    timestamps: Option<Dating>,
+    /// Bounds the wait for each shard of the trading port.
     holds: Box<[Hold]>,
     progress: Arc<Progress>,
     /// Until this time a throttled session may have unread input.
@@ -25,20 +43,34 @@ pub(super) struct Merge {
 }
 
 impl Merge {
-    pub(super) fn new(index: usize, shards: usize, progress: Arc<Progress>) -> Self {
+    pub(super) fn new(
+        position: Option<MergePosition>,
+        timestamps: Option<Dating>,
+        progress: Arc<Progress>,
+    ) -> Self {
+        let shards = position.map_or(0, |position| position.shards);
         let holds = vec![Hold::default(); shards].into();
-        Self { index: Some(index), holds, progress, throttled_until: Nanos::ZERO }
+        Self { position, timestamps, holds, progress, throttled_until: Nanos::ZERO }
     }
 
     #[inline]
-    pub(super) fn own(&self) -> Option<&Watermarks> {
-        self.progress.gateways.get(self.index?)
+    fn own_marks(&self) -> Option<&Watermarks> {
+        self.progress.gateways.get(self.position?.index)
+    }
+
+    /// Shows that this gateway is alive, so that the wait for it goes on.
+    #[inline]
+    pub(super) fn publish_heartbeat(&self, now: Nanos) {
+        if let Some(marks) = self.own_marks() {
+            marks.heartbeat.set(now.0);
+        }
     }
 
     /// Whether the other gateways have read all that had arrived at `time`.
-    pub(super) fn have_others_read(&self, Nanos(time): Nanos) -> bool {
+    pub(super) fn have_others_read(&self, time: Nanos) -> bool {
+        let Some(position) = self.position else { return true };
         self.progress.gateways.iter().enumerate().all(|(index, marks)| {
-            Some(index) == self.index || marks.polled.get().min(marks.caught_up.get()) >= time
+            index == position.index || marks.polled.get().min(marks.caught_up.get()) >= time.0
         })
     }
 
@@ -46,41 +78,43 @@ impl Merge {
     #[inline]
     pub(super) fn release(&mut self, arrivals: &mut Arrivals, now: Nanos) {
         let Some(oldest) = arrivals.oldest_held() else { return };
-        let (mut cutoff, mut date) = (Nanos::MAX, Nanos::ZERO);
-        if self.index >= Some(self.holds.len()) {
+        let mut cutoff = Nanos::MAX;
+        let mut time_min = Nanos::ZERO;
+        // Only the other gateways wait for the shards, never a shard itself.
+        if self.position.is_some_and(|position| !position.is_shard()) {
             for (shard, hold) in self.progress.gateways.iter().zip(&mut self.holds) {
                 let drained = Nanos(shard.drained.get());
+                // A shard that lags counts only if it has such a device, and does not hang.
                 if drained >= oldest || (drained != Nanos::ZERO && hold.lasts(drained.0, now)) {
-                    (cutoff, date) = (cutoff.min(drained), date.max(drained));
+                    cutoff = cutoff.min(drained);
+                    time_min = time_min.max(drained);
                 }
             }
         }
-        arrivals.release(cutoff, date);
+        arrivals.release(cutoff, time_min);
     }
 
-    /// Publishes the marks, after the commands of this duty cycle are in the ring. A shard also
-    /// answers for what may have come since the `watermark` of its transport.
+    /// Publishes the marks. The commands of this duty cycle must be in the ring by now.
+    ///
+    /// The transport has reported all that arrived up to `watermark`. `is_idle` says that this duty
+    /// cycle has neither received nor read anything.
     #[inline]
-    pub(super) fn publish(
-        &self,
-        arrivals: &Arrivals,
-        (dating, watermark): (Option<Dating>, Nanos),
-        work: usize,
-        now: Nanos,
-    ) {
-        let Some(own) = self.own() else { return };
-        if self.index < Some(self.holds.len()) {
-            let unpolled = (dating == Some(Dating::Timestamp)).then(|| watermark.after(Nanos(1)));
-            let unread = arrivals.oldest().or(unpolled);
-            own.unread.update(unread.unwrap_or(Nanos::ZERO).0);
-            if dating == Some(Dating::Poll) {
-                own.drained.set(watermark.0);
+    pub(super) fn publish(&self, arrivals: &Arrivals, watermark: Nanos, is_idle: bool, now: Nanos) {
+        let Some(marks) = self.own_marks() else { return };
+        if self.position.is_some_and(MergePosition::is_shard) {
+            // With receive timestamps, input that is still in a socket will be dated back, at most
+            // to just after the watermark.
+            let has_timestamps = self.timestamps == Some(Dating::Timestamp);
+            let unpolled = if has_timestamps { watermark.after(Nanos(1)) } else { Nanos::ZERO };
+            marks.unread.update(arrivals.oldest().unwrap_or(unpolled).0);
+            if self.timestamps == Some(Dating::Poll) {
+                marks.drained.set(watermark.0);
             }
         }
-        own.polled.set(watermark.min(now).0);
+        marks.polled.set(watermark.min(now).0);
         let is_empty = arrivals.is_empty() && arrivals.oldest_held().is_none();
-        if work == 0 && is_empty && now > self.throttled_until {
-            own.caught_up.set(now.0);
+        if is_idle && is_empty && now > self.throttled_until {
+            marks.caught_up.set(now.0);
         }
     }
 }

@@ -1,5 +1,5 @@
 //! Checks what a duty cycle of the gateway does for which session. The transport accepts and
-//! delivers everything at once, and does not know the order of the wire, like kernel sockets.
+//! delivers everything at once, and reports no arrivals, like a library user's transport.
 
 use std::collections::VecDeque;
 use std::net::{Ipv4Addr, SocketAddrV4};

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use rialto_config as config;
 use rialto_config::{Backend, Config, OrderEntry, Service, Stage};
 use rialto_event_store::Reader;
-use rialto_gateway::{Gateway, GatewayConfig, Samples};
+use rialto_gateway::{
+    Gateway, GatewayConfig, GatewayParts, MergePosition, OldEventsReader, OpenError, Samples,
+};
 use rialto_net as net;
 use rialto_net::ipv4::Ipv4Network;
 #[cfg(feature = "dpdk")]
@@ -38,8 +40,8 @@ use crate::wiring::entry_point::EntryPoint;
 pub(crate) struct Front<'a> {
     pub(crate) config: GatewayConfig,
     pub(crate) commands: Producer,
-    /// The arguments of [`Gateway::merged`], if brokers have several gateways.
-    pub(crate) merged: Option<(usize, usize)>,
+    /// The gateway's position, if brokers have several gateways.
+    pub(crate) merged: Option<MergePosition>,
     pub(crate) datagrams: Option<Consumer>,
     pub(crate) events: Reader,
     pub(crate) entry_point: &'a EntryPoint,
@@ -280,30 +282,25 @@ impl Front<'_> {
         self,
         transport: T,
     ) -> Result<Box<dyn Agent>, NodeError> {
-        let Self { config, commands, datagrams, mut events, entry_point, published, role, .. } =
-            self;
-        let history = events.clone();
-        entry_point.day.map(|day| events.seek(day)).transpose()?;
-        let mut gateway =
-            Gateway::new(config, transport, commands, datagrams, events, history, published)
-                .following(Arc::clone(self.progress))
-                .with_day_before()
-                .with_stopped(&entry_point.stopped)
-                .counting_rejects(self.rejects)
-                .sampled(self.samples)
-                .with_history_thread()
-                .map_err(NodeError::Thread)?;
-        if let Some((ring, shards)) = self.merged {
-            gateway = gateway.merged(ring, shards);
+        let gateway = Gateway::open(GatewayParts {
+            config: self.config,
+            transport,
+            commands: self.commands,
+            events: self.events,
+            resume: &self.entry_point.state,
+            feed: self.datagrams,
+            progress: Arc::clone(self.progress),
+            merge: self.merged,
+            old_events: OldEventsReader::HistoryThread,
+            counters: self.published,
+            rejects: self.rejects,
+            samples: self.samples,
+        });
+        match gateway {
+            Ok(gateway) => Ok(led(gateway, self.role)),
+            Err(OpenError::Log(error)) => Err(error.into()),
+            Err(OpenError::Thread(error)) => Err(NodeError::Thread(error)),
         }
-        let gateway = match &entry_point.standing {
-            Some(standing) if entry_point.is_day_over => {
-                gateway.resume(standing)?.after_the_close()
-            }
-            Some(standing) => gateway.resume(standing)?,
-            None => gateway,
-        };
-        Ok(led(gateway, role))
     }
 
     /// Builds the gateway over `transport`, which also echoes if a benchmark measures it.

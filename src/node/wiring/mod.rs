@@ -11,7 +11,7 @@ use rialto_config::{Config, Service, Stage};
 use rialto_engine::order_manager::Instrument;
 use rialto_engine::{Engine, EngineAgent, EngineParts};
 use rialto_event_store::Durability;
-use rialto_gateway::{GatewayConfig, GatewayCounters, Samples, Traces};
+use rialto_gateway::{GatewayConfig, GatewayCounters, MergePosition, Samples, Traces};
 use rialto_market_data::{CapCounters, FeedCounters, MarketData, MarketDataConfig};
 use rialto_net::{DATAGRAM_LINES_MAX, KernelConfig, KernelCounters, KernelTransport, Probes};
 use rialto_protocol::types::{Nanos, PortKind, Price, RECORD_LINES_MAX, Rules, SessionId};
@@ -193,7 +193,7 @@ pub(crate) fn wire(
     let mut front = |config: GatewayConfig, commands, name: &str, role| {
         ready.push(config.ready.clone());
         let (events, published) = (events.clone(), counters.block(name, GatewayCounters::NAMES));
-        let merged = rings.next().map(|ring| (ring, shards.into()));
+        let merged = rings.next().map(|index| MergePosition { index, shards: shards.into() });
         let own = (config.serves != PortKind::Admin).then(Samples::default);
         samples.extend(own.clone());
         Front {

@@ -2,7 +2,7 @@
 //! the earlier events. The engine provides it; gateways and the feed start from it.
 
 use super::event::PortDefined;
-use super::{Epoch, FirmCode, Nanos, Position, SessionId, Symbol};
+use super::{Epoch, FirmCode, FirmId, Nanos, Position, SessionId, Symbol};
 
 /// What a reader of the event log must know about the events before a position.
 #[derive(Clone, Debug)]
@@ -27,6 +27,27 @@ pub struct Standing {
     pub firm_codes: Vec<FirmCode>,
     /// The last message of each firm's stream, in the order of the firms' numbers, from 1.
     pub firms: Vec<StreamEnd>,
+}
+
+/// Where a reader of the event log starts, and all that it must know there. [`Standing`] is
+/// released and cannot grow, so further state goes here. The default reads the whole log.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct ResumeState {
+    /// The frame that starts the last day and repeats all definitions, if the log has it.
+    pub day_start: Option<Position>,
+    /// The state of all streams at a snapshot after that frame, if there is one.
+    pub standing: Option<Standing>,
+    /// Whether the day had ended at the snapshot.
+    pub is_day_over: bool,
+    /// The firms that were stopped at the snapshot.
+    pub stopped_firms: Vec<FirmId>,
+}
+
+impl From<&Standing> for ResumeState {
+    fn from(standing: &Standing) -> Self {
+        Self { standing: Some(standing.clone()), ..Self::default() }
+    }
 }
 
 /// The definition and the session of a port.

@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use rialto::net::{ConnectionId, NetEvent, Transport};
+use rialto::net::{Arrival, ConnectionId, Dating, NetEvent, Transport};
 use rialto::types::Nanos;
 
 /// The brokers' end of the cable. All brokers share it, and one of them asks at a time.
@@ -30,6 +30,8 @@ pub(super) struct CableTransport {
     cable: Cable,
     connections: Vec<Connection>,
     events: VecDeque<NetEvent>,
+    /// The request that the last poll has brought, and the time of that poll.
+    arrival: Option<(Arrival, Nanos)>,
     /// The connection that was last read from.
     asker: usize,
     /// Queued bytes for the asker, and for all others, who do not read them.
@@ -73,6 +75,7 @@ impl Cable {
             cable: self.clone(),
             connections: Vec::new(),
             events: VecDeque::new(),
+            arrival: None,
             asker: 0,
             answer: Vec::with_capacity(SEND_ROOM),
             others: Vec::with_capacity(SEND_ROOM),
@@ -92,7 +95,7 @@ impl CableTransport {
 }
 
 impl Transport for CableTransport {
-    fn poll(&mut self, _now: Nanos) -> usize {
+    fn poll(&mut self, now: Nanos) -> usize {
         let mut shared = self.cable.lock();
         if shared.request.is_empty() {
             return 0;
@@ -105,9 +108,20 @@ impl Transport for CableTransport {
             let peer = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
             self.events.push_back(NetEvent::Opened { connection: id, peer });
         }
-        self.connections[self.asker].received.append(&mut shared.request);
+        let Connection { received, consumed } = &mut self.connections[self.asker];
+        received.append(&mut shared.request);
+        self.arrival = Some((Arrival::Bytes(id, received.len() - *consumed), now));
         self.events.push_back(NetEvent::Readable(id));
         1
+    }
+
+    /// As the stack over DPDK does.
+    fn report_arrivals(&mut self) -> Option<Dating> {
+        Some(Dating::Poll)
+    }
+
+    fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {
+        self.arrival.take()
     }
 
     fn next_event(&mut self) -> Option<NetEvent> {

@@ -15,14 +15,17 @@ use rialto::engine::{
     RecoveryParts,
 };
 use rialto::event_store::{Durability, LogKind, Options, Reader, Writer};
-use rialto::gateway::{Gateway, GatewayConfig, GatewayCounters};
+use rialto::gateway::{
+    Gateway, GatewayConfig, GatewayCounters, GatewayParts, MergePosition, OldEventsReader,
+};
 use rialto::market_data::{FeedCounters, MarketData, MarketDataConfig};
 use rialto::net::{DATAGRAM_LINES_MAX, Transport};
-use rialto::ring::{Producer, ring};
+use rialto::ring::{Consumer, Producer, ring};
 use rialto::sequencer::{Sequencer, SequencerCounters};
 use rialto::types::command::{CommandHeader, DayStart, TermStart};
 use rialto::types::{
-    ClusterKey, Date, Nanos, PortKind, PortName, RECORD_LINES_MAX, Record as _, SessionId,
+    ClusterKey, Date, Nanos, PortKind, PortName, RECORD_LINES_MAX, Record as _, ResumeState,
+    SessionId,
 };
 use rialto::wire::soup::{LOGIN_REQUEST_BYTES_MAX, LoginRequest};
 use rialto_lab::workloads::OPENING;
@@ -152,12 +155,11 @@ impl Core {
         let feed = MarketDataConfig { group, term: TERM, ready: ReadyFlag::default() };
         let published = self.counters.block("market_data", FeedCounters::NAMES);
         let market_data = MarketData::new(feed, self.events.clone(), datagrams_in, published);
-        let [tail, history] = [self.events.clone(), self.events.clone()];
         let published = self.counters.block("order_entry", GatewayCounters::NAMES);
+        let position = MergePosition { index: 0, shards: 1 };
         let gateway =
-            Gateway::new(config, transport, commands, Some(datagrams), tail, history, published);
-        let progress = || Arc::clone(&self.progress);
-        (gateway.following(progress()).merged(0, 1), market_data.sharing(progress()))
+            self.gateway(config, transport, commands, Some(datagrams), position, published);
+        (gateway, market_data.sharing(Arc::clone(&self.progress)))
     }
 
     /// The next gateway beside that of [`Core::fronts`]. The first `shards` of all are shards.
@@ -165,10 +167,36 @@ impl Core {
         let index = self.progress.gateways.len() - self.rings.len();
         let shard = u8::try_from(index).expect("a few gateways");
         let config = GatewayConfig { shard, ufo_sessions_max: 8, ..self.gateway_config() };
-        let (ring, log) = (self.rings.remove(0), || self.events.clone());
-        Gateway::new(config, transport, ring, None, log(), log(), CounterBlock::none())
-            .following(Arc::clone(&self.progress))
-            .merged(index, shards)
+        let commands = self.rings.remove(0);
+        let position = MergePosition { index, shards };
+        self.gateway(config, transport, commands, None, position, CounterBlock::none())
+    }
+
+    /// Opens a gateway as a node does, but without a history thread, which would run in real time.
+    fn gateway<T: Transport>(
+        &self,
+        config: GatewayConfig,
+        transport: T,
+        commands: Producer,
+        feed: Option<Consumer>,
+        position: MergePosition,
+        counters: CounterBlock,
+    ) -> Gateway<T> {
+        let parts = GatewayParts {
+            config,
+            transport,
+            commands,
+            events: self.events.clone(),
+            resume: &ResumeState::default(),
+            feed,
+            progress: Arc::clone(&self.progress),
+            merge: (!self.progress.gateways.is_empty()).then_some(position),
+            old_events: OldEventsReader::GatewayThread,
+            counters,
+            rejects: None,
+            samples: None,
+        };
+        Gateway::open(parts).expect("it neither seeks in the log nor starts a thread")
     }
 }
 
