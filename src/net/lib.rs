@@ -12,6 +12,7 @@ pub mod aeron;
 mod behaviour;
 mod buffer;
 mod capture;
+mod compat;
 mod datagram;
 pub mod device;
 #[cfg(feature = "dpdk")]
@@ -70,6 +71,8 @@ use rialto_runtime::sys::tcp::TcpInfo;
 pub use stack::{
     ClientConnection, ClientHost, Counters as StackCounters, Stack, StackConfig, StackError,
 };
+#[doc(hidden)]
+pub use stack::{FeedGroupOptions, FeedOptions, StackOptions};
 #[doc(hidden)]
 pub use tail_probe::TailProbe;
 #[doc(hidden)]

@@ -103,9 +103,8 @@ pub(crate) struct Marked<D> {
 }
 
 impl<D> Marked<D> {
-    /// Without marks and capture.
-    pub(crate) fn new(inner: D) -> Self {
-        Self { inner, marking: Marking::default(), tap: None, identification: 0 }
+    pub(crate) fn new(inner: D, marking: Marking, tap: Option<Tap>) -> Self {
+        Self { inner, marking, tap: tap.map(Box::new), identification: 0 }
     }
 
     /// Captures a received frame, if frames are captured.

@@ -7,11 +7,10 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::CounterBlock;
 
-use super::{Stack, StackConfig, StackError};
+use super::{Stack, StackConfig, StackError, StackOptions, hear_groups};
 use crate::Transport as _;
 use crate::device::{Device, RX_BURST_MAX};
-use crate::ethernet::MacAddress;
-use crate::igmp::{ALL_HOSTS, GROUPS_MAX, Membership};
+use crate::igmp::{GROUPS_MAX, Membership};
 use crate::inbox::Inbox;
 use crate::ipv4::Ipv4Network;
 
@@ -38,7 +37,8 @@ impl<D: Device> DatagramPort<D> {
     /// [`StackError`] for the first setting that cannot be used.
     pub fn new(
         device: D,
-        (network, gateway): (Ipv4Network, Option<Ipv4Addr>),
+        network: Ipv4Network,
+        gateway: Option<Ipv4Addr>,
         ttl: u8,
     ) -> Result<Self, StackError> {
         let config = StackConfig {
@@ -48,7 +48,8 @@ impl<D: Device> DatagramPort<D> {
             multicast_ttl: ttl,
             ..StackConfig::new(network.address(), network.prefix(), u16::MAX)
         };
-        let mut stack = Stack::new(config, device, CounterBlock::none())?;
+        let mut stack =
+            Stack::with_options(config, device, CounterBlock::none(), StackOptions::default())?;
         // Without a free slot, no TCP connection is accepted.
         stack.free.clear();
         stack.connections.clear();
@@ -74,8 +75,7 @@ impl<D: Device> DatagramPort<D> {
         }
         config.groups.push(group);
         *membership = Membership::new(&config.groups, secret.hash_one(*mac), clock.now());
-        let groups = [ALL_HOSTS].iter().chain(&config.groups);
-        device.hear_groups(&groups.map(|&group| MacAddress::multicast(group)).collect::<Vec<_>>());
+        hear_groups(device, &config.groups);
         true
     }
 
@@ -135,7 +135,7 @@ mod tests {
     }
 
     fn port(device: MemoryDevice, host: u8) -> DatagramPort<MemoryDevice> {
-        DatagramPort::new(device, (network(host), None), 1).unwrap()
+        DatagramPort::new(device, network(host), None, 1).unwrap()
     }
 
     /// Two ports of which the first has asked for the second.

@@ -7,10 +7,11 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 
 use super::config::check_mtu;
 use super::datagrams::transmit_datagram;
-use super::{ARP_REPLIES_PER_SECOND_MAX, ARP_REPLY_BURST_MAX, Stack, StackError, send_arp};
+use super::{
+    ARP_REPLIES_PER_SECOND_MAX, ARP_REPLY_BURST_MAX, FeedOptions, Stack, StackError, send_arp,
+};
 use crate::RateLimit;
 use crate::arp::{ArpOperation, ArpPacket};
-use crate::capture::Tap;
 use crate::device::marked::{Marked, Marking};
 use crate::device::{Device, FrameBurst as _};
 use crate::ethernet::{ETHER_TYPE_ARP, EthernetHeader, MacAddress};
@@ -25,29 +26,23 @@ pub(super) struct Feed<D> {
     pub(super) port: Option<Marked<D>>,
 }
 
-impl<D: Device> Stack<D> {
-    /// Sends multicast datagrams from `source` and with `marking`, through `port` if there is one.
-    /// The frames of that port are copied to its tap.
-    ///
-    /// # Errors
-    /// [`StackError::Mtu`] for the port.
-    #[doc(hidden)]
-    pub fn with_feed(
-        self,
-        source: Ipv4Addr,
-        marking: Marking,
-        port: Option<(D, Option<Tap>)>,
-    ) -> Result<Self, StackError> {
-        let port = port.map(|(inner, tap)| Marked {
+impl<D: Device> Feed<D> {
+    /// Fails if the MTU of the feed's own port is too small.
+    pub(super) fn new(options: FeedOptions<D>) -> Result<Self, StackError> {
+        let FeedOptions { source, marking, port, tap } = options;
+        if let Some(port) = &port {
+            check_mtu(port.mtu())?;
+        }
+        Ok(Self {
+            source,
             marking,
-            tap: tap.map(Box::new),
-            ..Marked::new(inner)
-        });
-        port.iter().try_for_each(|port| check_mtu(port.mtu()))?;
-        let replies = RateLimit::new(ARP_REPLIES_PER_SECOND_MAX, ARP_REPLY_BURST_MAX);
-        Ok(Self { feed: Some(Box::new(Feed { source, marking, replies, port })), ..self })
+            replies: RateLimit::new(ARP_REPLIES_PER_SECOND_MAX, ARP_REPLY_BURST_MAX),
+            port: port.map(|port| Marked::new(port, marking, tap)),
+        })
     }
+}
 
+impl<D: Device> Stack<D> {
     /// Calls `queue` with the feed's device, which marks frames as the feed's, and its address.
     fn send_as_feed(&mut self, queue: impl FnOnce(&mut Marked<D>, Ipv4Addr) -> bool) -> bool {
         let Some(feed) = &mut self.feed else { return false };

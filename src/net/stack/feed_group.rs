@@ -7,10 +7,10 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 
-use super::Stack;
+use super::{FeedGroupOptions, Stack, hear_groups};
 use crate::device::Device;
-use crate::ethernet::{ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
-use crate::igmp::{ALL_HOSTS, Membership};
+use crate::ethernet::{ETHER_TYPE_IPV4, EthernetHeader};
+use crate::igmp::Membership;
 use crate::ipv4::{Ipv4Header, PROTOCOL_UDP};
 
 counter_set! {
@@ -64,28 +64,24 @@ pub(super) struct FeedGroup {
 }
 
 impl<D: Device> Stack<D> {
-    /// Counts the datagrams to `group` at the feed's port and in its VLAN. To be called after
-    /// [`Stack::with_feed`] and [`Stack::steered`].
+    /// Begins to count the datagrams to the group at the feed's port and in its VLAN.
     ///
     /// If the feed leaves from the stack's own address, the open stack also joins the group, or a
     /// switch with IGMP snooping would pass nothing. Its own datagrams do not come back.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn watching_feed_group(mut self, group: SocketAddrV4, published: CounterBlock) -> Self {
+    pub(super) fn watch_feed_group(&mut self, options: FeedGroupOptions) {
+        let FeedGroupOptions { group, published } = options;
         let counters = FeedGroupCounters::default();
         self.feed_group = Some(Box::new(FeedGroup { group, counters, published }));
         if self.steering.as_ref().is_some_and(|steering| !steering.is_first()) {
-            return self;
+            return;
         }
-        let macs = [ALL_HOSTS, *group.ip()].map(MacAddress::multicast);
         let feed_port = self.feed.as_mut().and_then(|feed| feed.port.as_mut());
-        feed_port.unwrap_or(&mut self.device).hear_groups(&macs);
+        hear_groups(feed_port.unwrap_or(&mut self.device), &[*group.ip()]);
         if self.feed.is_none() {
             self.config.groups.push(*group.ip());
             let seed = self.secret.hash_one(self.mac);
             self.membership = Membership::new(&self.config.groups, seed, self.clock.now());
         }
-        self
     }
 
     /// Returns whether a frame, from the feed's own port or from the stack's, is a datagram for the

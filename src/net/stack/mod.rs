@@ -20,6 +20,7 @@ mod fuzz;
 mod ingress;
 mod link;
 mod neighbours;
+mod options;
 mod presence;
 mod recovery;
 mod retransmit;
@@ -29,7 +30,7 @@ mod tests;
 use std::collections::{HashMap, VecDeque};
 use std::hash::{BuildHasher as _, RandomState};
 use std::io;
-use std::net::SocketAddrV4;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -55,11 +56,13 @@ use self::feed_group::FeedGroup;
 pub use self::feed_group::FeedGroupCounters;
 use self::link::Link;
 use self::neighbours::Following;
+#[doc(hidden)]
+pub use self::options::{FeedGroupOptions, FeedOptions, StackOptions};
 use self::presence::Announcing;
 use super::access::AccessList;
 use super::arp::{ArpPacket, Neighbours};
 use super::capture::Tap;
-use super::device::marked::{Marked, Marking};
+use super::device::marked::Marked;
 use super::device::{Device, Offloads, RX_BURST_MAX};
 use super::elapsed::Elapsed;
 use super::ethernet::{ETHER_TYPE_ARP, EthernetHeader, MacAddress};
@@ -128,9 +131,9 @@ pub struct Stack<D> {
     timers: Wheel,
     sources: Sources,
     source_limit: SourceLimit,
-    /// The addresses that may connect, and where changes are reported.
+    /// The addresses that may connect.
     access: Arc<AccessList>,
-    watch: Option<Watch<AccessList>>,
+    pub(crate) access_changes: Option<Watch<AccessList>>,
     /// A random key from which initial sequence numbers are derived.
     secret: RandomState,
     /// Our membership in multicast groups.
@@ -168,27 +171,29 @@ impl<D: Device> Stack<D> {
     ///
     /// # Errors
     /// [`StackError`] for the first setting that cannot be used.
-    pub fn new(
+    #[doc(hidden)]
+    pub fn with_options(
         config: StackConfig,
         mut device: D,
         published: CounterBlock,
+        options: StackOptions<D>,
     ) -> Result<Self, StackError> {
+        let StackOptions { access, steering, marking, mss, tap, probes, feed, feed_group } =
+            options;
         let network = check(&config, device.mtu())?;
+        let feed = feed.map(Feed::new).transpose()?;
         let clock = Elapsed::new();
         let mac = device.mac();
-        let tcp_mtu = device.mtu();
+        let tcp_mtu = tcp_mtu(device.mtu(), mss);
         let engine = engine(&mut device, network, (0, tcp_mtu), clock.now());
         let slots = config.connections_max;
         let secret = RandomState::new();
         let membership = Membership::new(&config.groups, secret.hash_one(mac), clock.now());
-        let groups: Vec<_> =
-            config.groups.iter().map(|&group| MacAddress::multicast(group)).collect();
-        if !groups.is_empty() {
-            let all_hosts = MacAddress::multicast(ALL_HOSTS);
-            device.hear_groups(&[&[all_hosts][..], &groups].concat());
+        if !config.groups.is_empty() {
+            hear_groups(&mut device, &config.groups);
         }
         let offloads = device.offloads();
-        Ok(Self {
+        let mut stack = Self {
             mac,
             clock,
             neighbours: Neighbours::new(mac, network).with_fixed(&config.neighbours),
@@ -214,7 +219,7 @@ impl<D: Device> Stack<D> {
                 config.connections_per_source_max,
             ),
             access: Arc::new(AccessList::new(&config.allow, &[])),
-            watch: None,
+            access_changes: access,
             secret,
             membership,
             offloads,
@@ -224,7 +229,7 @@ impl<D: Device> Stack<D> {
             arp_replies: RateLimit::new(ARP_REPLIES_PER_SECOND_MAX, ARP_REPLY_BURST_MAX),
             echoes: RateLimit::new(ECHOES_PER_SECOND_MAX, ECHO_BURST_MAX),
             announcing: if config.shut { Announcing::OVER } else { Announcing::AT_START },
-            probes: None,
+            probes,
             stand_by_at: Nanos::ZERO,
             is_shut: config.shut,
             events: EventQueue::new(slots, RX_BURST_MAX),
@@ -237,53 +242,28 @@ impl<D: Device> Stack<D> {
             counters: Counters::default(),
             published,
             config,
-            feed: None,
+            feed: feed.map(Box::new),
             feed_group: None,
             link_epochs: [device.link_epoch(), Some(0)],
             tcp_mtu,
-            device: Marked::new(device),
-        })
+            device: Marked::new(device, marking, tap),
+        };
+        if let Some(steering) = steering {
+            stack.become_shard(steering);
+        }
+        // After the steering, because only the first shard joins the group.
+        if let Some(feed_group) = feed_group {
+            stack.watch_feed_group(feed_group);
+        }
+        Ok(stack)
     }
 
-    /// Takes the allowed addresses, and their changes, from `watch`.
-    #[must_use]
-    pub fn watching(self, watch: Option<Watch<AccessList>>) -> Self {
-        Self { watch, ..self }
-    }
-
-    /// Makes the stack one of several shards of a device, each with its own queues. The first shard
-    /// announces the address that they share.
-    #[must_use]
-    pub fn steered(self, steering: Steering) -> Self {
-        let announcing = if steering.is_first() { self.announcing } else { Announcing::OVER };
-        Self { announcing, steering: Some(Box::new(steering)), ..self }
-    }
-
-    /// Puts the stack in the VLAN of `marking`, and marks all that it sends.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn marked(mut self, marking: Marking) -> Self {
-        self.device.marking = marking;
-        self
-    }
-
-    /// Limits the TCP segments that the stack sends and asks for to `mss` bytes.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_mss(mut self, mss: u16) -> Self {
-        const HEADERS: usize = 40;
-        self.tcp_mtu = self.device.mtu().min(usize::from(mss) + HEADERS);
-        let (network, now) = (self.neighbours.network(), self.clock.now());
-        self.engine = engine(&mut self.device, network, (0, self.tcp_mtu), now);
-        self
-    }
-
-    /// Copies all frames of the device to `tap`.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn captured(mut self, tap: Option<Tap>) -> Self {
-        self.device.tap = tap.map(Box::new);
-        self
+    /// Makes the stack one of several shards. Only the first announces the address that they share.
+    pub(crate) fn become_shard(&mut self, steering: Steering) {
+        if !steering.is_first() {
+            self.announcing = Announcing::OVER;
+        }
+        self.steering = Some(Box::new(steering));
     }
 
     /// Ends the stack, and returns its device.
@@ -359,7 +339,7 @@ impl<D: Device> Stack<D> {
 
     /// Takes over a change of the allowed addresses, and resets the connections that it excludes.
     fn follow_access(&mut self) {
-        let Some(access) = self.watch.as_mut().and_then(Watch::changed) else { return };
+        let Some(access) = self.access_changes.as_mut().and_then(Watch::changed) else { return };
         let linger_until = self.clock.now().after(LINGER);
         for slot in 0..u32::try_from(self.connections.len()).unwrap_or(u32::MAX) {
             let connection = &mut self.connections[slot as usize];
@@ -425,6 +405,20 @@ fn send_arp<D: Device>(device: &mut D, to: MacAddress, packet: &ArpPacket) -> bo
         body.copy_from_slice(&packet.emit());
     });
     sent.is_some()
+}
+
+/// Makes `device` receive the frames for `groups`, and the queries about group membership.
+fn hear_groups<D: Device>(device: &mut D, groups: &[Ipv4Addr]) {
+    let mut addresses = vec![MacAddress::multicast(ALL_HOSTS)];
+    addresses.extend(groups.iter().map(|&group| MacAddress::multicast(group)));
+    device.hear_groups(&addresses);
+}
+
+/// The longest TCP packet on a device with `mtu`, if a segment has at most `mss` bytes.
+fn tcp_mtu(mtu: usize, mss: Option<u16>) -> usize {
+    /// The IPv4 and TCP headers, without options.
+    const HEADER_BYTES: usize = 40;
+    mss.map_or(mtu, |mss| mtu.min(usize::from(mss) + HEADER_BYTES))
 }
 
 /// All slots, so that the lowest is taken first.

@@ -2,14 +2,12 @@
 //! open, and sends only probes while shut.
 
 use std::hash::BuildHasher as _;
-use std::sync::Arc;
 
 use rialto_protocol::types::Nanos;
 
 use super::connection::Phase;
 use super::ingress::BURSTS_MAX;
 use super::{Stack, send_arp};
-use crate::Probes;
 use crate::device::{Device, FrameBurst, RX_BURST_MAX};
 use crate::ethernet::{ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
 use crate::igmp::{Membership, Report};
@@ -49,13 +47,6 @@ impl Announcing {
 }
 
 impl<D: Device> Stack<D> {
-    /// Makes the stack send and receive probes, also while it is shut.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn probing(self, probes: Option<Arc<Probes>>) -> Self {
-        Self { probes, ..self }
-    }
-
     pub(super) fn exchange_probes(&mut self, now: Nanos) {
         if now < self.stand_by_at || !self.is_shut || self.probes.is_none() {
             return;

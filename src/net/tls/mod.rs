@@ -14,7 +14,8 @@
 //!   each record. A connection takes at most [`BYTES_PER_CONNECTION_MAX`], some 122 KiB, and a
 //!   handshake at most [`BYTES_PER_HANDSHAKE_MAX`], some 82 KiB. The underlying transport's
 //!   [`KernelConfig::bytes_per_connection`](super::KernelConfig::bytes_per_connection) come on top.
-//! - The certificate is read at the start. A new certificate needs a restart.
+//! - A connection keeps the certificate with which it began. After a reload, new connections get
+//!   the new one.
 
 mod connection;
 #[cfg(test)]
@@ -66,12 +67,28 @@ const LINGER: Nanos = Nanos::from_secs(2);
 #[doc(hidden)]
 pub type Identity = Arc<ServerConfig>;
 
+/// All that [`Tls`] needs.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct TlsParts<T> {
+    /// The transport that carries the encrypted bytes.
+    pub transport: T,
+    /// The most connections that `transport` has.
+    pub slots: usize,
+    /// The exchange's certificate.
+    pub identity: Identity,
+    /// Delivers renewed certificates, which new connections then get.
+    pub renewals: Option<Watch<Identity>>,
+    /// The block for [`TlsCounters`].
+    pub published: CounterBlock,
+}
+
 /// TLS over the transport `T`.
 pub struct Tls<T> {
     transport: T,
-    config: Arc<ServerConfig>,
+    identity: Identity,
     /// Brings the certificate for new connections after a reload.
-    renewed: Option<Watch<Identity>>,
+    renewals: Option<Watch<Identity>>,
     /// By the slots of the underlying transport.
     connections: Vec<Option<Box<TlsConnection>>>,
     /// Handshakes, oldest first. Some may be finished.
@@ -175,18 +192,15 @@ pub fn identity(certificate: &Path, key: &Path) -> Result<Arc<ServerConfig>, Tls
 }
 
 impl<T: Transport> Tls<T> {
-    /// Creates TLS over `transport`, which has at most `slots` connections.
+    /// Creates TLS over the transport of `parts`.
+    #[doc(hidden)]
     #[must_use]
-    pub fn new(
-        transport: T,
-        slots: usize,
-        config: Arc<ServerConfig>,
-        published: CounterBlock,
-    ) -> Self {
+    pub fn from_parts(parts: TlsParts<T>) -> Self {
+        let TlsParts { transport, slots, identity, renewals, published } = parts;
         Self {
             transport,
-            config,
-            renewed: None,
+            identity,
+            renewals,
             connections: std::iter::repeat_with(|| None).take(slots).collect(),
             handshakes: VecDeque::with_capacity(HANDSHAKES_MAX),
             shaking: VecDeque::with_capacity(slots),
@@ -199,14 +213,6 @@ impl<T: Transport> Tls<T> {
             counters: TlsCounters::default(),
             published,
         }
-    }
-
-    /// Gives new connections the latest certificate of `renewed`.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn renewing(mut self, renewed: Watch<Identity>) -> Self {
-        self.renewed = Some(renewed);
-        self
     }
 
     /// The counters' values now.
@@ -281,13 +287,13 @@ impl<T: Transport> Tls<T> {
 
     /// Starts the handshake of a new connection.
     fn begin(&mut self, id: ConnectionId, peer: SocketAddrV4) {
-        if let Some(identity) = self.renewed.as_mut().and_then(Watch::changed) {
-            self.config = Arc::clone(&identity);
+        if let Some(identity) = self.renewals.as_mut().and_then(Watch::changed) {
+            self.identity = Arc::clone(&identity);
         }
         let Some(place) = self.connections.get_mut(id.slot as usize) else {
             return self.transport.abort(id);
         };
-        let Some(connection) = TlsConnection::new(id, peer, &self.config) else {
+        let Some(connection) = TlsConnection::new(id, peer, &self.identity) else {
             return self.transport.abort(id);
         };
         *place = Some(Box::new(connection));

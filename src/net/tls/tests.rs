@@ -44,7 +44,13 @@ impl Server {
         let transport = KernelTransport::new(&config, CounterBlock::none()).unwrap();
         let address = transport.local_address().unwrap();
         let config = identity(Path::new(CERTIFICATE), Path::new(KEY)).unwrap();
-        let tls = Tls::new(transport, SLOTS, config, CounterBlock::none());
+        let tls = Tls::from_parts(TlsParts {
+            transport,
+            slots: SLOTS,
+            identity: config,
+            renewals: None,
+            published: CounterBlock::none(),
+        });
         Self { tls, address, now: Nanos::from_secs(100), opened: 0, ended: 0, closed: 0 }
     }
 

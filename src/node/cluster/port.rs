@@ -31,7 +31,7 @@ pub(super) fn open(config: &Config, own: Ipv4Addr) -> Result<Option<OpenPort>, N
     let device = open_cluster_port(config, &port.dpdk).map_err(failed)?;
     let network = Ipv4Network::new(own, port.prefix).expect("the configuration is proven");
     let ttl = config.replication().ttl;
-    let port = DatagramPort::new(device, (network, port.gateway), ttl).map_err(failed)?;
+    let port = DatagramPort::new(device, network, port.gateway, ttl).map_err(failed)?;
     Ok(Some(OpenPort(Some(port))))
 }
 

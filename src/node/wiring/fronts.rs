@@ -17,9 +17,12 @@ use rialto_net::stack::FeedGroupCounters;
 #[cfg(feature = "dpdk")]
 use rialto_net::steering::Steering;
 #[cfg(feature = "tls")]
-use rialto_net::tls::{Identity, Tls, TlsCounters};
+use rialto_net::tls::{Identity, Tls, TlsCounters, TlsParts};
 #[cfg(feature = "dpdk")]
-use rialto_net::{Capture, DpdkDevice, Stack, StackConfig, StackCounters};
+use rialto_net::{
+    Capture, DpdkDevice, FeedGroupOptions, FeedOptions, Stack, StackConfig, StackCounters,
+    StackOptions,
+};
 use rialto_net::{KernelConfig, KernelCounters, KernelTransport, Probes, Transport};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::{Agent, AgentError, Leads, Progress, WorkResult};
@@ -104,11 +107,9 @@ pub(crate) fn order_entry(
         }
         #[cfg(feature = "dpdk")]
         Backend::Dpdk => {
-            let (stacks, devices) = dpdk_stacks((config, service), counters, receive_port, shut)?;
-            let over = |(front, stack): (Front<'_>, Stack<DpdkDevice>)| {
-                let stack = stack.probing(front.probes.clone());
-                front.over_benched(stack.watching(Some(access.list())), bench)
-            };
+            let (stacks, devices) =
+                dpdk_stacks((config, service), &fronts, counters, access, receive_port, shut)?;
+            let over = |(front, stack): (Front<'_>, _)| front.over_benched(stack, bench);
             let shards =
                 fronts.into_iter().zip(stacks).map(over).collect::<Result<_, NodeError>>()?;
             Ok((shards, devices))
@@ -184,7 +185,13 @@ pub(crate) fn order_entry_tls(
     let transport = KernelTransport::new(&settings, published).map_err(NodeError::front)?;
     let transport = transport.watching(Some(access.list()));
     let published = counters.block("order_entry_tls.tls", TlsCounters::NAMES);
-    front.over(Tls::new(transport, settings.connections_max, identity, published).renewing(renewed))
+    front.over(Tls::from_parts(TlsParts {
+        transport,
+        slots: settings.connections_max,
+        identity,
+        renewals: Some(renewed),
+        published,
+    }))
 }
 
 #[cfg(not(feature = "tls"))]
@@ -223,7 +230,9 @@ fn kernel_settings(service: &Service, receive_port: Option<u16>, shut: bool) -> 
 #[cfg(feature = "dpdk")]
 fn dpdk_stacks(
     (config, service): (&Config, &Service),
+    fronts: &[Front<'_>],
     counters: &mut CounterFile,
+    access: &AccessFile,
     receive_port: Option<u16>,
     shut: bool,
 ) -> Result<(Vec<Stack<DpdkDevice>>, Devices), NodeError> {
@@ -251,27 +260,34 @@ fn dpdk_stacks(
         ..StackConfig::new(*entry.listen.ip(), entry.prefix, entry.listen.port())
     };
     let parts = Steering::mesh(&devices[0].spread(entry.shards, *entry.listen.ip()), entry.gateway);
-    let stack = |((shard, device), part)| {
-        let name = shard_name(entry, shard) + ".stack";
-        let published = counters.block(&name, StackCounters::NAMES);
-        let mut tap = || Some(capture.tap());
-        let stack = Stack::new(settings.clone(), device, published).map_err(NodeError::front)?;
-        let mut stack = stack.marked(network.marking).captured(tap());
-        if let Some(mss) = network.mss {
-            stack = stack.with_mss(mss);
-        }
+    let mut stacks = Vec::new();
+    for ((shard, device), steering) in (0..).zip(devices).zip(parts) {
+        let name = shard_name(entry, shard);
+        let published = counters.block(&format!("{name}.stack"), StackCounters::NAMES);
+        let feed_group = FeedGroupOptions {
+            group: feed.group,
+            published: counters.block(&format!("{name}.feed_group"), FeedGroupCounters::NAMES),
+        };
+        let mut options = StackOptions {
+            access: Some(access.list()),
+            steering: (entry.shards > 1).then_some(steering),
+            marking: network.marking,
+            mss: network.mss,
+            tap: Some(capture.tap()),
+            probes: fronts[usize::from(shard)].probes.clone(),
+            feed: None,
+            feed_group: Some(feed_group),
+        };
         // The first shard sends the feed. On a shared port, any shard may be asked for its address.
         if let Some(feed) = network.feed.as_ref().filter(|_| shard == 0 || feed_port.is_none()) {
-            let port = feed_device.pop().map(|device| (device, tap()));
-            stack = stack.with_feed(feed.address, feed.marking, port).map_err(NodeError::front)?;
+            let port = feed_device.pop();
+            let tap = port.is_some().then(|| capture.tap());
+            options.feed =
+                Some(FeedOptions { source: feed.address, marking: feed.marking, port, tap });
         }
-        if entry.shards > 1 {
-            stack = stack.steered(part);
-        }
-        let name = shard_name(entry, shard) + ".feed_group";
-        Ok(stack.watching_feed_group(feed.group, counters.block(&name, FeedGroupCounters::NAMES)))
-    };
-    let stacks = (0..).zip(devices).zip(parts).map(stack).collect::<Result<_, NodeError>>()?;
+        let stack = Stack::with_options(settings.clone(), device, published, options);
+        stacks.push(stack.map_err(NodeError::front)?);
+    }
     watched.capture = Some(Capturing::start(capture, counters).map_err(NodeError::Thread)?);
     watched.reload(config).map_err(NodeError::front)?;
     Ok((stacks, watched))

@@ -101,8 +101,8 @@ fn networks(texts: &[&str]) -> Vec<Ipv4Network> {
 fn a_connected_peer_that_gets_blocked_is_reset_until_it_is_allowed_again() {
     let everybody = || AccessList::new(&networks(&["10.9.0.0/24"]), &[]);
     let publisher = Publisher::new(everybody());
-    let mut bench = bench(config());
-    bench.stack = bench.stack.watching(Some(publisher.watch()));
+    let options = StackOptions { access: Some(publisher.watch()), ..StackOptions::default() };
+    let mut bench = bench_with(config(), options);
     let mut honest = Honest::connect(&mut bench);
     let (_, id) = Player::connect(&mut bench, peer(66, 1));
     bench.put_segment(peer(66, 2), &syn());

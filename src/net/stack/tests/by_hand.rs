@@ -17,17 +17,26 @@ pub(crate) struct Bench {
 }
 
 pub(crate) fn bench(config: StackConfig) -> Bench {
-    bench_over(config, 4096)
+    bench_with(config, StackOptions::default())
+}
+
+/// Creates a bench whose stack has `options`.
+pub(crate) fn bench_with(config: StackConfig, options: StackOptions<MemoryDevice>) -> Bench {
+    Bench::new(config, options, 4096)
 }
 
 /// Creates a bench with a wire that holds `frames` in each direction.
 pub(crate) fn bench_over(config: StackConfig, frames: usize) -> Bench {
-    let (near, far) = MemoryDevice::pair(frames);
-    let stack = Stack::new(config, near, CounterBlock::none()).unwrap();
-    Bench { stack, far, now: Nanos::from_secs(100), announced: Vec::new() }
+    Bench::new(config, StackOptions::default(), frames)
 }
 
 impl Bench {
+    fn new(config: StackConfig, options: StackOptions<MemoryDevice>, frames: usize) -> Self {
+        let (near, far) = MemoryDevice::pair(frames);
+        let stack = Stack::with_options(config, near, CounterBlock::none(), options).unwrap();
+        Self { stack, far, now: Nanos::from_secs(100), announced: Vec::new() }
+    }
+
     pub(crate) fn put(&mut self, frame: &[u8]) {
         self.far.transmit(frame.len(), |sent| sent.copy_from_slice(frame)).unwrap();
     }

@@ -63,9 +63,10 @@ fn datagrams_to_our_groups_are_received_from_allowed_senders() {
 #[test]
 fn other_senders_to_the_feeds_group_are_counted_and_are_no_input_also_while_shut() {
     for shut in [false, true] {
-        let mut bench = bench(StackConfig { receive_port: Some(UDP_PORT), shut, ..config() });
         let group = SocketAddrV4::new(GROUP, UDP_PORT);
-        bench.stack = bench.stack.watching_feed_group(group, CounterBlock::none());
+        let feed_group = Some(FeedGroupOptions { group, published: CounterBlock::none() });
+        let config = StackConfig { receive_port: Some(UDP_PORT), shut, ..config() };
+        let mut bench = bench_with(config, StackOptions { feed_group, ..StackOptions::default() });
         let reports = bench.answers(Nanos::from_secs(3)).len();
         assert_eq!(reports, if shut { 0 } else { 2 }, "only an open stack joins the group");
         let mut senders_of = |datagrams: &[(u8, Ipv4Addr)]| {

@@ -2,6 +2,7 @@
 
 use super::by_hand::*;
 use super::*;
+use crate::Marking;
 use crate::arp::ArpOperation;
 use crate::ipv4::{Ipv4Header, PROTOCOL_UDP};
 use crate::udp::UdpHeader;
@@ -11,11 +12,21 @@ const SOURCE: Ipv4Addr = Ipv4Addr::new(10, 9, 5, 1);
 const ORDERS: Marking = Marking { vlan: 100, priority: Some(5), dscp: 46 };
 const FEED: Marking = Marking { vlan: 200, priority: None, dscp: 34 };
 
-/// A bench whose stack was changed by `change`, and has announced itself.
-fn changed(change: impl FnOnce(Stack<MemoryDevice>) -> Stack<MemoryDevice>) -> Bench {
-    let mut bench = bench(config());
+/// A bench whose stack has `options`, and has announced itself.
+fn announced(options: StackOptions<MemoryDevice>) -> Bench {
+    let mut bench = bench_with(config(), options);
     bench.answers_at(Nanos::from_secs(3), SHORT);
-    Bench { stack: change(bench.stack), ..bench }
+    bench
+}
+
+fn marked(marking: Marking) -> StackOptions<MemoryDevice> {
+    StackOptions { marking, ..StackOptions::default() }
+}
+
+/// Options for a feed in its own VLAN.
+fn with_feed(source: Ipv4Addr, port: Option<MemoryDevice>) -> StackOptions<MemoryDevice> {
+    let feed = FeedOptions { source, marking: FEED, port, tap: None };
+    StackOptions { feed: Some(feed), ..StackOptions::default() }
 }
 
 /// The frame that `put` builds, with a tag of this priority and VLAN if there is one.
@@ -62,21 +73,21 @@ fn a_stack_answers_only_in_its_own_vlan() {
         (priority_only, [1, 1, 0, 0, 0, 0]),
         (ORDERS, [0, 0, 1, 1, 0, 0]),
     ] {
-        let mut bench = changed(|stack| stack.marked(marking));
+        let mut bench = announced(marked(marking));
         let answers = tags.map(|control| {
             bench.put(&request(control, OURS));
             bench.cycle().len()
         });
         assert_eq!(answers, expected, "{marking:?}");
     }
-    let mut bench = changed(|stack| stack.marked(priority_only));
+    let mut bench = announced(marked(priority_only));
     bench.put(&request(None, OURS));
     assert_eq!(claim_of(&bench.cycle()[0]), (0x6000, OURS));
 }
 
 #[test]
 fn a_frame_that_ends_in_its_tag_is_malformed() {
-    let mut bench = changed(|stack| stack.marked(ORDERS));
+    let mut bench = announced(marked(ORDERS));
     for length in 14..18 {
         bench.put(&request(Some(100), OURS)[..length]);
     }
@@ -86,7 +97,7 @@ fn a_frame_that_ends_in_its_tag_is_malformed() {
 
 #[test]
 fn segments_carry_the_tag_and_the_dscp_with_right_checksums() {
-    let mut bench = changed(|stack| stack.marked(ORDERS));
+    let mut bench = announced(marked(ORDERS));
     bench.put(&built(Some(100), |bench| bench.put_segment(peer(2, 9), &syn())));
     let (control, answer) = untagged(&bench.cycle()[0]);
     assert_eq!((control, answer[15]), (0xa000 + 100, 46 << 2));
@@ -95,7 +106,7 @@ fn segments_carry_the_tag_and_the_dscp_with_right_checksums() {
 
 #[test]
 fn the_mss_is_offered_and_kept() {
-    let mut bench = changed(|stack| stack.with_mss(1_000));
+    let mut bench = announced(StackOptions { mss: Some(1_000), ..StackOptions::default() });
     bench.put_segment(peer(3, 9), &syn());
     assert_eq!(parsed(&bench.cycle()[0]).1.options()[..4], [2, 4, 0x03, 0xe8]);
     let (_, id) = Player::connect(&mut bench, peer(2, 9));
@@ -106,7 +117,7 @@ fn the_mss_is_offered_and_kept() {
 
 #[test]
 fn the_feed_has_its_own_vlan_and_address_on_a_shared_port() {
-    let mut bench = changed(|stack| stack.marked(ORDERS).with_feed(SOURCE, FEED, None).unwrap());
+    let mut bench = announced(StackOptions { marking: ORDERS, ..with_feed(SOURCE, None) });
     assert!(bench.stack.send_datagram(GROUP, b"feed"));
     for (vlan, target) in [(200, SOURCE), (200, OURS), (100, SOURCE), (100, OURS)] {
         bench.put(&request(Some(vlan), target));
@@ -119,7 +130,9 @@ fn the_feed_has_its_own_vlan_and_address_on_a_shared_port() {
 #[test]
 fn the_feeds_own_port_carries_nothing_else_and_is_silent_while_shut() {
     let (near, mut far) = MemoryDevice::pair(64);
-    let mut bench = changed(|stack| stack.with_feed(SOURCE, FEED, Some((near, None))).unwrap());
+    let mut bench = announced(with_feed(SOURCE, Some(near)));
+    // The announcements of the start.
+    received(&mut far);
     let mut exchange = |bench: &mut Bench| {
         assert!(bench.stack.send_datagram(GROUP, b"feed"));
         let order = built(Some(200), |bench| bench.put_segment(peer(2, 9), &syn()));
@@ -142,7 +155,7 @@ fn the_feeds_own_port_carries_nothing_else_and_is_silent_while_shut() {
 #[test]
 fn the_address_of_order_entry_is_never_claimed_at_the_feeds_port() {
     let (near, mut far) = MemoryDevice::pair(64);
-    let mut bench = changed(|stack| stack.with_feed(OURS, FEED, Some((near, None))).unwrap());
+    let mut bench = announced(with_feed(OURS, Some(near)));
     bench.stack.shut();
     Transport::open(&mut bench.stack).unwrap();
     let frame = request(Some(200), OURS);

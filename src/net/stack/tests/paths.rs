@@ -92,8 +92,8 @@ fn every_shard_follows_an_announcement_that_one_queue_received() {
     let spread = Spread::new(3, OURS, PLACES);
     for network in [0, 1] {
         let shard = |(number, part)| {
-            let plain = bench(routed());
-            let mut bench = Bench { stack: plain.stack.steered(part), ..plain };
+            let options = StackOptions { steering: Some(part), ..StackOptions::default() };
+            let mut bench = bench_with(routed(), options);
             let mut hosts = (2..).map(|last| Ipv4Addr::new(10, 9, network, last));
             let host = hosts.find(|&host| spread.shard_of(host) == number).unwrap();
             let broker = SocketAddrV4::new(host, 5000);

@@ -95,8 +95,10 @@ fn a_stack_that_shuts_forgets_its_connections() {
 
 #[test]
 fn a_shut_stack_exchanges_probes_without_naming_its_address() {
-    let (mut bench, ours, theirs) = (bench(shut()), Arc::new(Probes::default()), Probes::default());
-    bench.stack = bench.stack.probing(Some(Arc::clone(&ours)));
+    let ours = Arc::new(Probes::default());
+    let theirs = Probes::default();
+    let options = StackOptions { probes: Some(Arc::clone(&ours)), ..StackOptions::default() };
+    let mut bench = bench_with(shut(), options);
     ours.next_round(7, 1);
     theirs.next_round(7, 2);
     disturb(&mut bench);

@@ -30,8 +30,9 @@ impl Sharded {
         let parts = Steering::mesh(&spread, None);
         let stack = |part| {
             let (near, far) = MemoryDevice::pair(4_096);
-            let stack = Stack::new(config.clone(), near, CounterBlock::none()).unwrap();
-            (stack.steered(part), far)
+            let options = StackOptions { steering: Some(part), ..StackOptions::default() };
+            let stack = Stack::with_options(config.clone(), near, CounterBlock::none(), options);
+            (stack.unwrap(), far)
         };
         let (stacks, queues) = parts.into_iter().map(stack).unzip();
         let now = Nanos::from_secs(100);
