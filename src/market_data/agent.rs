@@ -1,5 +1,9 @@
 //! The agent that publishes the feed: it turns the event log into datagrams.
 //!
+//! It first catches up: it reads the log without sending, to learn the day and the instruments.
+//! Once its node leads, it encodes each new event and puts the datagrams into a ring, from which
+//! the first gateway sends them.
+//!
 //! After a restart it is unknown which of the last messages left before the crash. Therefore the
 //! publisher repeats the last [`REPEAT_MAX`] messages; subscribers that have them already drop them
 //! by their sequence numbers.
@@ -11,8 +15,8 @@ use std::sync::Arc;
 use rialto_event_store::{CHECKED_AGAIN_BYTES, Frame, Reader, StoreError};
 use rialto_net::{Datagram, TailProbe};
 use rialto_protocol::types::event::{DayStarted, EventHeader, LogEvent};
-use rialto_protocol::types::{Nanos, Position, Record as _, Standing};
-use rialto_protocol::wire::{itch, mold};
+use rialto_protocol::types::{Nanos, Position, Record as _, ResumeState, Standing};
+use rialto_protocol::wire::mold;
 use rialto_runtime::agent::{Agent, AgentError, Leads, Progress, ReadyFlag, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::info;
@@ -48,6 +52,67 @@ pub struct MarketDataConfig {
     pub ready: ReadyFlag,
 }
 
+/// All that the feed's publisher needs.
+#[derive(Debug)]
+pub struct MarketDataParts<'a> {
+    /// The multicast group and port.
+    pub group: SocketAddrV4,
+    /// The decimals of prices. Readers of ITCH assume `itch::PRICE_DECIMALS`.
+    pub price_decimals: u8,
+    /// The event log.
+    pub events: Reader,
+    /// Where in the event log reading begins.
+    pub start: FeedStart<'a>,
+    /// When catching up ends and publishing begins.
+    pub publishes: Publishes,
+    /// Set when publishing begins.
+    pub ready: ReadyFlag,
+    /// The ring that takes the datagrams.
+    pub datagrams: Producer,
+    /// Tells the gateways which events have their datagrams in that ring.
+    pub progress: Arc<Progress>,
+    /// The block for [`FeedCounters`].
+    pub published: CounterBlock,
+    /// The block for [`CapCounters`](crate::CapCounters).
+    pub published_caps: CounterBlock,
+}
+
+/// Where the publisher begins to read the event log.
+#[derive(Clone, Copy, Debug)]
+pub enum FeedStart<'a> {
+    /// At the reader's position, which must be before the definitions of the day.
+    AtReader,
+    /// At the last messages of the log's last day.
+    NearEnd,
+    /// [`CHECKED_AGAIN_BYTES`] before the snapshot with this state, so that the messages in between
+    /// can be repeated.
+    NearSnapshot(&'a Standing),
+}
+
+impl<'a> FeedStart<'a> {
+    /// The start for a node that resumes with `state`.
+    #[must_use]
+    pub const fn resuming(state: &'a ResumeState) -> Self {
+        match &state.standing {
+            Some(standing) if !state.is_day_over => Self::NearSnapshot(standing),
+            _ if state.day_start.is_some() => Self::NearEnd,
+            _ => Self::AtReader,
+        }
+    }
+}
+
+/// When the publisher stops catching up and begins to send.
+#[derive(Clone, Debug)]
+pub enum Publishes {
+    /// When the start of this term is in the event log; 0 = only after [`Leads::lead`].
+    InTerm(u32),
+    /// At the end of the log, whichever node leads. The further lines of the feed do so.
+    AtEndOfLog {
+        /// The end counts only once this is set: the host may still lack days of its cluster's log.
+        caught_up: Option<ReadyFlag>,
+    },
+}
+
 counter_set! {
     /// Counters of the feed.
     pub struct FeedCounters {
@@ -65,190 +130,55 @@ counter_set! {
 /// The stage that publishes the feed.
 #[derive(Debug)]
 pub struct MarketData {
-    /// The term in which this node publishes; 0 = none.
-    term: u32,
+    events: Reader,
+    phase: Phase,
+    publishes: Publishes,
     /// The latest term whose start was read from the log.
-    begun: u32,
+    term_in_log: u32,
     /// Whether this node may lose its leadership and have to catch up again.
     may_follow: bool,
-    /// Whether to publish in every term, beginning when the end of the log is reached.
-    always: bool,
-    /// That end counts only once this is set: the host may still lack days of its cluster's log.
-    pub(crate) caught_up: Option<ReadyFlag>,
-    /// Position and first feed sequence number of the last frames.
-    recent: VecDeque<(Position, u64)>,
-    /// The same after the frames that are being repeated.
-    repeats_until: (Position, u64),
+    /// The last frames with messages, which are repeated when publishing begins.
+    recent: VecDeque<Bookmark>,
+    /// The end of the frames that are being repeated.
+    repeats_until: Bookmark,
     ready: ReadyFlag,
-    events: Reader,
-    stage: Stage,
-    feed: Feed,
+    pub(crate) encoder: Encoder,
+    pub(crate) progress: Arc<Progress>,
     published: CounterBlock,
-    alarm: CapAlarm,
-    progress: Arc<Progress>,
+    cap_alarm: CapAlarm,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Stage {
-    /// Reading events from before this term.
+enum Phase {
+    /// Reading events without sending their messages.
     CatchingUp,
     /// Publishing messages with at least this sequence number, and all of later days.
     Publishing { from: u64 },
 }
 
-/// The output of the publisher, and the state needed to write messages.
+/// A place in the event log from which the feed can be encoded again.
+#[derive(Clone, Copy, Debug)]
+struct Bookmark {
+    position: Position,
+    /// The sequence number of the first message after `position`.
+    feed_sequence: u64,
+}
+
+/// Encodes events as messages, packs the messages into datagrams, and puts those into the ring.
 #[derive(Debug)]
-struct Feed {
+pub(crate) struct Encoder {
     group: SocketAddrV4,
-    out: Producer,
-    messages: Messages,
+    datagrams: Producer,
+    pub(crate) messages: Messages,
     /// How often the end of the session still has to be announced.
-    ending: u32,
+    end_announcements_left: u32,
     /// Messages not sent yet; `None` until the first message of a day.
     packet: Option<mold::PacketBuilder>,
+    /// The buffer in which a packet gets its address for the ring.
     datagram: Datagram,
     sent_at: Nanos,
     probe: TailProbe,
     counters: FeedCounters,
-}
-
-impl MarketData {
-    /// Creates a publisher of `events` that sends through `out` and writes its counters to
-    /// `published`.
-    #[must_use]
-    pub fn new(
-        config: MarketDataConfig,
-        events: Reader,
-        out: Producer,
-        published: CounterBlock,
-    ) -> Self {
-        let feed = Feed {
-            group: config.group,
-            out,
-            messages: Messages::new(itch::PRICE_DECIMALS),
-            ending: 0,
-            packet: None,
-            datagram: Datagram::new(),
-            sent_at: Nanos::ZERO,
-            probe: TailProbe::NONE,
-            counters: FeedCounters::default(),
-        };
-        Self {
-            term: config.term,
-            begun: 0,
-            may_follow: false,
-            always: false,
-            caught_up: None,
-            recent: VecDeque::new(),
-            repeats_until: (Position(0), 0),
-            ready: config.ready,
-            events,
-            stage: Stage::CatchingUp,
-            feed,
-            published,
-            alarm: CapAlarm::new(CounterBlock::none()),
-            progress: Arc::default(),
-        }
-    }
-
-    /// Sets the number of decimals of prices, in place of the [`itch::PRICE_DECIMALS`] that readers
-    /// of ITCH assume.
-    #[must_use]
-    pub fn with_price_decimals(mut self, decimals: u8) -> Self {
-        self.feed.messages = Messages::new(decimals);
-        self
-    }
-
-    /// Sets the block for [`CapCounters`](crate::CapCounters).
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_cap_counters(mut self, published: CounterBlock) -> Self {
-        self.alarm = CapAlarm::new(published);
-        self
-    }
-
-    /// Tells the gateways which events have their datagrams.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn sharing(self, progress: Arc<Progress>) -> Self {
-        Self { progress, ..self }
-    }
-
-    /// Makes it publish the last day in every term, as the second line of the feed does.
-    pub(super) fn whoever_leads(mut self) -> Result<Self, StoreError> {
-        self.always = true;
-        self.near_the_end()
-    }
-
-    /// Starts with the last messages of the log's last day, in place of the beginning of the log.
-    ///
-    /// # Errors
-    /// If the log cannot be read.
-    #[doc(hidden)]
-    pub fn near_the_end(mut self) -> Result<Self, StoreError> {
-        self.feed.messages.skip_ahead(&mut self.events)?;
-        Ok(self)
-    }
-
-    /// Whether the latest term in the log is the one in which this node publishes.
-    const fn may_publish(&self) -> bool {
-        self.term != 0 && self.begun == self.term
-    }
-
-    /// Begins to publish, with the last messages repeated.
-    fn begin_to_publish(&mut self) {
-        let next = self.feed.messages.day().map_or(1, |day| day.next);
-        if let Some(&(position, first)) = self.recent.front() {
-            self.repeats_until = (self.events.position(), next);
-            if self.events.seek(position).is_ok() {
-                self.feed.go_back(first);
-            }
-        }
-        self.recent = VecDeque::new();
-        self.stage = Stage::Publishing { from: next.saturating_sub(REPEAT_MAX) };
-        self.ready.set();
-    }
-
-    /// Damage among the repeated messages must not stop a new leader: subscribers can request them.
-    #[cold]
-    fn skip_repetition(&mut self, error: StoreError, now: Nanos) -> Result<(), AgentError> {
-        let (end, next) = self.repeats_until;
-        if self.events.position() >= end {
-            return Err(error.into());
-        }
-        self.feed.send_packet(now);
-        self.feed.packet = None;
-        self.feed.go_back(next);
-        self.recent.clear();
-        Ok(self.events.seek(end)?)
-    }
-
-    /// Starts near the place that `standing` describes, in place of the beginning of the log.
-    /// Reading begins [`CHECKED_AGAIN_BYTES`] before that place, so that the messages in between
-    /// can be repeated.
-    ///
-    /// # Errors
-    /// If the log cannot be read at that place.
-    pub fn resume(mut self, standing: &Standing) -> Result<Self, StoreError> {
-        let back = Position(standing.position.0.saturating_sub(CHECKED_AGAIN_BYTES));
-        self.events.seek(back.max(self.events.beginning().end))?;
-        self.feed.messages.stand(standing);
-        Ok(self)
-    }
-
-    fn publish(&mut self, now: Nanos) {
-        if self.published.is_due(now) {
-            self.feed.counters.ring_lines = self.feed.out.waiting() as u64;
-            self.feed.counters.publish(&mut self.published);
-            self.alarm.check(self.feed.messages.capped.get(), now);
-        }
-    }
-
-    /// The counters so far.
-    #[must_use]
-    pub fn counters(&self) -> FeedCounters {
-        self.feed.counters
-    }
 }
 
 impl Agent for MarketData {
@@ -257,189 +187,342 @@ impl Agent for MarketData {
     }
 
     fn do_work(&mut self, now: Nanos) -> WorkResult {
-        let mut work = 0;
-        let ends_now = self.always && self.caught_up.as_ref().is_none_or(ReadyFlag::is_set);
-        if matches!(self.stage, Stage::CatchingUp) && self.may_publish() {
+        // Asked before the log is read: an end that was seen earlier may not be the cluster's.
+        let begins_at_end_of_log = self.begins_at_end_of_log();
+        if self.is_catching_up() && self.own_term_has_begun() {
             self.begin_to_publish();
         }
-        let frames_max = match self.stage {
-            Stage::Publishing { .. } => FRAMES_PER_CYCLE_MAX,
-            Stage::CatchingUp => PAST_FRAMES_PER_CYCLE_MAX,
+        let frames = match self.read_frames(now) {
+            Ok(frames) => frames,
+            Err(error) => return self.skip_damaged_repetition(error, now).map(|()| 1),
         };
-        for _ in 0..frames_max {
-            if self.feed.out.room() < FRAME_ROOM {
-                self.feed.counters.ring_full += 1;
-                break;
-            }
-            let frame = match self.events.next_frame() {
-                Ok(Some(frame)) => frame,
-                Ok(None) => break,
-                Err(error) => return self.skip_repetition(error, now).map(|()| 1),
-            };
-            work += 1;
-            match &mut self.stage {
-                Stage::Publishing { from } => {
-                    self.feed.publish(&frame, from, now);
-                    if self.may_follow {
-                        self.feed.note(&frame, &mut self.recent);
-                    }
-                }
-                Stage::CatchingUp => {
-                    self.begun = self.feed.catch_up(&frame).unwrap_or(self.begun);
-                    self.feed.note(&frame, &mut self.recent);
-                    if self.may_publish() {
-                        self.begin_to_publish();
-                    }
-                }
-            }
-        }
-        if ends_now && work == 0 && matches!(self.stage, Stage::CatchingUp) {
+        if begins_at_end_of_log && frames == 0 && self.is_catching_up() {
             self.begin_to_publish();
         }
-        if let Stage::Publishing { .. } = self.stage {
-            self.feed.send_packet(now);
-            self.feed.keep_alive(now);
-            if self.progress.encoded.get() != self.events.position().0 {
-                self.progress.encoded.set(self.events.position().0);
-            }
+        if !self.is_catching_up() {
+            self.flush(now);
         }
-        self.publish(now);
-        Ok(work)
+        self.publish_counters(now);
+        Ok(frames)
     }
 
     fn on_close(&mut self) -> Result<(), AgentError> {
-        self.publish(Nanos::MAX);
-        info!(counters = ?self.feed.counters, "feed closed");
+        self.publish_counters(Nanos::MAX);
+        info!(counters = ?self.encoder.counters, "feed closed");
         Ok(())
     }
 }
 
 impl Leads for MarketData {
     fn lead(&mut self, term: u32) {
-        self.term = term;
+        self.publishes = Publishes::InTerm(term);
         self.may_follow = true;
     }
 
     fn follow(&mut self) {
-        self.term = 0;
-        self.stage = Stage::CatchingUp;
-        self.feed.packet = None;
+        self.publishes = Publishes::InTerm(0);
+        self.phase = Phase::CatchingUp;
+        self.encoder.packet = None;
     }
 }
 
-impl Feed {
+impl MarketData {
+    /// Creates the publisher, at its starting point in the event log.
+    ///
+    /// # Errors
+    /// If the log cannot be read there.
+    #[doc(hidden)]
+    pub fn open(parts: MarketDataParts<'_>) -> Result<Self, StoreError> {
+        let encoder = Encoder {
+            group: parts.group,
+            datagrams: parts.datagrams,
+            messages: Messages::new(parts.price_decimals),
+            end_announcements_left: 0,
+            packet: None,
+            datagram: Datagram::new(),
+            sent_at: Nanos::ZERO,
+            probe: TailProbe::NONE,
+            counters: FeedCounters::default(),
+        };
+        let mut market_data = Self {
+            events: parts.events,
+            phase: Phase::CatchingUp,
+            publishes: parts.publishes,
+            term_in_log: 0,
+            may_follow: false,
+            recent: VecDeque::new(),
+            repeats_until: Bookmark { position: Position(0), feed_sequence: 0 },
+            ready: parts.ready,
+            encoder,
+            progress: parts.progress,
+            published: parts.published,
+            cap_alarm: CapAlarm::new(parts.published_caps),
+        };
+        market_data.seek(parts.start)?;
+        Ok(market_data)
+    }
+
+    /// The counters so far.
+    #[must_use]
+    pub fn counters(&self) -> FeedCounters {
+        self.encoder.counters
+    }
+
+    /// Moves the reader to `start`, and gives the encoder the state that messages there depend on.
+    pub(crate) fn seek(&mut self, start: FeedStart<'_>) -> Result<(), StoreError> {
+        match start {
+            FeedStart::AtReader => {}
+            FeedStart::NearEnd => {
+                self.encoder.messages.skip_ahead(&mut self.events)?;
+            }
+            FeedStart::NearSnapshot(standing) => {
+                let before = Position(standing.position.0.saturating_sub(CHECKED_AGAIN_BYTES));
+                self.events.seek(before.max(self.events.beginning().end))?;
+                self.encoder.messages.restore(standing);
+            }
+        }
+        Ok(())
+    }
+
+    const fn is_catching_up(&self) -> bool {
+        matches!(self.phase, Phase::CatchingUp)
+    }
+
+    /// Whether the latest term in the log is the one in which this node publishes.
+    const fn own_term_has_begun(&self) -> bool {
+        matches!(self.publishes, Publishes::InTerm(term) if term != 0 && term == self.term_in_log)
+    }
+
+    /// Whether publishing begins as soon as the log has no more frames.
+    fn begins_at_end_of_log(&self) -> bool {
+        match &self.publishes {
+            Publishes::InTerm(_) => false,
+            Publishes::AtEndOfLog { caught_up } => caught_up.as_ref().is_none_or(ReadyFlag::is_set),
+        }
+    }
+
+    /// Reads the frames that the engine has added to the event log. Returns their number.
+    fn read_frames(&mut self, now: Nanos) -> Result<usize, StoreError> {
+        let frames_max = match self.phase {
+            Phase::Publishing { .. } => FRAMES_PER_CYCLE_MAX,
+            Phase::CatchingUp => PAST_FRAMES_PER_CYCLE_MAX,
+        };
+        let mut frames = 0;
+        while frames < frames_max {
+            // Room first: a frame that was read must be published completely.
+            if self.encoder.datagrams.room() < FRAME_ROOM {
+                self.encoder.counters.ring_full += 1;
+                break;
+            }
+            let Some(frame) = self.events.next_frame()? else { break };
+            frames += 1;
+            match &mut self.phase {
+                Phase::Publishing { from } => {
+                    self.encoder.encode_frame(&frame, from, now);
+                    if self.may_follow {
+                        bookmark(&mut self.recent, &frame, self.encoder.next_sequence());
+                    }
+                }
+                Phase::CatchingUp => {
+                    if let Some(term) = self.encoder.catch_up(&frame) {
+                        self.term_in_log = term;
+                    }
+                    bookmark(&mut self.recent, &frame, self.encoder.next_sequence());
+                    if self.own_term_has_begun() {
+                        self.begin_to_publish();
+                    }
+                }
+            }
+        }
+        Ok(frames)
+    }
+
+    /// Sends the packet that is not full yet, or a heartbeat if one is due.
+    fn flush(&mut self, now: Nanos) {
+        self.encoder.send_packet(now);
+        self.encoder.keep_alive(now);
+        // Last, because the gateways conclude that the datagrams of these events are in the ring.
+        self.progress.encoded.update(self.events.position().0);
+    }
+
+    /// Begins to publish, with the last messages repeated.
+    fn begin_to_publish(&mut self) {
+        let next = self.encoder.next_sequence();
+        if let Some(&oldest) = self.recent.front() {
+            self.repeats_until = Bookmark { position: self.events.position(), feed_sequence: next };
+            if self.events.seek(oldest.position).is_ok() {
+                self.encoder.rewind(oldest.feed_sequence);
+            }
+        }
+        self.recent = VecDeque::new();
+        self.phase = Phase::Publishing { from: next.saturating_sub(REPEAT_MAX) };
+        self.ready.set();
+    }
+
+    /// Continues after the repeated messages if `error` is among them, and returns it otherwise.
+    /// Such damage must not stop a new leader: subscribers can request the messages.
+    #[cold]
+    fn skip_damaged_repetition(&mut self, error: StoreError, now: Nanos) -> Result<(), AgentError> {
+        let end = self.repeats_until;
+        if self.events.position() >= end.position {
+            return Err(error.into());
+        }
+        self.encoder.send_packet(now);
+        self.encoder.packet = None;
+        self.encoder.rewind(end.feed_sequence);
+        self.recent.clear();
+        Ok(self.events.seek(end.position)?)
+    }
+
+    fn publish_counters(&mut self, now: Nanos) {
+        if self.published.is_due(now) {
+            self.encoder.counters.ring_lines = self.encoder.datagrams.waiting() as u64;
+            self.encoder.counters.publish(&mut self.published);
+            self.cap_alarm.check(self.encoder.messages.capped.get(), now);
+        }
+    }
+}
+
+/// Adds `frame` to the `recent` ones if it has messages, and drops the frames that are too old to
+/// be repeated. `next` is the sequence number of the first message after `frame`.
+fn bookmark(recent: &mut VecDeque<Bookmark>, frame: &Frame<'_>, next: u64) {
+    let mut first = 0;
+    for record in frame.records().map_while(Result::ok) {
+        let Some(header) = EventHeader::view(record.lines) else { continue };
+        // Each day numbers its messages from 1, and earlier days are not repeated.
+        if header.kind == DayStarted::KIND {
+            recent.clear();
+            first = 0;
+        }
+        if first == 0 {
+            first = header.feed_sequence;
+        }
+    }
+    if first == 0 {
+        return;
+    }
+    recent.push_back(Bookmark { position: frame.header.start, feed_sequence: first });
+    while recent.get(1).is_some_and(|second| second.feed_sequence + REPEAT_MAX <= next) {
+        recent.pop_front();
+    }
+}
+
+impl Encoder {
+    /// Encodes the messages of `frame` whose sequence numbers are at least `from`.
+    fn encode_frame(&mut self, frame: &Frame<'_>, from: &mut u64, now: Nanos) {
+        for record in frame.records().map_while(Result::ok) {
+            let Ok(event) = LogEvent::parse(record.lines) else { continue };
+            let Some(header) = EventHeader::view(record.lines) else { continue };
+            // A packet belongs to one day's session, and the next day's numbers begin at 1.
+            if let LogEvent::DayStarted(_) | LogEvent::DayEnded(_) = event {
+                self.send_packet(now);
+                self.packet = None;
+                *from = 0;
+            }
+            self.learn(&event, header);
+            if header.feed_sequence != 0 && header.feed_sequence >= *from {
+                self.add_message(&event, header, record.sequence, frame.header.time, now);
+            }
+        }
+    }
+
+    /// Adds the message of an event to the packet, which is sent first if it is full. `sequence`
+    /// and `time` are the event's own, from the log.
+    #[inline]
+    fn add_message(
+        &mut self,
+        event: &LogEvent<'_>,
+        header: &EventHeader,
+        sequence: u64,
+        time: Nanos,
+        now: Nanos,
+    ) {
+        let Some(day) = self.messages.day() else { return };
+        let number = header.feed_sequence;
+        let packet =
+            self.packet.get_or_insert_with(|| mold::PacketBuilder::new(day.session, number));
+        assert_eq!(packet.next_sequence(), number, "the engine numbers the feed without gaps");
+        if packet.push(self.messages.message(event, header, (sequence, time))).is_err() {
+            self.send_packet(now);
+            // The message is written a second time, but its capped prices count once.
+            let capped = self.messages.capped.get();
+            let packet = self.packet.as_mut().expect("made above");
+            let pushed = packet.push(self.messages.message(event, header, (sequence, time)));
+            pushed.expect("an empty packet takes any message");
+            self.messages.capped.set(capped);
+        }
+        self.counters.messages += 1;
+    }
+
+    /// Puts the packet into the ring, if it has messages.
+    fn send_packet(&mut self, now: Nanos) {
+        let Some(packet) = &mut self.packet else { return };
+        if packet.is_empty() {
+            return;
+        }
+        let datagram = self.datagram.fill(self.group, packet.packet());
+        self.datagrams.push(datagram).expect("FRAME_ROOM was free before the frame");
+        packet.clear();
+        self.counters.datagrams += 1;
+        self.sent_at = now;
+        self.probe = TailProbe::after(now);
+    }
+
+    /// Sends a heartbeat or the end of the session: soon after the last packet, so that subscribers
+    /// notice its loss, and then regularly.
+    fn keep_alive(&mut self, now: Nanos) {
+        let is_due = self.probe.take(now) || now.since(self.sent_at) >= HEARTBEAT_INTERVAL;
+        if !is_due {
+            return;
+        }
+        let Some(day) = self.messages.day() else { return };
+        let packet = if !day.has_ended {
+            mold::heartbeat(day.session, day.next)
+        } else if self.end_announcements_left > 0 {
+            self.end_announcements_left -= 1;
+            mold::end_of_session(day.session, day.next)
+        } else {
+            return;
+        };
+        if self.datagrams.push(self.datagram.fill(self.group, &packet)).is_ok() {
+            self.counters.datagrams += 1;
+            self.sent_at = now;
+        }
+    }
+
     /// Updates the state from a frame that is not published. Returns the term that begins in it, if
     /// any.
     fn catch_up(&mut self, frame: &Frame<'_>) -> Option<u32> {
-        let mut begun = None;
+        let mut term = None;
         for record in frame.records().map_while(Result::ok) {
-            let (event, header) = (LogEvent::parse(record.lines), EventHeader::view(record.lines));
-            let (Ok(event), Some(header)) = (event, header) else {
-                continue;
-            };
+            let Ok(event) = LogEvent::parse(record.lines) else { continue };
+            let Some(header) = EventHeader::view(record.lines) else { continue };
             if let LogEvent::TermStarted(started) = event {
-                begun = Some(started.term);
+                term = Some(started.term);
             }
             self.learn(&event, header);
         }
-        begun
+        term
     }
 
-    /// Notes the position of a frame whose messages may have to be repeated.
-    fn note(&self, frame: &Frame<'_>, recent: &mut VecDeque<(Position, u64)>) {
-        let mut first = 0;
-        for record in frame.records().map_while(Result::ok) {
-            let Some(header) = EventHeader::view(record.lines) else { continue };
-            if header.kind == DayStarted::KIND {
-                recent.clear();
-                first = 0;
-            }
-            if first == 0 {
-                first = header.feed_sequence;
-            }
-        }
-        if first > 0 {
-            recent.push_back((frame.header.start, first));
-            let next = self.messages.day().map_or(1, |day| day.next);
-            while recent.get(1).is_some_and(|&(_, second)| second + REPEAT_MAX <= next) {
-                recent.pop_front();
-            }
+    /// Updates the state that later messages depend on.
+    fn learn(&mut self, event: &LogEvent<'_>, header: &EventHeader) {
+        self.messages.learn(event, header);
+        if let LogEvent::DayEnded(_) = event {
+            self.end_announcements_left = END_OF_SESSION_TIMES;
         }
     }
 
     /// Resets the state to before message `next`, because the events from there on are read again.
     /// Otherwise heartbeats would announce messages, or the end of the session, before they are
     /// repeated.
-    fn go_back(&mut self, next: u64) {
-        self.messages.go_back(next);
-        self.ending = 0;
+    fn rewind(&mut self, next: u64) {
+        self.messages.rewind(next);
+        self.end_announcements_left = 0;
     }
 
-    fn publish(&mut self, frame: &Frame<'_>, from: &mut u64, now: Nanos) {
-        for record in frame.records().map_while(Result::ok) {
-            let (event, header) = (LogEvent::parse(record.lines), EventHeader::view(record.lines));
-            let (Ok(event), Some(header)) = (event, header) else {
-                continue;
-            };
-            if let LogEvent::DayStarted(_) | LogEvent::DayEnded(_) = event {
-                self.send_packet(now);
-                (self.packet, *from) = (None, 0);
-            }
-            self.learn(&event, header);
-            if header.feed_sequence == 0 || header.feed_sequence < *from {
-                continue;
-            }
-            let Some(day) = self.messages.day().copied() else { continue };
-            let first = header.feed_sequence;
-            let packet =
-                self.packet.get_or_insert_with(|| mold::PacketBuilder::new(day.session, first));
-            assert_eq!(packet.next_sequence(), first, "the engine numbers the feed without gaps");
-            let at = (record.sequence, frame.header.time);
-            if packet.push(self.messages.message(&event, header, at)).is_err() {
-                self.send_packet(now);
-                // The message is written a second time, but its prices count once.
-                let capped = self.messages.capped.get();
-                let packet = self.packet.as_mut().expect("made above");
-                let pushed = packet.push(self.messages.message(&event, header, at));
-                pushed.expect("an empty packet takes any message");
-                self.messages.capped.set(capped);
-            }
-            self.counters.messages += 1;
-        }
-    }
-
-    fn learn(&mut self, event: &LogEvent<'_>, header: &EventHeader) {
-        self.messages.learn(event, header);
-        if let LogEvent::DayEnded(_) = event {
-            self.ending = END_OF_SESSION_TIMES;
-        }
-    }
-
-    fn send_packet(&mut self, now: Nanos) {
-        let Some(packet) = self.packet.as_mut().filter(|packet| !packet.is_empty()) else { return };
-        let message = self.datagram.fill(self.group, packet.packet());
-        self.out.push(message).expect("FRAME_ROOM was free before the frame");
-        packet.clear();
-        self.counters.datagrams += 1;
-        (self.sent_at, self.probe) = (now, TailProbe::after(now));
-    }
-
-    fn keep_alive(&mut self, now: Nanos) {
-        if !self.probe.take(now) && now.since(self.sent_at) < HEARTBEAT_INTERVAL {
-            return;
-        }
-        let Some(day) = self.messages.day() else { return };
-        let packet = match (day.has_ended, self.ending) {
-            (false, _) => mold::heartbeat(day.session, day.next),
-            (true, 0) => return,
-            (true, _) => {
-                self.ending -= 1;
-                mold::end_of_session(day.session, day.next)
-            }
-        };
-        if self.out.push(self.datagram.fill(self.group, &packet)).is_ok() {
-            self.counters.datagrams += 1;
-            self.sent_at = now;
-        }
+    /// The sequence number of the feed's next message.
+    fn next_sequence(&self) -> u64 {
+        self.messages.day().map_or(1, |day| day.next)
     }
 }

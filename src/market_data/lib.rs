@@ -6,6 +6,7 @@
 
 mod agent;
 mod capped;
+mod compat;
 mod file;
 mod firms;
 mod messages;
@@ -13,6 +14,8 @@ pub mod recovery;
 pub mod views;
 
 pub use agent::{FeedCounters, HEARTBEAT_INTERVAL, MarketData, MarketDataConfig, REPEAT_MAX};
+#[doc(hidden)]
+pub use agent::{FeedStart, MarketDataParts, Publishes};
 pub use capped::CapCounters;
 #[doc(hidden)]
 pub use file::{DayExport, FeedFile};

@@ -54,7 +54,7 @@ impl Messages {
     }
 
     /// Sets the state that the events before a place in the log lead to.
-    pub(super) fn stand(&mut self, standing: &Standing) {
+    pub(super) fn restore(&mut self, standing: &Standing) {
         let Standing { session, midnight, version, feed_sequence, .. } = *standing;
         self.rules = Rules::of(version);
         let next = feed_sequence + 1;
@@ -90,7 +90,7 @@ impl Messages {
     }
 
     /// Goes back to message `next`, because the events from there on are read again.
-    pub(super) fn go_back(&mut self, next: u64) {
+    pub(super) fn rewind(&mut self, next: u64) {
         if next == 1 {
             // The day begins in the frame that is read again, perhaps after the end of the day
             // before.

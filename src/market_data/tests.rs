@@ -1,6 +1,7 @@
 //! Tests of the feed, from an event log in memory to datagrams.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
+use std::sync::Arc;
 
 use rialto_event_store::{LogKind, Options, Writer};
 use rialto_net::{DATAGRAM_LINES_MAX, Datagram};
@@ -11,10 +12,11 @@ use rialto_protocol::types::{
     Cause, FrameKind, InstrumentId, Line, Nanos, OrderRef, Price, Quantity, Record, SessionId,
     Symbol,
 };
+use rialto_protocol::wire::itch;
 use rialto_protocol::wire::mold::{Body, Packet};
 use rialto_runtime::agent::{Agent as _, Leads as _, ReadyFlag};
 use rialto_runtime::counters::CounterBlock;
-use rialto_runtime::ring::{Consumer, ring};
+use rialto_runtime::ring::{Consumer, Producer, ring};
 use zerocopy::FromZeros as _;
 
 use super::*;
@@ -41,8 +43,23 @@ impl World {
     /// A publisher for `term`, and the ring that receives its datagrams.
     pub(super) fn feed(&self, term: u32) -> (MarketData, Consumer) {
         let (producer, consumer) = ring(8 * 1024, DATAGRAM_LINES_MAX);
-        let config = MarketDataConfig { group: GROUP, term, ready: ReadyFlag::default() };
-        (MarketData::new(config, self.events.reader(), producer, CounterBlock::none()), consumer)
+        (MarketData::open(self.parts(term, producer)).unwrap(), consumer)
+    }
+
+    /// The parts of a publisher for `term` that reads the whole log.
+    fn parts(&self, term: u32, datagrams: Producer) -> MarketDataParts<'static> {
+        MarketDataParts {
+            group: GROUP,
+            price_decimals: itch::PRICE_DECIMALS,
+            events: self.events.reader(),
+            start: FeedStart::AtReader,
+            publishes: Publishes::InTerm(term),
+            ready: ReadyFlag::default(),
+            datagrams,
+            progress: Arc::default(),
+            published: CounterBlock::none(),
+            published_caps: CounterBlock::none(),
+        }
     }
 
     /// Appends and commits a frame with these records.
@@ -218,8 +235,10 @@ fn a_restart_repeats_the_last_messages_and_no_more() {
         world.orders(1_000);
     }
     world.term(2);
-    let (feed, mut ring) = world.feed(2);
-    let (mut feed, mut packets) = (feed.near_the_end().unwrap(), Vec::new());
+    let (producer, mut ring) = ring(8 * 1024, DATAGRAM_LINES_MAX);
+    let parts = MarketDataParts { start: FeedStart::NearEnd, ..world.parts(2, producer) };
+    let mut feed = MarketData::open(parts).unwrap();
+    let mut packets = Vec::new();
     for _ in 0..200 {
         feed.do_work(START).unwrap();
         packets.extend(sent(&mut ring));
@@ -264,9 +283,7 @@ fn a_full_ring_makes_the_feed_wait_and_loses_nothing() {
     world.term(1);
     world.day();
     let (producer, mut ring) = ring(1_200, DATAGRAM_LINES_MAX);
-    let ready = ReadyFlag::default();
-    let config = MarketDataConfig { group: GROUP, term: 1, ready };
-    let mut feed = MarketData::new(config, world.events.reader(), producer, CounterBlock::none());
+    let mut feed = MarketData::open(world.parts(1, producer)).unwrap();
     for _ in 0..5 {
         world.orders(1_000);
     }

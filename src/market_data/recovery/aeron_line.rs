@@ -12,7 +12,7 @@ use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::warn;
 use rialto_runtime::ring::Consumer;
 
-use super::second_line::line;
+use super::second_line::open_line;
 use crate::MarketData;
 
 /// How long the line may lag behind the event log for the sake of its subscribers. After that it
@@ -37,6 +37,23 @@ counter_set! {
     }
 }
 
+/// All that an [`AeronLine`] needs.
+#[derive(Debug)]
+pub struct AeronLineParts {
+    /// The publication that takes the line's packets.
+    pub publication: FeedPublication,
+    /// The decimals of prices.
+    pub price_decimals: u8,
+    /// The event log.
+    pub events: Reader,
+    /// The service waits until this is set, when its host has caught up with its cluster.
+    pub caught_up: Option<ReadyFlag>,
+    /// The block for [`FeedCounters`](crate::FeedCounters).
+    pub published_feed: CounterBlock,
+    /// The block for [`AeronLineCounters`].
+    pub published: CounterBlock,
+}
+
 /// The agent that publishes the line.
 #[derive(Debug)]
 pub struct AeronLine {
@@ -50,29 +67,24 @@ pub struct AeronLine {
 }
 
 impl AeronLine {
-    /// Creates a publisher of the feed of `events`. The blocks are for
-    /// [`FeedCounters`](crate::FeedCounters) and for [`AeronLineCounters`].
+    /// Creates the publisher, near the end of the event log.
     ///
     /// # Errors
     /// If the log cannot be read.
-    pub fn new(
-        publication: FeedPublication,
-        price_decimals: u8,
-        events: Reader,
-        [of_feed, published]: [CounterBlock; 2],
-    ) -> Result<Self, StoreError> {
+    pub fn open(parts: AeronLineParts) -> Result<Self, StoreError> {
+        let AeronLineParts {
+            publication,
+            price_decimals,
+            events,
+            caught_up,
+            published_feed,
+            published,
+        } = parts;
         let unused_group = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
-        let (feed, packets) = line(unused_group, price_decimals, events, of_feed)?;
+        let (feed, packets) =
+            open_line(unused_group, price_decimals, events, caught_up, published_feed)?;
         let counters = AeronLineCounters::default();
         Ok(Self { publication, feed, packets, lags_since: None, counters, published })
-    }
-
-    /// Makes it wait until its host has caught up with its cluster.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn after(mut self, caught_up: Option<ReadyFlag>) -> Self {
-        self.feed.caught_up = caught_up;
-        self
     }
 
     /// Offers the waiting packets. Returns how many were taken or dropped.

@@ -3,6 +3,7 @@
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rialto_event_store::{Reader, StoreError};
@@ -13,13 +14,30 @@ use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::ring::{Consumer, ring};
 use socket2::SockRef;
 
-use crate::{MarketData, MarketDataConfig};
+use crate::{FeedStart, MarketData, MarketDataParts, Publishes};
 
 /// Lines in the ring between the publisher and the socket: 1 MiB.
 const RING_LINES: usize = 16 * 1024;
 /// Pause after a turn without work: it doubles from the minimum to the maximum until there is work.
 const PAUSE_MIN: Duration = Duration::from_micros(50);
 const PAUSE_MAX: Duration = Duration::from_millis(10);
+
+/// All that a [`SecondLine`] needs.
+#[derive(Debug)]
+pub struct SecondLineParts {
+    /// The socket from [`open_second_line`].
+    pub socket: UdpSocket,
+    /// The line's multicast group and port.
+    pub group: SocketAddrV4,
+    /// The decimals of prices.
+    pub price_decimals: u8,
+    /// The event log.
+    pub events: Reader,
+    /// The service waits until this is set, when its host has caught up with its cluster.
+    pub caught_up: Option<ReadyFlag>,
+    /// The block for [`FeedCounters`](crate::FeedCounters).
+    pub published: CounterBlock,
+}
 
 /// Sends the second line.
 #[derive(Debug)]
@@ -30,27 +48,15 @@ pub struct SecondLine {
 }
 
 impl SecondLine {
-    /// Creates a sender of the feed of `events` to `group`.
+    /// Creates the sender, near the end of the event log.
     ///
     /// # Errors
     /// If the log cannot be read.
-    pub fn new(
-        socket: UdpSocket,
-        group: SocketAddrV4,
-        price_decimals: u8,
-        events: Reader,
-        published: CounterBlock,
-    ) -> Result<Self, StoreError> {
-        let (feed, datagrams) = line(group, price_decimals, events, published)?;
-        Ok(Self { socket, feed, datagrams })
-    }
-
-    /// Makes it wait until its host has caught up with its cluster.
     #[doc(hidden)]
-    #[must_use]
-    pub fn after(mut self, caught_up: Option<ReadyFlag>) -> Self {
-        self.feed.caught_up = caught_up;
-        self
+    pub fn open(parts: SecondLineParts) -> Result<Self, StoreError> {
+        let SecondLineParts { socket, group, price_decimals, events, caught_up, published } = parts;
+        let (feed, datagrams) = open_line(group, price_decimals, events, caught_up, published)?;
+        Ok(Self { socket, feed, datagrams })
     }
 
     /// Sends until `stop` is set.
@@ -79,18 +85,30 @@ impl SecondLine {
     }
 }
 
-/// A publisher of the current day of `events` that runs whoever leads, and the ring of its
-/// datagrams.
-pub(super) fn line(
+/// Creates a publisher of the current day of `events` that runs whichever node leads, and the ring
+/// of its datagrams.
+pub(super) fn open_line(
     group: SocketAddrV4,
     price_decimals: u8,
     events: Reader,
+    caught_up: Option<ReadyFlag>,
     published: CounterBlock,
 ) -> Result<(MarketData, Consumer), StoreError> {
-    let (out, datagrams) = ring(RING_LINES, DATAGRAM_LINES_MAX);
-    let config = MarketDataConfig { group, term: 0, ready: ReadyFlag::default() };
-    let feed = MarketData::new(config, events, out, published);
-    Ok((feed.with_price_decimals(price_decimals).whoever_leads()?, datagrams))
+    let (producer, consumer) = ring(RING_LINES, DATAGRAM_LINES_MAX);
+    let feed = MarketData::open(MarketDataParts {
+        group,
+        price_decimals,
+        events,
+        start: FeedStart::NearEnd,
+        publishes: Publishes::AtEndOfLog { caught_up },
+        datagrams: producer,
+        published,
+        // No gateway waits for this line, and the first line counts the capped prices.
+        ready: ReadyFlag::default(),
+        progress: Arc::default(),
+        published_caps: CounterBlock::none(),
+    })?;
+    Ok((feed, consumer))
 }
 
 /// Opens the socket of a second line, which sends through the network interface with the address

@@ -109,70 +109,52 @@ pub struct Snapshots {
     caught_up: Option<ReadyFlag>,
 }
 
+/// All that [`Snapshots`] needs.
+#[derive(Debug)]
+pub struct SnapshotsParts {
+    /// The listener from [`open_snapshots`].
+    pub listener: TcpListener,
+    /// The server's settings.
+    pub config: SnapshotsConfig,
+    /// The event log.
+    pub events: Reader,
+    /// The file for checkpoints of the market, which shorten the next start.
+    pub checkpoint: Option<PathBuf>,
+    /// The service waits until this is set, when its host has caught up with its cluster.
+    pub caught_up: Option<ReadyFlag>,
+    /// The block for [`SnapshotsCounters`].
+    pub published: CounterBlock,
+    /// The block for the server's lag behind the event log.
+    pub published_lag: Option<CounterBlock>,
+}
+
 impl Snapshots {
-    /// Creates a server that sends the market of the log of `events` to subscribers on `listener`.
-    ///
-    /// # Errors
-    /// If the log cannot be read.
-    pub fn new(
-        listener: TcpListener,
-        config: SnapshotsConfig,
-        events: Reader,
-        published: CounterBlock,
-    ) -> Result<Self, ViewError> {
-        Ok(Self::of(listener, config, Follower::new(events)?, published))
-    }
-
-    /// As [`Snapshots::new`], with checkpoints of the market in this file.
+    /// Creates the server, at its checkpoint if it has one.
     ///
     /// # Errors
     /// If the log cannot be read.
     #[doc(hidden)]
-    pub fn resume(
-        listener: TcpListener,
-        config: SnapshotsConfig,
-        (events, file): (Reader, PathBuf),
-        published: CounterBlock,
-    ) -> Result<Self, ViewError> {
-        let file = Checkpoint::new(file, String::new());
-        let (follower, _) = Follower::resume(events, None, file, |&()| None)?;
-        Ok(Self::of(listener, config, follower, published))
-    }
-
-    fn of(
-        listener: TcpListener,
-        config: SnapshotsConfig,
-        follower: Follower,
-        published: CounterBlock,
-    ) -> Self {
-        let (images, waiting, counters, freshness, lag, caught_up) = Default::default();
-        Self {
-            listener,
-            config,
+    pub fn open(parts: SnapshotsParts) -> Result<Self, ViewError> {
+        let follower = match parts.checkpoint {
+            Some(file) => {
+                let checkpoint = Checkpoint::new(file, String::new());
+                let (follower, _) = Follower::resume(parts.events, None, checkpoint, |&()| None)?;
+                follower
+            }
+            None => Follower::new(parts.events)?,
+        };
+        Ok(Self {
+            listener: parts.listener,
+            config: parts.config,
             follower,
-            images,
-            waiting,
-            counters,
-            published,
-            freshness,
-            lag,
-            caught_up,
-        }
-    }
-
-    /// Also publishes the counters of a reader of the log.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_lag(self, lag: CounterBlock) -> Self {
-        Self { lag: Some(lag), ..self }
-    }
-
-    /// Makes it wait until its host has caught up with its cluster.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn after(mut self, caught_up: Option<ReadyFlag>) -> Self {
-        self.caught_up = caught_up;
-        self
+            images: Vec::new(),
+            waiting: Vec::new(),
+            counters: SnapshotsCounters::default(),
+            published: parts.published,
+            freshness: Freshness::default(),
+            lag: parts.published_lag,
+            caught_up: parts.caught_up,
+        })
     }
 
     /// Serves until `stop` is set.

@@ -15,8 +15,9 @@ use rialto_event_store::Reader;
 use rialto_event_store::freshness::Lag;
 use rialto_market_data::FeedCounters;
 use rialto_market_data::recovery::{
-    Requests, RequestsConfig, RequestsCounters, SecondLine, Snapshots, SnapshotsConfig,
-    SnapshotsCounters, open_requests, open_second_line, open_snapshots,
+    Requests, RequestsConfig, RequestsCounters, SecondLine, SecondLineParts, Snapshots,
+    SnapshotsConfig, SnapshotsCounters, SnapshotsParts, open_requests, open_second_line,
+    open_snapshots,
 };
 use rialto_runtime::agent::{ReadyFlag, StopFlag};
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
@@ -109,26 +110,31 @@ impl Services {
             let listener =
                 open_snapshots(listen.into()).map_err(taken("recovery.snapshots", listen))?;
             let readers_max = recovery.readers_max as usize;
-            let file = config.logs().directory.join("market.checkpoint");
-            let config = SnapshotsConfig { allow, readers_max, price_decimals };
-            let (events, published) = (events.clone(), counters.snapshots);
-            let caught_up = self.caught_up.clone();
-            self.spawn("feed snapshots", move |stop| {
-                Ok(Snapshots::resume(listener, config, (events, file), published)?
-                    .with_lag(lag)
-                    .after(caught_up)
-                    .run(stop)?)
-            })?;
+            let parts = SnapshotsParts {
+                listener,
+                config: SnapshotsConfig { allow, readers_max, price_decimals },
+                events: events.clone(),
+                checkpoint: Some(config.logs().directory.join("market.checkpoint")),
+                caught_up: self.caught_up.clone(),
+                published: counters.snapshots,
+                published_lag: Some(lag),
+            };
+            self.spawn("feed snapshots", move |stop| Ok(Snapshots::open(parts)?.run(stop)?))?;
             info!(%listen, "serving snapshots of the market");
         }
         if let Some(group) = recovery.second_line {
             let socket = open_second_line(recovery.source, recovery.ttl)
                 .map_err(taken("recovery.source", SocketAddrV4::new(recovery.source, 0)))?;
-            let (events, published) = (events.clone(), counters.second_line);
-            let caught_up = self.caught_up.clone();
+            let parts = SecondLineParts {
+                socket,
+                group,
+                price_decimals,
+                events: events.clone(),
+                caught_up: self.caught_up.clone(),
+                published: counters.second_line,
+            };
             self.spawn("second line", move |stop| {
-                let line = SecondLine::new(socket, group, price_decimals, events, published)?;
-                line.after(caught_up).run(stop).map_err(|error| error.to_string().into())
+                SecondLine::open(parts)?.run(stop).map_err(|error| error.to_string().into())
             })?;
             info!(%group, "publishing the second line of the feed");
         }

@@ -1,8 +1,7 @@
 //! Where in the event log gateways and feed begin, so that a start does not read the whole log.
 
 use rialto_engine::Engine;
-use rialto_event_store::{Reader, StoreError};
-use rialto_market_data::MarketData;
+use rialto_event_store::Reader;
 use rialto_protocol::types::ResumeState;
 
 #[derive(Debug)]
@@ -16,13 +15,5 @@ impl EntryPoint {
         // Damage before the snapshot concerns only the sessions that ask for those messages.
         let last_day = events.days_back().next();
         Self { state: engine.resume_state(last_day.as_ref()) }
-    }
-
-    pub(crate) fn place(&self, feed: MarketData) -> Result<MarketData, StoreError> {
-        match &self.state.standing {
-            Some(standing) if !self.state.is_day_over => feed.resume(standing),
-            _ if self.state.day_start.is_some() => feed.near_the_end(),
-            _ => Ok(feed),
-        }
     }
 }

@@ -12,7 +12,9 @@ use rialto_engine::order_manager::Instrument;
 use rialto_engine::{Engine, EngineAgent, EngineParts};
 use rialto_event_store::Durability;
 use rialto_gateway::{GatewayConfig, GatewayCounters, MergePosition, Samples, Traces};
-use rialto_market_data::{CapCounters, FeedCounters, MarketData, MarketDataConfig};
+use rialto_market_data::{
+    CapCounters, FeedCounters, FeedStart, MarketData, MarketDataParts, Publishes,
+};
 use rialto_net::{DATAGRAM_LINES_MAX, KernelConfig, KernelCounters, KernelTransport, Probes};
 use rialto_protocol::types::{Nanos, PortKind, Price, RECORD_LINES_MAX, Rules, SessionId};
 use rialto_protocol::wire::itch::Listing;
@@ -230,13 +232,18 @@ pub(crate) fn wire(
     fronts[0].rejects = Some(counters.block("rejects.engine", Rejects::NAMES));
     let operators_transport =
         operators_transport((config, service), &mut counters, role.is_some())?;
-    let feed = MarketDataConfig { group: service.feed.group, term, ready: feed_ready };
-    let published = counters.block(Stage::MarketData.name(), FeedCounters::NAMES);
-    let market_data = MarketData::new(feed, events, datagrams_in, published)
-        .with_cap_counters(counters.block(Stage::MarketData.name(), CapCounters::NAMES))
-        .sharing(Arc::clone(progress))
-        .with_price_decimals(service.feed.price_decimals);
-    let market_data = entry_point.place(market_data)?;
+    let market_data = MarketData::open(MarketDataParts {
+        group: service.feed.group,
+        price_decimals: service.feed.price_decimals,
+        events,
+        start: FeedStart::resuming(&entry_point.state),
+        publishes: Publishes::InTerm(term),
+        ready: feed_ready,
+        datagrams: datagrams_in,
+        progress: Arc::clone(progress),
+        published: counters.block(Stage::MarketData.name(), FeedCounters::NAMES),
+        published_caps: counters.block(Stage::MarketData.name(), CapCounters::NAMES),
+    })?;
     let (order_entry, devices) =
         order_entry((config, service), fronts, &mut counters, bench, access)?;
     let mut stages: Vec<(Stage, Box<dyn Agent>)> =

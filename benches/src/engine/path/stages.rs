@@ -18,7 +18,7 @@ use rialto::event_store::{Durability, LogKind, Options, Reader, Writer};
 use rialto::gateway::{
     Gateway, GatewayConfig, GatewayCounters, GatewayParts, MergePosition, OldEventsReader,
 };
-use rialto::market_data::{FeedCounters, MarketData, MarketDataConfig};
+use rialto::market_data::{FeedCounters, FeedStart, MarketData, MarketDataParts, Publishes};
 use rialto::net::{DATAGRAM_LINES_MAX, Transport};
 use rialto::ring::{Consumer, Producer, ring};
 use rialto::sequencer::{Sequencer, SequencerCounters};
@@ -27,6 +27,7 @@ use rialto::types::{
     ClusterKey, Date, Nanos, PortKind, PortName, RECORD_LINES_MAX, Record as _, ResumeState,
     SessionId,
 };
+use rialto::wire::itch;
 use rialto::wire::soup::{LOGIN_REQUEST_BYTES_MAX, LoginRequest};
 use rialto_lab::workloads::OPENING;
 use rialto_site::Scratch;
@@ -151,15 +152,24 @@ impl Core {
     ) -> (Gateway<T>, MarketData) {
         let commands = std::mem::replace(&mut self.commands, ring(1, 1).0);
         let (datagrams_in, datagrams) = ring(RING_LINES, DATAGRAM_LINES_MAX);
-        let group = "239.9.9.9:9100".parse().expect("an address and a port");
-        let feed = MarketDataConfig { group, term: TERM, ready: ReadyFlag::default() };
-        let published = self.counters.block("market_data", FeedCounters::NAMES);
-        let market_data = MarketData::new(feed, self.events.clone(), datagrams_in, published);
+        let market_data = MarketData::open(MarketDataParts {
+            group: "239.9.9.9:9100".parse().expect("an address and a port"),
+            price_decimals: itch::PRICE_DECIMALS,
+            events: self.events.clone(),
+            start: FeedStart::AtReader,
+            publishes: Publishes::InTerm(TERM),
+            ready: ReadyFlag::default(),
+            datagrams: datagrams_in,
+            progress: Arc::clone(&self.progress),
+            published: self.counters.block("market_data", FeedCounters::NAMES),
+            published_caps: CounterBlock::none(),
+        });
+        let market_data = market_data.expect("a start at the reader reads nothing");
         let published = self.counters.block("order_entry", GatewayCounters::NAMES);
         let position = MergePosition { index: 0, shards: 1 };
         let gateway =
             self.gateway(config, transport, commands, Some(datagrams), position, published);
-        (gateway, market_data.sharing(Arc::clone(&self.progress)))
+        (gateway, market_data)
     }
 
     /// The next gateway beside that of [`Core::fronts`]. The first `shards` of all are shards.

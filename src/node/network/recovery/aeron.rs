@@ -7,7 +7,7 @@ use std::path::{self, Path};
 use rialto_config::{Config, Recovery};
 use rialto_event_store::Reader;
 use rialto_market_data::FeedCounters;
-use rialto_market_data::recovery::{AeronLine, AeronLineCounters};
+use rialto_market_data::recovery::{AeronLine, AeronLineCounters, AeronLineParts};
 use rialto_net::aeron::{FeedChannel, FeedPublication};
 use rialto_runtime::agent::{Agent as _, Composite, pin, run};
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
@@ -49,7 +49,15 @@ impl Services {
             if let Some(core) = core.filter(|core| !pin(*core)) {
                 warn!(core, "cannot pin the thread of the Aeron line to recovery.aeron.core");
             }
-            let line = AeronLine::new(publication, decimals, events, published)?.after(caught_up);
+            let [published_feed, published] = published;
+            let line = AeronLine::open(AeronLineParts {
+                publication,
+                price_decimals: decimals,
+                events,
+                caught_up,
+                published_feed,
+                published,
+            })?;
             let mut agents = Composite::new(vec![Box::new(line)]).woken();
             let ended = run(&mut agents, idle, stop).and(agents.on_close());
             ended.map_err(|error| error.to_string().into())
