@@ -61,7 +61,6 @@ pub use self::options::{FeedGroupOptions, FeedOptions, StackOptions};
 use self::presence::Announcing;
 use super::access::AccessList;
 use super::arp::{ArpPacket, Neighbours};
-use super::capture::Tap;
 use super::device::marked::Marked;
 use super::device::{Device, Offloads, RX_BURST_MAX};
 use super::elapsed::Elapsed;

@@ -4,7 +4,7 @@
 use rialto_runtime::agent::Publisher;
 use smoltcp::wire::{TcpControl, TcpRepr, TcpSeqNumber};
 
-use super::by_hand::{Bench, Player, bench, parsed, peer, syn};
+use super::by_hand::{Bench, Player, bench, bench_with, parsed, peer, syn};
 use super::hostile::{Honest, assert_no_growth, footprint};
 use super::*;
 use crate::ipv4::{Ipv4Network, PROTOCOL_UDP};

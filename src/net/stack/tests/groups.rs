@@ -1,6 +1,6 @@
 //! Multicast groups: membership reports, and the datagrams that are received.
 
-use super::by_hand::{Bench, bench, datagram, peer, query};
+use super::by_hand::{Bench, bench, bench_with, datagram, peer, query};
 use super::*;
 use crate::igmp::ALL_HOSTS;
 use crate::ipv4::{Ipv4Header, PROTOCOL_IGMP, PROTOCOL_UDP};

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use super::by_hand::{Bench, Player, bench, datagram, peer};
+use super::by_hand::{Bench, Player, bench, bench_with, datagram, peer};
 use super::*;
 use crate::arp::{ArpOperation, NEIGHBOURS_MAX};
 use crate::ipv4::{Ipv4Header, PROTOCOL_UDP};
