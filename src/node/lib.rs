@@ -75,7 +75,7 @@ use rialto_runtime::sys::file::is_volatile;
 #[doc(inline)]
 pub use rialto_sequencer as sequencer;
 #[doc(hidden)]
-pub use rialto_sequencer::Night;
+pub use rialto_sequencer::DurabilitySwitch;
 use startup::boot;
 #[doc(hidden)]
 pub use startup::boot::has_begun;
@@ -189,9 +189,9 @@ pub struct Node {
     observing: Option<Observing>,
     /// Makes the command log durable, if no stage does.
     background: Option<Background>,
-    night: Option<Night>,
+    durability_switch: Option<DurabilitySwitch>,
     /// Between two days: from when on commits wait for the disk.
-    night_from: Option<Instant>,
+    sync_commits_from: Option<Instant>,
     scrub: Option<ScrubThread>,
     /// Supervises the shadow engine, if snapshots are taken.
     shadow: Option<Companion>,
@@ -258,14 +258,19 @@ impl Node {
         let key_ring = KeyRing::new(config, &booted.cluster_key, booted.engine.engine())?;
         see(booted.engine.engine());
         let exchange = Exchange::new(config, &mut booted)?;
-        let (role, requests, fitness, night) = match &booted.order {
-            boot::Order::Alone(it) => (None, Queue::default(), SharedFitness::default(), &it.night),
-            boot::Order::Replicated(it) => {
-                (Some(it.role.clone()), it.requests.clone(), it.peers.fitness.clone(), &it.night)
+        let (role, requests, fitness, durability_switch) = match &booted.order {
+            boot::Order::Alone(it) => {
+                (None, Queue::default(), SharedFitness::default(), &it.durability_switch)
             }
+            boot::Order::Replicated(it) => (
+                Some(it.role.clone()),
+                it.requests.clone(),
+                it.peers.fitness.clone(),
+                &it.durability_switch,
+            ),
         };
-        let (night, engine) = (night.clone(), booted.engine.engine());
-        let night_from =
+        let (durability_switch, engine) = (durability_switch.clone(), booted.engine.engine());
+        let sync_commits_from =
             (engine.day().is_none() && engine.last_session().is_some()).then(Instant::now);
         let scrub = Scrub::new(config, &mut booted, control.clone());
         let (health, watchdog) = Health::start(config, fitness, &mut booted)?;
@@ -300,7 +305,7 @@ impl Node {
         let directory = &config.logs().directory;
         let volatile = is_volatile(directory)
             .map_err(|source| NodeError::Examine { directory: directory.clone(), source })?;
-        let behind = night.is_some();
+        let behind = durability_switch.is_some();
         let known = control.state();
         let session = booted.session;
         let (log, node) = (booted.engine.engine().capacity(), config.capacity().tables());
@@ -350,8 +355,8 @@ impl Node {
             served,
             observing: config.service().is_none().then(|| Observing::new(directory.clone())),
             background: None,
-            night,
-            night_from,
+            durability_switch,
+            sync_commits_from,
             scrub: None,
             shadow: None,
             retention: None,
@@ -421,7 +426,7 @@ impl Node {
         known: &Control,
         published: CounterBlock,
     ) -> Result<(), NodeError> {
-        let Some(night) = self.night.clone() else { return Ok(()) };
+        let Some(durability_switch) = self.durability_switch.clone() else { return Ok(()) };
         let durable =
             Watermark { position: known.durable, sequence: known.durable_sequence.max(1) };
         // With a reader of its own, as in another process: a stage must never wait for a lock that
@@ -432,8 +437,9 @@ impl Node {
             durable,
             writers_reader: Some(&self.commands),
         })?;
-        let background = Background::start(log, (self.control.clone(), night), published)
-            .map_err(NodeError::Thread)?;
+        let background =
+            Background::start(log, (self.control.clone(), durability_switch), published)
+                .map_err(NodeError::Thread)?;
         self.background = Some(background);
         Ok(())
     }

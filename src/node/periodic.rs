@@ -18,7 +18,7 @@ use crate::{Node, NodeError};
 /// Commands committed after the last record are checked or written again after a failure.
 const MARK_INTERVAL: Duration = Duration::from_secs(1);
 /// A day that follows at once, as in a market that never closes, must not wait for the disk.
-const NIGHT_DELAY: Duration = Duration::from_millis(500);
+const SWITCH_DELAY: Duration = Duration::from_millis(500);
 /// Event frames that are read in one call, so that a stop is noticed in between.
 const NOTED_FRAMES_MAX: usize = 16_384;
 
@@ -41,8 +41,9 @@ impl Node {
             observing.look(&self.commands);
         }
         self.note_days()?;
-        if let Some(night) = &self.night {
-            night.set(self.night_from.is_some_and(|from| from <= Instant::now()));
+        if let Some(durability_switch) = &self.durability_switch {
+            durability_switch
+                .set(self.sync_commits_from.is_some_and(|from| from <= Instant::now()));
         }
         let leads = self.role.as_ref().is_none_or(|role| role.term() != 0);
         self.reload.look(self.access.as_mut(), &self.supervisor, &self.devices);
@@ -100,7 +101,7 @@ impl Node {
                     Ok(LogEvent::DayStarted(day)) => day,
                     Ok(LogEvent::DayEnded(_)) => {
                         self.health.day_open = false;
-                        self.night_from = Some(Instant::now() + NIGHT_DELAY);
+                        self.sync_commits_from = Some(Instant::now() + SWITCH_DELAY);
                         continue;
                     }
                     Ok(LogEvent::EntrySwitched(switched)) => {
@@ -129,7 +130,7 @@ impl Node {
                     )
                     | Err(_) => continue,
                 };
-                (self.founds, self.health.day_open, self.night_from) = (false, true, None);
+                (self.founds, self.health.day_open, self.sync_commits_from) = (false, true, None);
                 self.control.update(|state| {
                     let session = state.session.max(day.session);
                     Control { cut: false, session, ..state }

@@ -9,14 +9,14 @@
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
+mod durability_switch;
 mod intake;
-mod night;
 
 use std::sync::Arc;
 
-pub use intake::Intake;
 #[doc(hidden)]
-pub use night::Night;
+pub use durability_switch::DurabilitySwitch;
+pub use intake::Intake;
 use rialto_event_store::{Durability, Syncer, Writer};
 use rialto_protocol::types::command::TermStart;
 use rialto_protocol::types::{Cause, FRAME_BYTES_MAX, FrameKind, Line, Nanos, Record};
@@ -44,7 +44,7 @@ pub struct Sequencer {
     durability: Durability,
     /// Waits for the disk in place of this thread, which other stages may share.
     syncer: Option<Syncer>,
-    night: Option<Night>,
+    durability_switch: Option<DurabilitySwitch>,
     term: u32,
     intake: Intake,
     /// Log time; set in the first duty cycle.
@@ -100,7 +100,7 @@ impl Sequencer {
             log,
             durability,
             syncer: None,
-            night: None,
+            durability_switch: None,
             term: start.term,
             intake,
             clock: None,
@@ -137,18 +137,25 @@ impl Sequencer {
 
     /// Leaves the syncs of [`Durability::Disk`] to another thread.
     #[doc(hidden)]
-    pub fn syncing_with(self, syncer: Syncer, night: Option<Night>) -> Self {
-        Self { syncer: Some(syncer), night, ..self }
+    pub fn syncing_with(self, syncer: Syncer, durability_switch: Option<DurabilitySwitch>) -> Self {
+        Self { syncer: Some(syncer), durability_switch, ..self }
     }
 
-    /// Takes the writer's steps of [`Night`], while no sync is under way. Returns whether it has
+    /// Takes the writer's steps of [`DurabilitySwitch`], while no sync is under way. Returns whether it has
     /// begun one.
     fn switch_durability(&mut self) -> bool {
-        let Self { night: Some(night), syncer: Some(syncer), durability, log, .. } = self else {
+        let Self {
+            durability_switch: Some(durability_switch),
+            syncer: Some(syncer),
+            durability,
+            log,
+            ..
+        } = self
+        else {
             return false;
         };
         let was_synced = *durability == Durability::Disk;
-        let from = night.steer(was_synced);
+        let from = durability_switch.steer(was_synced);
         *durability = from.map_or(Durability::Memory, |_| Durability::Disk);
         if let Some(from) = from.filter(|_| !was_synced) {
             syncer.begin(from.max(log.reader().beginning().end)..log.chain().end);

@@ -55,7 +55,7 @@ pub(crate) fn boot(
     let has_received = logs.directory.join(INSTALLED).exists();
     let image = install(config)?;
     let mut file = open_control(config)?;
-    let (durability, night) = first_durability(config, file.state(), is_volatile);
+    let (durability, durability_switch) = first_durability(config, file.state(), is_volatile);
     // All files of an image were synced when it arrived, as after an orderly stop.
     let is_whole = |known: Control| Control { clean: known.clean || image.is_some(), ..known };
     let known = file.state().copied().map(is_whole);
@@ -175,7 +175,7 @@ pub(crate) fn boot(
             stall_max: stall_max(cluster),
             grace_ms: TERM_GRACE_MS,
             outage: config.outage(),
-            night,
+            durability_switch,
         })),
         engine,
         engine_blocks,

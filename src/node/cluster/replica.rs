@@ -32,7 +32,7 @@ use super::heap::HeapReserve;
 use super::peers::Peers;
 use super::requests::{Context, Pending, SURVEY_INTERVAL};
 use super::{KeptControl, Link, ReplicaLog, Role};
-use crate::Night;
+use crate::DurabilitySwitch;
 use crate::startup::boot::lowered;
 use rialto_sequencer::{FRAMES_PER_CYCLE_MAX, Intake, is_tick_due};
 
@@ -73,7 +73,7 @@ pub(crate) struct ReplicaParts<L: FrameLog = CommandLog, C = KeptControl> {
     /// Minimum time that every port has to reconnect after a change of the leader.
     pub(crate) grace_ms: u32,
     pub(crate) outage: rialto_config::Outage,
-    pub(crate) night: Option<Night>,
+    pub(crate) durability_switch: Option<DurabilitySwitch>,
 }
 
 /// The stage that replaces the sequencer in a cluster.
@@ -96,7 +96,7 @@ pub struct Replica<L: FrameLog, C> {
     is_founding: bool,
     /// `None` once the first commands are committed.
     unwritten: Option<Unwritten>,
-    /// While the night makes it wait for the disk: the last frame before that began.
+    /// While the switch makes it wait for the disk: the last frame before that began.
     last_unsynced: Option<u64>,
     /// The leader's commit index when the counters were last published.
     present: Option<u64>,
@@ -271,11 +271,14 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         Ok(work + usize::from(self.parts.node.committed() > committed))
     }
 
-    /// Takes the writer's steps of [`Night`].
+    /// Takes the writer's steps of [`DurabilitySwitch`].
     fn switch_durability(&mut self) -> Result<(), AgentError> {
-        let ReplicaParts { node, night: Some(night), .. } = &mut self.parts else { return Ok(()) };
+        let ReplicaParts { node, durability_switch: Some(durability_switch), .. } = &mut self.parts
+        else {
+            return Ok(());
+        };
         let is_synced = self.last_unsynced.is_some_and(|last| node.log().synced() >= last);
-        let durability = node.log_mut().sync_from(night.steer(is_synced))?;
+        let durability = node.log_mut().sync_from(durability_switch.steer(is_synced))?;
         node.set_durability(durability);
         let last = self.last_unsynced.unwrap_or(node.log().chain().index);
         self.last_unsynced = (durability == Durability::Disk).then_some(last);

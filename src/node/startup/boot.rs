@@ -36,7 +36,7 @@ use crate::storage::durable::SharedControl;
 use crate::storage::retention::Held;
 use crate::storage::scrub::BlockClient;
 use crate::wiring::entry_point::EntryPoint;
-use crate::{Night, NodeError, Start, known_limits};
+use crate::{DurabilitySwitch, NodeError, Start, known_limits};
 
 /// The recovered parts from which the node's stages are made.
 pub(crate) struct Booted {
@@ -75,7 +75,7 @@ pub(crate) enum Order {
 pub(crate) struct Alone {
     pub(crate) log: Writer,
     pub(crate) syncer: Syncer,
-    pub(crate) night: Option<Night>,
+    pub(crate) durability_switch: Option<DurabilitySwitch>,
     /// The command that starts the node's term.
     pub(crate) start: TermStart,
     /// Commands that the sequencer proposes after `start`.
@@ -97,7 +97,7 @@ pub(crate) fn boot(
     let directory = &config.logs().directory;
     let is_volatile = check_place(config)?;
     let mut control = open_control(config)?;
-    let (durability, night) = first_durability(config, control.state(), is_volatile);
+    let (durability, durability_switch) = first_durability(config, control.state(), is_volatile);
     if control.state().is_some_and(|known| known.members_index > 0) {
         return Err(NodeError::ClusterGone { directory: directory.clone() });
     }
@@ -217,7 +217,7 @@ pub(crate) fn boot(
         order: Order::Alone(Box::new(Alone {
             log: commands,
             syncer,
-            night,
+            durability_switch,
             start,
             proposals,
             day: day_begins,
@@ -278,11 +278,11 @@ pub(crate) fn first_durability(
     config: &Config,
     was: Option<&Control>,
     is_volatile: bool,
-) -> (Durability, Option<Night>) {
+) -> (Durability, Option<DurabilitySwitch>) {
     match config.logs().durability {
         Durability::Memory if !is_volatile => {
             let last = was.map_or(Durability::Memory, |was| was.durability);
-            (last, Some(Night::new(last)))
+            (last, Some(DurabilitySwitch::new(last)))
         }
         configured => (configured, None),
     }

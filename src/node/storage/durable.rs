@@ -15,7 +15,7 @@ use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::sys::file::BootId;
 
-use crate::{Night, NodeError};
+use crate::{DurabilitySwitch, NodeError};
 
 /// Interval between syncs of the pages that the sequencer has filled.
 const SYNC_INTERVAL: Duration = Duration::from_millis(5);
@@ -101,14 +101,14 @@ pub(crate) struct Background {
 impl Background {
     pub(crate) fn start(
         log: BackgroundSync,
-        (control, night): (SharedControl, Night),
+        (control, durability_switch): (SharedControl, DurabilitySwitch),
         published: CounterBlock,
     ) -> io::Result<Self> {
         let stop = StopFlag::default();
         let asked = stop.clone();
         let thread = thread::Builder::new()
             .name("durable".to_owned())
-            .spawn(move || run(log, (&control, &night), published, &asked))?;
+            .spawn(move || run(log, (&control, &durability_switch), published, &asked))?;
         Ok(Self { thread, stop })
     }
 
@@ -126,7 +126,7 @@ impl Background {
 
 fn run(
     mut log: BackgroundSync,
-    (control, night): (&SharedControl, &Night),
+    (control, durability_switch): (&SharedControl, &DurabilitySwitch),
     mut published: CounterBlock,
     stop: &StopFlag,
 ) -> Result<(), NodeError> {
@@ -141,7 +141,7 @@ fn run(
                 durable_sequence: durable.sequence,
                 ..state
             })?;
-            night.record(durable.position, |durability| {
+            durability_switch.record(durable.position, |durability| {
                 control.update(|state| match state.boot_id {
                     RENOUNCED => state,
                     _ => Control { durability, ..state },

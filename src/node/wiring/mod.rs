@@ -335,12 +335,13 @@ fn ordering(
 ) -> Ordering {
     match order {
         Order::Alone(alone) => {
-            let Alone { log, syncer, night, start, proposals, day } = *alone;
+            let Alone { log, syncer, durability_switch, start, proposals, day } = *alone;
             let published = counters.block(Stage::Sequencer.name(), SequencerCounters::NAMES);
             inputs.push(hashes);
             let sequencer = Sequencer::new(log, durability, &start, &proposals, inputs, published);
             let sequencer = sequencer.keeping_time(SystemClock::default(), alarm.clone());
-            let sequencer = sequencer.syncing_with(syncer, night).sharing(Arc::clone(progress));
+            let sequencer =
+                sequencer.syncing_with(syncer, durability_switch).sharing(Arc::clone(progress));
             let agent = Box::new(sequencer.traced(tracer.clone()));
             Ordering { agent, term: start.term, day, role: None }
         }

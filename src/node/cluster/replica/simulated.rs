@@ -19,7 +19,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         link: Box<dyn Link>,
         market: Vec<Line>,
         (commands, samples): (Consumer, Consumer),
-        night: Option<crate::Night>,
+        durability_switch: Option<crate::DurabilitySwitch>,
     ) -> Self {
         let parts = ReplicaParts {
             node,
@@ -34,7 +34,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             stall_max: Nanos::MAX,
             grace_ms: TERM_GRACE_MS,
             outage: rialto_config::Outage::default(),
-            night,
+            durability_switch,
         };
         let counters = (CounterBlock::none(), CounterBlock::none());
         let no_timer = Alarm::default();

@@ -1,7 +1,7 @@
 //! A simulated host: its replica, its disk and its engine.
 
 use rialto_consensus::{Fitness, Members, Node, NodeId, Troubles};
-use rialto_node::{Night, Replica};
+use rialto_node::{DurabilitySwitch, Replica};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::ring::Producer;
 
@@ -21,7 +21,7 @@ pub(super) struct Process {
     pub(super) samples: Producer,
     /// The last term in which the brokers have logged in here.
     pub(super) login_term: u32,
-    pub(super) night: Option<Night>,
+    pub(super) durability_switch: Option<DurabilitySwitch>,
     /// Index and term of the last frame that it has acknowledged.
     pub(super) acknowledged: Option<(u64, u32)>,
     /// The index of the last change of members that it has applied, and its log's end at that time.

@@ -33,14 +33,14 @@ impl World {
             let Some(process) = host.process.as_mut().filter(|_| self.rng.permille(500)) else {
                 continue;
             };
-            let Some(night) = &process.night else { continue };
-            night.set(is_night);
+            let Some(switch) = &process.durability_switch else { continue };
+            switch.set(is_night);
             let file = process.replica.node_mut().control_mut();
             if is_night && sabotage == Some(Sabotage::RecordNightFirst) {
                 file.durability = Durability::Disk;
             }
             if host.stalled_until <= self.now {
-                let Ok(()) = night.record(Position::FIRST, |durability| {
+                let Ok(()) = switch.record(Position::FIRST, |durability| {
                     if is_night || sabotage != Some(Sabotage::ClearNightLast) {
                         file.durability = durability;
                     }

@@ -5,7 +5,7 @@ use rialto_consensus::{ControlState, FrameLog as _, Members, Node, Settings, Tim
 use rialto_engine::VERSION_MAX;
 use rialto_event_store::{Control, Durability};
 use rialto_node::{
-    Evidence, Found, LogEnd, Night, Replica, ReplicaLog as _, before_repair, start_up,
+    DurabilitySwitch, Evidence, Found, LogEnd, Replica, ReplicaLog as _, before_repair, start_up,
 };
 use rialto_protocol::types::{ClusterKey, Nanos, Position, RECORD_LINES_MAX};
 use rialto_runtime::ring::ring;
@@ -131,7 +131,8 @@ impl World {
             staging_bytes_max: if unbounded { usize::MAX } else { self.staging_bytes },
             seed: plan.seed,
         };
-        let night = (plan.durability == Durability::Memory).then(|| Night::new(file.durability));
+        let durability_switch =
+            (plan.durability == Durability::Memory).then(|| DurabilitySwitch::new(file.durability));
         let gives = plan.sabotage != Some(Sabotage::NoImages);
         let images = if gives { target.images.clone() } else { SimImages::default() };
         let node = Node::new(settings, log, Box::new(images), file, self.moment(host));
@@ -149,7 +150,7 @@ impl World {
             Box::new(link.clone()),
             market,
             (input, hashes),
-            night.clone(),
+            durability_switch.clone(),
         );
         Process {
             replica,
@@ -157,7 +158,7 @@ impl World {
             commands,
             samples,
             login_term: 0,
-            night,
+            durability_switch,
             acknowledged: None,
             last_change: (0, 0),
         }

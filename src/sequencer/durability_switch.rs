@@ -23,7 +23,7 @@ const CLEARED: u8 = 3;
 
 /// The switch, shared by the threads of a node.
 #[derive(Clone, Debug, Default)]
-pub struct Night(Arc<Shared>);
+pub struct DurabilitySwitch(Arc<Shared>);
 
 #[derive(Debug, Default)]
 struct Shared {
@@ -33,21 +33,21 @@ struct Shared {
     durable: AtomicU64,
 }
 
-impl Night {
+impl DurabilitySwitch {
     /// For a node whose control file and log begin with this durability.
     #[must_use]
     pub fn new(durability: Durability) -> Self {
-        let night = Self::default();
+        let durability_switch = Self::default();
         if durability == Durability::Disk {
-            night.set(true);
-            night.0.phase.store(RECORDED, Release);
+            durability_switch.set(true);
+            durability_switch.0.phase.store(RECORDED, Release);
         }
-        night
+        durability_switch
     }
 
     /// Says whether the market is between two days.
-    pub fn set(&self, is_night: bool) {
-        self.0.is_wanted.store(is_night, Release);
+    pub fn set(&self, is_between_days: bool) {
+        self.0.is_wanted.store(is_between_days, Release);
     }
 
     /// For the log's writer, which `is_synced` once it waits for the disk and that has all earlier
