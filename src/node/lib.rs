@@ -32,11 +32,10 @@ use administration::key_ring::KeyRing;
 use administration::reload::Reload;
 #[doc(hidden)]
 pub use administration::reload::check_certificates;
-use cluster::Role;
 #[doc(hidden)]
 pub use cluster::{
-    Evidence, Found, LogEnd, Replica, ReplicaLog, answering_host, before_repair,
-    forget_lone_founding, founds, setting_names, start_up,
+    AddressCheck, ClusterMember, Evidence, Found, LogEnd, Peers, Replica, ReplicaLog, ReplicaParts,
+    Role, answering_host, before_repair, forget_lone_founding, founds, setting_names, start_up,
 };
 pub use cluster::{Link, LinkCounters};
 use monitoring::connections;

@@ -35,9 +35,14 @@ pub struct Intake {
 }
 
 impl Intake {
-    /// Merges `inputs`. With equal receive times, the earlier ring in the list goes first.
+    /// Merges `inputs`. With equal receive times, the earlier ring in the list goes first. The first
+    /// rings are those of the gateways in `progress`, whose commands wait for each other's older
+    /// arrivals.
+    #[doc(hidden)]
     #[must_use]
-    pub fn new(inputs: Vec<Consumer>) -> Self {
+    pub fn open(inputs: Vec<Consumer>, progress: Arc<Progress>) -> Self {
+        let gateways = progress.gateways.len();
+        assert!(gateways <= inputs.len(), "each gateway has a ring");
         Self {
             first: Vec::new(),
             first_taken: 0,
@@ -45,9 +50,9 @@ impl Intake {
             batch: Vec::with_capacity(FRAME_COMMANDS_MAX * RECORD_LINES_MAX),
             ahead: 0,
             now: Nanos::ZERO,
-            progress: Arc::default(),
-            holds: Vec::new(),
-            limits: Vec::new(),
+            progress,
+            holds: vec![Hold::default(); gateways],
+            limits: vec![Nanos::ZERO; gateways],
             is_closing: false,
             cutoff: Nanos::MAX,
         }
@@ -58,14 +63,6 @@ impl Intake {
     #[doc(hidden)]
     pub const fn close(&mut self) {
         self.is_closing = true;
-    }
-
-    /// Makes the commands of each gateway in `progress` wait for the others' older arrivals.
-    #[doc(hidden)]
-    pub fn share(&mut self, progress: &Arc<Progress>) {
-        self.holds = vec![Hold::default(); progress.gateways.len()];
-        self.limits = vec![Nanos::ZERO; progress.gateways.len()];
-        self.progress = Arc::clone(progress);
     }
 
     /// Sets the records that are taken before those in the rings.

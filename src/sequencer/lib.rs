@@ -9,6 +9,7 @@
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
+mod compat;
 mod durability_switch;
 mod intake;
 
@@ -37,6 +38,39 @@ pub const FRAMES_PER_CYCLE_MAX: usize = 4;
 /// duty cycle, and the space that they may leave unused at the end of a segment.
 pub const UNSYNCED_BYTES_MAX: u64 = (FRAMES_PER_CYCLE_MAX as u64 + 1) * FRAME_BYTES_MAX;
 
+/// All that a [`Sequencer`] needs.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct SequencerParts {
+    /// The command log. The term continues at its end.
+    pub log: Writer,
+    /// Whether the first commits wait for the disk.
+    pub durability: Durability,
+    /// Waits for the disk on another thread, because other stages may share the sequencer's.
+    /// `None` = the sequencer's own thread waits.
+    pub syncer: Option<Syncer>,
+    /// Changes the durability between two trading days; it needs a syncer. `None` = the durability
+    /// never changes.
+    pub durability_switch: Option<DurabilitySwitch>,
+    /// The first command of the term.
+    pub start: TermStart,
+    /// The commands that follow `start`, ahead of all in the rings.
+    pub proposals: Vec<Line>,
+    /// The rings of commands, beginning with those of the gateways in `progress`. With equal
+    /// receive times, the earlier ring goes first.
+    pub inputs: Vec<Consumer>,
+    /// The clock towards which log time is adjusted.
+    pub system_clock: SystemClock,
+    /// The time of the engine's next timer, at which an idle sequencer writes a tick.
+    pub alarm: Alarm,
+    /// Learns when the traced order passes the sequencer.
+    pub tracer: Tracer,
+    /// Tells the gateways which frames are appended, and the sequencer what they have not read yet.
+    pub progress: Arc<Progress>,
+    /// The block for [`SequencerCounters`].
+    pub published: CounterBlock,
+}
+
 /// The stage that writes the command log.
 #[derive(Debug)]
 pub struct Sequencer {
@@ -49,8 +83,7 @@ pub struct Sequencer {
     intake: Intake,
     /// Log time; set in the first duty cycle.
     clock: Option<LogClock>,
-    /// The clock towards which log time is adjusted; `None` = steady time.
-    system: Option<SystemClock>,
+    system_clock: SystemClock,
     alarm: Alarm,
     tracer: Tracer,
     progress: Arc<Progress>,
@@ -81,64 +114,28 @@ counter_set! {
 }
 
 impl Sequencer {
-    /// Creates the sequencer for the term in `start`, which continues at the end of `log`. The
-    /// first command is `start`, then come the records of `proposals`, then those in the rings.
-    ///
-    /// With equal receive times, the earlier ring in `inputs` goes first.
+    /// Creates the sequencer for one term.
+    #[doc(hidden)]
     #[must_use]
-    pub fn new(
-        log: Writer,
-        durability: Durability,
-        start: &TermStart,
-        proposals: &[Line],
-        inputs: Vec<Consumer>,
-        published: CounterBlock,
-    ) -> Self {
-        let mut intake = Intake::new(inputs);
-        intake.put_first([start.lines(), proposals].concat());
+    pub fn open(parts: SequencerParts) -> Self {
+        let term = parts.start.term;
+        let mut intake = Intake::open(parts.inputs, Arc::clone(&parts.progress));
+        intake.put_first([parts.start.lines(), &parts.proposals].concat());
         Self {
-            log,
-            durability,
-            syncer: None,
-            durability_switch: None,
-            term: start.term,
+            log: parts.log,
+            durability: parts.durability,
+            syncer: parts.syncer,
+            durability_switch: parts.durability_switch,
+            term,
             intake,
             clock: None,
-            system: None,
-            alarm: Alarm::default(),
-            tracer: Tracer::default(),
-            progress: Arc::default(),
-            counters: SequencerCounters { term: start.term.into(), ..SequencerCounters::default() },
-            published,
+            system_clock: parts.system_clock,
+            alarm: parts.alarm,
+            tracer: parts.tracer,
+            progress: parts.progress,
+            counters: SequencerCounters { term: term.into(), ..SequencerCounters::default() },
+            published: parts.published,
         }
-    }
-
-    /// Tells the gateways which frames are appended, and waits for their older arrivals.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn sharing(mut self, progress: Arc<Progress>) -> Self {
-        self.intake.share(&progress);
-        Self { progress, ..self }
-    }
-
-    /// Reports to `tracer` when the traced order passes the sequencer.
-    #[must_use]
-    pub fn traced(self, tracer: Tracer) -> Self {
-        Self { tracer, ..self }
-    }
-
-    /// Adjusts log time towards the system's clock, and advances it when something is due according
-    /// to `alarm`.
-    #[must_use]
-    #[doc(hidden)]
-    pub fn keeping_time(self, system: SystemClock, alarm: Alarm) -> Self {
-        Self { system: Some(system), alarm, ..self }
-    }
-
-    /// Leaves the syncs of [`Durability::Disk`] to another thread.
-    #[doc(hidden)]
-    pub fn syncing_with(self, syncer: Syncer, durability_switch: Option<DurabilitySwitch>) -> Self {
-        Self { syncer: Some(syncer), durability_switch, ..self }
     }
 
     /// Takes the writer's steps of [`DurabilitySwitch`], while no sync is under way. Returns whether it has
@@ -165,7 +162,7 @@ impl Sequencer {
 
     /// Advances log time to its value at `now`.
     fn time(&mut self, now: Nanos) -> Nanos {
-        let real = self.system.as_mut().map_or(now, |system| system.at(now));
+        let real = self.system_clock.at(now);
         let last = self.log.chain().time;
         let clock = self.clock.get_or_insert_with(|| LogClock::new(now, real, last));
         let time = clock.at(now, real);

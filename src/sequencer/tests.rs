@@ -36,18 +36,39 @@ fn over(
     proposals: &[Line],
     inputs: Vec<Consumer>,
 ) -> (Sequencer, Reader) {
+    let parts = parts(directory, durability, proposals, inputs);
+    let log = parts.log.reader();
+    (Sequencer::open(parts), log)
+}
+
+fn parts(
+    directory: &Path,
+    durability: Durability,
+    proposals: &[Line],
+    inputs: Vec<Consumer>,
+) -> SequencerParts {
     let options = Options::new(LogKind::Commands, 1 << 20);
-    let (writer, _) = Writer::open(directory, options).unwrap();
-    let log = writer.reader();
+    let (log, _) = Writer::open(directory, options).unwrap();
     let start = TermStart {
         header: CommandHeader::internal::<TermStart>(Nanos::ZERO),
         term: 7,
         node: 1,
         ..TermStart::new_zeroed()
     };
-    let sequencer =
-        Sequencer::new(writer, durability, &start, proposals, inputs, CounterBlock::none());
-    (sequencer, log)
+    SequencerParts {
+        log,
+        durability,
+        syncer: None,
+        durability_switch: None,
+        start,
+        proposals: proposals.to_vec(),
+        inputs,
+        system_clock: SystemClock::STEADY,
+        alarm: Alarm::default(),
+        tracer: Tracer::default(),
+        progress: Arc::default(),
+        published: CounterBlock::none(),
+    }
 }
 
 /// The user reference numbers of the next frame's commands (0 for other commands), and the frame's
@@ -206,9 +227,11 @@ fn with_disk_durability_a_cycles_frames_are_committed_at_its_end() {
 fn a_stop_during_a_sync_commits_every_command_while_later_stages_still_run() {
     let (mut producer, consumer) = ring(256, RECORD_LINES_MAX);
     let directory = tempfile::tempdir().unwrap();
-    let (sequencer, mut log) = over(directory.path(), Durability::Disk, &[], vec![consumer]);
+    let parts = parts(directory.path(), Durability::Disk, &[], vec![consumer]);
+    let mut log = parts.log.reader();
     let syncer = Syncer::start(directory.path(), 1 << 20).unwrap();
-    let mut agents = Composite::new(vec![Box::new(sequencer.syncing_with(syncer, None))]);
+    let sequencer = Sequencer::open(SequencerParts { syncer: Some(syncer), ..parts });
+    let mut agents = Composite::new(vec![Box::new(sequencer)]);
     push(&mut producer, 1, 1);
     agents.do_work(Nanos(1_000)).unwrap();
     assert!(next_frame(&mut log).is_none(), "the frame waits for the disk");

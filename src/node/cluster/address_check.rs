@@ -25,7 +25,7 @@ const FRESH: Nanos = Nanos::from_secs(2);
 
 /// The guard of a service address.
 #[derive(Debug, Default)]
-pub(crate) struct AddressCheck {
+pub struct AddressCheck {
     addresses: Vec<SocketAddr>,
     /// Shared with a thread that connects until nothing answers, or this is dropped.
     has_answered: Arc<AtomicBool>,
@@ -52,8 +52,9 @@ impl AddressCheck {
         Ok(check)
     }
 
-    /// A check that gets its answers from [`AddressCheck::answer`].
-    pub(super) fn simulated() -> Self {
+    /// A check that gets its answers from the simulator.
+    #[must_use]
+    pub fn simulated() -> Self {
         let check = Self::default();
         Self { simulated: Some(Arc::clone(&check.has_answered)), ..check }
     }

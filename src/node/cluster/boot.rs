@@ -20,16 +20,15 @@ use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::file::boot_id;
 
 use super::address_check::AddressCheck;
-use super::heap::HeapReserve;
 use super::identity::{Evidence, Found, Life, life, start_up};
 use super::images::NodeImages;
 use super::installing::{INSTALLED, install, remove_taken};
 use super::peers::{PeerCounters, Peers};
-use super::{ConsensusNode, KeptControl, ReplicaParts, Role, SharedSettings, link};
+use super::{ClusterMember, ConsensusNode, KeptControl, Role, link};
 use crate::administration::exchange;
 use crate::startup::boot::{
-    Booted, Order, TERM_GRACE_MS, books_to, check_place, first_commands, first_durability,
-    landmarks, say_opened, set_aside,
+    Booted, Order, books_to, check_place, first_commands, first_durability, landmarks, say_opened,
+    set_aside,
 };
 use crate::startup::days::{day_after_loss, first_day, used_by_now};
 use crate::startup::derived::{self, Derived};
@@ -134,7 +133,7 @@ pub(crate) fn boot(
     let Derived { engine, engine_blocks, events, entry_point, held } =
         derived::recover(config, opened, (&limits, restart), &mut counters, now)?;
     let on_close = start.books_out.map(|path| books_to(path, config));
-    let again = day_that_goes_on(config, &was, &engine, now)?;
+    let after_loss = day_that_goes_on(config, &was, &engine, now)?;
     let control = SharedControl::new(file);
     let commands_reader = commands.reader();
     let link = match start.link {
@@ -157,23 +156,21 @@ pub(crate) fn boot(
     }
     node.probe_paths(cluster.mtu);
     let published = counters.block("replica", PeerCounters::NAMES);
-    let mut peers = Peers::new(SharedSettings::new(config), published);
-    peers.is_manual = cluster.failover == Failover::Manual;
-    peers.jump_limit = time_jump::limit(config, engine.engine(), node.log().chain().time, now);
+    let jump_limit = time_jump::limit(config, engine.engine(), node.log().chain().time, now);
+    let mut peers = Peers::new(config, jump_limit, published);
     peers.tell(&mut node, moment.monotonic);
     let booted = Booted {
-        order: Order::Replicated(Box::new(ReplicaParts {
+        order: Order::Replicated(Box::new(ClusterMember {
             node,
             link,
-            heap: HeapReserve::new(config.prefaults()),
+            prefaults_heap: config.prefaults(),
             role,
             requests: Queue::default(),
             peers,
-            address: AddressCheck::start(config).map_err(NodeError::Thread)?,
+            address_check: AddressCheck::start(config).map_err(NodeError::Thread)?,
             market,
-            again,
+            after_loss,
             stall_max: stall_max(cluster),
-            grace_ms: TERM_GRACE_MS,
             outage: config.outage(),
             durability_switch,
         })),

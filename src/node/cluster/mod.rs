@@ -20,6 +20,7 @@ mod requests;
 mod role;
 mod settings;
 
+pub use address_check::AddressCheck;
 pub(super) use boot::boot;
 pub use founding::{answering_host, forget_lone_founding, founds};
 pub(crate) use identity::renounced;
@@ -28,14 +29,16 @@ pub(crate) use link::open as open_link;
 pub use link::{Link, LinkCounters};
 #[cfg(test)]
 pub(super) use peers::PeerCounters;
-pub use replica::Replica;
-pub(super) use replica::{ReplicaCounters, ReplicaParts};
+pub use peers::Peers;
+pub(super) use replica::ReplicaCounters;
+pub use replica::{ClusterMember, Replica, ReplicaParts};
 use rialto_consensus as consensus;
 use rialto_consensus::{CommandLog, ControlState, FrameLog, Members, NodeId, StoreFailure};
 use rialto_event_store::{Control, Durability, StoreError};
 use rialto_protocol::types::{FrameChain, Position};
 use rialto_runtime::log::warn;
-pub(super) use role::{Led, Role};
+pub(super) use role::Led;
+pub use role::Role;
 pub use settings::setting_names;
 pub(crate) use settings::{ACCESS_FILE_BIT, SharedSettings};
 
@@ -88,7 +91,7 @@ impl ReplicaLog for CommandLog {
 
 /// The persistent state of consensus, in the node's control file.
 #[derive(Debug)]
-pub(super) struct KeptControl {
+pub struct KeptControl {
     file: SharedControl,
     state: ControlState,
     role: Role,

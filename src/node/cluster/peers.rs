@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use rialto_config::{Config, Failover};
 use rialto_consensus::{Control, FrameLog, JumpLimit, Moment, Node, Stranger, Troubles};
 use rialto_net::Probes;
 use rialto_protocol::types::Nanos;
@@ -71,7 +72,7 @@ counter_set! {
 
 /// Connects consensus with the node's health and counters.
 #[derive(Debug)]
-pub(crate) struct Peers {
+pub struct Peers {
     /// This node's fitness, which its watchdog determines.
     pub(crate) fitness: SharedFitness,
     pub(crate) settings: SharedSettings,
@@ -79,23 +80,36 @@ pub(crate) struct Peers {
     pub(crate) identity: KnownIdentity,
     /// The probes of the trading network. The DPDK port and the watchdog share them.
     pub(crate) probes: Arc<Probes>,
-    pub(super) is_manual: bool,
-    pub(super) jump_limit: JumpLimit,
+    is_manual: bool,
+    jump_limit: JumpLimit,
     last: PeerCounters,
     published: CounterBlock,
 }
 
-impl Peers {
-    pub(super) fn new(settings: SharedSettings, published: CounterBlock) -> Self {
+impl Default for Peers {
+    /// For a host without a configuration and without counters, as in the simulator.
+    fn default() -> Self {
         Self {
             fitness: SharedFitness::default(),
-            settings,
+            settings: SharedSettings::default(),
             identity: KnownIdentity::default(),
             probes: Arc::default(),
             is_manual: false,
             jump_limit: JumpLimit::default(),
             last: PeerCounters::default(),
+            published: CounterBlock::none(),
+        }
+    }
+}
+
+impl Peers {
+    pub(super) fn new(config: &Config, jump_limit: JumpLimit, published: CounterBlock) -> Self {
+        Self {
+            settings: SharedSettings::new(config),
+            is_manual: config.cluster().is_some_and(|it| it.failover == Failover::Manual),
+            jump_limit,
             published,
+            ..Self::default()
         }
     }
 

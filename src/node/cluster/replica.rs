@@ -33,7 +33,7 @@ use super::peers::Peers;
 use super::requests::{Context, Pending, SURVEY_INTERVAL};
 use super::{KeptControl, Link, ReplicaLog, Role};
 use crate::DurabilitySwitch;
-use crate::startup::boot::lowered;
+use crate::startup::boot::{TERM_GRACE_MS, lowered};
 use rialto_sequencer::{FRAMES_PER_CYCLE_MAX, Intake, is_tick_due};
 
 /// Longest time in which a leader without new commands proposes nothing. Each of its frames makes
@@ -48,37 +48,61 @@ const RENEW_INTERVAL: Nanos = Nanos::from_millis(500);
 /// Limit of messages that are handled in a duty cycle.
 const MESSAGES_PER_CYCLE_MAX: usize = 64;
 
-/// The parts of a replica.
-pub(crate) struct ReplicaParts<L: FrameLog = CommandLog, C = KeptControl> {
+/// A node as a member of its cluster: the parts of a replica that exist before the stages are wired.
+pub struct ClusterMember<L: FrameLog = CommandLog, C = KeptControl> {
     /// Consensus over the command log.
-    pub(crate) node: Node<L, C>,
+    pub node: Node<L, C>,
     /// The transport to the other nodes.
-    pub(crate) link: Box<dyn Link>,
-    /// Memory for the buffers of consensus.
-    pub(crate) heap: HeapReserve,
+    pub link: Box<dyn Link>,
+    /// Whether the replica grows its thread's heap in advance, for the buffers of consensus.
+    pub prefaults_heap: bool,
     /// Tells the stages whether the node leads.
-    pub(crate) role: Role,
+    pub role: Role,
     /// Operators' requests.
-    pub(crate) requests: Queue,
+    pub requests: Queue,
     /// The health of this node and of the others.
-    pub(crate) peers: Peers,
-    pub(crate) address: AddressCheck,
+    pub peers: Peers,
+    /// Keeps an elected node from serving while another venue has the service address.
+    pub address_check: AddressCheck,
     /// The first commands of an empty log; empty if another node has founded the cluster.
-    pub(crate) market: Vec<Line>,
+    pub market: Vec<Line>,
     /// Commands that restart the trading day after the start of the first term, if commits may have
     /// been lost.
-    pub(crate) again: Vec<Line>,
+    pub after_loss: Vec<Line>,
     /// A stage that stood still for this long no longer leads.
-    pub(crate) stall_max: Nanos,
-    /// Minimum time that every port has to reconnect after a change of the leader.
-    pub(crate) grace_ms: u32,
-    pub(crate) outage: rialto_config::Outage,
-    pub(crate) durability_switch: Option<DurabilitySwitch>,
+    pub stall_max: Nanos,
+    /// How trading reopens after a time without a leader.
+    pub outage: rialto_config::Outage,
+    /// Changes the durability between two trading days; `None` = it never changes.
+    pub durability_switch: Option<DurabilitySwitch>,
+}
+
+/// All that a [`Replica`] needs.
+#[derive(Debug)]
+pub struct ReplicaParts<L: FrameLog, C> {
+    /// Consensus, and the node's other ties to its cluster.
+    pub member: ClusterMember<L, C>,
+    /// The rings of commands, beginning with those of the gateways in `progress`. With equal
+    /// receive times, the earlier ring goes first.
+    pub inputs: Vec<Consumer>,
+    /// The ring that brings hashes of the engine's state.
+    pub state_hashes: Consumer,
+    /// The time of the engine's next timer, at which an idle leader proposes a tick.
+    pub alarm: Alarm,
+    /// Learns when the traced order is proposed.
+    pub tracer: Tracer,
+    /// Tells the gateways which frames are proposed, and the replica what they have not read yet.
+    pub progress: Arc<Progress>,
+    /// The block for the replica's counters.
+    pub published: CounterBlock,
+    /// The block for the link's counters.
+    pub link_published: CounterBlock,
 }
 
 /// The stage that replaces the sequencer in a cluster.
 pub struct Replica<L: FrameLog, C> {
-    parts: ReplicaParts<L, C>,
+    member: ClusterMember<L, C>,
+    heap: HeapReserve,
     intake: Intake,
     pacing: Pacing,
     /// The clock that log time follows.
@@ -178,22 +202,18 @@ counter_set! {
 }
 
 impl<L: ReplicaLog, C: Control> Replica<L, C> {
-    /// Orders the commands of `inputs` while the node leads. `samples` brings hashes of the
-    /// engine's state, and `alarm` the time of its next timer. The counters of the link go to
-    /// `moved`.
-    pub(crate) fn new(
-        parts: ReplicaParts<L, C>,
-        inputs: Vec<Consumer>,
-        (samples, alarm): (Consumer, Alarm),
-        (published, moved): (CounterBlock, CounterBlock),
-    ) -> Self {
-        parts.role.set_durable(parts.node.log().durable_end());
+    /// Creates the replica. It follows until its node is elected.
+    #[must_use]
+    pub fn open(parts: ReplicaParts<L, C>) -> Self {
+        let member = parts.member;
+        member.role.set_durable(member.node.log().durable_end());
         Self {
-            parts,
-            intake: Intake::new(inputs),
+            heap: HeapReserve::new(member.prefaults_heap),
+            member,
+            intake: Intake::open(parts.inputs, Arc::clone(&parts.progress)),
             system: SystemClock::default(),
-            alarm,
-            samples,
+            alarm: parts.alarm,
+            samples: parts.state_hashes,
             pending: VecDeque::new(),
             asked_versions: Nanos::ZERO,
             term: 0,
@@ -203,25 +223,14 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             pacing: Pacing::default(),
             present: None,
             message: Vec::new(),
-            tracer: Tracer::default(),
-            progress: Arc::default(),
+            tracer: parts.tracer,
+            progress: parts.progress,
             counters: ReplicaCounters::default(),
-            published,
+            published: parts.published,
             publish_at: Nanos::ZERO,
             renew_at: Nanos::ZERO,
-            moved,
+            moved: parts.link_published,
         }
-    }
-
-    /// Tells the gateways which frames are proposed.
-    pub(crate) fn sharing(mut self, progress: Arc<Progress>) -> Self {
-        self.intake.share(&progress);
-        Self { progress, ..self }
-    }
-
-    /// Reports to `tracer` when the traced order is proposed.
-    pub(crate) fn traced(self, tracer: Tracer) -> Self {
-        Self { tracer, ..self }
     }
 
     /// One duty cycle.
@@ -232,20 +241,20 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         let now = moment.monotonic;
         if self.term != 0 && now >= self.renew_at {
             self.renew_at = now.after(RENEW_INTERVAL);
-            self.parts.role.renew(self.renew_at.after(self.parts.stall_max));
+            self.member.role.renew(self.renew_at.after(self.member.stall_max));
         }
-        self.parts.heap.make();
-        let committed = self.parts.node.committed();
-        let mut work = self.parts.link.do_work()?;
+        self.heap.make();
+        let committed = self.member.node.committed();
+        let mut work = self.member.link.do_work()?;
         work += self.listen(moment)?;
         // The market, and the session after a loss, are known to this process alone.
-        let log = self.parts.node.log();
+        let log = self.member.node.log();
         self.unwritten.take_if(|it| !self.intake.has_first() && it.rest(log, committed).is_empty());
         let has_first = self.lacks_market()
-            || !self.parts.again.is_empty()
+            || !self.member.after_loss.is_empty()
             || (self.is_founding && self.intake.has_first())
             || (self.term == 0 && self.unwritten.is_some());
-        let ReplicaParts { node, link, .. } = &mut self.parts;
+        let ClusterMember { node, link, .. } = &mut self.member;
         node.hold_promotions(has_first);
         node.do_work(moment, link)?;
         for (host, address) in node.newcomers() {
@@ -262,18 +271,19 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             work += self.propose(moment)?;
         }
         // Sends the messages of this cycle before it ends.
-        work += self.parts.link.end_cycle()?;
+        work += self.member.link.end_cycle()?;
         if now >= self.publish_at {
             self.switch_durability()?;
             self.publish(moment);
         }
         // Work wakes the engine, and a commit can come without a message: by this node's own sync.
-        Ok(work + usize::from(self.parts.node.committed() > committed))
+        Ok(work + usize::from(self.member.node.committed() > committed))
     }
 
     /// Takes the writer's steps of [`DurabilitySwitch`].
     fn switch_durability(&mut self) -> Result<(), AgentError> {
-        let ReplicaParts { node, durability_switch: Some(durability_switch), .. } = &mut self.parts
+        let ClusterMember { node, durability_switch: Some(durability_switch), .. } =
+            &mut self.member
         else {
             return Ok(());
         };
@@ -287,7 +297,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
 
     /// Takes a burst of messages from other nodes. The node responds in its `do_work`.
     fn listen(&mut self, now: Moment) -> WorkResult {
-        let Self { parts: ReplicaParts { node, link, .. }, message, .. } = self;
+        let Self { member: ClusterMember { node, link, .. }, message, .. } = self;
         let mut work = 0;
         for _ in 0..MESSAGES_PER_CYCLE_MAX {
             if !link.receive(message) {
@@ -304,7 +314,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     /// Sends state hashes to the other nodes. While this node leads, it also records a hash in the
     /// log once most nodes have agreed.
     fn compare(&mut self) {
-        let node = &mut self.parts.node;
+        let node = &mut self.member.node;
         while let Some(record) = self.samples.peek() {
             if let Some(&StateHash { at_sequence: at, hash, .. }) = StateHash::view(record) {
                 node.has_come_to(Sample { at, hash });
@@ -322,12 +332,12 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
 
     /// Carries out an operator's request, and answers pending ones.
     fn obey(&mut self, now: Moment) -> Result<(), AgentError> {
-        let new = self.parts.requests.take();
+        let new = self.member.requests.take();
         if new.is_none() && self.pending.is_empty() {
             return Ok(());
         }
         let leader = self.leader(now.monotonic);
-        let Self { parts: ReplicaParts { node, link, .. }, intake, pending, .. } = self;
+        let Self { member: ClusterMember { node, link, .. }, intake, pending, .. } = self;
         let mut context = Context { node, link, intake, leader, now };
         if let Some((request, responder)) = new {
             info!(?request, "operator's request");
@@ -342,27 +352,27 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
 
     /// The host that leads: one that this node still hears, or its own once it serves.
     fn leader(&self, now: Nanos) -> Option<u32> {
-        let node = &self.parts.node;
+        let node = &self.member.node;
         let waits = node.is_leader() && self.term == 0;
         node.stand(now).hears.filter(|_| !waits).map(|leader| leader.host)
     }
 
     /// Whether this node has a market for a log that has none.
     fn lacks_market(&self) -> bool {
-        !self.parts.market.is_empty() && self.parts.node.log().chain().next_sequence == 1
+        !self.member.market.is_empty() && self.member.node.log().chain().next_sequence == 1
     }
 
     /// Until it has written the market, a founder asks all hosts which version they support.
     fn ask_for_versions(&mut self, now: Nanos) {
         if self.lacks_market() && now.since(self.asked_versions) >= SURVEY_INTERVAL {
             self.asked_versions = now;
-            self.parts.node.survey(&mut self.parts.link);
+            self.member.node.survey(&mut self.member.link);
         }
     }
 
     /// Gives up the leadership if a stage has given up its term.
     fn resign(&mut self, now: Moment) -> Result<(), AgentError> {
-        let ReplicaParts { node, link, role, .. } = &mut self.parts;
+        let ClusterMember { node, link, role, .. } = &mut self.member;
         if self.term != 0 && role.is_given_up(self.term) && node.is_leader() {
             node.resign(now, link)?;
         }
@@ -372,7 +382,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     /// Tells the stages when the leadership changes, and begins a new term when this node becomes
     /// the leader.
     fn follow_or_lead(&mut self, now: Moment) {
-        let ReplicaParts { node, role, address, .. } = &mut self.parts;
+        let ClusterMember { node, role, address_check: address, .. } = &mut self.member;
         let term = u32::try_from(node.term()).expect("terms count elections");
         if self.term != 0 && (self.term != term || !node.is_leader()) {
             let why = if self.term == term {
@@ -400,7 +410,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             let beginning = self.beginning(term, now.wall);
             self.intake.put_first(beginning);
         }
-        let ReplicaParts { node, role, .. } = &self.parts;
+        let ClusterMember { node, role, .. } = &self.member;
         let follows = || !node.is_leader() && node.stand(now.monotonic).hears.is_some();
         if !role.has_joined() && ((self.term != 0 && !self.is_founding) || follows()) {
             role.join();
@@ -414,8 +424,8 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
 
     /// The first commands of a term: its start, and what the log lacks of the market.
     fn beginning(&mut self, term: u32, now: Nanos) -> Vec<Line> {
-        let again = std::mem::take(&mut self.parts.again);
-        let ReplicaParts { node, market, grace_ms, outage, .. } = &self.parts;
+        let again = std::mem::take(&mut self.member.after_loss);
+        let ClusterMember { node, market, outage, .. } = &self.member;
         // Elections write frames without commands, also while no broker is served.
         let mut frames = (1..=node.log().chain().index).rev().map_while(|at| node.log().header(at));
         let gap = frames.find(|frame| frame.count > 0).map_or(Nanos::ZERO, |it| now.since(it.time));
@@ -423,7 +433,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             header: CommandHeader::internal::<TermStart>(now),
             term,
             node: node.id().host,
-            term_grace_ms: *grace_ms,
+            term_grace_ms: TERM_GRACE_MS,
             ..TermStart::new_zeroed()
         }
         .with_reopening_ms(outage.reopening_ms(gap));
@@ -453,13 +463,13 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
 
     /// Proposes waiting commands.
     fn propose(&mut self, now: Moment) -> WorkResult {
-        let (mut work, time) = (0, self.parts.node.log_time(now));
+        let (mut work, time) = (0, self.member.node.log_time(now));
         self.intake.set_time(now.monotonic, time);
         for _ in 0..FRAMES_PER_CYCLE_MAX {
-            if !self.parts.node.may_propose() {
+            if !self.member.node.may_propose() {
                 return Ok(work);
             }
-            if let Some(until) = self.pacing.holds(now.monotonic, self.parts.node.committed()) {
+            if let Some(until) = self.pacing.holds(now.monotonic, self.member.node.committed()) {
                 if self.intake.has_waiting() {
                     wake::at(until);
                 }
@@ -474,10 +484,10 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             self.intake.tell(&self.tracer);
             self.propose_batch(count, now)?;
             let is_full = count == FRAME_COMMANDS_MAX;
-            self.pacing.note(now.monotonic, self.parts.node.log().chain().index, is_full);
+            self.pacing.note(now.monotonic, self.member.node.log().chain().index, is_full);
             work += count;
         }
-        let last = self.parts.node.log().chain().time;
+        let last = self.member.node.log().chain().time;
         let is_due = is_tick_due(last, time, self.alarm.time()) || time.since(last) >= SILENCE_MAX;
         if work == 0 && is_due {
             self.intake.gather_tick(time);
@@ -488,7 +498,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     }
 
     fn propose_batch(&mut self, count: usize, now: Moment) -> Result<(), AgentError> {
-        let ReplicaParts { node, link, .. } = &mut self.parts;
+        let ClusterMember { node, link, .. } = &mut self.member;
         let count = u16::try_from(count).expect("at most FRAME_COMMANDS_MAX");
         let proposed = node.propose_lines(now, count, self.intake.batch(), link)?;
         // `may_propose` was true before the batch was gathered, and nothing has changed since.
@@ -500,7 +510,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     }
 
     fn check_address(&mut self, now: Nanos) {
-        let ReplicaParts { node, address, .. } = &mut self.parts;
+        let ClusterMember { node, address_check: address, .. } = &mut self.member;
         let last = node.stand(now).hears.and_then(|_| node.log().header(node.committed()));
         match last.filter(|frame| u64::from(frame.term) == node.term()) {
             Some(FrameHeader { count: 1.., .. }) => address.note_served(now),
@@ -520,11 +530,11 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         let now = moment.monotonic;
         self.publish_at = now.after(PUBLISH_INTERVAL);
         self.check_address(now);
-        self.parts.peers.look(&mut self.parts.node, &mut *self.parts.link, moment);
-        let node = &self.parts.node;
-        self.parts.role.set_durable(node.log().durable_end());
+        self.member.peers.look(&mut self.member.node, &mut *self.member.link, moment);
+        let node = &self.member.node;
+        self.member.role.set_durable(node.log().durable_end());
         if self.present.is_some_and(|index| self.progress.applied.get() >= index) {
-            self.parts.role.caught_up().set();
+            self.member.role.caught_up().set();
         } else {
             self.present = node.leaders_commit(now);
         }
@@ -558,7 +568,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             ..self.counters
         };
         self.published.publish_now(&self.counters);
-        self.moved.publish_now(&self.parts.link.moved());
+        self.moved.publish_now(&self.member.link.moved());
     }
 }
 
@@ -580,15 +590,21 @@ impl Agent for Replica<CommandLog, KeptControl> {
     fn on_close(&mut self) -> Result<(), AgentError> {
         self.publish(Moment { monotonic: steady_time(), wall: real_time() });
         info!(counters = ?self.counters, "replica closed");
-        Ok(self.parts.node.log_mut().sync_all()?)
+        Ok(self.member.node.log_mut().sync_all()?)
     }
 }
 
 impl<L: FrameLog, C> fmt::Debug for Replica<L, C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Replica")
-            .field("node", &self.parts.node)
+            .field("node", &self.member.node)
             .field("leads", &self.term)
             .finish_non_exhaustive()
+    }
+}
+
+impl<L: FrameLog, C> fmt::Debug for ClusterMember<L, C> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ClusterMember").field("node", &self.node).finish_non_exhaustive()
     }
 }

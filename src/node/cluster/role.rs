@@ -10,7 +10,7 @@ use rialto_runtime::log::warn;
 /// The term that this node leads, set by consensus and read by the stages, and the terms that
 /// stages have given up.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Role(Arc<Terms>);
+pub struct Role(Arc<Terms>);
 
 #[derive(Debug, Default)]
 struct Terms {
@@ -28,7 +28,8 @@ struct Terms {
 
 impl Role {
     /// The term that the node leads; 0 = it follows.
-    pub(crate) fn term(&self) -> u32 {
+    #[must_use]
+    pub fn term(&self) -> u32 {
         self.0.leads.load(Ordering::Acquire)
     }
 

@@ -23,7 +23,7 @@ use zerocopy::FromZeros as _;
 
 use crate::administration::books;
 use crate::administration::exchange;
-use crate::cluster::ReplicaParts;
+use crate::cluster::ClusterMember;
 use crate::startup::data_loss::{Evidence, LogState, judge, unsynced};
 use crate::startup::days::{day_after_loss, first_day, used_by_now};
 use crate::startup::derived::{self, Derived};
@@ -68,7 +68,7 @@ pub(crate) enum Order {
     /// The sequencer of a node without a cluster.
     Alone(Box<Alone>),
     /// The node's replica of the cluster's log.
-    Replicated(Box<ReplicaParts>),
+    Replicated(Box<ClusterMember>),
 }
 
 /// What the sequencer of a node without a cluster starts with.
@@ -272,8 +272,8 @@ pub(crate) fn landmarks(snapshots: &Snapshots) -> Result<Option<(Landmark, Landm
     Ok(newest.map(|mark| (Landmark::of(&mark.commands), mark.events)))
 }
 
-/// The durability with which a node begins, and the switch of one that has nights. That begins as
-/// it has ended, so that a second power cut during the start loses nothing either.
+/// The durability with which a node begins, and its switch, if it has one. Such a node begins
+/// as it has ended, so that a second power cut during the start loses nothing either.
 pub(crate) fn first_durability(
     config: &Config,
     was: Option<&Control>,

@@ -274,7 +274,7 @@ struct Frames {
 
 impl Frames {
     fn add_commands(&mut self, commands: Vec<Line>) {
-        let mut intake = Intake::new(Vec::new());
+        let mut intake = Intake::open(Vec::new(), std::sync::Arc::default());
         intake.put_first(commands);
         while let count @ 1.. = intake.gather() {
             let count = u16::try_from(count).expect("at most FRAME_COMMANDS_MAX");

@@ -7,11 +7,11 @@ use rialto_event_store::{Durability, LogKind, Options, Writer};
 use rialto_protocol::types::command::{CommandHeader, DayStart, TermStart};
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{Date, Nanos, Record as _, SessionId};
-use rialto_runtime::agent::{Agent as _, Alarm, SystemClock};
+use rialto_runtime::agent::{Agent as _, Alarm, SystemClock, Tracer};
 use rialto_runtime::counters::CounterBlock;
 use zerocopy::FromZeros as _;
 
-use rialto_sequencer::Sequencer;
+use rialto_sequencer::{Sequencer, SequencerParts};
 
 const SEGMENT_BYTES: u64 = 1 << 20;
 const START: Nanos = Nanos::from_secs(1_772_461_800);
@@ -49,10 +49,20 @@ fn an_idle_hour_writes_a_frame_per_second_and_less_than_a_megabyte() {
         session: SessionId::new("2603020001").unwrap(),
         ..DayStart::new_zeroed()
     };
-    let first = [limits.lines(), day.lines()].concat();
-    let (durability, blank) = (Durability::Memory, CounterBlock::none());
-    let sequencer = Sequencer::new(commands, durability, &start, &first, Vec::new(), blank);
-    let mut sequencer = sequencer.keeping_time(SystemClock::STEADY, alarm);
+    let mut sequencer = Sequencer::open(SequencerParts {
+        log: commands,
+        durability: Durability::Memory,
+        syncer: None,
+        durability_switch: None,
+        start,
+        proposals: [limits.lines(), day.lines()].concat(),
+        inputs: Vec::new(),
+        system_clock: SystemClock::STEADY,
+        alarm,
+        tracer: Tracer::default(),
+        progress: std::sync::Arc::default(),
+        published: CounterBlock::none(),
+    });
     // An idle thread runs its agents this often.
     for millis in (0..SECONDS * 1_000).step_by(2) {
         let now = START.after(Nanos::from_millis(millis));

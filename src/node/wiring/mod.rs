@@ -23,7 +23,7 @@ use rialto_runtime::counters::{CounterFile, CounterSet as _, Rejects};
 use rialto_runtime::log::warn;
 use rialto_runtime::ring::{Consumer, Producer, ring};
 
-use crate::cluster::{LinkCounters, Replica, ReplicaCounters, Role};
+use crate::cluster::{LinkCounters, Replica, ReplicaCounters, ReplicaParts, Role};
 use crate::monitoring::latency::Latency;
 use crate::network::access::AccessFile;
 use crate::network::devices::Devices;
@@ -32,7 +32,7 @@ use crate::wiring::fronts::{
     Front, led, order_entry, order_entry_local, order_entry_tls, shard_name,
 };
 use crate::{Bench, NodeError};
-use rialto_sequencer::{Sequencer, SequencerCounters};
+use rialto_sequencer::{Sequencer, SequencerCounters, SequencerParts};
 
 /// Lines of a gateway's command ring: space for at least 4,096 orders.
 const COMMAND_RING_LINES: usize = 16 * 1024;
@@ -338,19 +338,34 @@ fn ordering(
             let Alone { log, syncer, durability_switch, start, proposals, day } = *alone;
             let published = counters.block(Stage::Sequencer.name(), SequencerCounters::NAMES);
             inputs.push(hashes);
-            let sequencer = Sequencer::new(log, durability, &start, &proposals, inputs, published);
-            let sequencer = sequencer.keeping_time(SystemClock::default(), alarm.clone());
-            let sequencer =
-                sequencer.syncing_with(syncer, durability_switch).sharing(Arc::clone(progress));
-            let agent = Box::new(sequencer.traced(tracer.clone()));
+            let agent = Box::new(Sequencer::open(SequencerParts {
+                log,
+                durability,
+                syncer: Some(syncer),
+                durability_switch,
+                start,
+                proposals,
+                inputs,
+                system_clock: SystemClock::default(),
+                alarm: alarm.clone(),
+                tracer: tracer.clone(),
+                progress: Arc::clone(progress),
+                published,
+            }));
             Ordering { agent, term: start.term, day, role: None }
         }
-        Order::Replicated(parts) => {
-            let published = counters.block("replica", ReplicaCounters::NAMES);
-            let published = (published, counters.block("link", LinkCounters::NAMES));
-            let role = Some((parts.role.clone(), parts.stall_max));
-            let replica = Replica::new(*parts, inputs, (hashes, alarm.clone()), published);
-            let agent = Box::new(replica.sharing(Arc::clone(progress)).traced(tracer.clone()));
+        Order::Replicated(member) => {
+            let role = Some((member.role.clone(), member.stall_max));
+            let agent = Box::new(Replica::open(ReplicaParts {
+                member: *member,
+                inputs,
+                state_hashes: hashes,
+                alarm: alarm.clone(),
+                tracer: tracer.clone(),
+                progress: Arc::clone(progress),
+                published: counters.block("replica", ReplicaCounters::NAMES),
+                link_published: counters.block("link", LinkCounters::NAMES),
+            }));
             Ordering { agent, term: 0, day: None, role }
         }
     }

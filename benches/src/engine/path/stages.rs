@@ -21,7 +21,7 @@ use rialto::gateway::{
 use rialto::market_data::{FeedCounters, FeedStart, MarketData, MarketDataParts, Publishes};
 use rialto::net::{DATAGRAM_LINES_MAX, Transport};
 use rialto::ring::{Consumer, Producer, ring};
-use rialto::sequencer::{Sequencer, SequencerCounters};
+use rialto::sequencer::{Sequencer, SequencerCounters, SequencerParts};
 use rialto::types::command::{CommandHeader, DayStart, TermStart};
 use rialto::types::{
     ClusterKey, Date, Nanos, PortKind, PortName, RECORD_LINES_MAX, Record as _, ResumeState,
@@ -103,10 +103,21 @@ impl Core {
         let (mut rings, inputs): (Vec<_>, _) =
             (0..gateways).map(|_| ring(RING_LINES, RECORD_LINES_MAX)).unzip();
         let commands = rings.remove(0);
-        let sequencer =
-            Sequencer::new(command_log, Durability::Memory, &start, &proposals, inputs, published);
         let (now, scratch, progress) = (OPENING, None, Arc::new(Progress::of_gateways(gateways)));
-        let sequencer = sequencer.sharing(Arc::clone(&progress));
+        let sequencer = Sequencer::open(SequencerParts {
+            log: command_log,
+            durability: Durability::Memory,
+            syncer: None,
+            durability_switch: None,
+            start,
+            proposals,
+            inputs,
+            system_clock: rialto::agent::SystemClock::STEADY,
+            alarm: rialto::agent::Alarm::default(),
+            tracer: rialto::agent::Tracer::default(),
+            progress: Arc::clone(&progress),
+            published,
+        });
         let engine = EngineAgent::open(EngineParts {
             progress: Arc::clone(&progress),
             published: engine_blocks,

@@ -1,13 +1,20 @@
 //! Starts and stops the simulated nodes. The node's own start-up runs on the simulated disk:
 //! host 1 founds the cluster, and the others join it.
 
+use std::sync::Arc;
+
+use rialto_config::Outage;
 use rialto_consensus::{ControlState, FrameLog as _, Members, Node, Settings, Timing};
+use rialto_control_plane::requests::Queue;
 use rialto_engine::VERSION_MAX;
 use rialto_event_store::{Control, Durability};
 use rialto_node::{
-    DurabilitySwitch, Evidence, Found, LogEnd, Replica, ReplicaLog as _, before_repair, start_up,
+    AddressCheck, ClusterMember, DurabilitySwitch, Evidence, Found, LogEnd, Peers, Replica,
+    ReplicaLog as _, ReplicaParts, Role, before_repair, start_up,
 };
 use rialto_protocol::types::{ClusterKey, Nanos, Position, RECORD_LINES_MAX};
+use rialto_runtime::agent::{Alarm, Tracer};
+use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::ring::ring;
 
 use super::Sabotage;
@@ -145,13 +152,32 @@ impl World {
         let link = SimLink::default();
         let market =
             if host == 1 { [market(), target.large_market.clone()].concat() } else { Vec::new() };
-        let replica = Replica::simulated(
+        let member = ClusterMember {
             node,
-            Box::new(link.clone()),
+            link: Box::new(link.clone()),
+            prefaults_heap: false,
+            role: Role::default(),
+            requests: Queue::default(),
+            peers: Peers::default(),
+            address_check: AddressCheck::simulated(),
             market,
-            (input, hashes),
-            durability_switch.clone(),
-        );
+            after_loss: Vec::new(),
+            stall_max: Nanos::MAX,
+            outage: Outage::default(),
+            durability_switch: durability_switch.clone(),
+        };
+        let no_timer = Alarm::default();
+        no_timer.set(Nanos::MAX);
+        let replica = Replica::open(ReplicaParts {
+            member,
+            inputs: vec![input],
+            state_hashes: hashes,
+            alarm: no_timer,
+            tracer: Tracer::default(),
+            progress: Arc::default(),
+            published: CounterBlock::none(),
+            link_published: CounterBlock::none(),
+        });
         Process {
             replica,
             link,
