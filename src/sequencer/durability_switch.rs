@@ -1,9 +1,14 @@
-//! Between two trading days a node whose commits count in memory makes them wait for the disk, so
-//! that a power cut loses nothing. Each host switches by itself.
+//! The durability switch. Between two trading days, a node whose commits count in memory makes them
+//! wait for the disk, so that a power cut loses nothing. Each host switches by itself.
 //!
 //! The control file may say "disk" only while every acknowledged frame is durable. So the log's
 //! writer first waits for the disk and syncs its log, and only then is the file changed. In the
-//! morning the file is changed first. Another thread writes it, because a disk can hang.
+//! morning the file is changed first. Another thread, the recorder, writes the file, because a disk
+//! can hang. The two take turns:
+//!
+//! ```text
+//! MEMORY --writer--> SYNCED --recorder--> DISK --recorder--> RELEASED --writer--> MEMORY
+//! ```
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Release};
@@ -12,14 +17,15 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
 use rialto_event_store::Durability;
 use rialto_protocol::types::Position;
 
-/// The file says "memory". Only the writer leaves this phase, and the last one.
-const DAY: u8 = 0;
-/// All acknowledged frames are durable. Only the other thread leaves this phase, and the next.
+/// The file says "memory". The writer leaves this phase.
+const MEMORY: u8 = 0;
+/// All acknowledged frames are durable. The recorder leaves this phase: for `RELEASED` if the next
+/// day has begun meanwhile.
 const SYNCED: u8 = 1;
-/// The file says "disk".
-const RECORDED: u8 = 2;
-/// The file says "memory" again.
-const CLEARED: u8 = 3;
+/// The file says "disk". The recorder leaves this phase.
+const DISK: u8 = 2;
+/// The file says "memory" again, and commits still wait for the disk. The writer leaves this phase.
+const RELEASED: u8 = 3;
 
 /// The switch, shared by the threads of a node.
 #[derive(Clone, Debug, Default)]
@@ -27,7 +33,7 @@ pub struct DurabilitySwitch(Arc<Shared>);
 
 #[derive(Debug, Default)]
 struct Shared {
-    is_wanted: AtomicBool,
+    is_between_days: AtomicBool,
     phase: AtomicU8,
     /// The log is known to be durable up to this position.
     durable: AtomicU64,
@@ -37,29 +43,33 @@ impl DurabilitySwitch {
     /// For a node whose control file and log begin with this durability.
     #[must_use]
     pub fn new(durability: Durability) -> Self {
-        let durability_switch = Self::default();
+        let switch = Self::default();
         if durability == Durability::Disk {
-            durability_switch.set(true);
-            durability_switch.0.phase.store(RECORDED, Release);
+            switch.set(true);
+            switch.0.phase.store(DISK, Release);
         }
-        durability_switch
+        switch
     }
 
     /// Says whether the market is between two days.
     pub fn set(&self, is_between_days: bool) {
-        self.0.is_wanted.store(is_between_days, Release);
+        self.0.is_between_days.store(is_between_days, Release);
     }
 
-    /// For the log's writer, which `is_synced` once it waits for the disk and that has all earlier
-    /// frames. If it must wait for the disk, returns the position from which to sync.
-    #[doc(hidden)]
-    pub fn steer(&self, is_synced: bool) -> Option<Position> {
-        let Shared { is_wanted, phase, durable } = &*self.0;
+    /// Takes the writer's next step. `is_synced` says that its commits wait for the disk, and that
+    /// all earlier frames are durable.
+    ///
+    /// Returns `None` if commits count in memory. Otherwise they must wait for the disk, and the log
+    /// is known to be durable up to the returned position.
+    #[inline]
+    #[must_use]
+    pub fn poll_as_writer(&self, is_synced: bool) -> Option<Position> {
+        let Shared { is_between_days, phase, durable } = &*self.0;
         match phase.load(Acquire) {
-            DAY if !is_wanted.load(Acquire) => return None,
-            DAY if is_synced => phase.store(SYNCED, Release),
-            CLEARED => {
-                phase.store(DAY, Release);
+            MEMORY if !is_between_days.load(Acquire) => return None,
+            MEMORY if is_synced => phase.store(SYNCED, Release),
+            RELEASED => {
+                phase.store(MEMORY, Release);
                 return None;
             }
             _ => {}
@@ -67,8 +77,8 @@ impl DurabilitySwitch {
         Some(Position(durable.load(Acquire)))
     }
 
-    /// For the thread that knows how far the log is `durable`: has `store` write the control file,
-    /// if that is the next step.
+    /// Takes the recorder's next step: notes how far the log is `durable`, and calls `store` if the
+    /// control file must change.
     ///
     /// # Errors
     /// That of `store`.
@@ -77,13 +87,16 @@ impl DurabilitySwitch {
         durable: Position,
         store: impl FnOnce(Durability) -> Result<(), E>,
     ) -> Result<(), E> {
-        let Shared { is_wanted, phase, .. } = &*self.0;
+        let Shared { is_between_days, phase, .. } = &*self.0;
         self.0.durable.store(durable.0, Release);
-        let (durability, next) = match (phase.load(Acquire), is_wanted.load(Acquire)) {
-            (SYNCED, true) => (Durability::Disk, RECORDED),
-            (SYNCED | RECORDED, false) => (Durability::Memory, CLEARED),
+        let (durability, next) = match (phase.load(Acquire), is_between_days.load(Acquire)) {
+            (SYNCED, true) => (Durability::Disk, DISK),
+            (SYNCED | DISK, false) => (Durability::Memory, RELEASED),
             _ => return Ok(()),
         };
-        store(durability).map(|()| phase.store(next, Release))
+        // The phase changes only once the file has.
+        store(durability)?;
+        phase.store(next, Release);
+        Ok(())
     }
 }

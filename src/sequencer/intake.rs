@@ -16,17 +16,21 @@ const MASS_CANCELS_PER_FRAME_MAX: usize = 8;
 /// Commands to be sequenced: records that come first, then those in the rings.
 #[derive(Debug)]
 pub struct Intake {
+    /// The node's own records that precede those in the rings, such as the start of a term.
     first: Vec<Line>,
+    /// Lines of `first` that are in a batch already.
     first_taken: usize,
     inputs: Vec<Consumer>,
     batch: Vec<Line>,
-    /// Difference between log time and the steady time in which stages record receive times.
-    ahead: i64,
+    /// Log time minus the steady time in which stages record receive times.
+    log_time_offset: i64,
+    /// The steady time of this duty cycle.
     now: Nanos,
     progress: Arc<Progress>,
-    /// For each of the brokers' gateways: the wait for it.
+    /// For each of the brokers' gateways: bounds the wait for it, in case it hangs.
     holds: Vec<Hold>,
-    /// For each: the time before which no other had anything unread, as far as this batch knows.
+    /// For each of the brokers' gateways: its commands from before this time may be sequenced,
+    /// because no other gateway has an older request unread. Computed at need, for one batch.
     limits: Vec<Nanos>,
     /// Whether the next duty cycle sets `cutoff`.
     is_closing: bool,
@@ -34,10 +38,20 @@ pub struct Intake {
     cutoff: Nanos,
 }
 
+/// The first command in a ring. The order of the fields is the order of sequencing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Head {
+    received: Nanos,
+    ring: usize,
+}
+
 impl Intake {
     /// Merges `inputs`. With equal receive times, the earlier ring in the list goes first. The first
     /// rings are those of the gateways in `progress`, whose commands wait for each other's older
     /// arrivals.
+    ///
+    /// # Panics
+    /// If there are fewer rings than gateways.
     #[doc(hidden)]
     #[must_use]
     pub fn open(inputs: Vec<Consumer>, progress: Arc<Progress>) -> Self {
@@ -48,7 +62,7 @@ impl Intake {
             first_taken: 0,
             inputs,
             batch: Vec::with_capacity(FRAME_COMMANDS_MAX * RECORD_LINES_MAX),
-            ahead: 0,
+            log_time_offset: 0,
             now: Nanos::ZERO,
             progress,
             holds: vec![Hold::default(); gateways],
@@ -67,17 +81,21 @@ impl Intake {
 
     /// Sets the records that are taken before those in the rings.
     pub fn put_first(&mut self, records: Vec<Line>) {
-        (self.first, self.first_taken) = (records, 0);
+        self.first = records;
+        self.first_taken = 0;
     }
 
     /// Adds a record after those of [`Intake::put_first`], and before those in the rings.
     pub fn put_next(&mut self, record: &[Line]) {
-        self.first.drain(..std::mem::take(&mut self.first_taken));
+        self.first.drain(..self.first_taken);
+        self.first_taken = 0;
         self.first.extend_from_slice(record);
     }
 
     /// Whether records wait that precede those in the rings.
     #[doc(hidden)]
+    #[inline]
+    #[must_use]
     pub const fn has_first(&self) -> bool {
         self.first_taken < self.first.len()
     }
@@ -87,31 +105,35 @@ impl Intake {
     pub fn gather(&mut self) -> usize {
         self.batch.clear();
         self.limits.fill(Nanos::ZERO);
-        let (mut count, mut mass_cancels, mut start) = (0, 0, 0);
-        while count < FRAME_COMMANDS_MAX
-            && mass_cancels < MASS_CANCELS_PER_FRAME_MAX
-            && self.take_next()
-        {
-            mass_cancels += usize::from(self.batch[start].0[0] == MassCancel::KIND);
-            (count, start) = (count + 1, self.batch.len());
+        let mut count = 0;
+        let mut mass_cancels = 0;
+        while count < FRAME_COMMANDS_MAX && mass_cancels < MASS_CANCELS_PER_FRAME_MAX {
+            let start = self.batch.len();
+            if !self.take_next() {
+                break;
+            }
+            let kind = self.batch[start].0[0];
+            mass_cancels += usize::from(kind == MassCancel::KIND);
+            count += 1;
         }
         count
     }
 
-    /// Declares that the steady time `now` equals the log time `time`.
+    /// Begins a duty cycle, in which the steady time `now` equals the log time `time`.
     #[doc(hidden)]
+    #[inline]
     pub const fn set_time(&mut self, now: Nanos, time: Nanos) {
         if self.is_closing {
-            (self.is_closing, self.cutoff) = (false, now);
+            self.is_closing = false;
+            self.cutoff = now;
         }
         self.now = now;
-        self.ahead = time.0.wrapping_sub(now.0).cast_signed();
+        self.log_time_offset = time.0.wrapping_sub(now.0).cast_signed();
     }
 
     /// Converts a receive time from steady time to log time.
-    #[doc(hidden)]
-    pub fn log_time(&self, received: Nanos) -> Nanos {
-        Nanos(received.0.saturating_add_signed(self.ahead))
+    const fn log_time(&self, received: Nanos) -> Nanos {
+        Nanos(received.0.saturating_add_signed(self.log_time_offset))
     }
 
     /// Fills the batch with a [`Tick`], which only advances time.
@@ -129,7 +151,7 @@ impl Intake {
 
     /// Tells `tracer` if the order that it follows is in the batch.
     #[doc(hidden)]
-    pub fn tell(&self, tracer: &Tracer) {
+    pub fn trace_batch(&self, tracer: &Tracer) {
         let Some((port, received)) = tracer.command() else { return };
         let receive_time = self.log_time(received);
         let mut rest = self.batch();
@@ -142,6 +164,7 @@ impl Intake {
         }
     }
 
+    /// Whether any command waits, even one that must still wait for another gateway.
     #[doc(hidden)]
     pub fn has_waiting(&mut self) -> bool {
         self.has_first() || self.oldest(0).is_some()
@@ -157,43 +180,7 @@ impl Intake {
         }
     }
 
-    /// The receive time and the ring of the oldest command, from the ring `first` on.
-    #[inline]
-    fn oldest(&mut self, first: usize) -> Option<(Nanos, usize)> {
-        let heads = self.inputs.iter_mut().enumerate().skip(first);
-        let times = heads.filter_map(|(ring, input)| Some((receive_time(input.peek()?), ring)));
-        times.min().filter(|(time, _)| *time <= self.cutoff)
-    }
-
-    /// The ring whose command is next. Operators and the node itself wait for no gateway.
-    #[inline]
-    fn next_ring(&mut self) -> Option<usize> {
-        loop {
-            let (time, ring) = self.oldest(0)?;
-            if self.limits.get(ring).is_none_or(|limit| time < *limit) {
-                return Some(ring);
-            }
-            // A gateway fills its ring before it raises its mark, so the rings are compared again.
-            self.limits[ring] = self.limit(ring, time);
-            if time >= self.limits[ring] {
-                return self.oldest(self.limits.len()).map(|(_, ring)| ring);
-            }
-        }
-    }
-
-    /// The time before which the commands of `ring` precede all that other gateways have unread.
-    fn limit(&mut self, ring: usize, wanted: Nanos) -> Nanos {
-        let gateways = self.progress.gateways.iter().zip(&mut self.holds).enumerate();
-        let limits =
-            gateways.filter(|(other, _)| *other != ring).filter_map(|(other, (marks, hold))| {
-                let unread = Some(marks.unread.get()).filter(|time| *time != 0)?;
-                let limit = Nanos(unread + u64::from(ring < other));
-                (wanted < limit || hold.lasts(marks.heartbeat.get(), self.now)).then_some(limit)
-            });
-        // A shard that has nothing unread now may get something.
-        limits.fold(self.now.max(wanted).after(Nanos(1)), Nanos::min)
-    }
-
+    /// Moves the next command to the batch. Returns `false` if none may be sequenced now.
     fn take_next(&mut self) -> bool {
         if let Ok((record, _)) = split_record(&self.first[self.first_taken..]) {
             self.batch.extend_from_slice(record);
@@ -201,17 +188,72 @@ impl Intake {
             return true;
         }
         let Some(ring) = self.next_ring() else { return false };
-        let begins = self.batch.len();
-        self.batch.extend_from_slice(self.inputs[ring].peek().expect("seen a line above"));
-        self.inputs[ring].pop();
-        let received = receive_time(&self.batch[begins..]);
+        let start = self.batch.len();
+        let input = &mut self.inputs[ring];
+        self.batch.extend_from_slice(input.peek().expect("`next_ring` has seen a command"));
+        input.pop();
+
+        // The log has receive times in log time. Zero means that a command has none.
+        let received = receive_time(&self.batch[start..]);
         let time = self.log_time(received);
         if received != Nanos::ZERO
-            && let Some(header) = CommandHeader::view_mut(&mut self.batch[begins..])
+            && let Some(header) = CommandHeader::view_mut(&mut self.batch[start..])
         {
             header.receive_time = time;
         }
         true
+    }
+
+    /// The ring whose command is next: the oldest, unless another gateway has an older request
+    /// unread. Operators and the node itself wait for no gateway.
+    #[inline]
+    fn next_ring(&mut self) -> Option<usize> {
+        loop {
+            let Head { received, ring } = self.oldest(0)?;
+            if self.limits.get(ring).is_none_or(|limit| received < *limit) {
+                return Some(ring);
+            }
+            self.limits[ring] = self.limit(ring, received);
+            if received >= self.limits[ring] {
+                // The brokers' commands wait. The rings after those of their gateways do not.
+                return self.oldest(self.limits.len()).map(|head| head.ring);
+            }
+            // A gateway fills its ring before it raises its mark, so an older command may have
+            // come meanwhile: the rings are compared again.
+        }
+    }
+
+    /// The oldest command in the rings from `first_ring` on.
+    #[inline]
+    fn oldest(&mut self, first_ring: usize) -> Option<Head> {
+        let rings = self.inputs.iter_mut().enumerate().skip(first_ring);
+        let heads = rings
+            .filter_map(|(ring, input)| Some(Head { received: receive_time(input.peek()?), ring }));
+        heads.min().filter(|head| head.received <= self.cutoff)
+    }
+
+    /// The time before which the commands of `ring` precede all requests that the other gateways
+    /// have unread. `received` is the receive time of the ring's first command.
+    fn limit(&mut self, ring: usize, received: Nanos) -> Nanos {
+        // A gateway that has nothing unread now may get a request at any later time.
+        let mut limit = self.now.max(received).after(Nanos(1));
+        let gateways = self.progress.gateways.iter().zip(&mut self.holds);
+        for (other, (marks, hold)) in gateways.enumerate() {
+            if other == ring {
+                continue;
+            }
+            let unread = marks.unread.get();
+            if unread == 0 {
+                continue;
+            }
+            // With equal receive times, the earlier ring goes first.
+            let before_other = Nanos(unread + u64::from(ring < other));
+            // A gateway that would hold this command up is waited for only while it keeps polling.
+            if received < before_other || hold.lasts(marks.heartbeat.get(), self.now) {
+                limit = limit.min(before_other);
+            }
+        }
+        limit
     }
 }
 

@@ -1,11 +1,13 @@
 //! The sequencer: gives each command its place and time in the command log.
 //!
 //! It merges the commands in its rings by receive time and cuts them into batches. A batch holds
-//! the commands that are waiting, at most
-//! [`FRAME_COMMANDS_MAX`](rialto_protocol::types::FRAME_COMMANDS_MAX); no timer delays it. Each
-//! batch becomes a frame with a log time. A node without a cluster commits the frames of a duty
-//! cycle at its end. The sequencer's only state is the end of the log, and the difference between
-//! log time and the other clocks.
+//! the commands that are waiting, at most [`FRAME_COMMANDS_MAX`]; no timer delays it. Each batch
+//! becomes a frame with a log time, and the frames of a duty cycle are committed at its end. The
+//! sequencer's only state is the end of the log, and the difference between log time and the other
+//! clocks.
+//!
+//! In a cluster, the node's replica takes the sequencer's place. It uses the same [`Intake`], and
+//! leaves appending and committing to consensus.
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
@@ -20,7 +22,9 @@ pub use durability_switch::DurabilitySwitch;
 pub use intake::Intake;
 use rialto_event_store::{Durability, Syncer, Writer};
 use rialto_protocol::types::command::TermStart;
-use rialto_protocol::types::{Cause, FRAME_BYTES_MAX, FrameKind, Line, Nanos, Record};
+use rialto_protocol::types::{
+    Cause, FRAME_BYTES_MAX, FRAME_COMMANDS_MAX, FrameKind, Line, Nanos, Record,
+};
 use rialto_runtime::agent::{
     Agent, AgentError, Alarm, LogClock, Progress, SystemClock, Tracer, WorkResult,
 };
@@ -75,6 +79,7 @@ pub struct SequencerParts {
 #[derive(Debug)]
 pub struct Sequencer {
     log: Writer,
+    /// Whether commits wait for the disk now.
     durability: Durability,
     /// Waits for the disk in place of this thread, which other stages may share.
     syncer: Option<Syncer>,
@@ -82,7 +87,7 @@ pub struct Sequencer {
     term: u32,
     intake: Intake,
     /// Log time; set in the first duty cycle.
-    clock: Option<LogClock>,
+    log_clock: Option<LogClock>,
     system_clock: SystemClock,
     alarm: Alarm,
     tracer: Tracer,
@@ -115,9 +120,16 @@ counter_set! {
 
 impl Sequencer {
     /// Creates the sequencer for one term.
+    ///
+    /// # Panics
+    /// If there is a durability switch without a syncer, or a gateway without a ring.
     #[doc(hidden)]
     #[must_use]
     pub fn open(parts: SequencerParts) -> Self {
+        assert!(
+            parts.durability_switch.is_none() || parts.syncer.is_some(),
+            "a durability switch needs a syncer"
+        );
         let term = parts.start.term;
         let mut intake = Intake::open(parts.inputs, Arc::clone(&parts.progress));
         intake.put_first([parts.start.lines(), &parts.proposals].concat());
@@ -128,7 +140,7 @@ impl Sequencer {
             durability_switch: parts.durability_switch,
             term,
             intake,
-            clock: None,
+            log_clock: None,
             system_clock: parts.system_clock,
             alarm: parts.alarm,
             tracer: parts.tracer,
@@ -138,82 +150,144 @@ impl Sequencer {
         }
     }
 
-    /// Takes the writer's steps of [`DurabilitySwitch`], while no sync is under way. Returns whether it has
-    /// begun one.
-    fn switch_durability(&mut self) -> bool {
-        let Self {
-            durability_switch: Some(durability_switch),
-            syncer: Some(syncer),
-            durability,
-            log,
-            ..
-        } = self
-        else {
-            return false;
-        };
-        let was_synced = *durability == Durability::Disk;
-        let from = durability_switch.steer(was_synced);
-        *durability = from.map_or(Durability::Memory, |_| Durability::Disk);
-        if let Some(from) = from.filter(|_| !was_synced) {
-            syncer.begin(from.max(log.reader().beginning().end)..log.chain().end);
-        }
-        syncer.is_busy()
-    }
-
-    /// Advances log time to its value at `now`.
-    fn time(&mut self, now: Nanos) -> Nanos {
+    /// Advances log time to its value at the steady time `now`, and returns it.
+    #[inline]
+    fn advance_time(&mut self, now: Nanos) -> Nanos {
         let real = self.system_clock.at(now);
-        let last = self.log.chain().time;
-        let clock = self.clock.get_or_insert_with(|| LogClock::new(now, real, last));
+        let last_frame = self.log.chain().time;
+        let clock = self.log_clock.get_or_insert_with(|| LogClock::new(now, real, last_frame));
         let time = clock.at(now, real);
         self.intake.set_time(now, time);
         time
     }
 
-    fn publish(&mut self, now: Nanos) {
-        if self.published.is_due(now) {
-            self.counters.segments_late = self.log.segments_late();
-            self.counters.log_time_ns = self.log.chain().time.0;
-            self.counters.commit_position = self.log.committed().0;
-            self.counters.publish(&mut self.published);
+    /// Whether the syncer is making frames durable.
+    #[inline]
+    fn is_syncing(&self) -> bool {
+        self.syncer.as_ref().is_some_and(Syncer::is_busy)
+    }
+
+    /// Commits the frames of the running sync, if it has ended.
+    fn commit_once_synced(&mut self, now: Nanos) -> WorkResult {
+        let Some(result) = self.syncer.as_mut().and_then(Syncer::poll) else { return Ok(0) };
+        result?;
+        // Nothing is appended during a sync, so it has covered the whole log.
+        self.log.commit(self.log.chain().end);
+        self.publish_if_due(now);
+        Ok(1)
+    }
+
+    /// Follows the [`DurabilitySwitch`]. A change to [`Durability::Disk`] begins a sync of the
+    /// frames that were committed in memory.
+    #[inline]
+    fn switch_durability(&mut self) {
+        let Some(switch) = &self.durability_switch else { return };
+        // The syncer is gone in the last duty cycles.
+        let Some(syncer) = &mut self.syncer else { return };
+        debug_assert!(!syncer.is_busy(), "the durability changes only between two syncs");
+        let was_on_disk = self.durability == Durability::Disk;
+        let Some(durable) = switch.poll_as_writer(was_on_disk) else {
+            self.durability = Durability::Memory;
+            return;
+        };
+        self.durability = Durability::Disk;
+        if !was_on_disk {
+            let oldest_kept = self.log.reader().beginning().end;
+            syncer.begin(durable.max(oldest_kept)..self.log.chain().end);
         }
     }
 
-    fn append(&mut self, count: usize, time: Nanos) -> WorkResult {
+    /// Appends the waiting commands in at most [`FRAMES_PER_CYCLE_MAX`] frames, and returns their
+    /// number.
+    #[inline]
+    fn append_commands(&mut self, time: Nanos) -> WorkResult {
+        let mut appended = 0;
+        for _ in 0..FRAMES_PER_CYCLE_MAX {
+            let count = self.intake.gather();
+            if count == 0 {
+                break;
+            }
+            self.intake.trace_batch(&self.tracer);
+            self.append_batch(count, time)?;
+            self.tracer.sequenced(self.log.chain().index);
+            appended += count;
+        }
+        Ok(appended)
+    }
+
+    /// Appends a frame that only advances log time, if [one is due](is_tick_due).
+    #[inline]
+    fn append_tick_if_due(&mut self, time: Nanos) -> Result<(), AgentError> {
+        if is_tick_due(self.log.chain().time, time, self.alarm.time()) {
+            self.intake.gather_tick(time);
+            self.append_batch(1, time)?;
+            self.counters.ticks += 1;
+        }
+        Ok(())
+    }
+
+    /// Appends the intake's batch of `count` commands as the next frame.
+    fn append_batch(&mut self, count: usize, time: Nanos) -> Result<(), AgentError> {
+        debug_assert!((1..=FRAME_COMMANDS_MAX).contains(&count), "a batch fits one frame");
+        debug_assert!(!self.is_syncing(), "the end of a sync commits the whole log");
         let chain = self.log.chain();
+        // Log time rises with every frame, also within one duty cycle.
         let time = time.max(chain.time.after(Nanos(1)));
         let cause = Cause { index: chain.index + 1, term: self.term, time };
         let count = u16::try_from(count).expect("at most FRAME_COMMANDS_MAX");
-        let batch = self.intake.batch();
-        let header = self.log.seal(FrameKind::Normal, cause, count, batch)?;
+        let header = self.log.seal(FrameKind::Normal, cause, count, self.intake.batch())?;
         self.progress.sequenced.set(cause.index);
         self.counters.commands += u64::from(count);
         self.counters.frames += 1;
         self.counters.bytes += header.frame_bytes();
-        Ok(usize::from(count))
+        Ok(())
     }
 
-    /// Commits all frames of this duty cycle at once, because on disk one sync costs as much for
-    /// four frames as for one.
+    /// Commits the frames of this duty cycle, which lets the engine read them, or begins the sync
+    /// that must come first. On disk, one sync costs as much for four frames as for one.
+    #[inline]
     fn commit(&mut self) -> Result<(), AgentError> {
+        let uncommitted = self.log.committed()..self.log.chain().end;
+        debug_assert!(uncommitted.start <= uncommitted.end, "only appended frames are committed");
+        if uncommitted.is_empty() {
+            return Ok(());
+        }
         if self.durability == Durability::Disk {
             if let Some(syncer) = &mut self.syncer {
-                syncer.begin(self.log.committed()..self.log.chain().end);
+                // A later duty cycle commits them, in `commit_once_synced`.
+                syncer.begin(uncommitted);
                 return Ok(());
             }
             self.log.sync()?;
         }
-        self.log.commit(self.log.chain().end);
+        self.log.commit(uncommitted.end);
         Ok(())
+    }
+
+    #[inline]
+    fn publish_if_due(&mut self, now: Nanos) {
+        if self.published.is_due(now) {
+            self.refresh_gauges();
+            self.counters.publish(&mut self.published);
+        }
+    }
+
+    fn refresh_gauges(&mut self) {
+        self.counters.segments_late = self.log.segments_late();
+        self.counters.log_time_ns = self.log.chain().time.0;
+        self.counters.commit_position = self.log.committed().0;
     }
 }
 
-/// Whether to write a tick to a log without new commands, whose last frame has the time `last`.
-/// That is when a timer is due at `alarm`, and once a second. Views need the latter to close their
-/// candles, and readers to see that there is a leader.
+/// Whether a log without new commands gets a tick at the log time `time`. It does when the engine's
+/// next timer is due, and once a second: views need that to close their candles, and readers to see
+/// that there is a leader.
 #[doc(hidden)]
-pub fn is_tick_due(last: Nanos, time: Nanos, alarm: Nanos) -> bool {
-    time.since(last) >= TICK_INTERVAL && (alarm <= time || time.second() != last.second())
+#[inline]
+#[must_use]
+pub fn is_tick_due(last_frame: Nanos, time: Nanos, next_timer: Nanos) -> bool {
+    time.since(last_frame) >= TICK_INTERVAL
+        && (next_timer <= time || time.second() != last_frame.second())
 }
 
 impl Agent for Sequencer {
@@ -222,43 +296,30 @@ impl Agent for Sequencer {
     }
 
     fn do_work(&mut self, now: Nanos) -> WorkResult {
-        let (mut work, time) = (0, self.time(now));
-        // Commands wait in the rings meanwhile, so `UNSYNCED_BYTES_MAX` holds.
-        if let Some(syncer) = self.syncer.as_mut().filter(|syncer| syncer.is_busy()) {
-            let Some(synced) = syncer.poll() else { return Ok(0) };
-            synced?;
-            self.log.commit(self.log.chain().end);
-            self.publish(now);
+        let time = self.advance_time(now);
+        // During a sync, commands wait in their rings, so that `UNSYNCED_BYTES_MAX` holds.
+        if self.is_syncing() {
+            return self.commit_once_synced(now);
+        }
+        self.switch_durability();
+        if self.is_syncing() {
             return Ok(1);
         }
-        if self.switch_durability() {
-            return Ok(1);
+        let appended = self.append_commands(time)?;
+        if appended == 0 {
+            self.append_tick_if_due(time)?;
         }
-        for _ in 0..FRAMES_PER_CYCLE_MAX {
-            let count = self.intake.gather();
-            if count == 0 {
-                break;
-            }
-            self.intake.tell(&self.tracer);
-            work += self.append(count, time)?;
-            self.tracer.sequenced(self.log.chain().index);
-        }
-        if work == 0 && is_tick_due(self.log.chain().time, time, self.alarm.time()) {
-            self.intake.gather_tick(time);
-            self.append(1, time)?;
-            self.counters.ticks += 1;
-        }
-        if self.log.chain().end > self.log.committed() {
-            self.commit()?;
-        }
-        self.publish(now);
-        Ok(work)
+        self.commit()?;
+        self.publish_if_due(now);
+        Ok(appended)
     }
 
     /// The last cycles sync on this thread, so that later stages on it see every frame.
     fn before_last_cycles(&mut self) -> Result<(), AgentError> {
         self.intake.close();
-        if let Some(mut syncer) = self.syncer.take().filter(Syncer::is_busy) {
+        if let Some(mut syncer) = self.syncer.take()
+            && syncer.is_busy()
+        {
             syncer.wait()?;
             self.log.commit(self.log.chain().end);
         }
@@ -268,7 +329,8 @@ impl Agent for Sequencer {
     fn on_close(&mut self) -> Result<(), AgentError> {
         // There are no last cycles after another stage's error.
         self.before_last_cycles()?;
-        self.publish(Nanos::MAX);
+        self.refresh_gauges();
+        self.published.publish_now(&self.counters);
         Ok(self.log.sync()?)
     }
 }

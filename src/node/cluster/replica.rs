@@ -288,7 +288,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             return Ok(());
         };
         let is_synced = self.last_unsynced.is_some_and(|last| node.log().synced() >= last);
-        let durability = node.log_mut().sync_from(durability_switch.steer(is_synced))?;
+        let durability = node.log_mut().sync_from(durability_switch.poll_as_writer(is_synced))?;
         node.set_durability(durability);
         let last = self.last_unsynced.unwrap_or(node.log().chain().index);
         self.last_unsynced = (durability == Durability::Disk).then_some(last);
@@ -481,7 +481,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             if count == 0 {
                 break;
             }
-            self.intake.tell(&self.tracer);
+            self.intake.trace_batch(&self.tracer);
             self.propose_batch(count, now)?;
             let is_full = count == FRAME_COMMANDS_MAX;
             self.pacing.note(now.monotonic, self.member.node.log().chain().index, is_full);
