@@ -12,11 +12,11 @@
 use rialto_protocol::types::command::{Cancel, Identity, NewOrder, Replace};
 use rialto_protocol::types::{CancelReason, Line, OrderRef, Quantity, Record};
 
-use super::Engine;
-use super::canceling::canceled;
-use super::events::{Outlet, Route};
+use crate::Engine;
+use crate::events::{Outlet, Route};
 use crate::matching::{Incoming, Section};
 use crate::order_manager::Admission;
+use crate::orders::canceling::canceled;
 
 const ORDER_WITH_ID: u8 = NewOrder::LINES + 1;
 const REPLACE_WITH_ID: u8 = Replace::LINES + 1;

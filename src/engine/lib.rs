@@ -11,45 +11,22 @@
 pub mod matching;
 pub mod order_manager;
 
-mod actions;
 mod administration;
 mod agent;
-mod bands;
-mod busts;
-mod calendar;
-mod canceling;
-mod changes;
 mod compat;
 mod conditional;
-mod crossing;
-mod day;
-mod definitions;
-mod display;
-mod due;
 mod error;
 mod events;
-mod executing;
 mod fast_path;
-mod halts;
-mod listing;
 mod look_ahead;
 mod memory;
-mod modifying;
+mod orders;
 mod phases;
-mod registry;
-mod replacing;
-mod requests;
-mod risk;
-mod safeguards;
-mod self_match;
 mod sessions;
 mod snapshot;
 mod standing;
 mod state_hash;
-mod suspending;
 mod timers;
-mod trading;
-mod venue_limits;
 mod version;
 
 use std::mem;
@@ -57,9 +34,9 @@ use std::mem;
 #[doc(hidden)]
 pub use agent::{Crash, EngineBlocks, EngineParts, RecoveredEngine, RecoveryParts};
 pub use agent::{EngineAgent, EngineGauges, FastPathCounters, OnClose, RecoveryError, Replayed};
-pub use day::DAY_LENGTH_MAX;
 pub use error::{ApplyError, CommandError};
 pub use memory::{CommandFrames, FrameList, MEMORY_SEGMENT_BYTES};
+pub use phases::day::DAY_LENGTH_MAX;
 use rialto_protocol::types::command::{
     AnyCommandKind, Identity, LogCommand, TimeZone, VenueLimits,
 };
@@ -74,12 +51,13 @@ pub use snapshot::{SNAPSHOT_FORMAT, full_state_hash};
 pub use state_hash::{SAMPLE_INTERVAL, StateSample};
 pub use version::VERSION_MAX;
 
-use self::due::Deadlines;
+use self::administration::registry::Registry;
+use self::administration::venue_limits::Sizing;
 use self::events::{EventWriter, FirstError, Outlet, Route};
 use self::look_ahead::LookAhead;
 use self::phases::Phases;
-use self::registry::Registry;
 use self::state_hash::Samples;
+use self::timers::Deadlines;
 use crate::matching::Books;
 pub use crate::order_manager::{Capacity, IndexSeed};
 use crate::order_manager::{Guess, OrderManager};
@@ -226,7 +204,7 @@ pub struct Engine {
     phases: Phases,
     /// The limits in force.
     limits: VenueLimits,
-    sizing: venue_limits::Sizing,
+    sizing: Sizing,
     /// Whether the command log has set these limits.
     limits_set: bool,
     day: Option<Day>,
@@ -306,7 +284,7 @@ impl Engine {
         let Capacity { orders, instruments, .. } = capacity;
         Self {
             limits: *limits,
-            sizing: venue_limits::Sizing { founded: capacity, is_due: false, seed },
+            sizing: Sizing { founded: capacity, is_due: false, seed },
             limits_set: false,
             manager: OrderManager::new(&capacity, seed),
             books: Books::new(orders, instruments),

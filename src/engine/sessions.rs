@@ -10,8 +10,8 @@ use rialto_protocol::types::{
     OrderHandle, Phase, PortId, PortKind, Side,
 };
 
-use super::Engine;
-use super::events::{Outlet, Owner, Route};
+use crate::Engine;
+use crate::events::{Outlet, Owner, Route};
 use crate::order_manager::{Account, BalanceId, OpenOrder, Port};
 
 impl Engine {

@@ -5,8 +5,8 @@ use rialto_protocol::types::{
     Date, FrameHeader, Nanos, OuchVersion, PortStanding, ResumeState, SessionId, Standing,
 };
 
-use super::Engine;
-use super::definitions::port_defined;
+use crate::Engine;
+use crate::administration::definitions::port_defined;
 
 impl Engine {
     /// The session id of the latest trading day, open or not; `None` before the first.

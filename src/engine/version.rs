@@ -17,9 +17,9 @@ use rialto_protocol::types::command::ActivateVersion;
 use rialto_protocol::types::event::{EventHeader, VersionActivated};
 use rialto_protocol::types::{InstrumentId, Rules};
 
-use super::definitions::{feed_state, trading_action};
-use super::events::{Outlet, Route};
-use super::{CommandError, Engine};
+use crate::administration::definitions::{feed_state, trading_action};
+use crate::events::{Outlet, Route};
+use crate::{CommandError, Engine};
 
 /// The highest version that this program knows.
 pub const VERSION_MAX: u32 = 7;

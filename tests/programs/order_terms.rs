@@ -45,8 +45,8 @@ const PLACES: &[(&str, &str, &[&str])] = &[
             "orig_user_ref_num price self_match shares_located symbol user_ref_idx user_ref_num",
         ],
     ),
-    ("Accepted", "engine/trading.rs", &["orig_user_ref_num"]),
-    ("Replaced", "engine/replacing.rs", &["bbo_weight customer_type"]),
+    ("Accepted", "engine/orders/trading.rs", &["orig_user_ref_num"]),
+    ("Replaced", "engine/orders/replacing.rs", &["bbo_weight customer_type"]),
     (
         "the engine's snapshot",
         "engine/snapshot/orders.rs",

@@ -11,7 +11,7 @@ use crate::Engine;
 use crate::events::{Outlet, Route};
 use crate::matching::{BookSide, Incoming, ladders};
 use crate::order_manager::OpenOrder;
-use crate::trading::{identified, value};
+use crate::orders::trading::{identified, value};
 
 impl Engine {
     pub(crate) fn protect_stops(&mut self, out: &mut dyn Outlet) {

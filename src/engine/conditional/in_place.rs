@@ -6,12 +6,12 @@ use rialto_protocol::types::{Conditions, OrderHandle, OrderRef, Price, Quantity,
 use zerocopy::FromZeros as _;
 
 use crate::Engine;
-use crate::display::display_of;
 use crate::events::{Outlet, Route};
 use crate::matching::ALL_SHOWN_AS_OTHER;
 use crate::order_manager::OpenOrder;
-use crate::replacing::replaced;
-use crate::trading::Arrival;
+use crate::orders::display::display_of;
+use crate::orders::replacing::replaced;
+use crate::orders::trading::Arrival;
 
 impl Engine {
     /// Returns false, and changes nothing, if the Replace asks for more than fewer shares.

@@ -32,8 +32,8 @@ use crate::Engine;
 use crate::events::{Outlet, Route};
 use crate::matching::Incoming;
 use crate::order_manager::{Admission, IndexSeed, Named, OpenOrder, lifetime};
-use crate::replacing::replaced;
-use crate::trading::{Arrival, accepted, accepted_price, identified};
+use crate::orders::replacing::replaced;
+use crate::orders::trading::{Arrival, accepted, accepted_price, identified};
 
 #[derive(Debug)]
 pub(crate) struct Conditional {

@@ -11,14 +11,14 @@ use zerocopy::FromZeros as _;
 use super::stops::Trigger;
 use super::{Conditional, Ticket};
 use crate::Engine;
-use crate::canceling::canceled;
-use crate::display::{display_of, shown_of};
 use crate::events::{Outlet, Route};
 use crate::matching::{BookSide, Incoming, Section};
 use crate::order_manager::{OpenOrder, successor};
+use crate::orders::canceling::canceled;
+use crate::orders::display::{display_of, shown_of};
+use crate::orders::replacing::replaced;
+use crate::orders::trading::Arrival;
 use crate::phases::{Move, NO_REASON};
-use crate::replacing::replaced;
-use crate::trading::Arrival;
 
 /// An order's port, channel and user reference number.
 pub(super) type Number = (PortId, u8, UserRefNum);

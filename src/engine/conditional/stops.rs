@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{Conditional, Ticket};
 use crate::Engine;
-use crate::canceling::canceled;
 use crate::events::{Outlet, Route};
 use crate::order_manager::{OpenOrder, as_triggered, successor};
+use crate::orders::canceling::canceled;
 
 /// Stop orders that one command enters.
 const CASCADE_MAX: usize = 64;

@@ -51,11 +51,11 @@ use rialto_protocol::types::{
 };
 use twox_hash::XxHash3_64;
 
-use super::due::Deadlines;
-use super::phases::{AUCTION_MS_MAX, BAND_BPS_MAX, Phases, owner};
-use super::state_hash::Samples;
-use super::venue_limits::raises;
-use super::{Capacity, Day, Engine, IndexSeed, VERSION_MAX};
+use crate::administration::venue_limits::raises;
+use crate::phases::{AUCTION_MS_MAX, BAND_BPS_MAX, Phases, owner};
+use crate::state_hash::Samples;
+use crate::timers::Deadlines;
+use crate::{Capacity, Day, Engine, IndexSeed, VERSION_MAX};
 
 /// The newest format, which an engine writes under the newest version of its rules. A version that
 /// changes the content of snapshots raises it: see `Rules::snapshot_format`.

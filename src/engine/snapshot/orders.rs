@@ -14,11 +14,11 @@ use rialto_protocol::types::{
 use rialto_runtime::sys::memory::{prefer_huge_pages, prefetch};
 use serde::{Deserialize, Serialize};
 
-use super::super::Engine;
-use super::super::crossing::section_of;
-use super::super::due::Deadlines;
+use crate::Engine;
 use crate::matching::{BookSide, Books, Incoming, OrderView, Section};
 use crate::order_manager::{BalanceId, FeeMeter, OpenOrder, OrderManager};
+use crate::phases::crossing::section_of;
+use crate::timers::Deadlines;
 
 /// A resting order, with the data of matching and of the order manager.
 #[derive(Serialize, Deserialize)]

@@ -4,10 +4,10 @@ use rialto_protocol::types::command::NewOrder;
 use rialto_protocol::types::{Price, Quantity, Symbol, UserRefNum};
 use zerocopy::FromZeros;
 
-use super::super::{Capacity, Engine, FrameList};
 use super::world::{SEED, SEGMENT_BYTES, World};
 use super::{invariants, script};
 use crate::order_manager::FILLS_MAX;
+use crate::{Capacity, Engine, FrameList};
 
 fn tell(capacity: Capacity, lines: &str) -> Vec<String> {
     tell_in(World::with(capacity), lines)

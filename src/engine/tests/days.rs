@@ -13,10 +13,10 @@ use proptest::prelude::*;
 use rialto_event_store::{LogKind, Options, Reader, Writer};
 use rialto_protocol::types::Nanos;
 
-use super::super::{Engine, FrameList};
 use super::oracle::{line, steps};
 use super::script;
 use super::world::{SEGMENT_BYTES, World};
+use crate::{Engine, FrameList};
 
 /// An engine with its day open.
 pub struct Exchange(World);

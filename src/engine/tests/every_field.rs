@@ -9,10 +9,10 @@ use rialto_protocol::types::command::{
 };
 use rialto_protocol::types::{AccountId, ClientOrderId, FirmCode, Line, Nanos, Record, Suspension};
 
-use super::super::{EngineCounters, VERSION_MAX};
 use super::replay::replay;
 use super::world::World;
 use super::{fuzz, invariants, script};
+use crate::{EngineCounters, VERSION_MAX};
 
 /// A market with resting orders and trades.
 fn running() -> World {

@@ -2,12 +2,12 @@
 
 use proptest::prelude::*;
 
-use super::super::{Capacity, Engine, FrameList};
 use super::fuzz::{corpus, is_applied, mutant, owners};
 use super::naive::LISTINGS;
 use super::oracle::{line, steps};
 use super::script;
 use super::world::{SEED, SEGMENT_BYTES, World};
+use crate::{Capacity, Engine, FrameList};
 
 /// Applies the commands of a world again, all with the full checks. Returns how many of them had
 /// taken the fast path.

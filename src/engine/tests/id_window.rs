@@ -2,9 +2,9 @@
 
 use proptest::prelude::*;
 
-use super::super::{Capacity, Engine};
 use super::script;
 use super::world::{SEED, SEGMENT_BYTES, World};
+use crate::{Capacity, Engine};
 
 /// The firm's window has 16 ids, and each port's 2.
 const CAPACITY: Capacity = Capacity { orders: 4, ports: 2, ..Capacity::SMALL };

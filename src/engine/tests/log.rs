@@ -13,9 +13,9 @@ use rialto_protocol::types::{
 };
 use zerocopy::FromZeros;
 
-use super::super::{ApplyError, Capacity, CommandError, CommandFrames, Engine, FrameList};
 use super::script;
 use super::world::{OPENING, SEED, SEGMENT_BYTES, World};
+use crate::{ApplyError, Capacity, CommandError, CommandFrames, Engine, FrameList};
 
 /// Events with their positions, checked frame by frame as a reader would.
 fn events(log: &FrameList) -> Vec<(u64, EventHeader)> {

@@ -7,9 +7,9 @@ use rialto_protocol::types::{
 };
 use zerocopy::FromZeros;
 
-use super::super::definitions::feed_state;
 use super::render::Words;
 use super::script::{option, span};
+use crate::administration::definitions::feed_state;
 
 /// The command of a line, with the sender from `header`.
 pub(super) fn command(header: CommandHeader, request: u64, words: &[&str]) -> Vec<Line> {

@@ -4,10 +4,10 @@ use proptest::prelude::*;
 use rialto_protocol::types::event::EventHeader;
 use rialto_protocol::types::{FRAME_COMMANDS_MAX, Line, Nanos};
 
-use super::super::{Capacity, CommandFrames, Engine, FrameList, IndexSeed};
 use super::oracle::{line, steps};
 use super::script;
 use super::world::{SEGMENT_BYTES, World};
+use crate::{Capacity, CommandFrames, Engine, FrameList, IndexSeed};
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 60, ..ProptestConfig::default() })]

@@ -12,12 +12,12 @@ use rialto_protocol::types::{
 };
 use zerocopy::FromZeros;
 
-use super::super::{Engine, EngineCounters};
 use super::conditions::identified;
 use super::render::{book, decimal};
 use super::world::World;
 use super::{changes, listing, phases, risk};
 use crate::order_manager::Asset;
+use crate::{Engine, EngineCounters};
 
 /// The lines that are neither empty nor comments.
 pub(super) fn lines(text: &str) -> impl Iterator<Item = &str> {

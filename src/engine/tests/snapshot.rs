@@ -7,14 +7,14 @@ use std::{env, fs};
 use proptest::prelude::*;
 use rialto_protocol::types::{Nanos, SnapshotError};
 
-use super::super::{
-    Capacity, Engine, FrameList, IndexSeed, SNAPSHOT_FORMAT, VERSION_MAX, full_state_hash,
-};
 use super::fuzz::{corpus, is_applied, mutant, owners};
 use super::oracle::{line, steps};
 use super::script;
 use super::version::VERSION_RELEASED;
 use super::world::{SEGMENT_BYTES, World};
+use crate::{
+    Capacity, Engine, FrameList, IndexSeed, SNAPSHOT_FORMAT, VERSION_MAX, full_state_hash,
+};
 
 /// An engine restored from the snapshot of another. It has another seed for its indexes, because
 /// nothing may depend on it.

@@ -5,10 +5,10 @@ use rialto_protocol::types::command::{CommandHeader, StateHash, Tick};
 use rialto_protocol::types::{FRAME_COMMANDS_MAX, Nanos, Record};
 use zerocopy::FromZeros;
 
-use super::super::{ApplyError, CommandError, SAMPLE_INTERVAL, StateSample};
 use super::replay::replay;
 use super::script;
 use super::world::World;
+use crate::{ApplyError, CommandError, SAMPLE_INTERVAL, StateSample};
 
 /// Applies full frames of ticks until the next sample is taken.
 fn until_sampled(world: &mut World) -> StateSample {

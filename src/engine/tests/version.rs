@@ -5,9 +5,9 @@ use rialto_protocol::types::command::{ActivateVersion, CommandHeader, Identity};
 use rialto_protocol::types::{ClientOrderId, Nanos, RecordError};
 use zerocopy::FromZeros as _;
 
-use super::super::{ApplyError, CommandError, Engine, SNAPSHOT_FORMAT, VERSION_MAX};
 use super::script;
 use super::world::{self, World};
+use crate::{ApplyError, CommandError, Engine, SNAPSHOT_FORMAT, VERSION_MAX};
 
 /// The newest version that a release has. No test rewrites the events or snapshots up to it.
 pub(super) const VERSION_RELEASED: u32 = 7;

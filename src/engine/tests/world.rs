@@ -7,10 +7,10 @@ use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{AccountId, Epoch, Line, Nanos, OrderRef, PortId, PortName, Record};
 use zerocopy::FromZeros as _;
 
-use super::super::{Capacity, CommandFrames, Engine, FrameList, IndexSeed, VERSION_MAX};
 use super::naive::{LISTINGS, RULES};
 use super::render::{decimal, render};
 use super::script;
+use crate::{Capacity, CommandFrames, Engine, FrameList, IndexSeed, VERSION_MAX};
 
 /// 2026-03-02 14:30 UTC.
 pub(super) const OPENING: Nanos = Nanos(1_772_461_800_000_000_000);

@@ -5,25 +5,27 @@
 //! expiries of orders. Each kind fires by number, older orders before younger ones. Orders expire
 //! in every phase.
 
+pub(crate) mod queue;
+
 use rialto_protocol::types::{Nanos, OrderHandle, OrderRef, PortId};
 
-use super::Engine;
-use super::events::Outlet;
-use super::timers::TimerQueue;
+use crate::Engine;
+use crate::events::Outlet;
 use crate::order_manager::OpenOrder;
+use crate::timers::queue::TimerQueue;
 
 /// The deadlines of ports and orders. The timers of phases are kept apart.
 #[derive(Debug)]
-pub(super) struct Deadlines {
+pub(crate) struct Deadlines {
     /// Ends of disconnect grace periods, by port.
-    pub(super) grace: TimerQueue,
+    pub(crate) grace: TimerQueue,
     /// Expiries of orders, and the next moves of triggered stop orders, by handle.
-    pub(super) expiry: TimerQueue,
+    pub(crate) expiry: TimerQueue,
 }
 
 impl Deadlines {
     /// Creates the queues for up to this many ports and resting orders.
-    pub(super) fn new(ports: u32, orders: u32) -> Self {
+    pub(crate) fn new(ports: u32, orders: u32) -> Self {
         Self { grace: TimerQueue::new(ports), expiry: TimerQueue::sparse(orders) }
     }
 }
@@ -31,7 +33,7 @@ impl Deadlines {
 impl Engine {
     /// The log time at which the next timer is due.
     #[inline(always)]
-    pub(super) fn next_due(&self) -> Nanos {
+    pub(crate) fn next_due(&self) -> Nanos {
         let Deadlines { grace, expiry } = &self.deadlines;
         self.phases.timers.next().min(grace.next()).min(expiry.next())
     }
@@ -44,7 +46,7 @@ impl Engine {
     }
 
     /// Fires the timers that are due at the current log time.
-    pub(super) fn fire_due(&mut self, out: &mut dyn Outlet) {
+    pub(crate) fn fire_due(&mut self, out: &mut dyn Outlet) {
         loop {
             let first = self.next_due();
             // No auction takes place with a part of its orders.
@@ -66,7 +68,7 @@ impl Engine {
     }
 
     /// Sets the expiry of an order that has begun to rest; a lifetime of 0 means that it has none.
-    pub(super) fn arm_expiry(&mut self, handle: OrderHandle, order: OrderRef, lifetime_s: u32) {
+    pub(crate) fn arm_expiry(&mut self, handle: OrderHandle, order: OrderRef, lifetime_s: u32) {
         if lifetime_s != 0 {
             let deadline = self.now.after(Nanos::from_secs(lifetime_s.into()));
             self.deadlines.expiry.arm_ranked(handle.0, order.0, deadline);
@@ -75,7 +77,7 @@ impl Engine {
 
     /// Removes an order that has left the book, and its expiry.
     #[inline(always)]
-    pub(super) fn close_order(&mut self, handle: OrderHandle) {
+    pub(crate) fn close_order(&mut self, handle: OrderHandle) {
         let &OpenOrder { expires, .. } = self.manager.orders.get(handle);
         if expires {
             self.end_timer(handle);

@@ -15,17 +15,17 @@
 use rialto_protocol::types::command::NewOrder;
 use rialto_protocol::types::{InstrumentId, Nanos, OrderHandle, Phase, Price};
 
-use super::Engine;
-use super::phases::indication;
+use crate::Engine;
 use crate::matching::{BookSide, Incoming, OrderView, Section, Wanted};
 use crate::order_manager::{Admission, BandMiddle, FILLS_MAX, Trading};
+use crate::phases::indication;
 
 /// Time between two measurements of a band's middle.
-pub(super) const BAND_INTERVAL: Nanos = Nanos::from_secs(15);
+pub(crate) const BAND_INTERVAL: Nanos = Nanos::from_secs(15);
 
 impl Engine {
     /// Starts to measure the band of an instrument, if it has one and is in continuous trading.
-    pub(super) fn start_band(&mut self, id: InstrumentId) {
+    pub(crate) fn start_band(&mut self, id: InstrumentId) {
         if self.day.is_none() || !self.manager.rules.band_is_a_limit() {
             return;
         }
@@ -37,7 +37,7 @@ impl Engine {
     }
 
     /// Measures the middle of the band and schedules the next measurement.
-    pub(super) fn measure_band(&mut self, id: InstrumentId) {
+    pub(crate) fn measure_band(&mut self, id: InstrumentId) {
         let &Trading { band_bps, last_price, band_middle, .. } = self.trading_of(id);
         if band_bps == 0 {
             return;
@@ -55,7 +55,7 @@ impl Engine {
 
     /// Records the best bid and offer for the next measurement. Called when the book may have lost
     /// orders.
-    pub(super) fn note_best(&mut self, id: InstrumentId) {
+    pub(crate) fn note_best(&mut self, id: InstrumentId) {
         let trading = self.trading_of(id);
         let is_measured = trading.band_bps != 0 && trading.phase == Phase::Continuous;
         if !is_measured || !self.manager.rules.band_is_a_limit() {
@@ -70,7 +70,7 @@ impl Engine {
 
     /// Whether [`Engine::note_best`] may record another price once this order has left the book.
     #[inline(always)]
-    pub(super) fn is_noted_best(&self, id: InstrumentId, handle: OrderHandle) -> bool {
+    pub(crate) fn is_noted_best(&self, id: InstrumentId, handle: OrderHandle) -> bool {
         self.trading_of(id).band_bps != 0 && self.books.is_first(handle)
     }
 
@@ -83,7 +83,7 @@ impl Engine {
     }
 
     /// The band at whose edges trading pauses: the corridor, and under version 1 the price band.
-    pub(super) fn pausing_band(&self, id: InstrumentId) -> Option<(Price, Price)> {
+    pub(crate) fn pausing_band(&self, id: InstrumentId) -> Option<(Price, Price)> {
         let row = self.instrument_row(id);
         if row.trading.has_corridor {
             return row.corridor();
@@ -93,7 +93,7 @@ impl Engine {
 
     /// Whether the book can fill an order's minimum quantity at once, within the price band and
     /// without the orders that self-match prevention excludes.
-    pub(super) fn offers_enough(&self, order: &NewOrder, admission: &Admission) -> bool {
+    pub(crate) fn offers_enough(&self, order: &NewOrder, admission: &Admission) -> bool {
         let &Admission { instrument, side, mut limit, .. } = admission;
         let (side, least) = (BookSide::from(side), order.min_quantity);
         if least.is_zero() {
@@ -123,7 +123,7 @@ impl Engine {
     }
 
     /// Whether an incoming order would trade next at a price outside the band.
-    pub(super) fn leaves_band(
+    pub(crate) fn leaves_band(
         &self,
         instrument: InstrumentId,
         incoming: &Incoming,

@@ -13,9 +13,9 @@ use rialto_protocol::types::{
     SnapshotWriter, Table, consistent,
 };
 
-use super::Engine;
-use super::administration::Asker;
-use super::events::{Outlet, Route};
+use crate::Engine;
+use crate::administration::Asker;
+use crate::events::{Outlet, Route};
 
 /// A table's quota of bytes is this much for each row of its quota of rows.
 const BYTES_PER_ROW: u64 = 512;
@@ -26,7 +26,7 @@ const REQUESTS_KEPT: usize = 1_024;
 type Rows = BTreeMap<(u8, Vec<u8>), (u64, Vec<u8>)>;
 
 #[derive(Debug, Default)]
-pub(super) struct Registry {
+pub(crate) struct Registry {
     rows: Rows,
     /// Request and data of the unfinished write of each port; port 0 is the node.
     parts: BTreeMap<u32, (u64, Vec<u8>)>,
@@ -68,7 +68,7 @@ impl Engine {
     }
 
     /// Emits every row again, so that a day's event log is complete by itself.
-    pub(super) fn say_rows(&mut self, out: &mut dyn Outlet) {
+    pub(crate) fn say_rows(&mut self, out: &mut dyn Outlet) {
         for event in self.registry.events(self.now.second()) {
             self.events.emit(Route::NONE, &event, out);
         }
@@ -76,7 +76,7 @@ impl Engine {
 
     /// Carries out a write, keeps a part of one, or emits why it is refused.
     #[cold]
-    pub(super) fn put(&mut self, put: &Put, out: &mut dyn Outlet) {
+    pub(crate) fn put(&mut self, put: &Put, out: &mut dyn Outlet) {
         let port = put.header.port;
         if !port.is_none() && self.manager.session(port, put.header.epoch).is_none() {
             self.counters.stale_epochs += 1;
@@ -149,7 +149,7 @@ fn quota(table: Table, limits: &VenueLimits) -> Size {
 
 impl Registry {
     /// Forgets the unfinished write of a session that has ended.
-    pub(super) fn drop_parts(&mut self, port: PortId) {
+    pub(crate) fn drop_parts(&mut self, port: PortId) {
         self.parts.remove(&port.0);
     }
 
@@ -213,13 +213,13 @@ impl Registry {
         })
     }
 
-    pub(super) fn write(&self, out: &mut SnapshotWriter<'_>) {
+    pub(crate) fn write(&self, out: &mut SnapshotWriter<'_>) {
         // The sizes follow from the rows.
         let Self { rows, parts, done, used: _ } = self;
         out.put(&(rows, parts, done));
     }
 
-    pub(super) fn read(
+    pub(crate) fn read(
         &mut self,
         input: &mut SnapshotReader<'_>,
         next_command: u64,

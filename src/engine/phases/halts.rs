@@ -5,15 +5,15 @@
 use rialto_protocol::types::command::{Halt, Resume, SetPhase};
 use rialto_protocol::types::{HaltCause, InstrumentId, Phase, Price, Refusal, Rules, Symbol};
 
-use super::Engine;
-use super::administration::Asker;
-use super::definitions::trading_action;
-use super::events::{Outlet, Route};
-use super::phases::{AUCTION_MS_MAX, Move, NO_REASON};
+use crate::Engine;
+use crate::administration::Asker;
+use crate::administration::definitions::trading_action;
+use crate::events::{Outlet, Route};
+use crate::phases::{AUCTION_MS_MAX, Move, NO_REASON};
 
 impl Engine {
     /// Halts one instrument, or the market.
-    pub(super) fn halt(
+    pub(crate) fn halt(
         &mut self,
         halt: &Halt,
         asker: Asker,
@@ -28,7 +28,7 @@ impl Engine {
     }
 
     /// Ends the halt of one instrument, or of the market.
-    pub(super) fn resume(
+    pub(crate) fn resume(
         &mut self,
         resume: &Resume,
         asker: Asker,
@@ -78,7 +78,7 @@ impl Engine {
     }
 
     /// Moves one instrument to a phase, which ends its own halt; or all that are not halted.
-    pub(super) fn override_phase(
+    pub(crate) fn override_phase(
         &mut self,
         set: &SetPhase,
         asker: Asker,

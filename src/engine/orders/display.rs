@@ -10,30 +10,30 @@ use rialto_protocol::types::command::NewOrder;
 use rialto_protocol::types::event::{Reduced, Restated};
 use rialto_protocol::types::{CancelReason, Liquidity, OrderRef, Quantity, RestateReason};
 
-use super::canceling::canceled;
-use super::events::{Outlet, Route};
-use super::{Engine, header_of};
+use crate::events::{Outlet, Route};
 use crate::matching::{Fill, OrderView};
 use crate::order_manager::{OpenOrder, cross_of};
+use crate::orders::canceling::canceled;
+use crate::{Engine, header_of};
 
 /// Shares removed from a resting order, and how many of them the feed had shown.
 #[derive(Clone, Copy)]
-pub(super) struct Cut {
+pub(crate) struct Cut {
     /// Shares removed.
     quantity: Quantity,
     /// Shares that remain.
-    pub(super) leaves: Quantity,
+    pub(crate) leaves: Quantity,
     /// The reference under which the feed showed the order, none if it was hidden.
-    pub(super) shown_as: OrderRef,
+    pub(crate) shown_as: OrderRef,
     /// Removed shares that the feed had shown.
-    pub(super) shown: Quantity,
+    pub(crate) shown: Quantity,
     /// Shown shares that remain.
     shown_leaves: Quantity,
 }
 
 impl Cut {
     /// Computes the removal of `quantity` shares; `order` is the state before it.
-    pub(super) fn of(order: &OrderView, quantity: Quantity) -> Self {
+    pub(crate) fn of(order: &OrderView, quantity: Quantity) -> Self {
         let leaves = Quantity(order.open.0 - quantity.0);
         let shown_leaves = order.shown.min(leaves);
         let shown = Quantity(order.shown.0 - shown_leaves.0);
@@ -42,14 +42,14 @@ impl Cut {
 
     /// Whether the owner's event is right for the feed too. It is not for a hidden order, nor for a
     /// reserve order that is shown under another reference or loses shares that were not shown.
-    pub(super) fn is_same_to_all(&self, order: &OpenOrder) -> bool {
+    pub(crate) fn is_same_to_all(&self, order: &OpenOrder) -> bool {
         let is_all_shown = self.leaves.is_zero() || self.shown == self.quantity;
         self.shown_as == order.order && is_all_shown
     }
 }
 
 /// The most shares of a resting order that are shown at a time; none while it waits for an auction.
-pub(super) fn display_of(order: &NewOrder) -> Quantity {
+pub(crate) fn display_of(order: &NewOrder) -> Quantity {
     if cross_of(order).is_some() {
         return Quantity::ZERO;
     }
@@ -61,18 +61,18 @@ pub(super) fn display_of(order: &NewOrder) -> Quantity {
 }
 
 /// Shares that the feed shows of an order that rests with `open` shares.
-pub(super) fn shown_of(order: &NewOrder, open: Quantity) -> Quantity {
+pub(crate) fn shown_of(order: &NewOrder, open: Quantity) -> Quantity {
     display_of(order).min(open)
 }
 
 /// The liquidity flag for a fill of a resting order; `shown_as` is none if the order is hidden.
-pub(super) const fn liquidity_of(shown_as: OrderRef) -> Liquidity {
+pub(crate) const fn liquidity_of(shown_as: OrderRef) -> Liquidity {
     if shown_as.is_none() { Liquidity::AddedHidden } else { Liquidity::Added }
 }
 
 impl Engine {
     /// Shows the next part of a reserve order, after the part that was shown has traded.
-    pub(super) fn restate(&mut self, fill: &Fill, order: &OpenOrder, out: &mut dyn Outlet) {
+    pub(crate) fn restate(&mut self, fill: &Fill, order: &OpenOrder, out: &mut dyn Outlet) {
         let restated = Restated {
             header: header_of::<Restated>(order.instrument),
             order: order.order,
@@ -92,7 +92,7 @@ impl Engine {
 
     /// Emits the cancel of shares of a resting order: one event for owner and feed if it is right
     /// for both, else one for each.
-    pub(super) fn tell_canceled(
+    pub(crate) fn tell_canceled(
         &mut self,
         order: &OpenOrder,
         cut: &Cut,
@@ -109,7 +109,7 @@ impl Engine {
     }
 
     /// Tells the feed alone that shown shares were removed, if any were.
-    pub(super) fn tell_reduced(&mut self, order: &OpenOrder, cut: &Cut, out: &mut dyn Outlet) {
+    pub(crate) fn tell_reduced(&mut self, order: &OpenOrder, cut: &Cut, out: &mut dyn Outlet) {
         if cut.shown.is_zero() {
             return;
         }

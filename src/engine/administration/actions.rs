@@ -6,19 +6,19 @@ use rialto_protocol::types::{
     ActionKind, ActionState, ActionTerms, InstrumentId, Nanos, Refusal, Symbol,
 };
 
-use super::administration::Asker;
-use super::definitions::{Listener, balance_of};
-use super::events::{Outlet, Route};
-use super::risk::{limit_set, short_limit_set};
-use super::{Engine, header_of};
+use crate::administration::Asker;
+use crate::administration::definitions::{Listener, balance_of};
+use crate::administration::risk::{limit_set, short_limit_set};
+use crate::events::{Outlet, Route};
 use crate::order_manager::{Effects, Instrument, Issue, OrderManager};
+use crate::{Engine, header_of};
 
 impl Engine {
     fn may_act(&self) -> Result<(), Refusal> {
         if self.manager.rules.has_corporate_actions() { Ok(()) } else { Err(Refusal::Version) }
     }
 
-    pub(super) fn define_issue(
+    pub(crate) fn define_issue(
         &mut self,
         define: &IssueDefine,
         asker: Asker,
@@ -31,7 +31,7 @@ impl Engine {
         Ok(())
     }
 
-    pub(super) fn announce(
+    pub(crate) fn announce(
         &mut self,
         action: &CorporateAction,
         Asker { port, request }: Asker,
@@ -45,7 +45,7 @@ impl Engine {
     }
 
     /// Carries out the actions up to `date`, whose day is about to start.
-    pub(super) fn take_due_actions(&mut self, date: u32, out: &mut dyn Outlet) {
+    pub(crate) fn take_due_actions(&mut self, date: u32, out: &mut dyn Outlet) {
         let due: Vec<_> = self.manager.actions().filter(|(_, terms)| terms.date <= date).collect();
         let mut failed = None;
         for &(id, terms) in &due {
@@ -74,7 +74,7 @@ impl Engine {
     }
 
     /// Splits at once, whatever the date, and pays no fractions.
-    pub(super) fn split_instrument(
+    pub(crate) fn split_instrument(
         &mut self,
         split: &InstrumentSplit,
         asker: Asker,
@@ -140,7 +140,7 @@ impl Engine {
 }
 
 /// Passes every issue and every waiting action to `listener`.
-pub(super) fn tell_actions(manager: &OrderManager, now: Nanos, listener: &mut impl Listener) {
+pub(crate) fn tell_actions(manager: &OrderManager, now: Nanos, listener: &mut impl Listener) {
     for row in manager.instruments.rows().iter().filter(|row| row.controls.issue != Issue::NONE) {
         listener.hear(Route::NONE, &issue_defined(row, 0, now));
     }

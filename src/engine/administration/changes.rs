@@ -9,20 +9,20 @@ use rialto_protocol::types::{
     CancelReason, DownReason, FirmCode, InstrumentId, PortId, Refusal, RiskScope, Side, Symbol,
 };
 
-use super::administration::Asker;
-use super::definitions::port_defined;
-use super::events::{Outlet, Route};
-use super::{Engine, header_of};
+use crate::administration::Asker;
+use crate::administration::definitions::port_defined;
+use crate::events::{Outlet, Route};
 use crate::order_manager::{Asset, FeePayer};
+use crate::{Engine, header_of};
 
 impl Engine {
     /// Refuses the commands of this module while the active version of the engine's rules lacks
     /// them.
-    pub(super) fn may_change(&self) -> Result<(), Refusal> {
+    pub(crate) fn may_change(&self) -> Result<(), Refusal> {
         if self.manager.rules.definitions_change() { Ok(()) } else { Err(Refusal::Version) }
     }
 
-    pub(super) fn update_instrument(
+    pub(crate) fn update_instrument(
         &mut self,
         update: &InstrumentUpdate,
         asker: Asker,
@@ -69,7 +69,7 @@ impl Engine {
         }
     }
 
-    pub(super) fn replace_secret(
+    pub(crate) fn replace_secret(
         &mut self,
         replace: &SecretReplace,
         asker: Asker,
@@ -86,7 +86,7 @@ impl Engine {
         Ok(())
     }
 
-    pub(super) fn set_time_zone(
+    pub(crate) fn set_time_zone(
         &mut self,
         zone: &TimeZone,
         asker: Asker,
@@ -103,7 +103,7 @@ impl Engine {
         Ok(())
     }
 
-    pub(super) fn remove_fee(
+    pub(crate) fn remove_fee(
         &mut self,
         remove: &FeeRemove,
         asker: Asker,
@@ -136,7 +136,7 @@ impl Engine {
     }
 }
 
-pub(super) fn time_zone_set(name: &[u8; TimeZone::NAME_BYTES], request: u64) -> TimeZoneSet {
+pub(crate) fn time_zone_set(name: &[u8; TimeZone::NAME_BYTES], request: u64) -> TimeZoneSet {
     let header = EventHeader::new::<TimeZoneSet>();
     TimeZoneSet { header, request, name: *name, reserved: [0; 40] }
 }

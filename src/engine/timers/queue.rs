@@ -8,7 +8,7 @@ use rialto_runtime::sys::prefault::{prefaulted_room, zeroes};
 
 /// Deadlines of dense ids.
 #[derive(Debug)]
-pub(super) struct TimerQueue {
+pub(crate) struct TimerQueue {
     heap: Vec<(Nanos, u64, u32)>,
     /// By id: its index in the heap plus 1, or 0 if it has no deadline.
     places: Vec<u32>,
@@ -16,62 +16,62 @@ pub(super) struct TimerQueue {
 
 impl TimerQueue {
     /// Creates a queue for the ids up to `max`.
-    pub(super) fn new(max: u32) -> Self {
+    pub(crate) fn new(max: u32) -> Self {
         let ids = max as usize + 1;
         Self { heap: prefaulted_room((Nanos::ZERO, 0, 0), ids), places: zeroes(ids) }
     }
 
     /// Creates a queue for ids of which few have a deadline: its memory is only taken when it is
     /// used.
-    pub(super) fn sparse(max: u32) -> Self {
+    pub(crate) fn sparse(max: u32) -> Self {
         let ids = max as usize + 1;
         Self { heap: Vec::with_capacity(ids), places: vec![0; ids] }
     }
 
     /// Sets the deadline of `id`, replacing an earlier one.
-    pub(super) fn arm(&mut self, id: u32, deadline: Nanos) {
+    pub(crate) fn arm(&mut self, id: u32, deadline: Nanos) {
         self.arm_ranked(id, id.into(), deadline);
     }
 
     /// Sets the deadline of an id whose number has no meaning: of equal deadlines, that with the
     /// lowest rank fires first.
-    pub(super) fn arm_ranked(&mut self, id: u32, rank: u64, deadline: Nanos) {
+    pub(crate) fn arm_ranked(&mut self, id: u32, rank: u64, deadline: Nanos) {
         self.disarm(id);
         self.heap.push((deadline, rank, id));
         self.rise(self.heap.len() - 1);
     }
 
     /// Removes the deadline of `id`, if it has one.
-    pub(super) fn disarm(&mut self, id: u32) {
+    pub(crate) fn disarm(&mut self, id: u32) {
         if self.is_armed(id) {
             self.remove(self.places[id as usize] as usize - 1);
         }
     }
 
     /// Whether `id` has a deadline.
-    pub(super) fn is_armed(&self, id: u32) -> bool {
+    pub(crate) fn is_armed(&self, id: u32) -> bool {
         self.places[id as usize] != 0
     }
 
     /// The deadline of `id`, if it has one.
-    pub(super) fn deadline(&self, id: u32) -> Option<Nanos> {
+    pub(crate) fn deadline(&self, id: u32) -> Option<Nanos> {
         let place = self.places[id as usize].checked_sub(1)?;
         Some(self.heap[place as usize].0)
     }
 
     /// The highest id that may have a deadline.
-    pub(super) fn max(&self) -> u32 {
+    pub(crate) fn max(&self) -> u32 {
         u32::try_from(self.places.len() - 1).expect("ids are u32")
     }
 
     /// The first deadline, [`Nanos::MAX`] if there is none.
     #[inline(always)]
-    pub(super) fn next(&self) -> Nanos {
+    pub(crate) fn next(&self) -> Nanos {
         self.heap.first().map_or(Nanos::MAX, |&(deadline, ..)| deadline)
     }
 
     /// Removes and returns the id with the first deadline, if it is due at `now`.
-    pub(super) fn pop_due(&mut self, now: Nanos) -> Option<u32> {
+    pub(crate) fn pop_due(&mut self, now: Nanos) -> Option<u32> {
         let &(deadline, _, id) = self.heap.first()?;
         if deadline > now {
             return None;
@@ -81,7 +81,7 @@ impl TimerQueue {
     }
 
     /// Writes the deadlines that [`TimerQueue::arm`] has set, whose rank is the id.
-    pub(super) fn write(&self, out: &mut SnapshotWriter<'_>) {
+    pub(crate) fn write(&self, out: &mut SnapshotWriter<'_>) {
         let Self { heap, places: _ } = self;
         let mut deadlines: Vec<_> = heap.iter().map(|&(deadline, _, id)| (id, deadline)).collect();
         deadlines.sort_unstable();
@@ -89,7 +89,7 @@ impl TimerQueue {
     }
 
     /// Restores what [`TimerQueue::write`] wrote.
-    pub(super) fn read(&mut self, input: &mut SnapshotReader<'_>) -> Result<(), SnapshotError> {
+    pub(crate) fn read(&mut self, input: &mut SnapshotReader<'_>) -> Result<(), SnapshotError> {
         for (id, deadline) in input.take::<Vec<(u32, Nanos)>>()? {
             consistent(id <= self.max() && !self.is_armed(id), "a timer is unknown or set twice")?;
             self.arm(id, deadline);

@@ -19,14 +19,14 @@ use rialto_protocol::types::{
     CancelReason, MatchNumber, Price, Refusal, Side, TradeSide, TradeTerms, UserRefNum,
 };
 
-use super::administration::Asker;
-use super::events::{Outlet, Route};
-use super::{Engine, header_of};
+use crate::administration::Asker;
+use crate::events::{Outlet, Route};
 use crate::order_manager::{Party, StandingTrade, TradeValue};
+use crate::{Engine, header_of};
 
 impl Engine {
     /// Undoes a trade.
-    pub(super) fn bust_trade(
+    pub(crate) fn bust_trade(
         &mut self,
         bust: &BustTrade,
         asker: Asker,
@@ -79,7 +79,7 @@ impl Engine {
     }
 
     /// Changes the price of a trade.
-    pub(super) fn correct_trade(
+    pub(crate) fn correct_trade(
         &mut self,
         correction: &TradeCorrection,
         asker: Asker,

@@ -9,15 +9,15 @@ use rialto_protocol::types::{
     Date, DownReason, Nanos, Phase, PortId, PortKind, Refusal, SessionId, SystemCode,
 };
 
-use super::administration::Asker;
-use super::changes::time_zone_set;
-use super::definitions::system_message;
-use super::events::{Outlet, Route};
-use super::{Day, Engine};
+use crate::administration::Asker;
+use crate::administration::changes::time_zone_set;
+use crate::administration::definitions::system_message;
+use crate::events::{Outlet, Route};
+use crate::{Day, Engine};
 
 impl Engine {
     /// Starts the day.
-    pub(super) fn start_day(
+    pub(crate) fn start_day(
         &mut self,
         start: &DayStart,
         asker: Asker,
@@ -74,7 +74,7 @@ impl Engine {
     }
 
     /// Ends the day.
-    pub(super) fn end_day(
+    pub(crate) fn end_day(
         &mut self,
         end: &DayEnd,
         asker: Asker,

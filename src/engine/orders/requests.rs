@@ -21,9 +21,9 @@ use rialto_protocol::types::{
     Symbol, UserRefNum,
 };
 
-use super::events::{Outlet, Route};
-use super::{Engine, header_of};
+use crate::events::{Outlet, Route};
 use crate::order_manager::{DISABLED_BY_FIRM, DISABLED_BY_VENUE, Filter, OpenOrder, Port};
+use crate::{Engine, header_of};
 
 /// A request, identified by its channel and its user reference number.
 #[derive(Clone, Copy)]
@@ -44,7 +44,7 @@ struct Asked {
 
 impl Engine {
     /// Cancels the orders of a port or its firm that meet all conditions of the request.
-    pub(super) fn mass_cancel(&mut self, mass: &MassCancel, out: &mut dyn Outlet) {
+    pub(crate) fn mass_cancel(&mut self, mass: &MassCancel, out: &mut dyn Outlet) {
         let &MassCancel { ref header, user_ref_idx: channel, user_ref_num: number, .. } = mass;
         let request = Request { header, channel, number };
         if !self.takes_request(request) {
@@ -110,14 +110,14 @@ impl Engine {
 
     /// Refuses new orders of a port or its firm from now on, or those of all firms if the node
     /// itself asks.
-    pub(super) fn disable_entry(&mut self, disable: &DisableEntry, out: &mut dyn Outlet) {
+    pub(crate) fn disable_entry(&mut self, disable: &DisableEntry, out: &mut dyn Outlet) {
         let &DisableEntry { ref header, user_ref_idx, user_ref_num, firm, .. } = disable;
         self.switch_entry(header, (user_ref_idx, user_ref_num), (firm, false), out);
     }
 
     /// Accepts new orders of a port or its firm again, or those of all firms if the node itself
     /// asks.
-    pub(super) fn enable_entry(&mut self, enable: &EnableEntry, out: &mut dyn Outlet) {
+    pub(crate) fn enable_entry(&mut self, enable: &EnableEntry, out: &mut dyn Outlet) {
         let &EnableEntry { ref header, user_ref_idx, user_ref_num, firm, .. } = enable;
         self.switch_entry(header, (user_ref_idx, user_ref_num), (firm, true), out);
     }
@@ -130,7 +130,7 @@ impl Engine {
     }
 
     /// Answers with the channel's next user reference number.
-    pub(super) fn answer_query(&mut self, query: &AccountQuery, out: &mut dyn Outlet) {
+    pub(crate) fn answer_query(&mut self, query: &AccountQuery, out: &mut dyn Outlet) {
         if !self.may_trade(&query.header) {
             return;
         }

@@ -6,32 +6,32 @@ use rialto_protocol::types::{Nanos, Phase, Refusal, command};
 use serde::{Deserialize, Serialize};
 use zerocopy::FromZeros as _;
 
-use super::DAY_LENGTH_MAX;
+use crate::DAY_LENGTH_MAX;
 
 /// The schedules as last set, and those that the open day follows.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Calendar {
+pub(crate) struct Calendar {
     set: Vec<Schedule>,
     /// The schedules at the start of the day, each with the time up to which it has been followed.
     today: Vec<(Schedule, Nanos)>,
 }
 
 /// The most schedules, that for the rest of the venue included.
-pub(super) const GROUPS_MAX: usize = 16;
+pub(crate) const GROUPS_MAX: usize = 16;
 
 /// The schedule of a group: times since local midnight, 0 = the day has no such phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Schedule {
+pub(crate) struct Schedule {
     /// An ITCH market category; 0 = all categories without a schedule of their own.
-    pub(super) group: u8,
+    pub(crate) group: u8,
     /// When orders for the opening become final.
-    pub(super) opening_auction: Nanos,
+    pub(crate) opening_auction: Nanos,
     /// When trading begins.
-    pub(super) open: Nanos,
+    pub(crate) open: Nanos,
     /// When orders are collected for the close.
-    pub(super) closing_auction: Nanos,
+    pub(crate) closing_auction: Nanos,
     /// When trading ends.
-    pub(super) close: Nanos,
+    pub(crate) close: Nanos,
 }
 
 impl Calendar {
@@ -41,7 +41,7 @@ impl Calendar {
     /// [`Refusal::Invalid`] for times that do not increase or lack the opening or the close,
     /// [`Refusal::Unknown`] if the group has no schedule to remove, [`Refusal::Capacity`] for too
     /// many groups.
-    pub(super) fn set(&mut self, command: &command::Calendar) -> Result<Schedule, Refusal> {
+    pub(crate) fn set(&mut self, command: &command::Calendar) -> Result<Schedule, Refusal> {
         let &command::Calendar { group, opening_auction, open, closing_auction, close, .. } =
             command;
         let schedule = Schedule { group, opening_auction, open, closing_auction, close };
@@ -67,7 +67,7 @@ impl Calendar {
     }
 
     /// Whether a calendar from a snapshot is one that commands could have set.
-    pub(super) fn is_sound(&self) -> bool {
+    pub(crate) fn is_sound(&self) -> bool {
         let Self { set, today } = self;
         let can_be_set = |schedules: &[Schedule]| {
             let mut calendar = Self::default();
@@ -81,47 +81,47 @@ impl Calendar {
     }
 
     /// Every schedule that is set, in the order in which the groups first got one.
-    pub(super) fn schedules(&self) -> &[Schedule] {
+    pub(crate) fn schedules(&self) -> &[Schedule] {
         &self.set
     }
 
     /// Starts a day; `time` is counted from its midnight.
-    pub(super) fn start_day(&mut self, time: Nanos) {
+    pub(crate) fn start_day(&mut self, time: Nanos) {
         self.today.clear();
         self.today.extend(self.set.iter().map(|&schedule| (schedule, time)));
     }
 
     /// Whether the day follows no schedule.
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.today.is_empty()
     }
 
     /// The index of the schedule that an instrument of this category follows today.
-    pub(super) fn slot(&self, category: u8) -> Option<usize> {
+    pub(crate) fn slot(&self, category: u8) -> Option<usize> {
         let of = |group| self.today.iter().position(|(schedule, _)| schedule.group == group);
         of(category).or_else(|| of(0))
     }
 
     /// When instruments of this category close today.
-    pub(super) fn close(&self, category: u8) -> Option<Nanos> {
+    pub(crate) fn close(&self, category: u8) -> Option<Nanos> {
         Some(self.today[self.slot(category)?].0.close)
     }
 
     /// The current phase of a schedule.
-    pub(super) fn phase(&self, slot: usize) -> Phase {
+    pub(crate) fn phase(&self, slot: usize) -> Phase {
         let (schedule, reached) = self.today[slot];
         let passed = schedule.entries().take_while(|&(time, _)| time <= reached);
         passed.last().map_or(Phase::PreOpen, |(_, phase)| phase)
     }
 
     /// When the next phase of a schedule begins; `None` in its last phase.
-    pub(super) fn next(&self, slot: usize) -> Option<Nanos> {
+    pub(crate) fn next(&self, slot: usize) -> Option<Nanos> {
         let (schedule, reached) = self.today.get(slot)?;
         schedule.entries().map(|(time, _)| time).find(|time| time > reached)
     }
 
     /// Advances a schedule to its next phase and returns that phase.
-    pub(super) fn advance(&mut self, slot: usize) -> Option<Phase> {
+    pub(crate) fn advance(&mut self, slot: usize) -> Option<Phase> {
         self.today[slot].1 = self.next(slot)?;
         Some(self.phase(slot))
     }

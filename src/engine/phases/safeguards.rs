@@ -4,11 +4,11 @@
 use rialto_protocol::types::{Cross, InstrumentId, Nanos, Phase};
 use twox_hash::XxHash3_64;
 
-use super::Engine;
-use super::crossing::section_of;
-use super::events::{Outlet, Route};
-use super::phases::{AUCTION_MS_MAX, Move, NO_REASON, indication};
+use crate::Engine;
+use crate::events::{Outlet, Route};
 use crate::matching::{BookSide, Section};
+use crate::phases::crossing::section_of;
+use crate::phases::{AUCTION_MS_MAX, Move, NO_REASON, indication};
 
 /// The close cannot wait for ever.
 const CLOSING_EXTENSIONS_MAX: u32 = 2;
@@ -36,7 +36,7 @@ impl Engine {
         if self.has_orders(id) { due.max(self.phases.reopening) } else { due }
     }
 
-    pub(super) fn end_auction_after(&mut self, id: InstrumentId, due: Nanos) {
+    pub(crate) fn end_auction_after(&mut self, id: InstrumentId, due: Nanos) {
         self.phases.timers.arm(indication(id) + 1, self.auction_end(id, due));
         if self.manager.rules.has_safeguards() {
             self.instrument_mut(id).controls.auction_due = self.earliest_end(id, due);
@@ -44,7 +44,7 @@ impl Engine {
     }
 
     /// The end of a phase as the public may know it: without the random delay.
-    pub(super) fn announced_end(&self, id: InstrumentId) -> Option<Nanos> {
+    pub(crate) fn announced_end(&self, id: InstrumentId) -> Option<Nanos> {
         let row = Some(self.instrument_row(id)).filter(|_| self.manager.rules.has_safeguards())?;
         if self.phases.timers.is_armed(indication(id) + 1) {
             return Some(row.controls.auction_due);
@@ -57,7 +57,7 @@ impl Engine {
     }
 
     /// Carries out a move of the calendar, or leaves it to the timer that ends the auction.
-    pub(super) fn move_by_calendar(&mut self, id: InstrumentId, to: Phase, out: &mut dyn Outlet) {
+    pub(crate) fn move_by_calendar(&mut self, id: InstrumentId, to: Phase, out: &mut dyn Outlet) {
         let end = self.auction_end(id, self.now);
         if end > self.now && trades(self.trading_of(id).phase, to) {
             self.end_auction_after(id, self.now);
@@ -67,7 +67,7 @@ impl Engine {
     }
 
     /// The phase in which the auction goes on, if this move would trade outside its collar.
-    pub(super) fn extension(&mut self, id: InstrumentId, to: Phase) -> Option<Phase> {
+    pub(crate) fn extension(&mut self, id: InstrumentId, to: Phase) -> Option<Phase> {
         let row = self.instrument_row(id);
         let from = row.trading.phase;
         let is_last = to == Phase::Closed && row.controls.extensions >= CLOSING_EXTENSIONS_MAX;
@@ -82,7 +82,7 @@ impl Engine {
     }
 
     /// Publishes the collar of an auction that was just extended.
-    pub(super) fn say_collar(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
+    pub(crate) fn say_collar(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
         let row = self.instrument_row(id);
         let extensions = row.controls.extensions;
         if let Some(collar) = row.auction_collar().filter(|_| extensions > 0)
@@ -93,7 +93,7 @@ impl Engine {
     }
 
     /// The day ends. A closing auction that is past its time takes place now.
-    pub(super) fn hurry_close(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
+    pub(crate) fn hurry_close(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
         let is_overdue = self.trading_of(id).phase == Phase::ClosingAuction
             && self.phases.timers.is_armed(indication(id) + 1);
         if is_overdue && self.now >= self.phases.reopening {
@@ -103,7 +103,7 @@ impl Engine {
 
     /// An outage has ended, and no overdue timer has fired yet. No resting order trades for so many
     /// milliseconds, unless an operator says so; 0 = there was no outage.
-    pub(super) fn end_outage(&mut self, millis: u32, out: &mut dyn Outlet) {
+    pub(crate) fn end_outage(&mut self, millis: u32, out: &mut dyn Outlet) {
         let is_due = millis > 0 && self.manager.rules.has_safeguards();
         if !is_due || self.day.is_none() && !self.manager.rules.sessions_continue() {
             return;

@@ -10,17 +10,17 @@ use rialto_protocol::types::command::Cancel;
 use rialto_protocol::types::event::{CancelRejected, Canceled};
 use rialto_protocol::types::{CancelReason, OrderHandle, Quantity};
 
-use super::display::Cut;
-use super::events::{Outlet, Route};
-use super::trading::value;
-use super::{Engine, header_of};
+use crate::events::{Outlet, Route};
 use crate::matching::OrderView;
 use crate::order_manager::{OpenOrder, Rest};
+use crate::orders::display::Cut;
+use crate::orders::trading::value;
+use crate::{Engine, header_of};
 
 impl Engine {
     /// Cancels an order or reduces it. A cancel gets no answer if it has no effect, would leave
     /// part of a lot, or has a form error.
-    pub(super) fn cancel(&mut self, cancel: &Cancel, out: &mut dyn Outlet) {
+    pub(crate) fn cancel(&mut self, cancel: &Cancel, out: &mut dyn Outlet) {
         if !self.may_trade(&cancel.header) {
             return;
         }
@@ -55,7 +55,7 @@ impl Engine {
     }
 
     /// Cancels the remaining shares of a resting order.
-    pub(super) fn cancel_rest(
+    pub(crate) fn cancel_rest(
         &mut self,
         handle: OrderHandle,
         reason: CancelReason,
@@ -68,7 +68,7 @@ impl Engine {
     /// The shares to remove so that `intended` is the order's total size, executed shares included;
     /// all remaining ones if `intended` is less than the executed shares. `None` if that removes
     /// none or leaves part of a lot.
-    pub(super) fn decrement(
+    pub(crate) fn decrement(
         &self,
         order: &OpenOrder,
         open: Quantity,
@@ -96,7 +96,7 @@ impl Engine {
     }
 
     /// Removes shares from a resting order and releases the cash or shares held for them.
-    pub(super) fn withdraw(&mut self, handle: OrderHandle, quantity: Quantity) -> Cut {
+    pub(crate) fn withdraw(&mut self, handle: OrderHandle, quantity: Quantity) -> Cut {
         let view = self.books.order(handle);
         let OrderView { open, .. } = view;
         let order = self.manager.orders.get(handle);
@@ -117,7 +117,7 @@ impl Engine {
     }
 
     /// Whether an order is final: its auction is near, so it can be neither canceled nor replaced.
-    pub(super) fn is_final(&self, handle: OrderHandle) -> bool {
+    pub(crate) fn is_final(&self, handle: OrderHandle) -> bool {
         let order = self.manager.orders.get(handle);
         order.is_final(self.trading_of(order.instrument).phase)
     }
@@ -132,7 +132,7 @@ impl Engine {
         self.emit(route, &noted, out);
     }
 
-    pub(super) fn reject_cancel(&mut self, handle: OrderHandle, out: &mut dyn Outlet) {
+    pub(crate) fn reject_cancel(&mut self, handle: OrderHandle, out: &mut dyn Outlet) {
         self.counters.late_cancels += 1;
         let order = self.manager.orders.get(handle);
         self.emit(Route::order_entry(order.port, order.firm), &cancel_rejected(order), out);
@@ -151,7 +151,7 @@ fn cancel_rejected(order: &OpenOrder) -> CancelRejected {
 /// The participant's event for shares canceled from a resting order, with the numbers of canceled
 /// and remaining shares.
 #[inline]
-pub(super) fn canceled(
+pub(crate) fn canceled(
     order: &OpenOrder,
     (decrement, leaves): (Quantity, Quantity),
     reason: CancelReason,

@@ -18,17 +18,17 @@ use rialto_protocol::types::{
     CancelReason, Cross, InstrumentId, MatchNumber, OrderHandle, Price, Quantity,
 };
 
-use super::display::Cut;
-use super::events::{Outlet, Route};
-use super::trading::value;
-use super::{Engine, header_of};
+use crate::events::{Outlet, Route};
 use crate::matching::{BookSide, Clearing, Section};
 use crate::order_manager::{OpenOrder, Settlement};
+use crate::orders::display::Cut;
+use crate::orders::trading::value;
+use crate::{Engine, header_of};
 
 impl Engine {
     /// Holds the auction, then cancels the orders for it that did not trade.
     /// The close trades within the auction collar only.
-    pub(super) fn uncross(
+    pub(crate) fn uncross(
         &mut self,
         id: InstrumentId,
         cross: Cross,
@@ -75,13 +75,13 @@ impl Engine {
     }
 
     /// Publishes the price and the volume that the auction would have now.
-    pub(super) fn indicate(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
+    pub(crate) fn indicate(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
         if let Some(indication) = self.indication(id) {
             self.emit(Route::FEED, &indication, out);
         }
     }
 
-    pub(super) fn indication(&mut self, id: InstrumentId) -> Option<Indication> {
+    pub(crate) fn indication(&mut self, id: InstrumentId) -> Option<Indication> {
         let row = self.manager.instruments.get(id.0.into()).expect("it exists");
         let (symbol, reference) = (row.symbol, row.trading.last_price);
         let cross = row.trading.phase.cross()?;
@@ -105,7 +105,7 @@ impl Engine {
     }
 
     /// The edge of the auction collar beyond which the price would be.
-    pub(super) fn breached_edge(&mut self, id: InstrumentId, section: Section) -> Option<Price> {
+    pub(crate) fn breached_edge(&mut self, id: InstrumentId, section: Section) -> Option<Price> {
         let collar = self.instrument_row(id).auction_collar();
         let (lowest, highest) = collar.filter(|_| self.manager.rules.has_safeguards())?;
         let price = self.clearing(id, section, true)?.price;
@@ -239,7 +239,7 @@ impl Engine {
 }
 
 /// The section of the book where the orders for an auction wait.
-pub(super) const fn section_of(cross: Cross) -> Section {
+pub(crate) const fn section_of(cross: Cross) -> Section {
     match cross {
         // Opening and reopening auctions never overlap, so an order that waits for one may trade in
         // the other.

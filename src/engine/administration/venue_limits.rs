@@ -4,19 +4,19 @@
 use rialto_protocol::types::Refusal;
 use rialto_protocol::types::command::VenueLimits;
 
-use super::administration::refused;
-use super::definitions::limits_set;
-use super::events::{Outlet, Route};
-use super::{Capacity, Engine, IndexSeed};
+use crate::administration::definitions::limits_set;
+use crate::administration::refused;
+use crate::events::{Outlet, Route};
+use crate::{Capacity, Engine, IndexSeed};
 
 /// The parameters for resizing the engine's tables.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Sizing {
+pub(crate) struct Sizing {
     /// The capacity with which the log begins. It identifies the venue in snapshots.
-    pub(super) founded: Capacity,
+    pub(crate) founded: Capacity,
     /// Whether the tables were made for other limits than those in force.
-    pub(super) is_due: bool,
-    pub(super) seed: IndexSeed,
+    pub(crate) is_due: bool,
+    pub(crate) seed: IndexSeed,
 }
 
 /// A raise cannot be undone, so one may multiply a size by at most this.
@@ -27,7 +27,7 @@ fn sizes(it: &VenueLimits) -> [u32; 5] {
 }
 
 /// Whether `new` is a valid successor of `old`.
-pub(super) fn raises(new: &VenueLimits, old: &VenueLimits) -> bool {
+pub(crate) fn raises(new: &VenueLimits, old: &VenueLimits) -> bool {
     let kept = Capacity { currencies: old.currencies, firms: old.firms, ..new.into() };
     new.says_the_same_as(&kept.limits(old.event_segment_bytes))
         && sizes(new).into_iter().zip(sizes(old)).all(|(new, old)| new >= old)
@@ -43,7 +43,7 @@ impl Engine {
         Capacity::from(&self.limits)
     }
 
-    pub(super) fn set_limits(&mut self, limits: &VenueLimits, out: &mut dyn Outlet) {
+    pub(crate) fn set_limits(&mut self, limits: &VenueLimits, out: &mut dyn Outlet) {
         if !limits.header.port.is_none() {
             self.counters.not_allowed += 1;
             return;
@@ -84,14 +84,14 @@ impl Engine {
     }
 
     /// A new engine of the same venue, with these limits.
-    pub(super) fn sized_for(&self, limits: &VenueLimits) -> Self {
+    pub(crate) fn sized_for(&self, limits: &VenueLimits) -> Self {
         let sizing = Sizing { is_due: false, ..self.sizing };
         Self { sizing, ..Self::new(limits, sizing.seed) }
     }
 
     /// Moves the state into tables for the limits in force, between two frames.
     #[cold]
-    pub(super) fn resize(&mut self) {
+    pub(crate) fn resize(&mut self) {
         let mut engine = self.sized_for(&self.limits);
         engine.read_snapshot(&self.snapshot()).expect("the state is within the limits");
         *self =

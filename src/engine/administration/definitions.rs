@@ -16,22 +16,22 @@ use rialto_protocol::types::{
     OwnPort, Phase, PortKind, Record, Refusal, Rules, Side, SystemCode, TradingState,
 };
 
-use super::actions::tell_actions;
-use super::administration::Asker;
-use super::calendar::Schedule;
-use super::changes::time_zone_set;
-use super::events::{EventWriter, Outlet, Route};
-use super::listing::{instrument_named, tick_table_defined};
-use super::phases::{calendar_set, price_band_set};
-use super::risk::{tell_fees, tell_limits};
-use super::version::version_activated;
-use super::{Engine, header_of};
+use crate::administration::Asker;
+use crate::administration::actions::tell_actions;
+use crate::administration::changes::time_zone_set;
+use crate::administration::listing::{instrument_named, tick_table_defined};
+use crate::administration::risk::{tell_fees, tell_limits};
+use crate::events::{EventWriter, Outlet, Route};
 use crate::order_manager::{
     Account, Asset, Balance, Currency, Firm, Instrument, OrderManager, Port,
 };
+use crate::phases::calendar::Schedule;
+use crate::phases::{calendar_set, price_band_set};
+use crate::version::version_activated;
+use crate::{Engine, header_of};
 
 impl Engine {
-    pub(super) fn define_currency(
+    pub(crate) fn define_currency(
         &mut self,
         define: &CurrencyDefine,
         asker: Asker,
@@ -44,7 +44,7 @@ impl Engine {
         Ok(())
     }
 
-    pub(super) fn define_firm(
+    pub(crate) fn define_firm(
         &mut self,
         define: &FirmDefine,
         asker: Asker,
@@ -61,7 +61,7 @@ impl Engine {
         Ok(())
     }
 
-    pub(super) fn define_port(
+    pub(crate) fn define_port(
         &mut self,
         define: &PortDefine,
         asker: Asker,
@@ -79,7 +79,7 @@ impl Engine {
         Ok(())
     }
 
-    pub(super) fn open_account(
+    pub(crate) fn open_account(
         &mut self,
         open: &AccountOpen,
         asker: Asker,
@@ -90,7 +90,7 @@ impl Engine {
         Ok(())
     }
 
-    pub(super) fn update_account(
+    pub(crate) fn update_account(
         &mut self,
         update: &AccountUpdate,
         asker: Asker,
@@ -125,13 +125,13 @@ impl Engine {
         }
     }
 
-    pub(super) fn say_account(&mut self, account: u32, asker: Asker, out: &mut dyn Outlet) {
+    pub(crate) fn say_account(&mut self, account: u32, asker: Asker, out: &mut dyn Outlet) {
         let row = self.manager.accounts.get(account).expect("just defined or changed");
         let event = account_defined(&self.manager, row, asker.request);
         self.emit(Route::port(asker.port), &event, out);
     }
 
-    pub(super) fn define_instrument(
+    pub(crate) fn define_instrument(
         &mut self,
         define: &InstrumentDefine,
         asker: Asker,
@@ -153,7 +153,7 @@ impl Engine {
         Ok(())
     }
 
-    pub(super) fn transfer(
+    pub(crate) fn transfer(
         &mut self,
         transfer: &Transfer,
         asker: Asker,
@@ -178,7 +178,7 @@ impl Engine {
 
     /// Emits every definition and every balance again, so that a day's event log is complete by
     /// itself.
-    pub(super) fn say_everything(&mut self, out: &mut dyn Outlet) {
+    pub(crate) fn say_everything(&mut self, out: &mut dyn Outlet) {
         let Self { manager, limits, phases, time_zone, events, now, .. } = self;
         let told = (&*manager, &*limits, phases.calendar.schedules());
         tell_everything(told, (time_zone, *now), &mut Streams { events, out });
@@ -198,7 +198,7 @@ impl Engine {
     }
 
     /// Tells the feed whether an instrument may be sold short.
-    pub(super) fn say_short_sales(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
+    pub(crate) fn say_short_sales(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
         let row = self.manager.instruments.get(id.0.into()).expect("it is defined");
         if row.retired || !self.manager.rules.feed_names_firms_and_bans() {
             return;
@@ -222,7 +222,7 @@ impl Engine {
 }
 
 /// Receives events, one after another.
-pub(super) trait Listener {
+pub(crate) trait Listener {
     /// Receives an event for the streams of `route`.
     fn hear<R: Record + Copy>(&mut self, route: Route, event: &R);
 }
@@ -303,7 +303,7 @@ fn listed(instrument: &Instrument) -> Route {
     Route::NONE.and_feed(!instrument.retired)
 }
 
-pub(super) fn system_message(code: SystemCode) -> SystemMessage {
+pub(crate) fn system_message(code: SystemCode) -> SystemMessage {
     SystemMessage {
         header: EventHeader::new::<SystemMessage>(),
         code: code.byte(),
@@ -311,7 +311,7 @@ pub(super) fn system_message(code: SystemCode) -> SystemMessage {
     }
 }
 
-pub(super) fn limits_set(limits: &VenueLimits) -> VenueLimitsSet {
+pub(crate) fn limits_set(limits: &VenueLimits) -> VenueLimitsSet {
     let &VenueLimits { event_segment_bytes, orders, balances, .. } = limits;
     let &VenueLimits { ports, accounts, currencies, firms, instruments, .. } = limits;
     VenueLimitsSet {
@@ -340,7 +340,7 @@ fn currency_defined(currency: Currency, request: u64) -> CurrencyDefined {
     }
 }
 
-pub(super) fn firm_defined(firm: &Firm, request: u64) -> FirmDefined {
+pub(crate) fn firm_defined(firm: &Firm, request: u64) -> FirmDefined {
     FirmDefined {
         header: EventHeader::new::<FirmDefined>(),
         request,
@@ -353,7 +353,7 @@ pub(super) fn firm_defined(firm: &Firm, request: u64) -> FirmDefined {
     .stopped(firm.is_stopped())
 }
 
-pub(super) fn port_defined(port: &Port, request: u64) -> PortDefined {
+pub(crate) fn port_defined(port: &Port, request: u64) -> PortDefined {
     PortDefined {
         header: EventHeader::new::<PortDefined>(),
         request,
@@ -389,7 +389,7 @@ fn account_defined(manager: &OrderManager, account: &Account, request: u64) -> A
     }
 }
 
-pub(super) fn balance_of(manager: &OrderManager, balance: &Balance) -> BalanceChanged {
+pub(crate) fn balance_of(manager: &OrderManager, balance: &Balance) -> BalanceChanged {
     let account = manager.accounts.get(balance.account).expect("balances belong to accounts");
     let (asset_kind, currency, instrument) = match balance.asset {
         Asset::Cash(currency) => (AssetKind::Cash, currency, InstrumentId::NONE),
@@ -409,7 +409,7 @@ pub(super) fn balance_of(manager: &OrderManager, balance: &Balance) -> BalanceCh
     }
 }
 
-pub(super) fn instrument_defined(
+pub(crate) fn instrument_defined(
     manager: &OrderManager,
     instrument: &Instrument,
     request: u64,
@@ -439,7 +439,7 @@ pub(super) fn instrument_defined(
 
 /// The trading state that the feed reports for a phase. ITCH has states for halts and pauses only;
 /// all other phases count as ordinary trading.
-pub(super) const fn feed_state(phase: Phase, rules: Rules) -> TradingState {
+pub(crate) const fn feed_state(phase: Phase, rules: Rules) -> TradingState {
     match phase {
         Phase::PreOpen | Phase::OpeningAuction | Phase::ClosingAuction | Phase::Closed
             if rules.only_halts_are_told() =>
@@ -450,7 +450,7 @@ pub(super) const fn feed_state(phase: Phase, rules: Rules) -> TradingState {
     }
 }
 
-pub(super) fn trading_action(
+pub(crate) fn trading_action(
     instrument: &Instrument,
     rules: Rules,
     reason: [u8; 4],

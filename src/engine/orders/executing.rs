@@ -7,27 +7,27 @@ use rialto_protocol::types::command::NewOrder;
 use rialto_protocol::types::event::Executed;
 use rialto_protocol::types::{Liquidity, MatchNumber, Quantity};
 
-use super::display::liquidity_of;
-use super::events::{Outlet, Route};
-use super::trading::value;
-use super::{Engine, header_of};
+use crate::events::{Outlet, Route};
 use crate::matching::{BookSide, Fill, Incoming};
 use crate::order_manager::{Admission, FILLS_MAX, FeeMeter, Settlement};
+use crate::orders::display::liquidity_of;
+use crate::orders::trading::value;
+use crate::{Engine, header_of};
 
 /// The running totals of an incoming order.
 #[derive(Debug)]
-pub(super) struct Course {
+pub(crate) struct Course {
     /// Shares executed, those of the orders it replaced included.
-    pub(super) executed: Quantity,
+    pub(crate) executed: Quantity,
     /// The fees that it owes.
-    pub(super) fee: FeeMeter,
+    pub(crate) fee: FeeMeter,
     /// The cash that it holds for fees.
-    pub(super) fee_hold: i64,
+    pub(crate) fee_hold: i64,
 }
 
 /// Why an incoming order stopped trading.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Filling {
+pub(crate) enum Filling {
     /// It is filled, or no more resting orders match.
     Done,
     /// It has matched as many orders as it may.
@@ -38,7 +38,7 @@ pub(super) enum Filling {
 
 impl Engine {
     /// Trades an incoming order with the resting orders that match.
-    pub(super) fn fill(
+    pub(crate) fn fill(
         &mut self,
         order: &NewOrder,
         admission: &Admission,

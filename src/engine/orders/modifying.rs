@@ -13,14 +13,14 @@ use rialto_protocol::types::command::Modify;
 use rialto_protocol::types::event::Modified;
 use rialto_protocol::types::{OrderHandle, Quantity, Side};
 
-use super::display::Cut;
-use super::events::{Outlet, Route};
-use super::{Engine, header_of};
+use crate::events::{Outlet, Route};
 use crate::order_manager::OpenOrder;
+use crate::orders::display::Cut;
+use crate::{Engine, header_of};
 
 impl Engine {
     /// Modifies an order by the table above.
-    pub(super) fn modify(&mut self, modify: &Modify, out: &mut dyn Outlet) {
+    pub(crate) fn modify(&mut self, modify: &Modify, out: &mut dyn Outlet) {
         if !self.may_trade(&modify.header) {
             return;
         }

@@ -18,23 +18,23 @@
 //! An order with a minimum quantity dies on arrival if prevented matches would leave less than
 //! that.
 //!
-//! Auctions do not prevent self-matches: see [`crossing`](super::crossing).
+//! Auctions do not prevent self-matches: see [`crossing`](crate::crossing).
 
 use rialto_protocol::types::command::NewOrder;
 use rialto_protocol::types::event::SelfMatchCanceled;
 use rialto_protocol::types::{Liquidity, OrderHandle, Quantity, SelfMatchKey, SelfMatchStrategy};
 
-use super::display::liquidity_of;
-use super::events::{Outlet, Route};
-use super::trading::value;
-use super::{Engine, header_of};
+use crate::events::{Outlet, Route};
 use crate::matching::{Incoming, OrderView};
 use crate::order_manager::{Admission, OpenOrder, Rest, SelfMatch};
+use crate::orders::display::liquidity_of;
+use crate::orders::trading::value;
+use crate::{Engine, header_of};
 
 impl Engine {
     /// Applies the strategy if the next resting order that an incoming one matches has the same
     /// owner. Returns false if the two may trade, or if none matches.
-    pub(super) fn prevent_self_match(
+    pub(crate) fn prevent_self_match(
         &mut self,
         order: &NewOrder,
         admission: &Admission,
@@ -94,7 +94,7 @@ impl Engine {
     }
 
     /// The strategy that applies between an incoming and a resting order; `None` if they may trade.
-    pub(super) fn prevention(
+    pub(crate) fn prevention(
         &self,
         resting: OrderHandle,
         order: &NewOrder,

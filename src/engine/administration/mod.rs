@@ -3,33 +3,43 @@
 //!
 //! Requests of a port have increasing numbers, so that a retried request is carried out only once.
 
+pub(crate) mod actions;
+pub(crate) mod busts;
+pub(crate) mod changes;
+pub(crate) mod definitions;
+pub(crate) mod listing;
+pub(crate) mod registry;
+pub(crate) mod risk;
+pub(crate) mod suspending;
+pub(crate) mod venue_limits;
+
 use rialto_protocol::types::command::AdminHeader;
 use rialto_protocol::types::event::{EventHeader, Refused};
 use rialto_protocol::types::{
     OwnPort, PortId, PortKind, PortName, Record, Refusal, TRANSFERS_BLOCKED, Table, is_own_port,
 };
 
-use super::Engine;
-use super::events::{Outlet, Route};
+use crate::Engine;
+use crate::events::{Outlet, Route};
 
 /// Who sent an administrative command.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Asker {
+pub(crate) struct Asker {
     /// The operator's port, or none for the node itself.
-    pub(super) port: PortId,
+    pub(crate) port: PortId,
     /// Number of the request, which its answer repeats.
-    pub(super) request: u64,
+    pub(crate) request: u64,
 }
 
 impl Asker {
     /// No request: the calendar or a price causes the change.
-    pub(super) const NOBODY: Self = Self { port: PortId::NONE, request: 0 };
+    pub(crate) const NOBODY: Self = Self { port: PortId::NONE, request: 0 };
 }
 
 impl Engine {
     /// Carries out a command that only an operator or the node itself may send, or emits why it is
     /// refused.
-    pub(super) fn administer<C: Record>(
+    pub(crate) fn administer<C: Record>(
         &mut self,
         command: &C,
         carry_out: fn(&mut Self, &C, Asker, &mut dyn Outlet) -> Result<(), Refusal>,
@@ -49,7 +59,7 @@ impl Engine {
     }
 
     /// Tells the sender of a command `C` that it is refused.
-    pub(super) fn refuse<C: Record>(&mut self, asker: Asker, why: Refusal, out: &mut dyn Outlet) {
+    pub(crate) fn refuse<C: Record>(&mut self, asker: Asker, why: Refusal, out: &mut dyn Outlet) {
         let port = self.manager.ports.get(asker.port.0);
         // A broker's protocol has no message for a refusal, so the event is in no stream.
         let route = if port.is_some_and(|port| port.kind != PortKind::Admin) {
@@ -85,20 +95,20 @@ impl Engine {
     }
 
     /// The user of a port, if it is one of the venue's own.
-    pub(super) fn own_port(&self, id: PortId) -> Option<OwnPort> {
+    pub(crate) fn own_port(&self, id: PortId) -> Option<OwnPort> {
         let port = self.manager.ports.get(id.0).filter(|port| port.kind == PortKind::Admin)?;
         OwnPort::named(port.name).filter(|_| self.manager.rules.has_registry())
     }
 
     /// Only the node defines the venue's own ports and their secrets. Otherwise any administrative
     /// port could give itself their rights.
-    pub(super) fn may_define(&self, port: PortName, asker: Asker) -> Result<(), Refusal> {
+    pub(crate) fn may_define(&self, port: PortName, asker: Asker) -> Result<(), Refusal> {
         let is_reserved = is_own_port(port) && self.manager.rules.has_registry();
         if is_reserved && !asker.port.is_none() { Err(Refusal::NotAllowed) } else { Ok(()) }
     }
 
     /// A restore loses payments, so programs must not pay until an operator has repeated those.
-    pub(super) fn may_transfer(&self, asker: Asker) -> Result<(), Refusal> {
+    pub(crate) fn may_transfer(&self, asker: Asker) -> Result<(), Refusal> {
         let is_operator =
             asker.port.is_none() || self.own_port(asker.port) == Some(OwnPort::Operator);
         let is_blocked = || self.row(Table::EXCHANGE, TRANSFERS_BLOCKED.as_bytes()).is_some();
@@ -107,7 +117,7 @@ impl Engine {
 }
 
 /// The event for a command `C` that was refused.
-pub(super) fn refused<C: Record>(request: u64, refusal: Refusal) -> Refused {
+pub(crate) fn refused<C: Record>(request: u64, refusal: Refusal) -> Refused {
     Refused {
         header: EventHeader::new::<Refused>(),
         request,

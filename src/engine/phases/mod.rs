@@ -19,6 +19,12 @@
 //! no day orders. Timers fire in the order of (deadline, id), those of the calendar before those of
 //! instruments. A timer fires with the first command at or after its deadline.
 
+pub(crate) mod calendar;
+pub(crate) mod crossing;
+pub(crate) mod day;
+pub(crate) mod halts;
+pub(crate) mod safeguards;
+
 use rialto_protocol::types::command::{DayEnd, PriceBand};
 use rialto_protocol::types::event::{CalendarSet, EventHeader, PriceBandSet};
 use rialto_protocol::types::{
@@ -26,34 +32,34 @@ use rialto_protocol::types::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::administration::Asker;
-use super::calendar::{Calendar, GROUPS_MAX, Schedule};
-use super::definitions::{feed_state, system_message, trading_action};
-use super::events::{Outlet, Route};
-use super::timers::TimerQueue;
-use super::{Engine, header_of};
+use crate::administration::Asker;
+use crate::administration::definitions::{feed_state, system_message, trading_action};
+use crate::events::{Outlet, Route};
 use crate::matching::{Auction, BookSide, Section, ladders};
 use crate::order_manager::{AUCTION_MS_DEFAULT, Instrument, Trading};
+use crate::phases::calendar::{Calendar, GROUPS_MAX, Schedule};
+use crate::timers::queue::TimerQueue;
+use crate::{Engine, header_of};
 
 /// Calendar, timers and working memory for the phases of all instruments.
 #[derive(Debug)]
-pub(super) struct Phases {
-    pub(super) calendar: Calendar,
+pub(crate) struct Phases {
+    pub(crate) calendar: Calendar,
     /// One timer for each slot of the calendar, then two for each instrument. The first is for its
     /// next indication or, in continuous trading, the next measurement of its price band. The
     /// second is for the end of its auction.
-    pub(super) timers: TimerQueue,
+    pub(crate) timers: TimerQueue,
     /// Working memory, reused by every auction.
-    pub(super) auction: Auction,
+    pub(crate) auction: Auction,
     /// Whether the feed was told that the day's trading has begun or ended.
-    pub(super) hours: Hours,
+    pub(crate) hours: Hours,
     /// After an outage, no timer makes resting orders trade before this time.
-    pub(super) reopening: Nanos,
+    pub(crate) reopening: Nanos,
 }
 
 /// Progress of the day's trading.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Hours {
+pub(crate) enum Hours {
     Ahead,
     Open,
     Over,
@@ -72,21 +78,21 @@ const FIRST_OF_INSTRUMENTS: u32 = 16;
 const _: () = assert!(FIRST_OF_INSTRUMENTS as usize == GROUPS_MAX);
 
 /// The time between two indications of an auction.
-pub(super) const INDICATION_INTERVAL: Nanos = Nanos::SECOND;
+pub(crate) const INDICATION_INTERVAL: Nanos = Nanos::SECOND;
 
 /// The longest auction with a fixed end: one hour.
-pub(super) const AUCTION_MS_MAX: u32 = 3_600_000;
+pub(crate) const AUCTION_MS_MAX: u32 = 3_600_000;
 
 /// The widest price band: 100 % of its middle.
-pub(super) const BAND_BPS_MAX: u16 = 10_000;
+pub(crate) const BAND_BPS_MAX: u16 = 10_000;
 
 /// ITCH's reason code for a pause by a price band.
 const PAUSED: [u8; 4] = *b"LUDP";
-pub(super) const NO_REASON: [u8; 4] = [b' '; 4];
+pub(crate) const NO_REASON: [u8; 4] = [b' '; 4];
 
 impl Phases {
     /// Creates the state for up to this many instruments and resting orders.
-    pub(super) fn new(instruments: u16, orders: u32) -> Self {
+    pub(crate) fn new(instruments: u16, orders: u32) -> Self {
         let instruments = u32::from(instruments) + 1;
         Self {
             calendar: Calendar::default(),
@@ -100,20 +106,20 @@ impl Phases {
 
 /// A move of an instrument to a phase, and who requested it.
 #[derive(Clone, Copy)]
-pub(super) struct Move {
-    pub(super) phase: Phase,
-    pub(super) reason: [u8; 4],
+pub(crate) struct Move {
+    pub(crate) phase: Phase,
+    pub(crate) reason: [u8; 4],
     /// Duration of a volatility or reopening auction; 0 = the instrument's default.
-    pub(super) auction_ms: u32,
-    pub(super) asker: Asker,
+    pub(crate) auction_ms: u32,
+    pub(crate) asker: Asker,
     /// Whether the closing auction takes place, if the move ends it.
-    pub(super) trades: bool,
+    pub(crate) trades: bool,
     /// The number of the extension that the move begins; 0 = none.
-    pub(super) extensions: u32,
+    pub(crate) extensions: u32,
 }
 
 impl Move {
-    pub(super) const fn to(phase: Phase, reason: [u8; 4]) -> Self {
+    pub(crate) const fn to(phase: Phase, reason: [u8; 4]) -> Self {
         Self { phase, reason, auction_ms: 0, asker: Asker::NOBODY, trades: true, extensions: 0 }
     }
 }
@@ -121,7 +127,7 @@ impl Move {
 impl Engine {
     /// Sets how far from the middle of its price band an instrument may trade, and how long its
     /// auctions last.
-    pub(super) fn set_price_band(
+    pub(crate) fn set_price_band(
         &mut self,
         band: &PriceBand,
         asker: Asker,
@@ -145,7 +151,7 @@ impl Engine {
     }
 
     /// Sets a group's schedule, which takes effect the next day.
-    pub(super) fn set_calendar(
+    pub(crate) fn set_calendar(
         &mut self,
         calendar: &command::Calendar,
         asker: Asker,
@@ -157,7 +163,7 @@ impl Engine {
     }
 
     /// Handles a timer that is due: the calendar's, an auction's or a price band's.
-    pub(super) fn fire_phase_timer(&mut self, timer: u32, out: &mut dyn Outlet) {
+    pub(crate) fn fire_phase_timer(&mut self, timer: u32, out: &mut dyn Outlet) {
         let Some((id, ends)) = owner(timer) else {
             self.follow_calendar(timer as usize, out);
             return;
@@ -175,7 +181,7 @@ impl Engine {
     }
 
     /// Starts the day's phases, before the definitions are emitted.
-    pub(super) fn start_phases(&mut self, midnight: Nanos) {
+    pub(crate) fn start_phases(&mut self, midnight: Nanos) {
         let now = self.now.since(midnight);
         self.phases.calendar.start_day(now);
         self.phases.hours = Hours::Ahead;
@@ -193,7 +199,7 @@ impl Engine {
     }
 
     /// Puts an instrument into the current phase of its schedule.
-    pub(super) fn start_instrument(&mut self, id: InstrumentId) {
+    pub(crate) fn start_instrument(&mut self, id: InstrumentId) {
         let scheduled = self.scheduled(id).unwrap_or(Phase::Continuous);
         let row = self.manager.instruments.get_mut(id.0.into()).expect("numbers are dense");
         let phase = if row.retired { Phase::Closed } else { scheduled };
@@ -210,7 +216,7 @@ impl Engine {
     }
 
     /// Ends the day's phases: cancels or parks all orders, and stops all timers.
-    pub(super) fn end_phases(&mut self, end: &DayEnd, out: &mut dyn Outlet) {
+    pub(crate) fn end_phases(&mut self, end: &DayEnd, out: &mut dyn Outlet) {
         for id in self.instrument_ids() {
             self.hurry_close(id, out);
             if self.manager.rules.prices_follow_busts() {
@@ -230,7 +236,7 @@ impl Engine {
     }
 
     /// Tells the feed that trading begins, once a day.
-    pub(super) fn say_start_of_market(&mut self, out: &mut dyn Outlet) {
+    pub(crate) fn say_start_of_market(&mut self, out: &mut dyn Outlet) {
         if self.phases.hours == Hours::Ahead {
             self.phases.hours = Hours::Open;
             self.emit(Route::FEED, &system_message(SystemCode::StartOfMarket), out);
@@ -246,19 +252,19 @@ impl Engine {
     }
 
     /// Pauses trading because the next fill would be too far from the last price.
-    pub(super) fn pause(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
+    pub(crate) fn pause(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
         self.move_to(id, Move::to(Phase::VolatilityAuction, PAUSED), out);
     }
 
     /// The calendar's current phase for an instrument; `None` if no calendar applies.
-    pub(super) fn scheduled(&self, id: InstrumentId) -> Option<Phase> {
+    pub(crate) fn scheduled(&self, id: InstrumentId) -> Option<Phase> {
         let row = self.manager.instruments.get(id.0.into()).expect("it exists");
         let slot = self.phases.calendar.slot(row.market_category)?;
         Some(self.phases.calendar.phase(slot))
     }
 
     /// When the calendar closes an instrument on the open day.
-    pub(super) fn closing_time(&self, id: InstrumentId) -> Option<Nanos> {
+    pub(crate) fn closing_time(&self, id: InstrumentId) -> Option<Nanos> {
         let close = self.phases.calendar.close(self.instrument_row(id).market_category)?;
         Some(self.day?.midnight.after(close))
     }
@@ -286,7 +292,7 @@ impl Engine {
     }
 
     /// Moves an instrument to another phase, unless its auction must be extended.
-    pub(super) fn move_to(&mut self, id: InstrumentId, mut to: Move, out: &mut dyn Outlet) {
+    pub(crate) fn move_to(&mut self, id: InstrumentId, mut to: Move, out: &mut dyn Outlet) {
         let is_crossed = || {
             self.books.best_bid(id).is_some_and(|bid| self.books.crosses(id, BookSide::Bids, bid))
         };
@@ -304,7 +310,7 @@ impl Engine {
 
     /// Moves an instrument to another phase, with the auction, cancels and messages that follow
     /// from that.
-    pub(super) fn enter_phase(&mut self, id: InstrumentId, to: Move, out: &mut dyn Outlet) {
+    pub(crate) fn enter_phase(&mut self, id: InstrumentId, to: Move, out: &mut dyn Outlet) {
         let from = self.trading_of(id).phase;
         self.phases.timers.disarm(indication(id));
         self.phases.timers.disarm(indication(id) + 1);
@@ -381,7 +387,7 @@ impl Engine {
     }
 
     /// Cancels the resting orders of one section, in the order in which they would trade.
-    pub(super) fn cancel_section(
+    pub(crate) fn cancel_section(
         &mut self,
         id: InstrumentId,
         section: Section,
@@ -416,23 +422,23 @@ impl Engine {
         self.to_cancel = waited;
     }
 
-    pub(super) fn instrument_ids(&self) -> impl Iterator<Item = InstrumentId> + use<> {
+    pub(crate) fn instrument_ids(&self) -> impl Iterator<Item = InstrumentId> + use<> {
         (1..=u16::try_from(self.manager.instruments.len()).expect("ids are u16")).map(InstrumentId)
     }
 
-    pub(super) fn instrument_row(&self, id: InstrumentId) -> &Instrument {
+    pub(crate) fn instrument_row(&self, id: InstrumentId) -> &Instrument {
         self.manager.instruments.get(id.0.into()).expect("it exists")
     }
 
-    pub(super) fn instrument_mut(&mut self, id: InstrumentId) -> &mut Instrument {
+    pub(crate) fn instrument_mut(&mut self, id: InstrumentId) -> &mut Instrument {
         self.manager.instruments.get_mut(id.0.into()).expect("it exists")
     }
 
-    pub(super) fn trading_of(&self, id: InstrumentId) -> &Trading {
+    pub(crate) fn trading_of(&self, id: InstrumentId) -> &Trading {
         &self.instrument_row(id).trading
     }
 
-    pub(super) fn trading_mut(&mut self, id: InstrumentId) -> &mut Trading {
+    pub(crate) fn trading_mut(&mut self, id: InstrumentId) -> &mut Trading {
         &mut self.instrument_mut(id).trading
     }
 }
@@ -450,18 +456,18 @@ const fn follows(from: Phase, to: Phase) -> bool {
 }
 
 /// The timer of an instrument's next indication. The timer after it is for the end of the auction.
-pub(super) const fn indication(id: InstrumentId) -> u32 {
+pub(crate) const fn indication(id: InstrumentId) -> u32 {
     FIRST_OF_INSTRUMENTS + 2 * id.0 as u32
 }
 
 /// The instrument of a timer, and whether the timer ends an auction; `None` for the calendar's
 /// timers.
-pub(super) fn owner(timer: u32) -> Option<(InstrumentId, bool)> {
+pub(crate) fn owner(timer: u32) -> Option<(InstrumentId, bool)> {
     let number = timer.checked_sub(indication(InstrumentId(0)))?;
     Some((InstrumentId(u16::try_from(number / 2).expect("ids are u16")), number % 2 == 1))
 }
 
-pub(super) fn price_band_set(row: &Instrument, request: u64) -> PriceBandSet {
+pub(crate) fn price_band_set(row: &Instrument, request: u64) -> PriceBandSet {
     PriceBandSet {
         header: header_of::<PriceBandSet>(row.id),
         request,
@@ -472,7 +478,7 @@ pub(super) fn price_band_set(row: &Instrument, request: u64) -> PriceBandSet {
     .with_safeguards(row.controls.safeguards)
 }
 
-pub(super) fn calendar_set(schedule: &Schedule, request: u64) -> CalendarSet {
+pub(crate) fn calendar_set(schedule: &Schedule, request: u64) -> CalendarSet {
     let &Schedule { group, opening_auction, open, closing_auction, close } = schedule;
     CalendarSet {
         header: EventHeader::new::<CalendarSet>(),

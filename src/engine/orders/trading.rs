@@ -13,19 +13,19 @@ use rialto_protocol::types::{
     OrderRef, OrderState, Phase, PortId, Price, Quantity, RejectReason, Side, notional,
 };
 
-use super::crossing::section_of;
-use super::display::{display_of, shown_of};
-use super::events::{Outlet, Route};
-use super::executing::{Course, Filling};
-use super::{Engine, header_of};
+use crate::events::{Outlet, Route};
 use crate::matching::{Incoming, Section};
 use crate::order_manager::{
     ATTRIBUTED, Admission, FeeMeter, Named, OpenOrder, Port, Rest, cross_of,
 };
+use crate::orders::display::{display_of, shown_of};
+use crate::orders::executing::{Course, Filling};
+use crate::phases::crossing::section_of;
+use crate::{Engine, header_of};
 
 /// The outcome of an order's arrival.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Arrival {
+pub(crate) enum Arrival {
     /// No resting order matches, or the instrument collects orders for an auction: the order rests
     /// as it is.
     Rests,
@@ -41,7 +41,7 @@ pub(super) enum Arrival {
 impl Engine {
     /// Enters an order: accepts or rejects it. An order of an ended session or with a used number
     /// gets no answer.
-    pub(super) fn new_order(
+    pub(crate) fn new_order(
         &mut self,
         order: &NewOrder,
         identity: Option<&Identity>,
@@ -88,13 +88,13 @@ impl Engine {
     }
 
     /// Whether the command comes from the session of an order entry port.
-    pub(super) fn may_trade(&mut self, header: &CommandHeader) -> bool {
+    pub(crate) fn may_trade(&mut self, header: &CommandHeader) -> bool {
         self.trading_port(header).is_some()
     }
 
     /// The command's port, if it comes from the session of an order entry port.
     #[inline(always)]
-    pub(super) fn trading_port(&mut self, header: &CommandHeader) -> Option<&mut Port> {
+    pub(crate) fn trading_port(&mut self, header: &CommandHeader) -> Option<&mut Port> {
         let port = self.manager.ports.get_mut(header.port.0);
         let Some(port) = port.filter(|port| port.is_up() && port.epoch == header.epoch) else {
             self.counters.stale_epochs += 1;
@@ -133,7 +133,7 @@ impl Engine {
 
     /// Notes the client order id of an accepted order, and emits it to the event log.
     #[inline(always)]
-    pub(super) fn identify(
+    pub(crate) fn identify(
         &mut self,
         order: &NewOrder,
         admission: &Admission,
@@ -158,7 +158,7 @@ impl Engine {
 
     /// Whether the log states the price that the order holds: it is a market buy for an auction.
     #[inline(always)]
-    pub(super) fn tells_hold(&self, order: &NewOrder) -> bool {
+    pub(crate) fn tells_hold(&self, order: &NewOrder) -> bool {
         order.cross_type != b'N'
             && (order.price, order.side) == (Price::MARKET, Side::Buy.byte())
             && self.manager.rules.auction_holds_are_told()
@@ -183,14 +183,14 @@ impl Engine {
     }
 
     /// The firm that the feed names with an order; none if the order does not ask for it.
-    pub(super) const fn attribution(&self, order: &NewOrder, admission: &Admission) -> FirmId {
+    pub(crate) const fn attribution(&self, order: &NewOrder, admission: &Admission) -> FirmId {
         let is_named = order.display == b'A' && self.manager.rules.feed_names_firms_and_bans();
         if is_named { admission.firm } else { FirmId::NONE }
     }
 
     /// The outcome on arrival of an order that has passed the checks.
     #[inline(always)]
-    pub(super) fn arrival(&mut self, order: &NewOrder, admission: &Admission) -> Arrival {
+    pub(crate) fn arrival(&mut self, order: &NewOrder, admission: &Admission) -> Arrival {
         let &Admission { instrument, side, limit, immediate, .. } = admission;
         let is_continuous = || self.trading_of(instrument).phase == Phase::Continuous;
         if !(admission.is_fast || is_continuous() && cross_of(order).is_none()) {
@@ -211,7 +211,7 @@ impl Engine {
     /// Holds the cash or shares of an accepted order, trades it, and lets its remaining shares rest
     /// or cancels them.
     #[inline(always)]
-    pub(super) fn trade(
+    pub(crate) fn trade(
         &mut self,
         order: &NewOrder,
         admission: &Admission,
@@ -305,7 +305,7 @@ impl Engine {
 
     /// The row of an order that begins to rest.
     #[inline(always)]
-    pub(super) fn open_order(
+    pub(crate) fn open_order(
         &self,
         order: &NewOrder,
         admission: &Admission,
@@ -421,7 +421,7 @@ impl Engine {
     }
 
     /// Emits the rejection of an order or a Replace, with its client order id if that is valid.
-    pub(super) fn tell_rejected(
+    pub(crate) fn tell_rejected(
         &mut self,
         port: PortId,
         rejected: &Rejected,
@@ -441,7 +441,7 @@ impl Engine {
 impl Arrival {
     /// Shares that the feed shows of an order on its arrival.
     #[inline(always)]
-    pub(super) fn shown_of(self, order: &NewOrder, is_fast: bool) -> Quantity {
+    pub(crate) fn shown_of(self, order: &NewOrder, is_fast: bool) -> Quantity {
         match self {
             Self::Rests if is_fast => order.quantity,
             Self::Rests => shown_of(order, order.quantity),
@@ -449,7 +449,7 @@ impl Arrival {
         }
     }
 
-    pub(super) const fn order_state(self) -> OrderState {
+    pub(crate) const fn order_state(self) -> OrderState {
         match self {
             Self::Rests | Self::Trades | Self::WouldTake => OrderState::Live,
             Self::Dies => OrderState::Dead,
@@ -458,18 +458,18 @@ impl Arrival {
 }
 
 /// The cash value of some shares of an order that has passed the checks.
-pub(super) fn value(price: Price, quantity: Quantity, scale: i64) -> i64 {
+pub(crate) fn value(price: Price, quantity: Quantity, scale: i64) -> i64 {
     // A fill's price is at most the buyer's limit, and a part is less than the whole.
     notional(price, quantity, scale).expect("the checks found that the whole order's fits")
 }
 
 /// The price in an order's acceptance: its own, or the edge of the price band if that is nearer.
-pub(super) const fn accepted_price(order: &NewOrder, admission: &Admission) -> Price {
+pub(crate) const fn accepted_price(order: &NewOrder, admission: &Admission) -> Price {
     if order.price.0 == Price::MARKET.0 { order.price } else { admission.limit }
 }
 
 #[inline(always)]
-pub(super) fn identified(
+pub(crate) fn identified(
     order: &NewOrder,
     (instrument, account): (InstrumentId, AccountId),
     reference: OrderRef,
@@ -488,7 +488,7 @@ pub(super) fn identified(
 
 /// The acceptance of an order, with the price that applies and its account.
 #[inline(always)]
-pub(super) fn accepted(
+pub(crate) fn accepted(
     order: &NewOrder,
     (instrument, price, account): (InstrumentId, Price, AccountId),
     state: OrderState,

@@ -4,18 +4,18 @@ use rialto_protocol::types::command::{InstrumentName, TickTableDefine};
 use rialto_protocol::types::event::{EventHeader, InstrumentNamed, TickTableDefined};
 use rialto_protocol::types::{InstrumentId, Nanos, Refusal, TickTable};
 
-use super::administration::Asker;
-use super::definitions::instrument_defined;
-use super::events::{Outlet, Route};
-use super::{Engine, header_of};
+use crate::administration::Asker;
+use crate::administration::definitions::instrument_defined;
+use crate::events::{Outlet, Route};
 use crate::order_manager::OrderManager;
+use crate::{Engine, header_of};
 
 impl Engine {
     fn may_list(&self) -> Result<(), Refusal> {
         if self.manager.rules.has_listing_rules() { Ok(()) } else { Err(Refusal::Version) }
     }
 
-    pub(super) fn define_tick_table(
+    pub(crate) fn define_tick_table(
         &mut self,
         define: &TickTableDefine,
         asker: Asker,
@@ -28,7 +28,7 @@ impl Engine {
         Ok(())
     }
 
-    pub(super) fn name_instrument(
+    pub(crate) fn name_instrument(
         &mut self,
         name: &InstrumentName,
         asker: Asker,
@@ -41,7 +41,7 @@ impl Engine {
     }
 
     /// Emits the definition of an instrument, then its long name if it has one.
-    pub(super) fn say_instrument(
+    pub(crate) fn say_instrument(
         &mut self,
         id: InstrumentId,
         route: Route,
@@ -56,7 +56,7 @@ impl Engine {
     }
 }
 
-pub(super) fn tick_table_defined(
+pub(crate) fn tick_table_defined(
     (table, &steps): (u8, &TickTable),
     request: u64,
     now: Nanos,
@@ -65,7 +65,7 @@ pub(super) fn tick_table_defined(
     TickTableDefined { header, second: now.second(), request, steps, table, reserved: [0; 15] }
 }
 
-pub(super) fn instrument_named(
+pub(crate) fn instrument_named(
     manager: &OrderManager,
     id: InstrumentId,
     now: Nanos,

@@ -27,15 +27,15 @@ use rialto_protocol::types::command::{Identity, NewOrder, Replace};
 use rialto_protocol::types::event::{EventHeader, Rejected, Replaced};
 use rialto_protocol::types::{CancelReason, OrderHandle, OrderRef, Price, Quantity, RejectReason};
 
-use super::display::Cut;
-use super::events::{Outlet, Route};
-use super::trading::{Arrival, accepted_price};
-use super::{Engine, header_of};
+use crate::events::{Outlet, Route};
 use crate::order_manager::{Admission, Named, OpenOrder};
+use crate::orders::display::Cut;
+use crate::orders::trading::{Arrival, accepted_price};
+use crate::{Engine, header_of};
 
 impl Engine {
     /// Replaces an order by the table above.
-    pub(super) fn replace(
+    pub(crate) fn replace(
         &mut self,
         replace: &Replace,
         identity: Option<&Identity>,
@@ -177,7 +177,7 @@ impl Engine {
     /// The successor's `display`. If both orders are shown, the feed names the successor's firm if
     /// and only if it named the original's: ITCH's Order Replace has no firm, so readers keep the
     /// original's.
-    pub(super) fn display_as_before(
+    pub(crate) fn display_as_before(
         &self,
         order: &NewOrder,
         original: &OpenOrder,
@@ -210,7 +210,7 @@ fn rejected(replace: &Replace, reason: u16) -> Rejected {
 /// The event for a replaced order, with the price that applies to its successor, the executed
 /// shares of the whole chain, and the shares that the feed shows.
 #[inline(always)]
-pub(super) fn replaced(
+pub(crate) fn replaced(
     replace: &Replace,
     (original, shown_as): (&OpenOrder, OrderRef),
     order: &NewOrder,

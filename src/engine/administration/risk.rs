@@ -8,14 +8,14 @@ use rialto_protocol::types::{
     AccountId, FirmCode, InstrumentId, Refusal, RiskKey, RiskScope, Symbol,
 };
 
-use super::administration::Asker;
-use super::definitions::Listener;
-use super::events::{Outlet, Route};
-use super::{Engine, header_of};
+use crate::administration::Asker;
+use crate::administration::definitions::Listener;
+use crate::events::{Outlet, Route};
 use crate::order_manager::{FeePayer, OrderManager, Subject};
+use crate::{Engine, header_of};
 
 impl Engine {
-    pub(super) fn set_limit(
+    pub(crate) fn set_limit(
         &mut self,
         limit: &RiskLimit,
         asker: Asker,
@@ -34,7 +34,7 @@ impl Engine {
         Ok(())
     }
 
-    pub(super) fn set_fee(
+    pub(crate) fn set_fee(
         &mut self,
         fee: &Fee,
         asker: Asker,
@@ -48,7 +48,7 @@ impl Engine {
 }
 
 /// Passes every fee that is set to `listener`.
-pub(super) fn tell_fees(manager: &OrderManager, listener: &mut impl Listener) {
+pub(crate) fn tell_fees(manager: &OrderManager, listener: &mut impl Listener) {
     let firms = manager.firms.rows().iter().map(|firm| FeePayer::Firm(firm.id));
     let symbols = manager.instruments.rows().iter().map(|row| FeePayer::Symbol(row.id));
     for payer in std::iter::once(FeePayer::Venue).chain(firms).chain(symbols) {
@@ -59,7 +59,7 @@ pub(super) fn tell_fees(manager: &OrderManager, listener: &mut impl Listener) {
 }
 
 /// Passes every limit that is set to `listener`.
-pub(super) fn tell_limits(manager: &OrderManager, listener: &mut impl Listener) {
+pub(crate) fn tell_limits(manager: &OrderManager, listener: &mut impl Listener) {
     for limit in manager.limits.all() {
         listener.hear(Route::NONE, &limit_set(manager, limit, 0));
     }
@@ -68,7 +68,7 @@ pub(super) fn tell_limits(manager: &OrderManager, listener: &mut impl Listener) 
     }
 }
 
-pub(super) fn short_limit_set(
+pub(crate) fn short_limit_set(
     manager: &OrderManager,
     (subject, value): (Subject, u64),
     request: u64,
@@ -77,7 +77,7 @@ pub(super) fn short_limit_set(
     RiskLimitSet { key: RiskLimit::SHORT_SHARES, ..in_shares }
 }
 
-pub(super) fn limit_set(
+pub(crate) fn limit_set(
     manager: &OrderManager,
     (subject, key, value): (Subject, RiskKey, u64),
     request: u64,

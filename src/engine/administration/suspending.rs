@@ -6,15 +6,15 @@
 use rialto_protocol::types::command::AccountUpdate;
 use rialto_protocol::types::{CancelReason, FirmCode, Refusal, Suspension, SuspensionCauses};
 
-use super::Engine;
-use super::administration::Asker;
-use super::definitions::firm_defined;
-use super::events::{Outlet, Route};
+use crate::Engine;
+use crate::administration::Asker;
+use crate::administration::definitions::firm_defined;
+use crate::events::{Outlet, Route};
 use crate::order_manager::DISABLED_BY_STOP;
 
 impl Engine {
     /// Imposes or lifts a suspension.
-    pub(super) fn suspend(
+    pub(crate) fn suspend(
         &mut self,
         update: &AccountUpdate,
         asker: Asker,
