@@ -13,9 +13,9 @@ use rialto_protocol::types::command::{Cancel, Identity, NewOrder, Replace};
 use rialto_protocol::types::{CancelReason, Line, OrderRef, Quantity, Record};
 
 use crate::Engine;
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::matching::{Incoming, Section};
-use crate::order_manager::Admission;
+use crate::order_manager::AdmittedOrder;
 use crate::orders::canceling::canceled;
 
 const ORDER_WITH_ID: u8 = NewOrder::LINES + 1;
@@ -28,7 +28,7 @@ impl Engine {
     pub(super) fn apply_fast<'a>(
         &mut self,
         lines: &'a [Line],
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) -> Option<&'a [Line]> {
         if !(self.limits_set && self.manager.has_fast_path()) {
             return None;
@@ -60,25 +60,25 @@ impl Engine {
     pub(super) fn rest_fast(
         &mut self,
         order: &NewOrder,
-        admission: &Admission,
+        admitted: &AdmittedOrder,
         shown_as: OrderRef,
     ) {
         let incoming = Incoming {
             order: shown_as,
-            side: admission.side.into(),
-            price: admission.limit,
+            side: admitted.side.into(),
+            price: admitted.limit,
             open: order.quantity,
             display: Quantity::MAX,
         };
-        let handle = self.books.collect(admission.instrument, Section::Continuous, &incoming);
-        let open = self.open_order(order, admission, shown_as, admission.executed);
-        self.manager.hold_resting(&open, (order.quantity, admission.notional));
-        self.manager.open_order(handle, open, admission.owner);
+        let handle = self.books.collect(admitted.instrument, Section::Continuous, &incoming);
+        let open = self.open_order(order, admitted, shown_as, admitted.executed);
+        self.manager.hold_resting(&open, (order.quantity, admitted.notional));
+        self.manager.open_order(handle, open, admitted.owner);
     }
 
     /// Cancels a whole order, if its owner and the feed get the same event and nothing else follows
     /// from it. Otherwise returns false, and nothing has changed.
-    fn cancel_fast(&mut self, cancel: &Cancel, out: &mut dyn Outlet) -> bool {
+    fn cancel_fast(&mut self, cancel: &Cancel, out: &mut dyn EventSink) -> bool {
         let &Cancel { ref header, user_ref_num, quantity, user_ref_idx, .. } = cancel;
         // Only ports for order entry have orders, so the port's kind need not be checked.
         let has_session = self.manager.session(header.port, header.epoch).is_some();
@@ -90,16 +90,16 @@ impl Engine {
         let order = *self.manager.orders.get(handle);
         let is_simple = order.cross_type == b'N' && !order.expires;
         let Some(open) = self.books.all_shown(handle).filter(|_| is_simple) else { return false };
-        let moves_band = self.is_noted_best(order.instrument, handle);
+        let moves_band = self.may_move_band(order.instrument, handle);
         self.manager.release_resting(&order, open);
         self.manager.close_order(handle);
         self.books.remove(handle);
         if moves_band {
-            self.note_best(order.instrument);
+            self.record_best_prices(order.instrument);
         }
         let canceled = || canceled(&order, (open, Quantity::ZERO), CancelReason::User);
         let route = Route::order_entry(order.port, order.firm).and_feed(true);
-        self.emit_new(route, canceled, out);
+        self.emit_with(route, canceled, out);
         self.fast_path_commands += 1;
         true
     }

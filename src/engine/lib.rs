@@ -53,7 +53,7 @@ pub use version::VERSION_MAX;
 
 use self::administration::registry::Registry;
 use self::administration::venue_limits::Sizing;
-use self::events::{EventWriter, FirstError, Outlet, Route};
+use self::events::{EventSink, EventWriter, FirstError, Route};
 use self::look_ahead::LookAhead;
 use self::phases::Phases;
 use self::state_hash::Samples;
@@ -230,7 +230,7 @@ pub struct Engine {
     /// Working memory for lists of orders to cancel, with room for every order that may rest.
     to_cancel: Vec<(OrderRef, OrderHandle)>,
     /// Replaces guesses about commands with random ones, to test that no outcome depends on them.
-    #[cfg(any(test, feature = "stories"))]
+    #[cfg(any(test, feature = "scenarios"))]
     #[doc(hidden)]
     pub guesses_wildly: bool,
 }
@@ -304,7 +304,7 @@ impl Engine {
             registry: Box::default(),
             samples: Samples::default(),
             to_cancel: Vec::with_capacity(orders as usize),
-            #[cfg(any(test, feature = "stories"))]
+            #[cfg(any(test, feature = "scenarios"))]
             guesses_wildly: false,
         }
     }
@@ -355,7 +355,7 @@ impl Engine {
                 None => self.apply_next(rest, &mut out)?,
             };
             if self.conditional.is_busy {
-                self.finish_command(&mut out);
+                self.process_conditional_orders(&mut out);
             }
             if self.events.has_full() {
                 self.close_full_streams(&mut out);
@@ -379,7 +379,7 @@ impl Engine {
     #[inline(always)]
     fn guess(&self, ahead: Option<&mut LookAhead<'_>>, ordinal: usize) -> Guess {
         let guess = ahead.map_or_else(Guess::default, |ahead| ahead.look(self, ordinal));
-        #[cfg(any(test, feature = "stories"))]
+        #[cfg(any(test, feature = "scenarios"))]
         if self.guesses_wildly {
             return Guess::wild(self.sequence);
         }
@@ -452,7 +452,7 @@ impl Engine {
     fn apply_next<'a>(
         &mut self,
         lines: &'a [Line],
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) -> Result<&'a [Line], CommandError> {
         let ParsedCommand { command, identity, after } = self.parse_command(lines)?;
         // A new term first makes up for the outage before it, or the timers that ran out meanwhile
@@ -463,7 +463,7 @@ impl Engine {
             self.postpone_graces(start);
             self.end_outage(start.reopening_ms(), out);
         }
-        self.fire_due(out);
+        self.fire_due_timers(out);
         self.dispatch(command, identity, out)?;
         Ok(after)
     }
@@ -492,7 +492,7 @@ impl Engine {
     }
 
     /// Sets log time to that of a later frame, and emits an event if a new second has begun.
-    fn advance_clock(&mut self, time: Nanos, out: &mut dyn Outlet) {
+    fn advance_clock(&mut self, time: Nanos, out: &mut dyn EventSink) {
         let is_first = self.now == Nanos::ZERO;
         let second = time.second();
         if second != self.now.second() && !is_first {
@@ -511,7 +511,7 @@ impl Engine {
         &mut self,
         command: LogCommand<'_>,
         identity: Option<&Identity>,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) -> Result<(), CommandError> {
         match command {
             // From brokers.
@@ -586,6 +586,6 @@ fn header_of<R: Record>(instrument: InstrumentId) -> EventHeader {
     EventHeader { instrument, ..EventHeader::new::<R>() }
 }
 
-#[cfg(any(test, feature = "stories"))]
+#[cfg(any(test, feature = "scenarios"))]
 #[doc(hidden)]
 pub mod tests;

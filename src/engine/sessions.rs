@@ -11,12 +11,12 @@ use rialto_protocol::types::{
 };
 
 use crate::Engine;
-use crate::events::{Outlet, Owner, Route};
+use crate::events::{EventSink, Route, StreamOwner};
 use crate::order_manager::{Account, BalanceId, OpenOrder, Port};
 
 impl Engine {
     /// Starts a term. No participant is connected to the new leader yet, so every session is lost.
-    pub(super) fn term_start(&mut self, start: &TermStart, out: &mut dyn Outlet) {
+    pub(super) fn term_start(&mut self, start: &TermStart, out: &mut dyn EventSink) {
         if !start.header.port.is_none() {
             self.counters.not_allowed += 1;
             return;
@@ -48,7 +48,7 @@ impl Engine {
     }
 
     /// Starts the session of a port that has logged in. It replaces an existing one.
-    pub(super) fn port_up(&mut self, up: &PortUp, out: &mut dyn Outlet) {
+    pub(super) fn port_up(&mut self, up: &PortUp, out: &mut dyn EventSink) {
         let id = up.header.port;
         let is_open =
             self.day.is_some() || up.is_for_parked() && self.manager.rules.has_conditions();
@@ -72,7 +72,7 @@ impl Engine {
     pub(super) fn begin_session(
         &mut self,
         (id, connection, epoch): (PortId, Connection, Epoch),
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         self.end_session(id, DownReason::Replaced, out);
         self.deadlines.grace.disarm(id.0);
@@ -98,7 +98,7 @@ impl Engine {
     }
 
     /// Ends a session that the participant or the gateway has closed.
-    pub(super) fn port_down(&mut self, down: &PortDown, out: &mut dyn Outlet) {
+    pub(super) fn port_down(&mut self, down: &PortDown, out: &mut dyn EventSink) {
         let id = down.header.port;
         if self.manager.session(id, down.header.epoch).is_none() {
             self.counters.stale_epochs += 1;
@@ -116,7 +116,7 @@ impl Engine {
         id: PortId,
         reason: DownReason,
         least_ms: u32,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         if !self.end_session(id, reason, out) {
             return;
@@ -128,7 +128,7 @@ impl Engine {
     }
 
     /// Cancels the day orders of a port that has not logged in again in time.
-    pub(super) fn end_grace(&mut self, id: PortId, out: &mut dyn Outlet) {
+    pub(super) fn end_grace(&mut self, id: PortId, out: &mut dyn EventSink) {
         self.cancel_open(
             id,
             CancelReason::Supervisory,
@@ -146,12 +146,12 @@ impl Engine {
 
     /// Closes every port whose stream or whose firm's stream is full, because no numbers are left
     /// for its messages. It can log in again the next day, when streams start from 1.
-    pub(super) fn close_full_streams(&mut self, out: &mut dyn Outlet) {
+    pub(super) fn close_full_streams(&mut self, out: &mut dyn EventSink) {
         while let Some(owner) = self.events.take_full() {
             for number in 1..=self.manager.ports.len() {
                 let port = self.manager.ports.get(number).expect("numbers are dense");
                 let (id, firm) = (port.id, port.firm);
-                if owner == Owner::Port(id) || owner == Owner::Firm(firm) {
+                if owner == StreamOwner::Port(id) || owner == StreamOwner::Firm(firm) {
                     self.cancel_open(id, CancelReason::System, |_, _| true, out);
                     self.deadlines.grace.disarm(number);
                     self.end_session(id, DownReason::EndOfSession, out);
@@ -166,14 +166,14 @@ impl Engine {
         id: PortId,
         reason: CancelReason,
         is_meant: impl Fn(&Self, OrderHandle) -> bool,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let mut next = self.manager.ports.get(id.0).expect("it exists").oldest;
         while !next.is_none() {
             let handle = next;
             next = self.manager.orders.get(handle).younger;
             if is_meant(self, handle) {
-                self.cancel_rest(handle, reason, out);
+                self.cancel_remainder(handle, reason, out);
             }
         }
     }
@@ -185,7 +185,7 @@ impl Engine {
         &mut self,
         account: u32,
         on: impl Fn(Side) -> bool,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let &Account { id, firm, .. } = self.manager.accounts.get(account).expect("it exists");
         self.cancel_orders_of_firm(
@@ -203,7 +203,7 @@ impl Engine {
         firm: FirmId,
         reason: CancelReason,
         matches: impl Fn(&OpenOrder, Phase) -> bool,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         for number in 1..=self.manager.ports.len() {
             let port = self.manager.ports.get(number).expect("numbers are dense");
@@ -219,7 +219,7 @@ impl Engine {
         id: PortId,
         reason: CancelReason,
         matches: impl Fn(&OpenOrder, Phase) -> bool,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let is_meant = |engine: &Self, handle| {
             let order = engine.manager.orders.get(handle);
@@ -237,7 +237,7 @@ impl Engine {
         firm: FirmId,
         (balance, side): (BalanceId, Side),
         reason: CancelReason,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let is_covered = |engine: &Self| engine.manager.wallet.get(balance).available() >= 0;
         if is_covered(self) {
@@ -259,7 +259,7 @@ impl Engine {
         while !is_covered(self)
             && let Some((_, youngest)) = to_cancel.pop()
         {
-            self.cancel_rest(youngest, reason, out);
+            self.cancel_remainder(youngest, reason, out);
         }
         self.to_cancel = to_cancel;
     }
@@ -269,7 +269,7 @@ impl Engine {
         &mut self,
         id: PortId,
         reason: DownReason,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) -> bool {
         let Some(port) = self.manager.ports.get_mut(id.0) else { return false };
         if !port.is_up() {

@@ -18,7 +18,7 @@ use rialto_protocol::types::event::{EventHeader, VersionActivated};
 use rialto_protocol::types::{InstrumentId, Rules};
 
 use crate::administration::definitions::{feed_state, trading_action};
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::{CommandError, Engine};
 
 /// The highest version that this program knows.
@@ -39,7 +39,7 @@ impl Engine {
     pub(super) fn activate_version(
         &mut self,
         c: &ActivateVersion,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) -> Result<(), CommandError> {
         if !c.header.port.is_none() || c.version <= self.version() {
             self.counters.not_allowed += 1;

@@ -421,7 +421,7 @@ mod long {
     #[test]
     fn orders_of_an_absent_port_are_canceled_after_its_grace_period() {
         // The first port, ALFA01, cannot be late. That a login stops the timer of the grace period
-        // is tested by the engine's stories.
+        // is tested by the engine's scenarios.
         let site = Site::new(&Setup { grace_ms: 200, ..Setup::default() });
         site.change_market("grace_ms = 200", "grace_ms = 600000");
         let mut node = Node::start_at(site);

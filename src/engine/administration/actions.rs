@@ -6,10 +6,10 @@ use rialto_protocol::types::{
     ActionKind, ActionState, ActionTerms, InstrumentId, Nanos, Refusal, Symbol,
 };
 
-use crate::administration::Asker;
+use crate::administration::Requester;
 use crate::administration::definitions::{Listener, balance_of};
 use crate::administration::risk::{limit_set, short_limit_set};
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::order_manager::{Effects, Instrument, Issue, OrderManager};
 use crate::{Engine, header_of};
 
@@ -21,21 +21,21 @@ impl Engine {
     pub(crate) fn define_issue(
         &mut self,
         define: &IssueDefine,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         self.may_act()?;
         let id = self.manager.define_issue(define)?;
-        let event = issue_defined(self.instrument_row(id), asker.request, self.now);
-        self.emit(Route::port(asker.port), &event, out);
+        let event = issue_defined(self.instrument_row(id), requester.request, self.now);
+        self.emit(Route::port(requester.port), &event, out);
         Ok(())
     }
 
     pub(crate) fn announce(
         &mut self,
         action: &CorporateAction,
-        Asker { port, request }: Asker,
-        out: &mut dyn Outlet,
+        Requester { port, request }: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         self.may_act()?;
         let state = if action.revokes == 1 { ActionState::Revoked } else { ActionState::Waiting };
@@ -45,7 +45,7 @@ impl Engine {
     }
 
     /// Carries out the actions up to `date`, whose day is about to start.
-    pub(crate) fn take_due_actions(&mut self, date: u32, out: &mut dyn Outlet) {
+    pub(crate) fn take_due_actions(&mut self, date: u32, out: &mut dyn EventSink) {
         let due: Vec<_> = self.manager.actions().filter(|(_, terms)| terms.date <= date).collect();
         let mut failed = None;
         for &(id, terms) in &due {
@@ -61,7 +61,7 @@ impl Engine {
             match done {
                 Ok(effects) if terms.kind() == Some(ActionKind::Split) => {
                     let split = CorporateAction::new(Symbol::BLANK, terms).split();
-                    self.finish_split((id, effects), &split, Asker::NOBODY, out);
+                    self.finish_split((id, effects), &split, Requester::NONE, out);
                 }
                 Ok(effects) => self.say_effects((id, effects), terms.action, out),
                 Err(_) => failed = Some(id),
@@ -77,15 +77,15 @@ impl Engine {
     pub(crate) fn split_instrument(
         &mut self,
         split: &InstrumentSplit,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         self.may_change()?;
         if self.day.is_some() {
             return Err(Refusal::Day);
         }
         let done = self.manager.split(split, None)?;
-        self.finish_split(done, split, asker, out);
+        self.finish_split(done, split, requester, out);
         Ok(())
     }
 
@@ -93,8 +93,8 @@ impl Engine {
         &mut self,
         (id, effects): (InstrumentId, Effects),
         &InstrumentSplit { new_shares, old_shares, date, .. }: &InstrumentSplit,
-        Asker { port, request }: Asker,
-        out: &mut dyn Outlet,
+        Requester { port, request }: Requester,
+        out: &mut dyn EventSink,
     ) {
         // Earlier trades were of shares before the split and can no longer be busted.
         let first = self.events.next_sequence();
@@ -118,7 +118,7 @@ impl Engine {
         &mut self,
         (id, effects): (InstrumentId, Effects),
         kind: u8,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         self.lapse_parked(id);
         self.say_instrument(id, Route::NONE, 0, out);
@@ -140,7 +140,7 @@ impl Engine {
 }
 
 /// Passes every issue and every waiting action to `listener`.
-pub(crate) fn tell_actions(manager: &OrderManager, now: Nanos, listener: &mut impl Listener) {
+pub(crate) fn list_actions(manager: &OrderManager, now: Nanos, listener: &mut impl Listener) {
     for row in manager.instruments.rows().iter().filter(|row| row.controls.issue != Issue::NONE) {
         listener.hear(Route::NONE, &issue_defined(row, 0, now));
     }

@@ -19,8 +19,8 @@ use rialto_protocol::types::{
     CancelReason, MatchNumber, Price, Refusal, Side, TradeSide, TradeTerms, UserRefNum,
 };
 
-use crate::administration::Asker;
-use crate::events::{Outlet, Route};
+use crate::administration::Requester;
+use crate::events::{EventSink, Route};
 use crate::order_manager::{Party, StandingTrade, TradeValue};
 use crate::{Engine, header_of};
 
@@ -29,8 +29,8 @@ impl Engine {
     pub(crate) fn bust_trade(
         &mut self,
         bust: &BustTrade,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         let &BustTrade { terms, reason, .. } = bust;
         self.carry_all(out);
@@ -43,13 +43,13 @@ impl Engine {
         self.amend_prices(&trade, &terms, Price(0));
         let busted = TradeBusted {
             header: header_of::<TradeBusted>(trade.instrument),
-            request: asker.request,
+            request: requester.request,
             terms,
             reason,
             below_zero: self.below_zero(&trade),
             reserved: [0; 6],
         };
-        self.emit(Route::port(asker.port).and_feed(terms.in_feed()), &busted, out);
+        self.emit(Route::port(requester.port).and_feed(terms.in_feed()), &busted, out);
         let sides = [(&terms.buyer, &trade.buyer), (&terms.seller, &trade.seller)];
         for (side, party) in sides {
             let (cash, shares) = self.totals(party);
@@ -82,8 +82,8 @@ impl Engine {
     pub(crate) fn correct_trade(
         &mut self,
         correction: &TradeCorrection,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         let &TradeCorrection { terms, price, reason, .. } = correction;
         self.carry_all(out);
@@ -95,13 +95,13 @@ impl Engine {
         let (was_in_feed, printed) = (terms.in_feed(), terms.in_feed() && !terms.in_auction());
         let corrected = TradeCorrected {
             header: header_of::<TradeCorrected>(trade.instrument),
-            request: asker.request,
+            request: requester.request,
             terms: terms_at(&terms, price, &value, printed),
             reason,
             below_zero: self.below_zero(&trade),
             reserved: [0; 6],
         };
-        let route = Route::port(asker.port).and_feed(was_in_feed);
+        let route = Route::port(requester.port).and_feed(was_in_feed);
         self.emit(route, &corrected, out);
         for (side, party, fee) in [
             (&terms.buyer, &trade.buyer, value.buyer_fee),
@@ -207,7 +207,7 @@ impl Engine {
         &mut self,
         trade: &StandingTrade,
         was: [(i64, i64); 2],
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let why = CancelReason::Supervisory;
         for (party, (cash_was, shares_was)) in [&trade.buyer, &trade.seller].into_iter().zip(was) {

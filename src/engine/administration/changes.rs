@@ -9,9 +9,9 @@ use rialto_protocol::types::{
     CancelReason, DownReason, FirmCode, InstrumentId, PortId, Refusal, RiskScope, Side, Symbol,
 };
 
-use crate::administration::Asker;
+use crate::administration::Requester;
 use crate::administration::definitions::port_defined;
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::order_manager::{Asset, FeePayer};
 use crate::{Engine, header_of};
 
@@ -25,8 +25,8 @@ impl Engine {
     pub(crate) fn update_instrument(
         &mut self,
         update: &InstrumentUpdate,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         self.may_change()?;
         let before = self.manager.instrument(update.symbol);
@@ -35,7 +35,7 @@ impl Engine {
         let id = self.manager.update_instrument(update, self.day.is_some())?;
         let row = self.manager.instruments.get(id.0.into()).expect("just changed");
         let (tick_size, short_allowed) = (row.tick_size, row.short_allowed);
-        self.say_instrument(id, Route::port(asker.port), asker.request, out);
+        self.say_instrument(id, Route::port(requester.port), requester.request, out);
         if self.day.is_none() {
             self.books.set_tick(id, tick_size);
             return Ok(());
@@ -51,7 +51,7 @@ impl Engine {
 
     /// Cancels the short-sale orders of an instrument, then sell orders that the accounts' shares
     /// no longer cover.
-    fn cancel_short_sales_of(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
+    fn cancel_short_sales_of(&mut self, id: InstrumentId, out: &mut dyn EventSink) {
         for number in 1..=self.manager.ports.len() {
             self.cancel_orders_of_port(
                 PortId(number),
@@ -72,14 +72,14 @@ impl Engine {
     pub(crate) fn replace_secret(
         &mut self,
         replace: &SecretReplace,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         self.may_change()?;
-        self.may_define(replace.port, asker)?;
+        self.may_define(replace.port, requester)?;
         let id = self.manager.replace_secret(replace)?;
         let port = self.manager.ports.get(id.0).expect("just changed");
-        self.emit(Route::port(asker.port), &port_defined(port, asker.request), out);
+        self.emit(Route::port(requester.port), &port_defined(port, requester.request), out);
         if replace.ends_session == 1 {
             self.lose_session(id, DownReason::Lost, 0, out);
         }
@@ -89,8 +89,8 @@ impl Engine {
     pub(crate) fn set_time_zone(
         &mut self,
         zone: &TimeZone,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         self.may_change()?;
         let is_name = |byte: &u8| (b' '..=b'~').contains(byte);
@@ -98,16 +98,16 @@ impl Engine {
             return Err(Refusal::Invalid);
         }
         self.time_zone = zone.name;
-        let event = time_zone_set(&zone.name, asker.request);
-        self.emit(Route::port(asker.port), &event, out);
+        let event = time_zone_set(&zone.name, requester.request);
+        self.emit(Route::port(requester.port), &event, out);
         Ok(())
     }
 
     pub(crate) fn remove_fee(
         &mut self,
         remove: &FeeRemove,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         self.may_change()?;
         let payer = self.manager.remove_fee(remove)?;
@@ -125,13 +125,13 @@ impl Engine {
         };
         let event = FeeRemoved {
             header: header_of::<FeeRemoved>(instrument),
-            request: asker.request,
+            request: requester.request,
             symbol,
             firm,
             scope: scope.byte(),
             reserved: [0; 3],
         };
-        self.emit(Route::port(asker.port), &event, out);
+        self.emit(Route::port(requester.port), &event, out);
         Ok(())
     }
 }

@@ -16,12 +16,12 @@ use rialto_protocol::types::{
     OwnPort, Phase, PortKind, Record, Refusal, Rules, Side, SystemCode, TradingState,
 };
 
-use crate::administration::Asker;
-use crate::administration::actions::tell_actions;
+use crate::administration::Requester;
+use crate::administration::actions::list_actions;
 use crate::administration::changes::time_zone_set;
 use crate::administration::listing::{instrument_named, tick_table_defined};
-use crate::administration::risk::{tell_fees, tell_limits};
-use crate::events::{EventWriter, Outlet, Route};
+use crate::administration::risk::{list_fees, list_limits};
+use crate::events::{EventSink, EventWriter, Route};
 use crate::order_manager::{
     Account, Asset, Balance, Currency, Firm, Instrument, OrderManager, Port,
 };
@@ -34,26 +34,26 @@ impl Engine {
     pub(crate) fn define_currency(
         &mut self,
         define: &CurrencyDefine,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         let id = self.manager.define_currency(define)?;
         let currency = self.manager.currencies.get(id.0.into()).expect("just defined");
-        let event = currency_defined(*currency, asker.request);
-        self.emit(Route::port(asker.port), &event, out);
+        let event = currency_defined(*currency, requester.request);
+        self.emit(Route::port(requester.port), &event, out);
         Ok(())
     }
 
     pub(crate) fn define_firm(
         &mut self,
         define: &FirmDefine,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         let raised = if self.day.is_none() { self.manager.raise_firm(define) } else { None };
         let id = raised.map_or_else(|| self.manager.define_firm(define), Ok)?;
         let firm = self.manager.firms.get(id.0.into()).expect("just defined");
-        self.emit(Route::port(asker.port), &firm_defined(firm, asker.request), out);
+        self.emit(Route::port(requester.port), &firm_defined(firm, requester.request), out);
         if self.day.is_some() {
             let message = system_message(SystemCode::StartOfSystem);
             self.emit(Route::firm(id), &message, out);
@@ -64,14 +64,14 @@ impl Engine {
     pub(crate) fn define_port(
         &mut self,
         define: &PortDefine,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
-        self.may_define(define.name, asker)?;
+        self.may_define(define.name, requester)?;
         let id = self.manager.define_port(define)?;
         let port = self.manager.ports.get(id.0).expect("just defined");
         let takes_orders = port.kind == PortKind::OrderEntry;
-        self.emit(Route::port(asker.port), &port_defined(port, asker.request), out);
+        self.emit(Route::port(requester.port), &port_defined(port, requester.request), out);
         if self.day.is_some() && takes_orders {
             let message = system_message(SystemCode::StartOfSystem);
             self.emit(Route::port(id), &message, out);
@@ -82,25 +82,25 @@ impl Engine {
     pub(crate) fn open_account(
         &mut self,
         open: &AccountOpen,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         let account = self.manager.open_account(open)?;
-        self.say_account(account, asker, out);
+        self.say_account(account, requester, out);
         Ok(())
     }
 
     pub(crate) fn update_account(
         &mut self,
         update: &AccountUpdate,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         if update.names_cause() && self.manager.rules.suspensions_have_causes() {
-            return self.suspend(update, asker, out);
+            return self.suspend(update, requester, out);
         }
         let account = self.manager.update_account(update)?;
-        self.say_account(account, asker, out);
+        self.say_account(account, requester, out);
         let row = self.manager.accounts.get(account).expect("changed");
         let trades = row.status == AccountStatus::Approved;
         if !trades {
@@ -113,7 +113,7 @@ impl Engine {
 
     /// Cancels the short-sale orders of an account, then sell orders that its shares no longer
     /// cover.
-    fn cancel_short_sales(&mut self, account: u32, out: &mut dyn Outlet) {
+    fn cancel_short_sales(&mut self, account: u32, out: &mut dyn EventSink) {
         self.cancel_orders_of_account(account, Side::is_short, out);
         let firm = self.manager.accounts.get(account).expect("it exists").firm;
         for number in 1..=self.manager.instruments.len() {
@@ -125,22 +125,32 @@ impl Engine {
         }
     }
 
-    pub(crate) fn say_account(&mut self, account: u32, asker: Asker, out: &mut dyn Outlet) {
+    pub(crate) fn say_account(
+        &mut self,
+        account: u32,
+        requester: Requester,
+        out: &mut dyn EventSink,
+    ) {
         let row = self.manager.accounts.get(account).expect("just defined or changed");
-        let event = account_defined(&self.manager, row, asker.request);
-        self.emit(Route::port(asker.port), &event, out);
+        let event = account_defined(&self.manager, row, requester.request);
+        self.emit(Route::port(requester.port), &event, out);
     }
 
     pub(crate) fn define_instrument(
         &mut self,
         define: &InstrumentDefine,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         let id = self.manager.define_instrument(define)?;
         self.books.open(define.tick_size);
         let in_feed = self.day.is_some();
-        self.say_instrument(id, Route::port(asker.port).and_feed(in_feed), asker.request, out);
+        self.say_instrument(
+            id,
+            Route::port(requester.port).and_feed(in_feed),
+            requester.request,
+            out,
+        );
         if in_feed {
             self.start_instrument(id);
             let instrument = self.manager.instruments.get(id.0.into()).expect("just defined");
@@ -156,32 +166,32 @@ impl Engine {
     pub(crate) fn transfer(
         &mut self,
         transfer: &Transfer,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
-        self.may_transfer(asker)?;
+        self.may_transfer(requester)?;
         let is_empty = transfer.account.is_none() && transfer.amount == 0;
-        if is_empty && self.own_port(asker.port) == Some(OwnPort::Operator) {
+        if is_empty && self.own_port(requester.port) == Some(OwnPort::Operator) {
             return Err(self.manager.remember_reference(transfer.reference));
         }
         let id = self.manager.transfer(transfer)?;
         let balance = self.manager.wallet.get(id);
         let event = BalanceChanged {
-            request: asker.request,
+            request: requester.request,
             reference: transfer.reference,
             change: transfer.amount,
             ..balance_of(&self.manager, balance)
         };
-        self.emit(Route::port(asker.port), &event, out);
+        self.emit(Route::port(requester.port), &event, out);
         Ok(())
     }
 
     /// Emits every definition and every balance again, so that a day's event log is complete by
     /// itself.
-    pub(crate) fn say_everything(&mut self, out: &mut dyn Outlet) {
+    pub(crate) fn say_everything(&mut self, out: &mut dyn EventSink) {
         let Self { manager, limits, phases, time_zone, events, now, .. } = self;
         let told = (&*manager, &*limits, phases.calendar.schedules());
-        tell_everything(told, (time_zone, *now), &mut Streams { events, out });
+        list_definitions(told, (time_zone, *now), &mut Streams { events, out });
         for number in 1..=self.manager.instruments.len() {
             let id = InstrumentId(u16::try_from(number).expect("ids are u16"));
             self.say_collecting(id, out);
@@ -191,14 +201,14 @@ impl Engine {
 
     /// Publishes an indication if the instrument collects orders for an auction, because no trading
     /// state tells the feed so.
-    fn say_collecting(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
+    fn say_collecting(&mut self, id: InstrumentId, out: &mut dyn EventSink) {
         if self.manager.rules.only_halts_are_told() {
             self.indicate(id, out);
         }
     }
 
     /// Tells the feed whether an instrument may be sold short.
-    pub(crate) fn say_short_sales(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
+    pub(crate) fn say_short_sales(&mut self, id: InstrumentId, out: &mut dyn EventSink) {
         let row = self.manager.instruments.get(id.0.into()).expect("it is defined");
         if row.retired || !self.manager.rules.feed_names_firms_and_bans() {
             return;
@@ -217,7 +227,7 @@ impl Engine {
     #[doc(hidden)]
     pub fn show_definitions(&self, see: &mut dyn FnMut(&[Line])) {
         let told = (&self.manager, &self.limits, self.phases.calendar.schedules());
-        tell_everything(told, (&self.time_zone, self.now), &mut Shown(see));
+        list_definitions(told, (&self.time_zone, self.now), &mut Shown(see));
     }
 }
 
@@ -230,7 +240,7 @@ pub(crate) trait Listener {
 /// Writes events into the event log.
 struct Streams<'a> {
     events: &'a mut EventWriter,
-    out: &'a mut dyn Outlet,
+    out: &'a mut dyn EventSink,
 }
 
 impl Listener for Streams<'_> {
@@ -248,7 +258,7 @@ impl Listener for Shown<'_> {
     }
 }
 
-fn tell_everything(
+fn list_definitions(
     (manager, limits, schedules): (&OrderManager, &VenueLimits, &[Schedule]),
     (time_zone, now): (&[u8; TimeZone::NAME_BYTES], Nanos),
     listener: &mut impl Listener,
@@ -287,9 +297,9 @@ fn tell_everything(
     for account in manager.accounts.rows() {
         listener.hear(Route::NONE, &account_defined(manager, account, 0));
     }
-    tell_fees(manager, listener);
-    tell_limits(manager, listener);
-    tell_actions(manager, now, listener);
+    list_fees(manager, listener);
+    list_limits(manager, listener);
+    list_actions(manager, now, listener);
     for balance in manager.wallet.balances().iter().filter(|balance| balance.total != 0) {
         listener.hear(Route::NONE, &balance_of(manager, balance));
     }

@@ -4,9 +4,9 @@ use rialto_protocol::types::command::{InstrumentName, TickTableDefine};
 use rialto_protocol::types::event::{EventHeader, InstrumentNamed, TickTableDefined};
 use rialto_protocol::types::{InstrumentId, Nanos, Refusal, TickTable};
 
-use crate::administration::Asker;
+use crate::administration::Requester;
 use crate::administration::definitions::instrument_defined;
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::order_manager::OrderManager;
 use crate::{Engine, header_of};
 
@@ -18,25 +18,25 @@ impl Engine {
     pub(crate) fn define_tick_table(
         &mut self,
         define: &TickTableDefine,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         self.may_list()?;
         self.manager.define_tick_table(define)?;
-        let event = tick_table_defined((define.table, &define.steps), asker.request, self.now);
-        self.emit(Route::port(asker.port), &event, out);
+        let event = tick_table_defined((define.table, &define.steps), requester.request, self.now);
+        self.emit(Route::port(requester.port), &event, out);
         Ok(())
     }
 
     pub(crate) fn name_instrument(
         &mut self,
         name: &InstrumentName,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         self.may_list()?;
         let id = self.manager.name_instrument(name)?;
-        self.say_instrument(id, Route::port(asker.port), asker.request, out);
+        self.say_instrument(id, Route::port(requester.port), requester.request, out);
         Ok(())
     }
 
@@ -46,7 +46,7 @@ impl Engine {
         id: InstrumentId,
         route: Route,
         request: u64,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let row = self.manager.instruments.get(id.0.into()).expect("it is defined");
         self.emit(route, &instrument_defined(&self.manager, row, request), out);

@@ -20,20 +20,20 @@ use rialto_protocol::types::{
 };
 
 use crate::Engine;
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 
 /// Who sent an administrative command.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Asker {
+pub(crate) struct Requester {
     /// The operator's port, or none for the node itself.
     pub(crate) port: PortId,
     /// Number of the request, which its answer repeats.
     pub(crate) request: u64,
 }
 
-impl Asker {
+impl Requester {
     /// No request: the calendar or a price causes the change.
-    pub(crate) const NOBODY: Self = Self { port: PortId::NONE, request: 0 };
+    pub(crate) const NONE: Self = Self { port: PortId::NONE, request: 0 };
 }
 
 impl Engine {
@@ -42,8 +42,8 @@ impl Engine {
     pub(crate) fn administer<C: Record>(
         &mut self,
         command: &C,
-        carry_out: fn(&mut Self, &C, Asker, &mut dyn Outlet) -> Result<(), Refusal>,
-        out: &mut dyn Outlet,
+        carry_out: fn(&mut Self, &C, Requester, &mut dyn EventSink) -> Result<(), Refusal>,
+        out: &mut dyn EventSink,
     ) {
         let &AdminHeader { ref common, request } =
             AdminHeader::view(command.lines()).expect("a whole line");
@@ -51,31 +51,36 @@ impl Engine {
             self.counters.stale_epochs += 1;
             return;
         }
-        let asker = Asker { port: common.port, request };
-        let done = self.allow(asker).and_then(|()| carry_out(self, command, asker, out));
+        let requester = Requester { port: common.port, request };
+        let done = self.allow(requester).and_then(|()| carry_out(self, command, requester, out));
         if let Err(refusal) = done {
-            self.refuse::<C>(asker, refusal, out);
+            self.refuse::<C>(requester, refusal, out);
         }
     }
 
     /// Tells the sender of a command `C` that it is refused.
-    pub(crate) fn refuse<C: Record>(&mut self, asker: Asker, why: Refusal, out: &mut dyn Outlet) {
-        let port = self.manager.ports.get(asker.port.0);
+    pub(crate) fn refuse<C: Record>(
+        &mut self,
+        requester: Requester,
+        why: Refusal,
+        out: &mut dyn EventSink,
+    ) {
+        let port = self.manager.ports.get(requester.port.0);
         // A broker's protocol has no message for a refusal, so the event is in no stream.
         let route = if port.is_some_and(|port| port.kind != PortKind::Admin) {
-            Route::about(asker.port)
+            Route::about(requester.port)
         } else {
-            Route::port(asker.port)
+            Route::port(requester.port)
         };
-        self.emit(route, &refused::<C>(asker.request, why), out);
+        self.emit(route, &refused::<C>(requester.request, why), out);
     }
 
     /// Checks that the port is an operator's and the request new, and records the request's number.
-    fn allow(&mut self, asker: Asker) -> Result<(), Refusal> {
-        let Some(port) = self.manager.ports.get(asker.port.0) else {
+    fn allow(&mut self, requester: Requester) -> Result<(), Refusal> {
+        let Some(port) = self.manager.ports.get(requester.port.0) else {
             return Ok(()); // The node itself.
         };
-        let own = self.own_port(asker.port);
+        let own = self.own_port(requester.port);
         if port.kind != PortKind::Admin || own.is_some_and(|own| !own.administers()) {
             self.counters.not_allowed += 1;
             return Err(Refusal::NotAllowed);
@@ -87,10 +92,11 @@ impl Engine {
             let ports = ports.filter_map(|&name| self.manager.port_named(name));
             last = ports.map(|port| port.last_request).max().unwrap_or(last);
         }
-        if asker.request <= last {
+        if requester.request <= last {
             return Err(Refusal::RepeatedRequest);
         }
-        self.manager.ports.get_mut(asker.port.0).expect("found above").last_request = asker.request;
+        self.manager.ports.get_mut(requester.port.0).expect("found above").last_request =
+            requester.request;
         Ok(())
     }
 
@@ -102,15 +108,15 @@ impl Engine {
 
     /// Only the node defines the venue's own ports and their secrets. Otherwise any administrative
     /// port could give itself their rights.
-    pub(crate) fn may_define(&self, port: PortName, asker: Asker) -> Result<(), Refusal> {
+    pub(crate) fn may_define(&self, port: PortName, requester: Requester) -> Result<(), Refusal> {
         let is_reserved = is_own_port(port) && self.manager.rules.has_registry();
-        if is_reserved && !asker.port.is_none() { Err(Refusal::NotAllowed) } else { Ok(()) }
+        if is_reserved && !requester.port.is_none() { Err(Refusal::NotAllowed) } else { Ok(()) }
     }
 
     /// A restore loses payments, so programs must not pay until an operator has repeated those.
-    pub(crate) fn may_transfer(&self, asker: Asker) -> Result<(), Refusal> {
+    pub(crate) fn may_transfer(&self, requester: Requester) -> Result<(), Refusal> {
         let is_operator =
-            asker.port.is_none() || self.own_port(asker.port) == Some(OwnPort::Operator);
+            requester.port.is_none() || self.own_port(requester.port) == Some(OwnPort::Operator);
         let is_blocked = || self.row(Table::EXCHANGE, TRANSFERS_BLOCKED.as_bytes()).is_some();
         if !is_operator && is_blocked() { Err(Refusal::NotAllowed) } else { Ok(()) }
     }

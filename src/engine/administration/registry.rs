@@ -14,8 +14,8 @@ use rialto_protocol::types::{
 };
 
 use crate::Engine;
-use crate::administration::Asker;
-use crate::events::{Outlet, Route};
+use crate::administration::Requester;
+use crate::events::{EventSink, Route};
 
 /// A table's quota of bytes is this much for each row of its quota of rows.
 const BYTES_PER_ROW: u64 = 512;
@@ -68,7 +68,7 @@ impl Engine {
     }
 
     /// Emits every row again, so that a day's event log is complete by itself.
-    pub(crate) fn say_rows(&mut self, out: &mut dyn Outlet) {
+    pub(crate) fn say_rows(&mut self, out: &mut dyn EventSink) {
         for event in self.registry.events(self.now.second()) {
             self.events.emit(Route::NONE, &event, out);
         }
@@ -76,21 +76,23 @@ impl Engine {
 
     /// Carries out a write, keeps a part of one, or emits why it is refused.
     #[cold]
-    pub(crate) fn put(&mut self, put: &Put, out: &mut dyn Outlet) {
+    pub(crate) fn put(&mut self, put: &Put, out: &mut dyn EventSink) {
         let port = put.header.port;
         if !port.is_none() && self.manager.session(port, put.header.epoch).is_none() {
             self.counters.stale_epochs += 1;
             return;
         }
-        let asker = Asker { port, request: put.request };
+        let requester = Requester { port, request: put.request };
         let data = self.may_put(put).and_then(|()| self.registry.join(put));
         if put.action == PutAction::Part.byte() {
             // A refused part leaves a gap, for which the last command of its write is refused.
             if let Ok(data) = data {
                 self.registry.parts.insert(port.0, (put.request, data));
             }
-        } else if let Err(refusal) = data.and_then(|data| self.write_row(put, &data, asker, out)) {
-            self.refuse::<Put>(asker, refusal, out);
+        } else if let Err(refusal) =
+            data.and_then(|data| self.write_row(put, &data, requester, out))
+        {
+            self.refuse::<Put>(requester, refusal, out);
         }
     }
 
@@ -113,8 +115,8 @@ impl Engine {
         &mut self,
         put: &Put,
         data: &[u8],
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         let (key, value) = data.split_at_checked(put.key_bytes.into()).ok_or(Refusal::Invalid)?;
         let action = PutAction::from_byte(put.action).ok_or(Refusal::Invalid)?;
@@ -129,7 +131,11 @@ impl Engine {
         }
         for event in written.events(self.now.second()) {
             if event.is_last() {
-                self.emit(Route::port(asker.port), &RowPut { request: put.request, ..event }, out);
+                self.emit(
+                    Route::port(requester.port),
+                    &RowPut { request: put.request, ..event },
+                    out,
+                );
             } else {
                 self.emit(Route::NONE, &event, out);
             }

@@ -8,9 +8,9 @@ use rialto_protocol::types::{
     AccountId, FirmCode, InstrumentId, Refusal, RiskKey, RiskScope, Symbol,
 };
 
-use crate::administration::Asker;
+use crate::administration::Requester;
 use crate::administration::definitions::Listener;
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::order_manager::{FeePayer, OrderManager, Subject};
 use crate::{Engine, header_of};
 
@@ -18,37 +18,37 @@ impl Engine {
     pub(crate) fn set_limit(
         &mut self,
         limit: &RiskLimit,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         let manager = &mut self.manager;
         let event =
             if limit.key == RiskLimit::SHORT_SHARES && manager.rules.limits_short_positions() {
                 let subject = manager.set_short_limit(limit)?;
-                short_limit_set(manager, (subject, limit.value), asker.request)
+                short_limit_set(manager, (subject, limit.value), requester.request)
             } else {
                 let (subject, key) = manager.set_limit(limit)?;
-                limit_set(manager, (subject, key, limit.value), asker.request)
+                limit_set(manager, (subject, key, limit.value), requester.request)
             };
-        self.emit(Route::port(asker.port), &event, out);
+        self.emit(Route::port(requester.port), &event, out);
         Ok(())
     }
 
     pub(crate) fn set_fee(
         &mut self,
         fee: &Fee,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         let payer = self.manager.set_fee(fee)?;
-        let event = fee_set(&self.manager, payer, asker.request).expect("just set");
-        self.emit(Route::port(asker.port), &event, out);
+        let event = fee_set(&self.manager, payer, requester.request).expect("just set");
+        self.emit(Route::port(requester.port), &event, out);
         Ok(())
     }
 }
 
 /// Passes every fee that is set to `listener`.
-pub(crate) fn tell_fees(manager: &OrderManager, listener: &mut impl Listener) {
+pub(crate) fn list_fees(manager: &OrderManager, listener: &mut impl Listener) {
     let firms = manager.firms.rows().iter().map(|firm| FeePayer::Firm(firm.id));
     let symbols = manager.instruments.rows().iter().map(|row| FeePayer::Symbol(row.id));
     for payer in std::iter::once(FeePayer::Venue).chain(firms).chain(symbols) {
@@ -59,7 +59,7 @@ pub(crate) fn tell_fees(manager: &OrderManager, listener: &mut impl Listener) {
 }
 
 /// Passes every limit that is set to `listener`.
-pub(crate) fn tell_limits(manager: &OrderManager, listener: &mut impl Listener) {
+pub(crate) fn list_limits(manager: &OrderManager, listener: &mut impl Listener) {
     for limit in manager.limits.all() {
         listener.hear(Route::NONE, &limit_set(manager, limit, 0));
     }

@@ -6,7 +6,7 @@ use rialto_protocol::types::command::VenueLimits;
 
 use crate::administration::definitions::limits_set;
 use crate::administration::refused;
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::{Capacity, Engine, IndexSeed};
 
 /// The parameters for resizing the engine's tables.
@@ -43,7 +43,7 @@ impl Engine {
         Capacity::from(&self.limits)
     }
 
-    pub(crate) fn set_limits(&mut self, limits: &VenueLimits, out: &mut dyn Outlet) {
+    pub(crate) fn set_limits(&mut self, limits: &VenueLimits, out: &mut dyn EventSink) {
         if !limits.header.port.is_none() {
             self.counters.not_allowed += 1;
             return;

@@ -8,13 +8,13 @@ use zerocopy::FromZeros as _;
 use super::Ticket;
 use super::following::tighter;
 use crate::Engine;
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::matching::{BookSide, Incoming, ladders};
 use crate::order_manager::OpenOrder;
 use crate::orders::trading::{identified, value};
 
 impl Engine {
-    pub(crate) fn protect_stops(&mut self, out: &mut dyn Outlet) {
+    pub(crate) fn protect_stops(&mut self, out: &mut dyn EventSink) {
         let mut open = Vec::new();
         for id in self.instrument_ids() {
             for (section, side) in ladders() {
@@ -41,7 +41,7 @@ impl Engine {
     }
 
     /// Sets the limit of a stop-market order, and tells it to the readers of the log.
-    fn protect(&mut self, row: &mut OpenOrder, ticket: &mut Ticket, out: &mut dyn Outlet) {
+    fn protect(&mut self, row: &mut OpenOrder, ticket: &mut Ticket, out: &mut dyn EventSink) {
         let is_market = ticket.asked_price() == Price::MARKET;
         let Some(stop) = ticket.conditions.stop().filter(|_| is_market) else { return };
         let owner = self.owner_of(row);

@@ -10,9 +10,9 @@ use rialto_protocol::types::{
 
 use super::Ticket;
 use crate::Engine;
-use crate::events::Outlet;
+use crate::events::EventSink;
 use crate::matching::BookSide;
-use crate::order_manager::{Admission, OpenOrder, successor};
+use crate::order_manager::{AdmittedOrder, OpenOrder, successor};
 
 impl Ticket {
     pub(super) fn asked_price(&self) -> Price {
@@ -64,9 +64,9 @@ impl Engine {
     }
 
     /// An order expires, or follows the market.
-    pub(crate) fn fire_order_timer(&mut self, handle: OrderHandle, out: &mut dyn Outlet) {
+    pub(crate) fn fire_order_timer(&mut self, handle: OrderHandle, out: &mut dyn EventSink) {
         let Some(&ticket) = self.ticket(handle).filter(|it| it.deadline > self.now) else {
-            return self.cancel_rest(handle, CancelReason::Timeout, out);
+            return self.cancel_remainder(handle, CancelReason::Timeout, out);
         };
         let (row, open) = (*self.manager.orders.get(handle), self.books.order(handle).open);
         self.deadlines.expiry.arm_ranked(handle.0, row.order.0, self.due(&ticket));
@@ -82,11 +82,11 @@ impl Engine {
         let (replace, value) =
             (ticket.as_replace(&row, open), self.manager.release_resting(&row, open));
         // In a halt, or without the cash for a higher price, it stays where it is.
-        let Ok((order, admission)) = self.admit_stop(&row, &replace, price) else {
+        let Ok((order, admitted)) = self.admit_stop(&row, &replace, price) else {
             return self.manager.hold_resting(&row, (open, value));
         };
         self.forget(&row);
-        self.book_ticket(&order, &admission, ticket, Some((&replace, handle)), out);
+        self.book_ticket(&order, &admitted, ticket, Some((&replace, handle)), out);
         self.close_full_streams(out);
     }
 
@@ -96,7 +96,7 @@ impl Engine {
         row: &OpenOrder,
         replace: &Replace,
         price: Price,
-    ) -> Result<(NewOrder, Admission), RejectReason> {
+    ) -> Result<(NewOrder, AdmittedOrder), RejectReason> {
         let symbol = self.instrument_row(row.instrument).symbol;
         let order = NewOrder { price, ..successor(replace, row, symbol, self.manager.rules) };
         Ok((order, self.manager.admit_triggered(&order, row)?))

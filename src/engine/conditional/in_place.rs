@@ -6,12 +6,12 @@ use rialto_protocol::types::{Conditions, OrderHandle, OrderRef, Price, Quantity,
 use zerocopy::FromZeros as _;
 
 use crate::Engine;
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::matching::ALL_SHOWN_AS_OTHER;
 use crate::order_manager::OpenOrder;
 use crate::orders::display::display_of;
 use crate::orders::replacing::replaced;
-use crate::orders::trading::Arrival;
+use crate::orders::trading::EntryOutcome;
 
 impl Engine {
     /// Returns false, and changes nothing, if the Replace asks for more than fewer shares.
@@ -20,7 +20,7 @@ impl Engine {
         &mut self,
         (replace, identity): (&Replace, Option<&Identity>),
         handle: OrderHandle,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) -> bool {
         let original = *self.manager.orders.get(handle);
         let conditions = identity.map_or(Conditions::NONE, Identity::conditions);
@@ -33,10 +33,11 @@ impl Engine {
             self.withdraw(handle, Quantity(self.books.order(handle).open.0 - order.quantity.0));
         let waits = self.ticket(handle).is_some_and(|ticket| ticket.trigger.is_some());
         let terms = (order.price, original.executed, Quantity::ZERO);
-        let event = replaced(replace, (&original, OrderRef::NONE), &order, terms, Arrival::Rests)
-            .with_self_match(replace.self_match())
-            .with_conditions(conditions, waits)
-            .continuing(OrderRef::NONE, true);
+        let event =
+            replaced(replace, (&original, OrderRef::NONE), &order, terms, EntryOutcome::Rests)
+                .with_self_match(replace.self_match())
+                .with_conditions(conditions, waits)
+                .continuing(OrderRef::NONE, true);
         let reference =
             OrderRef(self.emit(Route::order_entry(original.port, original.firm), &event, out));
         let row = OpenOrder { order: reference, user_ref_num: order.user_ref_num, ..original };
@@ -54,7 +55,7 @@ impl Engine {
             history = identity.has_conditions().then_some(ticket.history);
         }
         self.name_order(&order, &row, (identity.id, history.unwrap_or_default()), out);
-        self.tell_reduced(&row, &cut, out);
+        self.emit_reduced(&row, &cut, out);
         true
     }
 

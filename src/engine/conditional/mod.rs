@@ -29,11 +29,11 @@ use self::sorted::SortedMap;
 use self::stops::{Queue, Trigger};
 use self::tickets::Tickets;
 use crate::Engine;
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::matching::Incoming;
-use crate::order_manager::{Admission, IndexSeed, Named, OpenOrder, lifetime};
+use crate::order_manager::{AdmittedOrder, IndexSeed, NamedRows, OpenOrder, lifetime};
 use crate::orders::replacing::replaced;
-use crate::orders::trading::{Arrival, accepted, accepted_price, identified};
+use crate::orders::trading::{EntryOutcome, accepted, accepted_price, identified};
 
 #[derive(Debug)]
 pub(crate) struct Conditional {
@@ -167,7 +167,7 @@ impl Ticket {
 impl Engine {
     /// Carries orders and enters triggered stops, as many as one command may.
     #[cold]
-    pub(crate) fn finish_command(&mut self, out: &mut dyn Outlet) {
+    pub(crate) fn process_conditional_orders(&mut self, out: &mut dyn EventSink) {
         self.carry_batch(out);
         if !self.is_carrying() {
             self.enter_triggered(out);
@@ -179,10 +179,10 @@ impl Engine {
     #[cold]
     pub(crate) fn accept_conditional(
         &mut self,
-        (order, named): (&NewOrder, Named),
+        (order, named): (&NewOrder, NamedRows),
         identity: &Identity,
         replaces: Option<(&Replace, OrderHandle)>,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) -> Result<(), u16> {
         if order.header.form_error != 0 {
             return Err(order.header.form_error);
@@ -208,7 +208,7 @@ impl Engine {
         let needs_limit = order.price == Price::MARKET && self.manager.rules.stops_persist();
         let stop = conditions.stop().filter(|_| !was_triggered || needs_limit);
         let bid = |id| self.books.best_bid(id);
-        let admission = self.manager.admit_conditional(
+        let admitted = self.manager.admit_conditional(
             (order, named),
             (stop, was_triggered),
             original.as_ref(),
@@ -218,14 +218,14 @@ impl Engine {
 
         let first = OrderRef(self.events.next_sequence());
         let before = original.and_then(|it| self.forget(&it)).unwrap_or_default();
-        let trigger = stop.map(|stop| Trigger::new(admission.side, stop, first));
+        let trigger = stop.map(|stop| Trigger::new(admitted.side, stop, first));
         let trigger = trigger.map(|it| if was_triggered { it.fired_by(first.0) } else { it });
         let mut ticket = Ticket { deadline, last_date, trigger, ..before }
             .succeeded(order, identity, first, self.now);
         let is_protected = needs_limit && self.manager.rules.stops_have_protection();
-        let held = if is_protected { admission.limit } else { admission.worth };
+        let held = if is_protected { admitted.limit } else { admitted.worth };
         ticket.history = ticket.history.with_prices(order.price, held);
-        self.book_ticket(order, &admission, ticket, replaces, out);
+        self.book_ticket(order, &admitted, ticket, replaces, out);
         Ok(())
     }
 
@@ -233,17 +233,18 @@ impl Engine {
     fn book_ticket(
         &mut self,
         order: &NewOrder,
-        admission: &Admission,
+        admitted: &AdmittedOrder,
         mut ticket: Ticket,
         replaces: Option<(&Replace, OrderHandle)>,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
-        let (mut order, id, waits) = (*order, admission.instrument, ticket.trigger.is_some());
+        let (mut order, id, waits) = (*order, admitted.instrument, ticket.trigger.is_some());
         let reference = OrderRef(self.events.next_sequence());
-        let arrival = if waits { Arrival::Rests } else { self.arrival(&order, admission) };
-        let shown = if waits { Quantity::ZERO } else { arrival.shown_of(&order, false) };
-        let route = Route::order_entry(order.header.port, admission.firm);
-        ticket.price = accepted_price(&order, admission);
+        let outcome =
+            if waits { EntryOutcome::Rests } else { self.entry_outcome(&order, admitted) };
+        let shown = if waits { Quantity::ZERO } else { outcome.shown_of(&order, false) };
+        let route = Route::order_entry(order.header.port, admitted.firm);
+        ticket.price = accepted_price(&order, admitted);
         if let Some((replace, handle)) = replaces {
             let (original, shown_as) =
                 (*self.manager.orders.get(handle), self.books.order(handle).shown_as);
@@ -255,11 +256,11 @@ impl Engine {
                 replace,
                 (&original, shown_as),
                 &order,
-                (ticket.price, admission.executed, shown),
-                arrival,
+                (ticket.price, admitted.executed, shown),
+                outcome,
             )
             .with_self_match(replace.self_match())
-            .attributed_to(self.attribution(&order, admission))
+            .attributed_to(self.attribution(&order, admitted))
             .with_conditions(ticket.conditions, waits)
             .continuing(
                 if ticket.first == reference { OrderRef::NONE } else { ticket.first },
@@ -269,15 +270,15 @@ impl Engine {
         } else {
             let event = accepted(
                 &order,
-                (id, ticket.price, admission.account),
-                arrival.order_state(),
+                (id, ticket.price, admitted.account),
+                outcome.order_state(),
                 shown,
             )
-            .attributed_to(self.attribution(&order, admission))
+            .attributed_to(self.attribution(&order, admitted))
             .with_conditions(ticket.conditions, waits);
             self.emit(route.and_feed(!shown.is_zero()), &event, out);
         }
-        let row = self.open_order(&order, admission, reference, admission.executed);
+        let row = self.open_order(&order, admitted, reference, admitted.executed);
         if ticket.chases(self.manager.rules) {
             ticket.fix_limit(&row, &mut self.manager);
         }
@@ -286,10 +287,10 @@ impl Engine {
         }
         self.keep(&row, ticket);
         if waits {
-            self.hold_aside(&row, (order.quantity, admission.notional));
-            self.note_best(id);
+            self.hold_aside(&row, (order.quantity, admitted.notional));
+            self.record_best_prices(id);
         } else {
-            self.trade(&order, admission, arrival, reference, out);
+            self.trade(&order, admitted, outcome, reference, out);
         }
         self.watch(&row);
     }
@@ -300,7 +301,7 @@ impl Engine {
         order: &NewOrder,
         row: &OpenOrder,
         (id, history): (ClientOrderId, OrderHistory),
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let port = self.manager.ports.get_mut(row.port.0).expect("orders come from ports");
         port.user_refs.consume(row.user_ref_idx, row.user_ref_num);

@@ -11,13 +11,13 @@ use zerocopy::FromZeros as _;
 use super::stops::Trigger;
 use super::{Conditional, Ticket};
 use crate::Engine;
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::matching::{BookSide, Incoming, Section};
 use crate::order_manager::{OpenOrder, successor};
 use crate::orders::canceling::canceled;
 use crate::orders::display::{display_of, shown_of};
 use crate::orders::replacing::replaced;
-use crate::orders::trading::Arrival;
+use crate::orders::trading::EntryOutcome;
 use crate::phases::{Move, NO_REASON};
 
 /// An order's port, channel and user reference number.
@@ -87,12 +87,12 @@ impl Engine {
     }
 
     /// Takes an order out of the book and the feed. Its owner gets no message.
-    pub(crate) fn park(&mut self, handle: OrderHandle, out: &mut dyn Outlet) {
+    pub(crate) fn park(&mut self, handle: OrderHandle, out: &mut dyn EventSink) {
         let (row, open) = (*self.manager.orders.get(handle), self.books.order(handle).open);
         let (rank, ticket) =
             (self.books.rank(handle), self.forget(&row).expect("it has a last date"));
         let cut = self.withdraw(handle, open);
-        self.tell_reduced(&row, &cut, out);
+        self.emit_reduced(&row, &cut, out);
         self.add_parked(rank, Parked { row, open, ticket, date: self.last_day.0, lapse: None });
     }
 
@@ -121,7 +121,7 @@ impl Engine {
     }
 
     /// Returns false if the cancel names no parked order, or changes nothing.
-    pub(crate) fn cancel_parked(&mut self, cancel: &Cancel, out: &mut dyn Outlet) -> bool {
+    pub(crate) fn cancel_parked(&mut self, cancel: &Cancel, out: &mut dyn EventSink) -> bool {
         let Some(rank) =
             self.find_parked(cancel.header.port, cancel.user_ref_idx, cancel.user_ref_num)
         else {
@@ -132,7 +132,7 @@ impl Engine {
         decrement.map(|shares| self.reduce_parked(rank, shares, out)).is_some()
     }
 
-    fn reduce_parked(&mut self, rank: OrderRef, shares: Quantity, out: &mut dyn Outlet) {
+    fn reduce_parked(&mut self, rank: OrderRef, shares: Quantity, out: &mut dyn EventSink) {
         let mut parked = self.take_parked(rank);
         parked.open.0 -= shares.0;
         let event = canceled(&parked.row, (shares, parked.open), CancelReason::User);
@@ -150,7 +150,7 @@ impl Engine {
         (port, id): (PortId, InstrumentId),
         reason: CancelReason,
         matches: &dyn Fn(&OpenOrder, Phase) -> bool,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let Conditional { parked_by_number, parked_by_instrument, .. } = &self.conditional;
         let (first, last) = ((port, 0, UserRefNum::NONE), (port, u8::MAX, UserRefNum(u32::MAX)));
@@ -190,13 +190,13 @@ impl Engine {
     }
 
     /// For an operator's command that needs whole books.
-    pub(crate) fn carry_all(&mut self, out: &mut dyn Outlet) {
+    pub(crate) fn carry_all(&mut self, out: &mut dyn EventSink) {
         while self.is_carrying() {
             self.carry_batch(out);
         }
     }
 
-    pub(super) fn carry_batch(&mut self, out: &mut dyn Outlet) {
+    pub(super) fn carry_batch(&mut self, out: &mut dyn EventSink) {
         for _ in 0..crate::Capacity::CARRIED_MAX {
             let Some((&rank, _)) = self.day.and(self.conditional.parked.first_key_value()) else {
                 break;
@@ -215,7 +215,7 @@ impl Engine {
     fn carry(
         &mut self,
         Parked { mut row, open, mut ticket, date, lapse }: Parked,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let (id, side, today) = (row.instrument, BookSide::from(row.side), self.last_day.0);
         let stop = ticket.trigger.map(|_| ticket.conditions.stop);
@@ -255,7 +255,7 @@ impl Engine {
             (&row, OrderRef::NONE),
             &order,
             (ticket.price, row.executed, shown),
-            Arrival::Rests,
+            EntryOutcome::Rests,
         )
         .with_self_match(row.self_match())
         .attributed_to(row.attribution())
@@ -263,7 +263,7 @@ impl Engine {
         .continuing(ticket.first, false);
         let route = Route::order_entry(row.port, row.firm).and_feed(!shown.is_zero());
         row.order = OrderRef(self.emit(route, &event, out));
-        if self.tells_hold(&order) {
+        if self.logs_hold_price(&order) {
             ticket.history = ticket.history.with_prices(Price::MARKET, row.worth());
         }
         self.name_order(&order, &row, (ticket.id, ticket.history), out);
@@ -271,7 +271,7 @@ impl Engine {
             self.conditional.forget_fills(std::mem::take(&mut ticket.chain));
         }
         match value {
-            Err(reason) => return self.tell_lapsed(&row, open, (reason, 0), out),
+            Err(reason) => return self.emit_lapsed(&row, open, (reason, 0), out),
             Ok(value) if rests => {
                 let incoming = Incoming {
                     order: row.order,

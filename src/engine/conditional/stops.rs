@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Conditional, Ticket};
 use crate::Engine;
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::order_manager::{OpenOrder, as_triggered, successor};
 use crate::orders::canceling::canceled;
 
@@ -99,7 +99,7 @@ impl Engine {
         queues.iter().flat_map(|&it| [first(it, false), first(it, true)]).flatten().min()
     }
 
-    pub(super) fn enter_triggered(&mut self, out: &mut dyn Outlet) {
+    pub(super) fn enter_triggered(&mut self, out: &mut dyn EventSink) {
         for _ in 0..CASCADE_MAX {
             // A stream has numbers in reserve for one order only.
             self.close_full_streams(out);
@@ -115,12 +115,12 @@ impl Engine {
         }
     }
 
-    fn enter_stop(&mut self, handle: OrderHandle, out: &mut dyn Outlet) {
+    fn enter_stop(&mut self, handle: OrderHandle, out: &mut dyn EventSink) {
         let (row, open) = (*self.manager.orders.get(handle), self.books.order(handle).open);
         let ticket = Ticket { trigger: None, ..self.forget(&row).expect("a stop order is kept") };
         let replace = ticket.as_replace(&row, open);
         self.manager.release_resting(&row, open);
-        let admitted = if self.manager.rules.stops_persist() {
+        let checked = if self.manager.rules.stops_persist() {
             let price = self.stop_price_now(&row, &ticket, open);
             self.admit_stop(&row, &replace, price).map_err(RejectReason::code)
         } else {
@@ -128,35 +128,35 @@ impl Engine {
             let order = as_triggered(&successor(&replace, &row, symbol, self.manager.rules));
             let (named, bid) =
                 (self.manager.named_by_successor(&row), |id| self.books.best_bid(id));
-            let admission = self.manager.admit_conditional(
+            let checked = self.manager.admit_conditional(
                 (&order, named),
                 (None, true),
                 Some(&row),
                 self.now,
                 &bid,
             );
-            admission.map(|admission| (order, admission))
+            checked.map(|admitted| (order, admitted))
         };
-        match admitted {
-            Ok((order, admission)) => {
-                self.book_ticket(&order, &admission, ticket, Some((&replace, handle)), out);
+        match checked {
+            Ok((order, admitted)) => {
+                self.book_ticket(&order, &admitted, ticket, Some((&replace, handle)), out);
             }
             Err(code) => {
                 self.conditional.forget_fills(ticket.chain);
                 self.close_order(handle);
                 self.books.remove(handle);
-                self.tell_lapsed(&row, open, (Lapse::StopRejected.byte(), code), out);
+                self.emit_lapsed(&row, open, (Lapse::StopRejected.byte(), code), out);
             }
         }
     }
 
     /// Emits the cancel of an order that the feed does not show.
-    pub(super) fn tell_lapsed(
+    pub(super) fn emit_lapsed(
         &mut self,
         row: &OpenOrder,
         open: Quantity,
         (reason, code): (u8, u16),
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let event = canceled(row, (open, Quantity::ZERO), CancelReason::System);
         let event = Canceled { reason, ..event }.with_reject_code(code);

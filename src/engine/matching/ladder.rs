@@ -260,7 +260,7 @@ impl Ladder {
             return;
         };
         let Rungs { levels, nodes } = rungs;
-        let (mut leaving, mut coming) = ([0; PLACES], [0; PLACES]);
+        let (mut leaving, mut upcoming) = ([0; PLACES], [0; PLACES]);
         for (level, place) in leaving.iter_mut().zip(std::mem::take(&mut self.used).iter()) {
             *level = std::mem::take(&mut self.near[place]);
         }
@@ -270,8 +270,8 @@ impl Ladder {
         let is_in = |&level: &u32| self.place(rank(level)).is_some();
         let is_tick = |level| self.ticks.number(rank(level) ^ self.flip).is_some();
         let first = self.far.iter(nodes).take_while(|level| is_in(level) || !is_tick(*level));
-        coming.iter_mut().zip(first.filter(is_in)).for_each(|(to, level)| *to = level);
-        for level in coming.into_iter().take_while(|&level| level != 0) {
+        upcoming.iter_mut().zip(first.filter(is_in)).for_each(|(to, level)| *to = level);
+        for level in upcoming.into_iter().take_while(|&level| level != 0) {
             self.far.remove(nodes, levels.get(level).rank);
             self.put(levels, nodes, level);
         }

@@ -200,7 +200,7 @@ impl Tree {
             if left >= RANKS_MIN {
                 return;
             }
-            mend(nodes, parent, place as usize);
+            rebalance(nodes, parent, place as usize);
             left = nodes.get(parent).len();
         }
         // A root with only one child is replaced by that child, and an empty leaf is removed.
@@ -222,7 +222,7 @@ fn make(nodes: &mut Nodes, node: Node) -> u32 {
 
 /// Repairs the child at `place`, which has too few ranks: merges it with a neighbour, or divides
 /// the ranks of both evenly.
-fn mend(nodes: &mut Nodes, parent: u32, place: usize) {
+fn rebalance(nodes: &mut Nodes, parent: u32, place: usize) {
     let above = nodes.get(parent);
     let first = place.min(above.len() - 2);
     let [left_at, right_at] = [above.children[first], above.children[first + 1]];

@@ -42,7 +42,7 @@ use zerocopy::FromZeros;
 use super::RECORD_ACCOUNT;
 use super::phase::{check_phase, cross_of};
 use super::recent::RecentOrder;
-use super::risk::{Counted, Measured};
+use super::risk::{RiskCheck, Usage};
 use super::terms::{check_terms, is_ordinary};
 use super::{
     Asset, BalanceId, FeeMeter, Firm, Instrument, OpenOrder, OrderManager, Port, Rates, Trading,
@@ -51,7 +51,7 @@ use super::{
 
 /// The rows that an order names, as far as they exist. Several checks need them.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Named {
+pub(crate) struct NamedRows {
     pub(crate) instrument: Option<InstrumentId>,
     /// The account's dense number. It is none, too, if the account belongs to another firm.
     pub(crate) account: Option<u32>,
@@ -59,7 +59,7 @@ pub(crate) struct Named {
 
 /// An order that passed the checks, with the values that they determined.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Admission {
+pub(crate) struct AdmittedOrder {
     /// The instrument.
     pub(crate) instrument: InstrumentId,
     /// The currency it settles in.
@@ -115,7 +115,7 @@ impl OrderManager {
     /// # Panics
     /// If the port does not exist. Callers have checked its session.
     #[inline(always)]
-    pub(crate) fn named_by(&self, order: &NewOrder) -> Named {
+    pub(crate) fn named_by(&self, order: &NewOrder) -> NamedRows {
         let port = self.ports.get(order.header.port.0).expect("the port has a session");
         let account = if order.account.is_none() && port.account_by_group && order.group_id != 0 {
             self.account_of_group(port.firm, order.group_id)
@@ -124,14 +124,14 @@ impl OrderManager {
         };
         let is_own =
             |&account: &u32| self.accounts.get(account).is_some_and(|row| row.firm == port.firm);
-        Named { instrument: self.instrument(order.symbol), account: account.filter(is_own) }
+        NamedRows { instrument: self.instrument(order.symbol), account: account.filter(is_own) }
     }
 
     /// The rows that the successor of an open order names.
-    pub(crate) fn named_by_successor(&mut self, original: &OpenOrder) -> Named {
+    pub(crate) fn named_by_successor(&mut self, original: &OpenOrder) -> NamedRows {
         self.guess.shares = original.shares;
         let account = self.wallet.get(original.cash).account;
-        Named { instrument: Some(original.instrument), account: Some(account) }
+        NamedRows { instrument: Some(original.instrument), account: Some(account) }
     }
 
     /// Makes all the checks listed above. `now` is the log time of the order.
@@ -144,14 +144,14 @@ impl OrderManager {
     #[inline(always)]
     pub(crate) fn admit(
         &mut self,
-        (order, named): (&NewOrder, Named),
+        (order, named): (&NewOrder, NamedRows),
         now: Nanos,
         best_bid: impl Fn(InstrumentId) -> Option<Price>,
-    ) -> Result<Admission, u16> {
+    ) -> Result<AdmittedOrder, u16> {
         if order.header.form_error != 0 {
             return Err(order.header.form_error);
         }
-        self.admit_formed((order, named), (Some(now), 0), best_bid).map_err(RejectReason::code)
+        self.run_checks((order, named), (Some(now), 0), best_bid).map_err(RejectReason::code)
     }
 
     /// The new order of `replace`, if it passes the checks and may replace `original`. The original
@@ -165,19 +165,19 @@ impl OrderManager {
     #[inline(always)]
     pub(crate) fn admit_successor(
         &mut self,
-        (replace, named): (&Replace, Named),
+        (replace, named): (&Replace, NamedRows),
         original: &OpenOrder,
         best_bid: impl Fn(InstrumentId) -> Option<Price>,
-    ) -> Result<(NewOrder, Admission), u16> {
+    ) -> Result<(NewOrder, AdmittedOrder), u16> {
         let order = self.successor_of(replace, original)?;
-        let admission =
-            self.admit_formed((&order, named), (None, 1), best_bid).map_err(RejectReason::code)?;
-        Ok((order, Admission { executed: original.executed, ..admission }))
+        let admitted =
+            self.run_checks((&order, named), (None, 1), best_bid).map_err(RejectReason::code)?;
+        Ok((order, AdmittedOrder { executed: original.executed, ..admitted }))
     }
 
     /// Whether a price is exempt from the tick table: see [`RECORD_ACCOUNT`].
     #[cold]
-    fn repeats_a_record(&self, price: Price, named: Named, instrument: &Instrument) -> bool {
+    fn repeats_a_record(&self, price: Price, named: NamedRows, instrument: &Instrument) -> bool {
         let account = named.account.and_then(|owner| self.accounts.get(owner));
         let exempt = if self.rules.replay_marks_its_account() {
             self.replay_account.0
@@ -218,12 +218,12 @@ impl OrderManager {
     /// `now` is the log time, or `None` for an order that is never a duplicate. It takes the place
     /// of `replaced` open orders.
     #[inline(always)]
-    pub(super) fn admit_formed(
+    pub(super) fn run_checks(
         &mut self,
-        (order, named): (&NewOrder, Named),
+        (order, named): (&NewOrder, NamedRows),
         (now, replaced): (Option<Nanos>, u32),
         best_bid: impl Fn(InstrumentId) -> Option<Price>,
-    ) -> Result<Admission, RejectReason> {
+    ) -> Result<AdmittedOrder, RejectReason> {
         let port = self.ports.get(order.header.port.0).expect("the port has a session");
         let firm = self.firms.get(port.firm.0.into()).expect("order entry ports have a firm");
         let id = named.instrument.ok_or(RejectReason::InvalidSymbol)?;
@@ -275,18 +275,18 @@ impl OrderManager {
             risk::limit_of(order, side, limits, (instrument, self.rules), || best_bid(id));
         let notional =
             notional(worth, order.quantity, scale).ok_or(RejectReason::ExceedsMaxNotional)?;
-        let measured = Measured {
+        let measured = RiskCheck {
             order,
             side,
             immediate,
             reference: instrument.reference(),
             notional,
-            account: Counted {
+            account: Usage {
                 open_orders: row.open_orders - replaced,
                 shares: shares.today.buys,
                 value: cash.today,
             },
-            firm: Counted {
+            firm: Usage {
                 open_orders: firm.open_orders - replaced,
                 shares: self.firm_activity.shares(port.firm, id),
                 value: *self.firm_activity.value((port.firm, firm), currency),
@@ -320,7 +320,7 @@ impl OrderManager {
         if let Some(new) = recent {
             self.recent.note((owner, &mut row.recent), new);
         }
-        Ok(Admission {
+        Ok(AdmittedOrder {
             instrument: id,
             currency,
             scale,
@@ -344,7 +344,7 @@ impl OrderManager {
 
     /// Whether the order gets rid of the part of a lot that its account holds or is short.
     #[cold]
-    fn closes_odd_lot(&self, order: &NewOrder, named: Named, instrument: &Instrument) -> bool {
+    fn closes_odd_lot(&self, order: &NewOrder, named: NamedRows, instrument: &Instrument) -> bool {
         let Some(account) = named.account else { return false };
         let shares = self.wallet.copy(account, Asset::Shares(instrument.id)).available();
         let closed = if order.side == Side::Buy.byte() { -shares } else { shares };

@@ -9,11 +9,11 @@
 use rialto_protocol::types::{FirmId, Quantity, Side, notional};
 
 use super::wallet::Activity;
-use super::{Admission, Asset, Balance, BalanceId, OpenOrder, OrderManager, Settlement};
+use super::{AdmittedOrder, Asset, Balance, BalanceId, OpenOrder, OrderManager, Settlement};
 
 /// Shares of an order that will not trade any more. The fee that a buy holds is not included.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Rest {
+pub(crate) struct Remainder {
     /// The order's side.
     pub(crate) side: Side,
     /// The firm of the order's account.
@@ -41,11 +41,11 @@ struct Need {
 
 impl OrderManager {
     /// Holds what an admitted order needs, and counts its shares and value.
-    pub(crate) fn commit(&mut self, admission: &Admission, quantity: Quantity) {
-        let &Admission { side, firm, cash, shares, notional, .. } = admission;
+    pub(crate) fn hold_incoming(&mut self, admitted: &AdmittedOrder, quantity: Quantity) {
+        let &AdmittedOrder { side, firm, cash, shares, notional, .. } = admitted;
         match side {
-            Side::Buy => self.wallet.hold(cash, notional + admission.fee_hold),
-            Side::Sell if !admission.was_open => self.wallet.hold(shares, quantity.0.into()),
+            Side::Buy => self.wallet.hold(cash, notional + admitted.fee_hold),
+            Side::Sell if !admitted.was_open => self.wallet.hold(shares, quantity.0.into()),
             _ => self.wallet.hold_short(shares, quantity),
         }
         self.count_shares(firm, shares, quantity.0.into());
@@ -80,8 +80,8 @@ impl OrderManager {
     }
 
     /// Releases what was held for part of an order, and no longer counts it.
-    pub(crate) fn give_back(&mut self, rest: &Rest) {
-        let &Rest { side, firm, cash, shares, value, quantity } = rest;
+    pub(crate) fn release(&mut self, rest: &Remainder) {
+        let &Remainder { side, firm, cash, shares, value, quantity } = rest;
         self.count_shares(firm, shares, -i64::from(quantity.0));
         self.count_open(firm, cash, side, -value);
         if side.is_buy() {
@@ -92,7 +92,7 @@ impl OrderManager {
     }
 
     /// Releases cash that was held for fees.
-    pub(crate) fn give_back_fee(&mut self, cash: BalanceId, amount: i64) {
+    pub(crate) fn release_fee(&mut self, cash: BalanceId, amount: i64) {
         if amount != 0 {
             self.wallet.release(cash, amount);
         }

@@ -7,11 +7,13 @@ use rialto_protocol::types::{
 };
 
 use super::checks::{fee_hold, has_place, open_balances, require};
-use super::limits::Position;
+use super::limits::OrderLimits;
 use super::phase::check_phase;
 use super::risk::{MARKET_COLLAR, collar_price};
 use super::terms::{EXPIRE_TIME_S_MAX, check_terms};
-use super::{Admission, Asset, BalanceId, FeeMeter, Named, OpenOrder, OrderManager, Trading};
+use super::{
+    AdmittedOrder, Asset, BalanceId, FeeMeter, NamedRows, OpenOrder, OrderManager, Trading,
+};
 
 /// The order with a time in force that the other checks know.
 fn for_today(order: &NewOrder) -> NewOrder {
@@ -75,12 +77,12 @@ impl OrderManager {
     #[inline(never)]
     pub(crate) fn admit_conditional(
         &mut self,
-        (order, named): (&NewOrder, Named),
+        (order, named): (&NewOrder, NamedRows),
         (stop, was_triggered): (Option<Price>, bool),
         original: Option<&OpenOrder>,
         now: Nanos,
         best_bid: &dyn Fn(InstrumentId) -> Option<Price>,
-    ) -> Result<Admission, u16> {
+    ) -> Result<AdmittedOrder, u16> {
         let lasts = order.time_in_force == Conditions::GOOD_TILL_CANCELED;
         let (code, mut order) = (RejectReason::code, for_today(order));
         let id = named.instrument.ok_or(RejectReason::InvalidSymbol.code())?;
@@ -113,19 +115,19 @@ impl OrderManager {
         }
         let replaced = u32::from(original.is_some());
         let now = (original.is_none() && stop.is_none()).then_some(now);
-        let admitted = self.admit_formed((&order, named), (now, replaced), |id| {
+        let checked = self.run_checks((&order, named), (now, replaced), |id| {
             best_bid(id).filter(|_| stop.is_none())
         });
         let row = self.instruments.get_mut(id.0.into()).expect("as above");
         (row.trading, row.day) = (real, day);
-        let it = admitted.map_err(code)?;
+        let it = checked.map_err(code)?;
         if protection.is_some() && self.limits_of(it.owner, id).no_market_orders {
             return Err(RejectReason::MarketOrderNotAllowed.code());
         }
         if stop.is_some() {
             self.check_room(order.header.port, id, (it.cash, it.shares), replaced).map_err(code)?;
         }
-        Ok(Admission {
+        Ok(AdmittedOrder {
             executed: original.map_or(Quantity::ZERO, |it| it.executed),
             is_fast: false,
             ..it
@@ -157,7 +159,7 @@ impl OrderManager {
         collar_price(stop, collar, row.ticks(), false)
     }
 
-    fn limits_of(&mut self, owner: u32, id: InstrumentId) -> &Position {
+    fn limits_of(&mut self, owner: u32, id: InstrumentId) -> &OrderLimits {
         let currency = self.instruments.get(id.0.into()).expect("it has an order").currency;
         let firm = self.accounts.get(owner).expect("accounts stay").firm;
         let mut copies =
@@ -171,7 +173,7 @@ impl OrderManager {
         &self,
         order: &NewOrder,
         &OpenOrder { instrument, side, account, firm, cash, shares, executed, fee, .. }: &OpenOrder,
-    ) -> Result<Admission, RejectReason> {
+    ) -> Result<AdmittedOrder, RejectReason> {
         let row = self.instruments.get(instrument.0.into()).expect("it has an order");
         let immediate = order.time_in_force == TimeInForce::ImmediateOrCancel.byte()
             || !order.min_quantity.is_zero();
@@ -187,7 +189,7 @@ impl OrderManager {
         let is_covered = |rates: &_| !side.is_buy() || fee_hold(*rates, side, notional) <= spare;
         let rates = [usual, fee.cap(usual)].into_iter().find(is_covered);
         let rates = rates.ok_or(RejectReason::AggregateExposure)?;
-        Ok(Admission {
+        Ok(AdmittedOrder {
             instrument,
             currency: row.currency,
             scale: row.scale,

@@ -259,14 +259,14 @@ mod tests {
             taker in 0..=RATE_MAX,
             maker in -RATE_MAX..=RATE_MAX,
             parts in prop::collection::vec((1_i64..1 << 50, 0_i64..1 << 20), 1..50),
-            coming in 0_usize..50,
+            upcoming in 0_usize..50,
         ) {
             // Each part has a value at the limit, and traded for `less` under that.
             let mut left: i64 = parts.iter().map(|part| part.0).sum();
             let mut held = FeeMeter::new(taker.max(maker)).hold(left);
             let mut meter = FeeMeter::new(taker);
             for (number, (value, less)) in parts.into_iter().enumerate() {
-                if number == coming {
+                if number == upcoming {
                     meter = FeeMeter::new(maker);
                     prop_assert!(meter.hold(left) <= held);
                     held = meter.hold(left);
@@ -275,7 +275,7 @@ mod tests {
                 let fee = meter.charge((value - less).max(1));
                 prop_assert!(fee.max(0) <= held);
                 held -= fee.max(0);
-                if number >= coming {
+                if number >= upcoming {
                     prop_assert!(meter.hold(left) <= held);
                     held = meter.hold(left);
                 }

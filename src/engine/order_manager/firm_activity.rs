@@ -148,7 +148,7 @@ impl OrderManager {
     }
 
     /// A firm's counts for its limits, in the form of a balance's counts.
-    #[cfg(any(test, feature = "stories"))]
+    #[cfg(any(test, feature = "scenarios"))]
     pub(crate) fn firm_counts(&self, firm: FirmId, asset: super::Asset) -> [i64; 4] {
         match asset {
             super::Asset::Cash(currency) => self.firm_value(firm, currency).counts(),

@@ -21,7 +21,7 @@ pub(crate) struct Guess {
     pub(crate) shares: BalanceId,
 }
 
-#[cfg(any(test, feature = "stories"))]
+#[cfg(any(test, feature = "scenarios"))]
 impl Guess {
     /// Arbitrary predictions, rarely right but often of rows that exist.
     pub(crate) fn wild(number: u64) -> Self {

@@ -25,7 +25,7 @@ use super::{Balance, BalanceId, IdMap, IndexSeed, OrderManager};
 mod profiles;
 mod snapshot;
 
-pub(super) use profiles::{Exposure, ExposureMax, Position};
+pub(super) use profiles::{Exposure, ExposureMax, OrderLimits};
 use profiles::{Profile, Profiles};
 
 /// The most subjects for which limits can be set.
@@ -189,7 +189,7 @@ impl Limits {
         [cash, shares]: &mut [&mut Balance; 2],
         owner: (u32, FirmId),
         traded: (InstrumentId, CurrencyId),
-    ) -> (&Position, &Exposure) {
+    ) -> (&OrderLimits, &Exposure) {
         // Before any is resolved, because discarding them would invalidate the other.
         if self.profiles.are_full() {
             self.forget_profiles();
@@ -247,7 +247,7 @@ impl Limits {
         }
         let sets = self.sets(numbers);
         let (of_firm, of_account) = sets.split_at(3);
-        let position = Position::of(&sets, of_firm, of_account);
+        let position = OrderLimits::of(&sets, of_firm, of_account);
         // Only the profile of the cash has the exposure limits. With them in all, there would be a
         // profile for each instrument and each of these limits.
         let exposure = if instrument.is_none() {

@@ -47,9 +47,9 @@ pub(crate) use capacity::FILLS_MAX;
 pub(crate) use changes::Effects;
 #[doc(hidden)]
 pub use changes::RATIO_MAX;
-pub(crate) use checks::{Admission, Named, SelfMatch, successor};
+pub(crate) use checks::{AdmittedOrder, NamedRows, SelfMatch, successor};
 use client_order_ids::ClientOrderIds;
-pub(crate) use commitments::Rest;
+pub(crate) use commitments::Remainder;
 pub(crate) use conditions::{as_triggered, lifetime};
 use controls::Controls;
 pub use definitions::{Account, Currency, Firm, Instrument, OrderManager};

@@ -51,7 +51,7 @@ use rialto_protocol::types::{
     InstrumentId, Nanos, Phase, PortId, Price, Quantity, RejectReason, RiskKey, Rules, Side, Ticks,
 };
 
-use super::limits::{Exposure, ExposureMax, Position};
+use super::limits::{Exposure, ExposureMax, OrderLimits};
 use super::symbol_messages::SymbolMessages;
 use super::wallet::Activity;
 use super::{Instrument, OrderManager, Port, Trading, cross_of};
@@ -87,14 +87,14 @@ impl OrderManager {
     /// # Panics
     /// If the port does not exist. Callers have checked its session.
     #[inline(always)]
-    pub(crate) fn take_message(
+    pub(crate) fn check_message_rates(
         &mut self,
         port: PortId,
         instrument: Option<InstrumentId>,
         now: Nanos,
     ) -> Result<(), RejectReason> {
         let row = self.ports.get_mut(port.0).expect("it has a session");
-        let is_taken = takes_message((port, row), &mut self.symbol_messages, now);
+        let is_taken = count_message((port, row), &mut self.symbol_messages, now);
         require(is_taken, RejectReason::PortMessageRate)?;
         if !self.limits.has(RiskKey::SymbolMessageRate) {
             return Ok(());
@@ -110,14 +110,14 @@ impl OrderManager {
     ///
     /// # Panics
     /// If the port does not exist. Callers have checked its session.
-    pub(crate) fn takes_message(&mut self, port: PortId, now: Nanos) -> bool {
+    pub(crate) fn count_message(&mut self, port: PortId, now: Nanos) -> bool {
         let row = self.ports.get_mut(port.0).expect("it has a session");
-        takes_message((port, row), &mut self.symbol_messages, now)
+        count_message((port, row), &mut self.symbol_messages, now)
     }
 }
 
 #[inline(always)]
-fn takes_message(
+fn count_message(
     (port, row): (PortId, &mut Port),
     of_symbols: &mut SymbolMessages,
     now: Nanos,
@@ -146,7 +146,7 @@ fn takes_message(
 pub(super) fn limit_of(
     order: &NewOrder,
     side: Side,
-    limits: &Position,
+    limits: &OrderLimits,
     (instrument, rules): (&Instrument, Rules),
     best_bid: impl Fn() -> Option<Price>,
 ) -> (Price, Price) {
@@ -187,7 +187,7 @@ fn market_price(instrument: &Instrument, best_bid: impl Fn() -> Option<Price>) -
 
 /// What is counted for limits: of one account, or of all accounts of a firm.
 #[derive(Clone, Copy)]
-pub(super) struct Counted {
+pub(super) struct Usage {
     pub(super) open_orders: u32,
     /// Today's shares of the order's instrument.
     pub(super) shares: i64,
@@ -196,7 +196,7 @@ pub(super) struct Counted {
 }
 
 /// An order whose numbers are compared with the limits of its account and its firm.
-pub(super) struct Measured<'a> {
+pub(super) struct RiskCheck<'a> {
     pub(super) order: &'a NewOrder,
     pub(super) side: Side,
     /// Whether the order is immediate or cancel.
@@ -206,15 +206,19 @@ pub(super) struct Measured<'a> {
     /// The order's value.
     pub(super) notional: i64,
     /// What is counted of its account.
-    pub(super) account: Counted,
+    pub(super) account: Usage,
     /// What is counted of its firm.
-    pub(super) firm: Counted,
+    pub(super) firm: Usage,
 }
 
-impl Measured<'_> {
+impl RiskCheck<'_> {
     /// Checks the limits in the order of the table above.
     #[inline(always)]
-    pub(super) fn check(&self, limits: &Position, exposure: &Exposure) -> Result<(), RejectReason> {
+    pub(super) fn check(
+        &self,
+        limits: &OrderLimits,
+        exposure: &Exposure,
+    ) -> Result<(), RejectReason> {
         if self.is_within_all(limits, exposure.lowest) {
             Ok(())
         } else {
@@ -226,14 +230,14 @@ impl Measured<'_> {
     /// are in one cache line and compared at once, with one branch instead of one for each. If the
     /// result is false, they must be checked one by one.
     #[inline(always)]
-    fn is_within_all(&self, limits: &Position, lowest: u64) -> bool {
+    fn is_within_all(&self, limits: &OrderLimits, lowest: u64) -> bool {
         let &Self { order: &NewOrder { price, quantity, .. }, reference, notional, .. } = self;
         let (account, firm) = (&self.account, &self.firm);
         let all = account.all() | firm.all() | notional.cast_unsigned();
         let reference = reference.min(Price::MAX);
         let (lower, higher) =
             if self.side.is_buy() { (reference, price) } else { (price, reference) };
-        let shares_of = |of: &Counted| of.shares.cast_unsigned().wrapping_add(quantity.0.into());
+        let shares_of = |of: &Usage| of.shares.cast_unsigned().wrapping_add(quantity.0.into());
         // No exposure exceeds the sum of all that is counted.
         let exposure = account.value.sum().wrapping_add(firm.value.sum()).wrapping_add(notional);
         let rules = [
@@ -255,7 +259,7 @@ impl Measured<'_> {
 
     /// Needed if a limit is exceeded, or if much of one for exposure is used up.
     #[cold]
-    fn check_each(&self, limits: &Position, exposure: &Exposure) -> Result<(), RejectReason> {
+    fn check_each(&self, limits: &OrderLimits, exposure: &Exposure) -> Result<(), RejectReason> {
         let &Self { order, side, immediate, reference, ref account, ref firm, .. } = self;
         let &NewOrder { price, quantity, .. } = order;
         require(!limits.restricted, RejectReason::RestrictedStock)?;
@@ -266,8 +270,8 @@ impl Measured<'_> {
         require(within, RejectReason::FatFinger)?;
         let notional = self.notional.unsigned_abs();
         require(notional <= limits.notional_max, RejectReason::OrderNotional)?;
-        let within = takes_shares(limits.shares_max, account.shares, quantity)
-            && takes_shares(limits.firm_shares_max, firm.shares, quantity);
+        let within = is_within_shares_limit(limits.shares_max, account.shares, quantity)
+            && is_within_shares_limit(limits.firm_shares_max, firm.shares, quantity);
         require(within, RejectReason::SharesExceedThreshold)?;
         let has_place = account.open_orders < limits.open_orders_max
             && firm.open_orders < limits.firm_open_orders_max;
@@ -278,7 +282,7 @@ impl Measured<'_> {
     }
 }
 
-impl Counted {
+impl Usage {
     /// Every bit that is set in a count of shares or value.
     fn all(&self) -> u64 {
         let &Activity { buys, bought, sells, sold } = &self.value;
@@ -287,7 +291,7 @@ impl Counted {
 }
 
 /// Whether an order's shares are within a limit of the day's shares.
-fn takes_shares(most: u64, counted: i64, quantity: Quantity) -> bool {
+fn is_within_shares_limit(most: u64, counted: i64, quantity: Quantity) -> bool {
     // A limit that is set has at most 63 bits, so a sum with more exceeds it.
     let sum = counted.checked_add(quantity.0.into());
     most == u64::MAX || sum.is_some_and(|sum| sum <= most.cast_signed())
@@ -385,7 +389,7 @@ mod tests {
 
     #[test]
     fn shares_are_within_a_limit_up_to_it_and_an_unknown_count_exceeds_every_limit() {
-        let takes = |most, counted| takes_shares(most, counted, Quantity(10));
+        let takes = |most, counted| is_within_shares_limit(most, counted, Quantity(10));
         assert!(takes(100, 90) && !takes(100, 91) && takes(0, -10));
         assert!(!takes(i64::MAX.cast_unsigned(), i64::MAX) && takes(u64::MAX, i64::MAX));
     }
@@ -425,7 +429,7 @@ mod tests {
             (reference, quantity, notional) in (0..400_u64, 1..9_u32, 0..300_i64),
             (buys, immediate, restricted) in any::<(bool, bool, bool)>(),
         ) {
-            let counted = |at: usize, open_orders| Counted {
+            let counted = |at: usize, open_orders| Usage {
                 open_orders,
                 shares: counts[at],
                 value: Activity {
@@ -437,7 +441,7 @@ mod tests {
             };
             let most = |at: usize| ExposureMax { gross: maxima[at], net: maxima[at + 1] };
             let exposure = Exposure::of(most(0), most(2));
-            let limits = Position {
+            let limits = OrderLimits {
                 quantity_max: small[0],
                 collar: small[1].saturating_mul(1_000),
                 open_orders_max: small[2],
@@ -454,7 +458,7 @@ mod tests {
                 quantity: Quantity(quantity),
                 ..NewOrder::new_zeroed()
             };
-            let measured = Measured {
+            let measured = RiskCheck {
                 order: &order,
                 side: if buys { Side::Buy } else { Side::Sell },
                 immediate,
@@ -470,7 +474,7 @@ mod tests {
             let is_usual = counts.iter().all(|&count| count < 300) && price < 400 && reference > 0;
             let none = ExposureMax { gross: u64::MAX, net: u64::MAX };
             let none = Exposure::of(none, none);
-            let unlimited = Position { collar: u32::MAX, ..Position::NONE };
+            let unlimited = OrderLimits { collar: u32::MAX, ..OrderLimits::NONE };
             prop_assert!(!is_usual || measured.is_within_all(&unlimited, none.lowest));
         }
     }

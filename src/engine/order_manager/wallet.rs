@@ -37,7 +37,7 @@ pub struct BalanceId(u32);
 
 impl BalanceId {
     /// A balance with this number, for tests.
-    #[cfg(any(test, feature = "stories"))]
+    #[cfg(any(test, feature = "scenarios"))]
     pub(super) const fn any(number: u32) -> Self {
         Self(number)
     }
@@ -94,7 +94,7 @@ pub(super) struct Activity {
 
 impl Activity {
     /// Each count, in the order of the fields.
-    #[cfg(any(test, feature = "stories"))]
+    #[cfg(any(test, feature = "scenarios"))]
     pub(super) fn counts(self) -> [i64; 4] {
         let Self { buys, bought, sells, sold } = self;
         [buys, bought, sells, sold]
@@ -109,7 +109,7 @@ impl Balance {
     }
 
     /// The counts for risk limits.
-    #[cfg(any(test, feature = "stories"))]
+    #[cfg(any(test, feature = "scenarios"))]
     pub(crate) fn counts(&self) -> [i64; 4] {
         self.today.counts()
     }

@@ -17,7 +17,7 @@ use rialto_protocol::types::{InstrumentId, Nanos, OrderHandle, Phase, Price};
 
 use crate::Engine;
 use crate::matching::{BookSide, Incoming, OrderView, Section, Wanted};
-use crate::order_manager::{Admission, BandMiddle, FILLS_MAX, Trading};
+use crate::order_manager::{AdmittedOrder, BandMiddle, FILLS_MAX, Trading};
 use crate::phases::indication;
 
 /// Time between two measurements of a band's middle.
@@ -55,7 +55,7 @@ impl Engine {
 
     /// Records the best bid and offer for the next measurement. Called when the book may have lost
     /// orders.
-    pub(crate) fn note_best(&mut self, id: InstrumentId) {
+    pub(crate) fn record_best_prices(&mut self, id: InstrumentId) {
         let trading = self.trading_of(id);
         let is_measured = trading.band_bps != 0 && trading.phase == Phase::Continuous;
         if !is_measured || !self.manager.rules.band_is_a_limit() {
@@ -68,9 +68,9 @@ impl Engine {
         middle.ask = middle.ask.zip(ask).map(|(was, is)| was.max(is));
     }
 
-    /// Whether [`Engine::note_best`] may record another price once this order has left the book.
+    /// Whether [`Engine::record_best_prices`] may record another price once this order has left the book.
     #[inline(always)]
-    pub(crate) fn is_noted_best(&self, id: InstrumentId, handle: OrderHandle) -> bool {
+    pub(crate) fn may_move_band(&self, id: InstrumentId, handle: OrderHandle) -> bool {
         self.trading_of(id).band_bps != 0 && self.books.is_first(handle)
     }
 
@@ -93,8 +93,8 @@ impl Engine {
 
     /// Whether the book can fill an order's minimum quantity at once, within the price band and
     /// without the orders that self-match prevention excludes.
-    pub(crate) fn offers_enough(&self, order: &NewOrder, admission: &Admission) -> bool {
-        let &Admission { instrument, side, mut limit, .. } = admission;
+    pub(crate) fn can_fill_minimum(&self, order: &NewOrder, admitted: &AdmittedOrder) -> bool {
+        let &AdmittedOrder { instrument, side, mut limit, .. } = admitted;
         let (side, least) = (BookSide::from(side), order.min_quantity);
         if least.is_zero() {
             return true;
@@ -104,7 +104,7 @@ impl Engine {
             // of another owner decides.
             let met = self.books.orders_in(instrument, Section::Continuous, side.opposite());
             let is_own =
-                |resting: &OrderView| self.prevention(resting.handle, order, admission).is_some();
+                |resting: &OrderView| self.prevention(resting.handle, order, admitted).is_some();
             let first = met.take(FILLS_MAX).find(|resting| !is_own(resting));
             if first.is_some_and(|first| !(lowest..=highest).contains(&first.price)) {
                 return false;
@@ -115,7 +115,7 @@ impl Engine {
             };
         }
         let wanted = Wanted { side, limit, quantity: order.quantity, least, fills_max: FILLS_MAX };
-        let prevented = |resting| self.prevention(resting, order, admission);
+        let prevented = |resting| self.prevention(resting, order, admitted);
         if self.manager.rules.minimums_count_their_fills() {
             return self.books.fills(instrument, &wanted, prevented);
         }

@@ -10,17 +10,17 @@ use rialto_protocol::types::command::Cancel;
 use rialto_protocol::types::event::{CancelRejected, Canceled};
 use rialto_protocol::types::{CancelReason, OrderHandle, Quantity};
 
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::matching::OrderView;
-use crate::order_manager::{OpenOrder, Rest};
-use crate::orders::display::Cut;
+use crate::order_manager::{OpenOrder, Remainder};
+use crate::orders::display::Reduction;
 use crate::orders::trading::value;
 use crate::{Engine, header_of};
 
 impl Engine {
     /// Cancels an order or reduces it. A cancel gets no answer if it has no effect, would leave
     /// part of a lot, or has a form error.
-    pub(crate) fn cancel(&mut self, cancel: &Cancel, out: &mut dyn Outlet) {
+    pub(crate) fn cancel(&mut self, cancel: &Cancel, out: &mut dyn EventSink) {
         if !self.may_trade(&cancel.header) {
             return;
         }
@@ -55,11 +55,11 @@ impl Engine {
     }
 
     /// Cancels the remaining shares of a resting order.
-    pub(crate) fn cancel_rest(
+    pub(crate) fn cancel_remainder(
         &mut self,
         handle: OrderHandle,
         reason: CancelReason,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let open = self.books.order(handle).open;
         self.take_shares(handle, open, reason, out);
@@ -87,16 +87,16 @@ impl Engine {
         handle: OrderHandle,
         quantity: Quantity,
         reason: CancelReason,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let order = *self.manager.orders.get(handle);
         let cut = self.withdraw(handle, quantity);
-        self.note_best(order.instrument);
-        self.tell_canceled(&order, &cut, reason, out);
+        self.record_best_prices(order.instrument);
+        self.emit_canceled(&order, &cut, reason, out);
     }
 
     /// Removes shares from a resting order and releases the cash or shares held for them.
-    pub(crate) fn withdraw(&mut self, handle: OrderHandle, quantity: Quantity) -> Cut {
+    pub(crate) fn withdraw(&mut self, handle: OrderHandle, quantity: Quantity) -> Reduction {
         let view = self.books.order(handle);
         let OrderView { open, .. } = view;
         let order = self.manager.orders.get(handle);
@@ -105,15 +105,15 @@ impl Engine {
         let instrument = self.manager.instruments.get(instrument.0.into());
         let scale = instrument.expect("it trades").scale;
         let (all, gone) = (value(worth, open, scale), value(worth, quantity, scale));
-        self.manager.give_back(&Rest { side, firm, cash, shares, value: gone, quantity });
+        self.manager.release(&Remainder { side, firm, cash, shares, value: gone, quantity });
         if side.is_buy() {
-            self.manager.give_back_fee(cash, fee.hold(all) - fee.hold(all - gone));
+            self.manager.release_fee(cash, fee.hold(all) - fee.hold(all - gone));
         }
         let leaves = self.books.reduce(handle, quantity);
         if leaves.is_zero() {
             self.close_order(handle);
         }
-        Cut::of(&view, quantity)
+        Reduction::of(&view, quantity)
     }
 
     /// Whether an order is final: its auction is near, so it can be neither canceled nor replaced.
@@ -123,7 +123,7 @@ impl Engine {
     }
 
     /// Marks a final order, to be canceled as soon as it is no longer final.
-    fn note_cancel(&mut self, handle: OrderHandle, out: &mut dyn Outlet) {
+    fn note_cancel(&mut self, handle: OrderHandle, out: &mut dyn EventSink) {
         self.counters.late_cancels += 1;
         let order = self.manager.orders.get_mut(handle);
         order.note_cancel();
@@ -132,7 +132,7 @@ impl Engine {
         self.emit(route, &noted, out);
     }
 
-    pub(crate) fn reject_cancel(&mut self, handle: OrderHandle, out: &mut dyn Outlet) {
+    pub(crate) fn reject_cancel(&mut self, handle: OrderHandle, out: &mut dyn EventSink) {
         self.counters.late_cancels += 1;
         let order = self.manager.orders.get(handle);
         self.emit(Route::order_entry(order.port, order.firm), &cancel_rejected(order), out);

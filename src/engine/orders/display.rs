@@ -10,7 +10,7 @@ use rialto_protocol::types::command::NewOrder;
 use rialto_protocol::types::event::{Reduced, Restated};
 use rialto_protocol::types::{CancelReason, Liquidity, OrderRef, Quantity, RestateReason};
 
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::matching::{Fill, OrderView};
 use crate::order_manager::{OpenOrder, cross_of};
 use crate::orders::canceling::canceled;
@@ -18,7 +18,7 @@ use crate::{Engine, header_of};
 
 /// Shares removed from a resting order, and how many of them the feed had shown.
 #[derive(Clone, Copy)]
-pub(crate) struct Cut {
+pub(crate) struct Reduction {
     /// Shares removed.
     quantity: Quantity,
     /// Shares that remain.
@@ -31,7 +31,7 @@ pub(crate) struct Cut {
     shown_leaves: Quantity,
 }
 
-impl Cut {
+impl Reduction {
     /// Computes the removal of `quantity` shares; `order` is the state before it.
     pub(crate) fn of(order: &OrderView, quantity: Quantity) -> Self {
         let leaves = Quantity(order.open.0 - quantity.0);
@@ -42,7 +42,7 @@ impl Cut {
 
     /// Whether the owner's event is right for the feed too. It is not for a hidden order, nor for a
     /// reserve order that is shown under another reference or loses shares that were not shown.
-    pub(crate) fn is_same_to_all(&self, order: &OpenOrder) -> bool {
+    pub(crate) fn suits_feed(&self, order: &OpenOrder) -> bool {
         let is_all_shown = self.leaves.is_zero() || self.shown == self.quantity;
         self.shown_as == order.order && is_all_shown
     }
@@ -72,7 +72,7 @@ pub(crate) const fn liquidity_of(shown_as: OrderRef) -> Liquidity {
 
 impl Engine {
     /// Shows the next part of a reserve order, after the part that was shown has traded.
-    pub(crate) fn restate(&mut self, fill: &Fill, order: &OpenOrder, out: &mut dyn Outlet) {
+    pub(crate) fn restate(&mut self, fill: &Fill, order: &OpenOrder, out: &mut dyn EventSink) {
         let restated = Restated {
             header: header_of::<Restated>(order.instrument),
             order: order.order,
@@ -92,24 +92,29 @@ impl Engine {
 
     /// Emits the cancel of shares of a resting order: one event for owner and feed if it is right
     /// for both, else one for each.
-    pub(crate) fn tell_canceled(
+    pub(crate) fn emit_canceled(
         &mut self,
         order: &OpenOrder,
-        cut: &Cut,
+        cut: &Reduction,
         reason: CancelReason,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
-        let &Cut { quantity, leaves, .. } = cut;
-        let same_to_all = cut.is_same_to_all(order);
-        let route = Route::order_entry(order.port, order.firm).and_feed(same_to_all);
+        let &Reduction { quantity, leaves, .. } = cut;
+        let suits_feed = cut.suits_feed(order);
+        let route = Route::order_entry(order.port, order.firm).and_feed(suits_feed);
         self.emit(route, &canceled(order, (quantity, leaves), reason), out);
-        if !same_to_all {
-            self.tell_reduced(order, cut, out);
+        if !suits_feed {
+            self.emit_reduced(order, cut, out);
         }
     }
 
     /// Tells the feed alone that shown shares were removed, if any were.
-    pub(crate) fn tell_reduced(&mut self, order: &OpenOrder, cut: &Cut, out: &mut dyn Outlet) {
+    pub(crate) fn emit_reduced(
+        &mut self,
+        order: &OpenOrder,
+        cut: &Reduction,
+        out: &mut dyn EventSink,
+    ) {
         if cut.shown.is_zero() {
             return;
         }

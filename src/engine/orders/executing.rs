@@ -7,16 +7,16 @@ use rialto_protocol::types::command::NewOrder;
 use rialto_protocol::types::event::Executed;
 use rialto_protocol::types::{Liquidity, MatchNumber, Quantity};
 
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::matching::{BookSide, Fill, Incoming};
-use crate::order_manager::{Admission, FILLS_MAX, FeeMeter, Settlement};
+use crate::order_manager::{AdmittedOrder, FILLS_MAX, FeeMeter, Settlement};
 use crate::orders::display::liquidity_of;
 use crate::orders::trading::value;
 use crate::{Engine, header_of};
 
 /// The running totals of an incoming order.
 #[derive(Debug)]
-pub(crate) struct Course {
+pub(crate) struct TakerTotals {
     /// Shares executed, those of the orders it replaced included.
     pub(crate) executed: Quantity,
     /// The fees that it owes.
@@ -27,41 +27,41 @@ pub(crate) struct Course {
 
 /// Why an incoming order stopped trading.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Filling {
+pub(crate) enum MatchEnd {
     /// It is filled, or no more resting orders match.
     Done,
     /// It has matched as many orders as it may.
-    TooMany,
+    FillLimit,
     /// The next fill would be outside the band around the last price before the order.
     OutOfBand,
 }
 
 impl Engine {
     /// Trades an incoming order with the resting orders that match.
-    pub(crate) fn fill(
+    pub(crate) fn match_order(
         &mut self,
         order: &NewOrder,
-        admission: &Admission,
+        admitted: &AdmittedOrder,
         incoming: &mut Incoming,
-        course: &mut Course,
-        out: &mut dyn Outlet,
-    ) -> Filling {
-        let instrument = admission.instrument;
+        totals: &mut TakerTotals,
+        out: &mut dyn EventSink,
+    ) -> MatchEnd {
+        let instrument = admitted.instrument;
         // The prices of this order's own fills move the band for the next order, not for itself.
         let band = self.pausing_band(instrument);
-        let prevents = self.manager.self_match_of(order, admission.firm).is_some();
+        let prevents = self.manager.self_match_of(order, admitted.firm).is_some();
         for _ in 0..FILLS_MAX {
-            if prevents && self.prevent_self_match(order, admission, incoming, out) {
+            if prevents && self.prevent_self_match(order, admitted, incoming, out) {
                 continue;
             }
             if band.is_some_and(|band| self.leaves_band(instrument, incoming, band)) {
-                return Filling::OutOfBand;
+                return MatchEnd::OutOfBand;
             }
             let Some(fill) = self.books.next_fill(instrument, incoming) else {
-                return Filling::Done;
+                return MatchEnd::Done;
             };
             let number = MatchNumber(self.events.next_sequence());
-            self.settle(order, admission, incoming, &fill, course, out);
+            self.execute_fill(order, admitted, incoming, &fill, totals, out);
             if !fill.refresh.is_zero() {
                 let resting = *self.manager.orders.get(fill.handle);
                 self.restate(&fill, &resting, out);
@@ -74,39 +74,39 @@ impl Engine {
             }
         }
         if self.books.crosses(instrument, incoming.side, incoming.price) {
-            Filling::TooMany
+            MatchEnd::FillLimit
         } else {
-            Filling::Done
+            MatchEnd::Done
         }
     }
 
     /// Settles a fill and emits the events of both sides, the resting one first.
-    fn settle(
+    fn execute_fill(
         &mut self,
         order: &NewOrder,
-        admission: &Admission,
+        admitted: &AdmittedOrder,
         incoming: &Incoming,
         fill: &Fill,
-        course: &mut Course,
-        out: &mut dyn Outlet,
+        totals: &mut TakerTotals,
+        out: &mut dyn EventSink,
     ) {
         let resting = *self.manager.orders.get(fill.handle);
-        let paid = value(fill.price, fill.quantity, admission.scale);
+        let paid = value(fill.price, fill.quantity, admitted.scale);
         let mut maker = resting.fee;
-        let (maker_fee, taker_fee) = (maker.charge(paid), course.fee.charge(paid));
-        let fee_cash = self.manager.fee_cash(admission.currency);
-        let own_value = value(admission.worth, fill.quantity, admission.scale);
+        let (maker_fee, taker_fee) = (maker.charge(paid), totals.fee.charge(paid));
+        let fee_cash = self.manager.fee_cash(admitted.currency);
+        let own_value = value(admitted.worth, fill.quantity, admitted.scale);
         self.manager.settle(&match incoming.side {
             BookSide::Bids => Settlement {
-                buyer_firm: admission.firm,
+                buyer_firm: admitted.firm,
                 seller_firm: resting.firm,
-                buyer_cash: admission.cash,
-                buyer_shares: admission.shares,
+                buyer_cash: admitted.cash,
+                buyer_shares: admitted.shares,
                 seller_cash: resting.cash,
                 seller_shares: resting.shares,
                 notional: paid,
                 buyer_hold: own_value,
-                seller_value: value(resting.worth(), fill.quantity, admission.scale),
+                seller_value: value(resting.worth(), fill.quantity, admitted.scale),
                 quantity: fill.quantity,
                 buyer_fee: taker_fee,
                 buyer_fee_hold: taker_fee,
@@ -114,15 +114,15 @@ impl Engine {
                 fee_cash,
             },
             BookSide::Asks => {
-                let left = value(fill.price, fill.leaves, admission.scale);
+                let left = value(fill.price, fill.leaves, admitted.scale);
                 let maker_fee_hold = resting.fee.hold(paid + left) - maker.hold(left);
                 Settlement {
                     buyer_firm: resting.firm,
-                    seller_firm: admission.firm,
+                    seller_firm: admitted.firm,
                     buyer_cash: resting.cash,
                     buyer_shares: resting.shares,
-                    seller_cash: admission.cash,
-                    seller_shares: admission.shares,
+                    seller_cash: admitted.cash,
+                    seller_shares: admitted.shares,
                     notional: paid,
                     buyer_hold: paid,
                     seller_value: own_value,
@@ -134,9 +134,9 @@ impl Engine {
                 }
             }
         });
-        course.executed.0 += fill.quantity.0;
-        if admission.side.is_buy() {
-            course.fee_hold -= taker_fee;
+        totals.executed.0 += fill.quantity.0;
+        if admitted.side.is_buy() {
+            totals.fee_hold -= taker_fee;
         }
         let passive = self.manager.orders.get_mut(fill.handle);
         passive.executed.0 += fill.quantity.0;
@@ -147,7 +147,7 @@ impl Engine {
 
         let match_number = MatchNumber(self.events.next_sequence());
         let passive = || Executed {
-            header: header_of::<Executed>(admission.instrument),
+            header: header_of::<Executed>(admitted.instrument),
             order: fill.order,
             contra: incoming.order,
             match_number,
@@ -161,7 +161,7 @@ impl Engine {
             leaves: fill.leaves,
             account: resting.account,
             group_id: resting.group_id,
-            currency: admission.currency,
+            currency: admitted.currency,
             user_ref_idx: resting.user_ref_idx,
             side: resting.side.byte(),
             liquidity: liquidity_of(fill.shown_as).byte(),
@@ -173,7 +173,7 @@ impl Engine {
             fee: taker_fee,
             user_ref_num: order.user_ref_num,
             leaves: incoming.open,
-            account: admission.account,
+            account: admitted.account,
             group_id: order.group_id,
             user_ref_idx: order.user_ref_idx,
             side: order.side,
@@ -181,8 +181,8 @@ impl Engine {
             ..passive()
         };
         let route = Route::order_entry(resting.port, resting.firm).and_feed(true);
-        self.emit_new(route, passive, out);
-        let route = Route::order_entry(order.header.port, admission.firm);
-        self.emit_new(route, aggressive, out);
+        self.emit_with(route, passive, out);
+        let route = Route::order_entry(order.header.port, admitted.firm);
+        self.emit_with(route, aggressive, out);
     }
 }

@@ -13,14 +13,14 @@ use rialto_protocol::types::command::Modify;
 use rialto_protocol::types::event::Modified;
 use rialto_protocol::types::{OrderHandle, Quantity, Side};
 
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::order_manager::OpenOrder;
-use crate::orders::display::Cut;
+use crate::orders::display::Reduction;
 use crate::{Engine, header_of};
 
 impl Engine {
     /// Modifies an order by the table above.
-    pub(crate) fn modify(&mut self, modify: &Modify, out: &mut dyn Outlet) {
+    pub(crate) fn modify(&mut self, modify: &Modify, out: &mut dyn EventSink) {
         if !self.may_trade(&modify.header) {
             return;
         }
@@ -42,7 +42,7 @@ impl Engine {
         self.manager.orders.get_mut(handle).side = side;
         let order = *self.manager.orders.get(handle);
         let cut = match decrement {
-            Quantity::ZERO => Cut::of(&self.books.order(handle), decrement),
+            Quantity::ZERO => Reduction::of(&self.books.order(handle), decrement),
             decrement => self.withdraw(handle, decrement),
         };
         let modified = Modified {
@@ -55,7 +55,7 @@ impl Engine {
             reserved: [0; 6],
         };
         self.emit(Route::order_entry(order.port, order.firm), &modified, out);
-        self.tell_reduced(&order, &cut, out);
+        self.emit_reduced(&order, &cut, out);
     }
 
     /// The side that an order gets and the shares that it loses. `None` if the change is not

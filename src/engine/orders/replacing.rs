@@ -27,10 +27,10 @@ use rialto_protocol::types::command::{Identity, NewOrder, Replace};
 use rialto_protocol::types::event::{EventHeader, Rejected, Replaced};
 use rialto_protocol::types::{CancelReason, OrderHandle, OrderRef, Price, Quantity, RejectReason};
 
-use crate::events::{Outlet, Route};
-use crate::order_manager::{Admission, Named, OpenOrder};
-use crate::orders::display::Cut;
-use crate::orders::trading::{Arrival, accepted_price};
+use crate::events::{EventSink, Route};
+use crate::order_manager::{AdmittedOrder, NamedRows, OpenOrder};
+use crate::orders::display::Reduction;
+use crate::orders::trading::{EntryOutcome, accepted_price};
 use crate::{Engine, header_of};
 
 impl Engine {
@@ -39,7 +39,7 @@ impl Engine {
         &mut self,
         replace: &Replace,
         identity: Option<&Identity>,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let (now, port, channel) = (self.now, replace.header.port, replace.user_ref_idx);
         let Some(row) = self.trading_port(&replace.header) else { return };
@@ -60,8 +60,8 @@ impl Engine {
             return;
         }
         let original = *self.manager.orders.get(handle);
-        let named @ Named { instrument, account } = self.manager.named_by_successor(&original);
-        let taken = self.manager.take_message(port, instrument, now);
+        let named @ NamedRows { instrument, account } = self.manager.named_by_successor(&original);
+        let taken = self.manager.check_message_rates(port, instrument, now);
         let refused = taken
             .err()
             .or_else(|| self.is_final(handle).then_some(RejectReason::ReplaceNotAllowed))
@@ -94,21 +94,21 @@ impl Engine {
             });
         }
         let bid = |id| self.books.best_bid(id);
-        let (mut order, admission) =
+        let (mut order, admitted) =
             match self.manager.admit_successor((replace, named), &original, bid) {
                 Ok(admitted) => admitted,
                 Err(reason) => {
                     return self.refuse_successor((replace, identity), (handle, held), reason, out);
                 }
             };
-        let moves_band = self.is_noted_best(original.instrument, handle);
+        let moves_band = self.may_move_band(original.instrument, handle);
         self.close_order(handle);
         self.books.remove(handle);
-        let cut = Cut::of(&resting, resting.open);
+        let cut = Reduction::of(&resting, resting.open);
         order.display = self.display_as_before(&order, &original, cut.shown_as);
-        self.enter_successor((replace, identity), (&original, &cut), &order, &admission, out);
+        self.enter_successor((replace, identity), (&original, &cut), &order, &admitted, out);
         if moves_band {
-            self.note_best(original.instrument);
+            self.record_best_prices(original.instrument);
         }
     }
 
@@ -119,14 +119,14 @@ impl Engine {
         asked: (&Replace, Option<&Identity>),
         (handle, held): (OrderHandle, (Quantity, i64)),
         reason: u16,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let original = *self.manager.orders.get(handle);
         self.manager.hold_resting(&original, held);
         if asked.0.keeps_original() && self.manager.rules.replace_may_keep_original() {
             return self.reject_replace(asked, reason, out);
         }
-        self.cancel_rest(handle, CancelReason::User, out);
+        self.cancel_remainder(handle, CancelReason::User, out);
     }
 
     /// Rejects a Replace, which uses up its number. The original stays.
@@ -134,41 +134,41 @@ impl Engine {
         &mut self,
         (replace, identity): (&Replace, Option<&Identity>),
         reason: u16,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let port = self.manager.ports.get_mut(replace.header.port.0).expect("it has a session");
         port.user_refs.consume(replace.user_ref_idx, replace.user_ref_num);
-        self.tell_rejected(replace.header.port, &rejected(replace, reason), identity, out);
+        self.emit_rejected(replace.header.port, &rejected(replace, reason), identity, out);
     }
 
     #[inline(always)]
     fn enter_successor(
         &mut self,
         (replace, identity): (&Replace, Option<&Identity>),
-        (original, cut): (&OpenOrder, &Cut),
+        (original, cut): (&OpenOrder, &Reduction),
         order: &NewOrder,
-        admission: &Admission,
-        out: &mut dyn Outlet,
+        admitted: &AdmittedOrder,
+        out: &mut dyn EventSink,
     ) {
         let port = self.manager.ports.get_mut(replace.header.port.0).expect("it has a session");
         let is_new = port.user_refs.consume(replace.user_ref_idx, replace.user_ref_num);
         assert!(is_new, "number {} was used before", replace.user_ref_num);
 
-        let arrival = self.arrival(order, admission);
-        let shown = arrival.shown_of(order, admission.is_fast);
-        let terms = (accepted_price(order, admission), admission.executed, shown);
+        let outcome = self.entry_outcome(order, admitted);
+        let shown = outcome.shown_of(order, admitted.is_fast);
+        let terms = (accepted_price(order, admitted), admitted.executed, shown);
         let has_strategy = self.manager.rules.replace_keeps_self_match();
-        let firm = self.attribution(order, admission);
+        let firm = self.attribution(order, admitted);
         let replaced = || {
-            replaced(replace, (original, cut.shown_as), order, terms, arrival)
+            replaced(replace, (original, cut.shown_as), order, terms, outcome)
                 .with_self_match(if has_strategy { replace.self_match() } else { 0 })
                 .attributed_to(firm)
         };
         let is_seen = !cut.shown_as.is_none() || !shown.is_zero();
         let route = Route::order_entry(original.port, original.firm).and_feed(is_seen);
-        let reference = OrderRef(self.emit_new(route, replaced, out));
-        self.identify(order, admission, identity, reference, out);
-        self.trade(order, admission, arrival, reference, out);
+        let reference = OrderRef(self.emit_with(route, replaced, out));
+        self.identify(order, admitted, identity, reference, out);
+        self.trade(order, admitted, outcome, reference, out);
         if order.cross_type == b'C' {
             self.keep_for_close(order, identity);
         }
@@ -215,7 +215,7 @@ pub(crate) fn replaced(
     (original, shown_as): (&OpenOrder, OrderRef),
     order: &NewOrder,
     (price, executed, shown): (Price, Quantity, Quantity),
-    arrival: Arrival,
+    outcome: EntryOutcome,
 ) -> Replaced {
     Replaced {
         header: header_of::<Replaced>(original.instrument),
@@ -246,14 +246,14 @@ pub(crate) fn replaced(
         capacity: order.capacity,
         intermarket_sweep: order.intermarket_sweep,
         cross_type: order.cross_type,
-        order_state: arrival.order_state().byte(),
+        order_state: outcome.order_state().byte(),
         post_only: order.post_only,
         handling: order.handling,
         price_type: order.price_type,
         shares_located: order.shares_located,
         discretion_price_type: order.discretion_price_type,
         trade_now: order.trade_now,
-        rests: u8::from(arrival == Arrival::Rests),
+        rests: u8::from(outcome == EntryOutcome::Rests),
         reserved: [0; 29],
     }
 }

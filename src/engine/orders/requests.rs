@@ -21,7 +21,7 @@ use rialto_protocol::types::{
     Symbol, UserRefNum,
 };
 
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::order_manager::{DISABLED_BY_FIRM, DISABLED_BY_VENUE, Filter, OpenOrder, Port};
 use crate::{Engine, header_of};
 
@@ -44,7 +44,7 @@ struct Asked {
 
 impl Engine {
     /// Cancels the orders of a port or its firm that meet all conditions of the request.
-    pub(crate) fn mass_cancel(&mut self, mass: &MassCancel, out: &mut dyn Outlet) {
+    pub(crate) fn mass_cancel(&mut self, mass: &MassCancel, out: &mut dyn EventSink) {
         let &MassCancel { ref header, user_ref_idx: channel, user_ref_num: number, .. } = mass;
         let request = Request { header, channel, number };
         if !self.takes_request(request) {
@@ -92,7 +92,7 @@ impl Engine {
         &mut self,
         (id, filter): (PortId, Filter),
         matches: &dyn Fn(&OpenOrder, Phase) -> bool,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let mut found = std::mem::take(&mut self.to_cancel);
         found.clear();
@@ -101,7 +101,7 @@ impl Engine {
         for &(_, handle) in &found {
             let order = self.manager.orders.get(handle);
             if matches(order, self.trading_of(order.instrument).phase) {
-                self.cancel_rest(handle, CancelReason::User, out);
+                self.cancel_remainder(handle, CancelReason::User, out);
             }
         }
         self.to_cancel = found;
@@ -110,14 +110,14 @@ impl Engine {
 
     /// Refuses new orders of a port or its firm from now on, or those of all firms if the node
     /// itself asks.
-    pub(crate) fn disable_entry(&mut self, disable: &DisableEntry, out: &mut dyn Outlet) {
+    pub(crate) fn disable_entry(&mut self, disable: &DisableEntry, out: &mut dyn EventSink) {
         let &DisableEntry { ref header, user_ref_idx, user_ref_num, firm, .. } = disable;
         self.switch_entry(header, (user_ref_idx, user_ref_num), (firm, false), out);
     }
 
     /// Accepts new orders of a port or its firm again, or those of all firms if the node itself
     /// asks.
-    pub(crate) fn enable_entry(&mut self, enable: &EnableEntry, out: &mut dyn Outlet) {
+    pub(crate) fn enable_entry(&mut self, enable: &EnableEntry, out: &mut dyn EventSink) {
         let &EnableEntry { ref header, user_ref_idx, user_ref_num, firm, .. } = enable;
         self.switch_entry(header, (user_ref_idx, user_ref_num), (firm, true), out);
     }
@@ -130,7 +130,7 @@ impl Engine {
     }
 
     /// Answers with the channel's next user reference number.
-    pub(crate) fn answer_query(&mut self, query: &AccountQuery, out: &mut dyn Outlet) {
+    pub(crate) fn answer_query(&mut self, query: &AccountQuery, out: &mut dyn EventSink) {
         if !self.may_trade(&query.header) {
             return;
         }
@@ -153,7 +153,7 @@ impl Engine {
         header: &CommandHeader,
         (channel, number): (u8, UserRefNum),
         (code, enabled): (FirmCode, bool),
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         if header.port.is_none() {
             return self.switch_venue(enabled, out);
@@ -189,7 +189,7 @@ impl Engine {
 
     /// Refuses the new orders of all firms, or accepts them again except from firms that disabled
     /// their own entry.
-    fn switch_venue(&mut self, enabled: bool, out: &mut dyn Outlet) {
+    fn switch_venue(&mut self, enabled: bool, out: &mut dyn EventSink) {
         for firm in self.manager.firms.rows_mut() {
             firm.switch_entry(DISABLED_BY_VENUE, enabled);
         }
@@ -223,7 +223,7 @@ impl Engine {
         mass: &MassCancel,
     ) -> Result<(Asked, InstrumentId, Option<Side>), u16> {
         let now = self.now;
-        if !self.manager.takes_message(mass.header.port, now) {
+        if !self.manager.count_message(mass.header.port, now) {
             return Err(RejectReason::PortMessageRate.code());
         }
         let asked = self.check_firm(&mass.header, mass.firm)?;
@@ -267,7 +267,7 @@ impl Engine {
         self.manager.ports.get(header.port.0).expect("it has a session")
     }
 
-    fn reject_request(&mut self, request: Request<'_>, reason: u16, out: &mut dyn Outlet) {
+    fn reject_request(&mut self, request: Request<'_>, reason: u16, out: &mut dyn EventSink) {
         let &Port { id, firm, .. } = self.port_of(request.header);
         let rejected = Rejected {
             header: EventHeader::new::<Rejected>(),

@@ -24,9 +24,9 @@ use rialto_protocol::types::command::NewOrder;
 use rialto_protocol::types::event::SelfMatchCanceled;
 use rialto_protocol::types::{Liquidity, OrderHandle, Quantity, SelfMatchKey, SelfMatchStrategy};
 
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::matching::{Incoming, OrderView};
-use crate::order_manager::{Admission, OpenOrder, Rest, SelfMatch};
+use crate::order_manager::{AdmittedOrder, OpenOrder, Remainder, SelfMatch};
 use crate::orders::display::liquidity_of;
 use crate::orders::trading::value;
 use crate::{Engine, header_of};
@@ -37,17 +37,17 @@ impl Engine {
     pub(crate) fn prevent_self_match(
         &mut self,
         order: &NewOrder,
-        admission: &Admission,
+        admitted: &AdmittedOrder,
         incoming: &mut Incoming,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) -> bool {
-        let instrument = admission.instrument;
+        let instrument = admitted.instrument;
         if incoming.open.is_zero() || !self.books.crosses(instrument, incoming.side, incoming.price)
         {
             return false;
         }
         let first = self.books.first(instrument, incoming.side.opposite()).expect("it crosses");
-        let Some(strategy) = self.prevention(first, order, admission) else { return false };
+        let Some(strategy) = self.prevention(first, order, admitted) else { return false };
         let met = self.books.order(first);
         let resting = *self.manager.orders.get(first);
         let prevented = met.open.min(incoming.open);
@@ -64,19 +64,19 @@ impl Engine {
                 prevented,
                 ..resting_canceled(&resting, &met, incoming, strategy)
             };
-            let same_to_all = cut.is_same_to_all(&resting);
-            let route = Route::order_entry(resting.port, resting.firm).and_feed(same_to_all);
+            let suits_feed = cut.suits_feed(&resting);
+            let route = Route::order_entry(resting.port, resting.firm).and_feed(suits_feed);
             self.emit(route, &canceled, out);
-            if !same_to_all {
-                self.tell_reduced(&resting, &cut, out);
+            if !suits_feed {
+                self.emit_reduced(&resting, &cut, out);
             }
         }
         if !of_incoming.is_zero() {
             incoming.open.0 -= of_incoming.0;
-            let &Admission { side, firm, cash, shares, .. } = admission;
-            let value = value(admission.worth, of_incoming, admission.scale);
+            let &AdmittedOrder { side, firm, cash, shares, .. } = admitted;
+            let value = value(admitted.worth, of_incoming, admitted.scale);
             let quantity = of_incoming;
-            self.manager.give_back(&Rest { side, firm, cash, shares, value, quantity });
+            self.manager.release(&Remainder { side, firm, cash, shares, value, quantity });
             let canceled = SelfMatchCanceled {
                 order: incoming.order,
                 contra: met.order,
@@ -98,17 +98,17 @@ impl Engine {
         &self,
         resting: OrderHandle,
         order: &NewOrder,
-        admission: &Admission,
+        admitted: &AdmittedOrder,
     ) -> Option<SelfMatchStrategy> {
         let resting = self.manager.orders.get(resting);
-        if resting.firm != admission.firm {
+        if resting.firm != admitted.firm {
             return None;
         }
-        let SelfMatch { key, strategy } = self.manager.self_match_of(order, admission.firm)?;
+        let SelfMatch { key, strategy } = self.manager.self_match_of(order, admitted.firm)?;
         let is_own = match key {
             SelfMatchKey::None => false,
             SelfMatchKey::Firm => true,
-            SelfMatchKey::Account => resting.account == admission.account,
+            SelfMatchKey::Account => resting.account == admitted.account,
             SelfMatchKey::Group => resting.group_id == order.group_id,
         };
         is_own.then_some(strategy)

@@ -13,19 +13,19 @@ use rialto_protocol::types::{
     OrderRef, OrderState, Phase, PortId, Price, Quantity, RejectReason, Side, notional,
 };
 
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::matching::{Incoming, Section};
 use crate::order_manager::{
-    ATTRIBUTED, Admission, FeeMeter, Named, OpenOrder, Port, Rest, cross_of,
+    ATTRIBUTED, AdmittedOrder, FeeMeter, NamedRows, OpenOrder, Port, Remainder, cross_of,
 };
 use crate::orders::display::{display_of, shown_of};
-use crate::orders::executing::{Course, Filling};
+use crate::orders::executing::{MatchEnd, TakerTotals};
 use crate::phases::crossing::section_of;
 use crate::{Engine, header_of};
 
 /// The outcome of an order's arrival.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Arrival {
+pub(crate) enum EntryOutcome {
     /// No resting order matches, or the instrument collects orders for an auction: the order rests
     /// as it is.
     Rests,
@@ -45,7 +45,7 @@ impl Engine {
         &mut self,
         order: &NewOrder,
         identity: Option<&Identity>,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let now = self.now;
         let Some(port) = self.trading_port(&order.header) else { return };
@@ -59,10 +59,10 @@ impl Engine {
             let &NewOrder { ref header, user_ref_idx, user_ref_num, .. } = order;
             self.manager.orders.prefetch_number(header.port, user_ref_idx, user_ref_num);
         }
-        let named @ Named { instrument, account } = self.manager.named_by(order);
+        let named @ NamedRows { instrument, account } = self.manager.named_by(order);
         // If the order is a repetition, the checks after that of its id could fail only because the
         // first one was accepted.
-        let taken = self.manager.take_message(order.header.port, instrument, now);
+        let taken = self.manager.check_message_rates(order.header.port, instrument, now);
         let refused =
             taken.err().or_else(|| self.manager.check_client_order_id(account, identity?).err());
         if let Some(reason) = refused {
@@ -82,7 +82,7 @@ impl Engine {
             return accepted.unwrap_or_else(|reason| self.reject(order, identity, reason, out));
         }
         match self.manager.admit((order, named), now, |id| self.books.best_bid(id)) {
-            Ok(admission) => self.enter(order, &admission, identity, out),
+            Ok(admitted) => self.accept(order, &admitted, identity, out),
             Err(reason) => self.reject(order, identity, reason, out),
         }
     }
@@ -109,23 +109,23 @@ impl Engine {
 
     /// Accepts an order that passed the checks, and trades it.
     #[inline(always)]
-    fn enter(
+    fn accept(
         &mut self,
         order: &NewOrder,
-        admission: &Admission,
+        admitted: &AdmittedOrder,
         identity: Option<&Identity>,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
-        let arrival = self.arrival(order, admission);
-        let route = Route::order_entry(order.header.port, admission.firm);
-        let shown = arrival.shown_of(order, admission.is_fast);
+        let outcome = self.entry_outcome(order, admitted);
+        let route = Route::order_entry(order.header.port, admitted.firm);
+        let shown = outcome.shown_of(order, admitted.is_fast);
         let route = route.and_feed(!shown.is_zero());
-        let terms = (admission.instrument, accepted_price(order, admission), admission.account);
-        let firm = self.attribution(order, admission);
-        let accepted = || accepted(order, terms, arrival.order_state(), shown).attributed_to(firm);
-        let reference = OrderRef(self.emit_new(route, accepted, out));
-        self.identify(order, admission, identity, reference, out);
-        self.trade(order, admission, arrival, reference, out);
+        let terms = (admitted.instrument, accepted_price(order, admitted), admitted.account);
+        let firm = self.attribution(order, admitted);
+        let accepted = || accepted(order, terms, outcome.order_state(), shown).attributed_to(firm);
+        let reference = OrderRef(self.emit_with(route, accepted, out));
+        self.identify(order, admitted, identity, reference, out);
+        self.trade(order, admitted, outcome, reference, out);
         if order.cross_type == b'C' {
             self.keep_for_close(order, identity);
         }
@@ -136,75 +136,79 @@ impl Engine {
     pub(crate) fn identify(
         &mut self,
         order: &NewOrder,
-        admission: &Admission,
+        admitted: &AdmittedOrder,
         identity: Option<&Identity>,
         reference: OrderRef,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
-        if self.tells_hold(order) {
-            return self.identify_with_hold(order, admission, identity, reference, out);
+        if self.logs_hold_price(order) {
+            return self.identify_with_hold_price(order, admitted, identity, reference, out);
         }
         let Some(identity) = identity else { return };
-        self.manager.use_client_order_id(order, (admission.owner, admission.firm), identity);
+        self.manager.use_client_order_id(order, (admitted.owner, admitted.firm), identity);
         let identified =
-            || identified(order, (admission.instrument, admission.account), reference, identity.id);
-        if accepted_price(order, admission) != order.price && self.manager.rules.has_conditions() {
+            || identified(order, (admitted.instrument, admitted.account), reference, identity.id);
+        if accepted_price(order, admitted) != order.price && self.manager.rules.has_conditions() {
             let asked = OrderHistory::default().with_prices(order.price, Price(0));
             self.emit(Route::about(order.header.port), &identified().with_history(asked), out);
             return;
         }
-        self.emit_new(Route::about(order.header.port), identified, out);
+        self.emit_with(Route::about(order.header.port), identified, out);
     }
 
     /// Whether the log states the price that the order holds: it is a market buy for an auction.
     #[inline(always)]
-    pub(crate) fn tells_hold(&self, order: &NewOrder) -> bool {
+    pub(crate) fn logs_hold_price(&self, order: &NewOrder) -> bool {
         order.cross_type != b'N'
             && (order.price, order.side) == (Price::MARKET, Side::Buy.byte())
             && self.manager.rules.auction_holds_are_told()
     }
 
     #[cold]
-    fn identify_with_hold(
+    fn identify_with_hold_price(
         &mut self,
         order: &NewOrder,
-        admission: &Admission,
+        admitted: &AdmittedOrder,
         identity: Option<&Identity>,
         reference: OrderRef,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         if let Some(identity) = identity {
-            self.manager.use_client_order_id(order, (admission.owner, admission.firm), identity);
+            self.manager.use_client_order_id(order, (admitted.owner, admitted.firm), identity);
         }
         let id = identity.map_or(ClientOrderId::NONE, |it| it.id);
-        let event = identified(order, (admission.instrument, admission.account), reference, id)
-            .with_history(OrderHistory::default().with_prices(order.price, admission.worth));
+        let event = identified(order, (admitted.instrument, admitted.account), reference, id)
+            .with_history(OrderHistory::default().with_prices(order.price, admitted.worth));
         self.emit(Route::about(order.header.port), &event, out);
     }
 
     /// The firm that the feed names with an order; none if the order does not ask for it.
-    pub(crate) const fn attribution(&self, order: &NewOrder, admission: &Admission) -> FirmId {
+    pub(crate) const fn attribution(&self, order: &NewOrder, admitted: &AdmittedOrder) -> FirmId {
         let is_named = order.display == b'A' && self.manager.rules.feed_names_firms_and_bans();
-        if is_named { admission.firm } else { FirmId::NONE }
+        if is_named { admitted.firm } else { FirmId::NONE }
     }
 
     /// The outcome on arrival of an order that has passed the checks.
     #[inline(always)]
-    pub(crate) fn arrival(&mut self, order: &NewOrder, admission: &Admission) -> Arrival {
-        let &Admission { instrument, side, limit, immediate, .. } = admission;
+    pub(crate) fn entry_outcome(
+        &mut self,
+        order: &NewOrder,
+        admitted: &AdmittedOrder,
+    ) -> EntryOutcome {
+        let &AdmittedOrder { instrument, side, limit, immediate, .. } = admitted;
         let is_continuous = || self.trading_of(instrument).phase == Phase::Continuous;
-        if !(admission.is_fast || is_continuous() && cross_of(order).is_none()) {
-            return Arrival::Rests;
+        if !(admitted.is_fast || is_continuous() && cross_of(order).is_none()) {
+            return EntryOutcome::Rests;
         }
         match (self.books.crosses(instrument, side.into(), limit), immediate) {
-            (true, _) if order.post_only == b'P' => Arrival::WouldTake,
-            (true, true) if !self.offers_enough(order, admission) => {
+            (true, _) if order.post_only == b'P' => EntryOutcome::WouldTake,
+            (true, true) if !self.can_fill_minimum(order, admitted) => {
                 self.searches += 1;
-                Arrival::Dies
+                EntryOutcome::Dies
             }
-            (true, _) => Arrival::Trades,
-            (false, false) => Arrival::Rests,
-            (false, true) => Arrival::Dies,
+            (true, _) => EntryOutcome::Trades,
+            (false, false) => EntryOutcome::Rests,
+            (false, true) => EntryOutcome::Dies,
         }
     }
 
@@ -214,82 +218,90 @@ impl Engine {
     pub(crate) fn trade(
         &mut self,
         order: &NewOrder,
-        admission: &Admission,
-        arrival: Arrival,
+        admitted: &AdmittedOrder,
+        outcome: EntryOutcome,
         reference: OrderRef,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
-        self.fast_path_commands += u64::from(admission.is_fast);
-        if admission.is_fast && arrival == Arrival::Rests {
-            return self.rest_fast(order, admission, reference);
+        self.fast_path_commands += u64::from(admitted.is_fast);
+        if admitted.is_fast && outcome == EntryOutcome::Rests {
+            return self.rest_fast(order, admitted, reference);
         }
-        self.trade_or_rest(order, admission, arrival, reference, out);
-        self.note_best(admission.instrument);
+        self.trade_or_rest(order, admitted, outcome, reference, out);
+        self.record_best_prices(admitted.instrument);
     }
 
     fn trade_or_rest(
         &mut self,
         order: &NewOrder,
-        admission: &Admission,
-        arrival: Arrival,
+        admitted: &AdmittedOrder,
+        outcome: EntryOutcome,
         reference: OrderRef,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
-        match arrival {
-            Arrival::Dies => return,
-            Arrival::WouldTake => {
+        match outcome {
+            EntryOutcome::Dies => return,
+            EntryOutcome::WouldTake => {
                 let rest = (reference, order.quantity);
-                return self.tell_dropped(order, admission, rest, CancelReason::PostOnly, out);
+                return self.emit_unbooked_cancel(
+                    order,
+                    admitted,
+                    rest,
+                    CancelReason::PostOnly,
+                    out,
+                );
             }
-            Arrival::Rests | Arrival::Trades => {}
+            EntryOutcome::Rests | EntryOutcome::Trades => {}
         }
-        let &Admission { instrument, side, immediate, .. } = admission;
-        self.manager.commit(admission, order.quantity);
+        let &AdmittedOrder { instrument, side, immediate, .. } = admitted;
+        self.manager.hold_incoming(admitted, order.quantity);
         let mut incoming = Incoming {
             order: reference,
             side: side.into(),
-            price: admission.limit,
+            price: admitted.limit,
             open: order.quantity,
             display: display_of(order),
         };
-        let mut course = Course {
-            executed: admission.executed,
-            fee: FeeMeter::new(admission.rates.taker),
-            fee_hold: admission.fee_hold,
+        let mut totals = TakerTotals {
+            executed: admitted.executed,
+            fee: FeeMeter::new(admitted.rates.taker),
+            fee_hold: admitted.fee_hold,
         };
-        let ended = match arrival {
-            Arrival::Trades => self.fill(order, admission, &mut incoming, &mut course, out),
-            Arrival::Rests | Arrival::Dies | Arrival::WouldTake => Filling::Done,
+        let ended = match outcome {
+            EntryOutcome::Trades => {
+                self.match_order(order, admitted, &mut incoming, &mut totals, out)
+            }
+            EntryOutcome::Rests | EntryOutcome::Dies | EntryOutcome::WouldTake => MatchEnd::Done,
         };
-        let rests = !(incoming.open.is_zero() || ended == Filling::TooMany || immediate);
+        let rests = !(incoming.open.is_zero() || ended == MatchEnd::FillLimit || immediate);
         let kept = if rests && side.is_buy() {
-            let left = value(admission.worth, incoming.open, admission.scale);
-            FeeMeter::new(admission.rates.maker).hold(left)
+            let left = value(admitted.worth, incoming.open, admitted.scale);
+            FeeMeter::new(admitted.rates.maker).hold(left)
         } else {
             0
         };
-        self.manager.give_back_fee(admission.cash, course.fee_hold - kept);
+        self.manager.release_fee(admitted.cash, totals.fee_hold - kept);
         if incoming.open.is_zero() {
             return;
         }
         match ended {
-            Filling::Done => {}
-            Filling::TooMany => {
-                self.drop_rest(order, admission, &incoming, CancelReason::System, out);
+            MatchEnd::Done => {}
+            MatchEnd::FillLimit => {
+                self.cancel_unbooked(order, admitted, &incoming, CancelReason::System, out);
                 return;
             }
-            Filling::OutOfBand => self.pause(instrument, out),
+            MatchEnd::OutOfBand => self.pause(instrument, out),
         }
         if immediate {
-            self.drop_rest(order, admission, &incoming, CancelReason::ImmediateOrCancel, out);
+            self.cancel_unbooked(order, admitted, &incoming, CancelReason::ImmediateOrCancel, out);
             return;
         }
-        let handle = self.rest(order, instrument, &incoming);
-        let open = self.open_order(order, admission, incoming.order, course.executed);
-        self.manager.open_order(handle, open, admission.owner);
+        let handle = self.add_to_book(order, instrument, &incoming);
+        let open = self.open_order(order, admitted, incoming.order, totals.executed);
+        self.manager.open_order(handle, open, admitted.owner);
         self.arm_expiry(handle, incoming.order, order.expire_time_s);
         let shown = shown_of(order, incoming.open);
-        if arrival == Arrival::Trades && !shown.is_zero() {
+        if outcome == EntryOutcome::Trades && !shown.is_zero() {
             let rested = Rested {
                 header: header_of::<Rested>(instrument),
                 order: incoming.order,
@@ -308,29 +320,29 @@ impl Engine {
     pub(crate) fn open_order(
         &self,
         order: &NewOrder,
-        admission: &Admission,
+        admitted: &AdmittedOrder,
         reference: OrderRef,
         executed: Quantity,
     ) -> OpenOrder {
-        let attributed = if self.attribution(order, admission).is_none() { 0 } else { ATTRIBUTED };
+        let attributed = if self.attribution(order, admitted).is_none() { 0 } else { ATTRIBUTED };
         let has_marks = self.manager.rules.replace_keeps_self_match();
         let mut row = OpenOrder {
             order: reference,
-            cash: admission.cash,
-            shares: admission.shares,
+            cash: admitted.cash,
+            shares: admitted.shares,
             port: order.header.port,
             user_ref_num: order.user_ref_num,
-            account: admission.account,
+            account: admitted.account,
             executed,
-            fee: FeeMeter::new(admission.rates.maker),
-            worth: u32::try_from(admission.worth.0).expect("a price has fewer bits"),
+            fee: FeeMeter::new(admitted.rates.maker),
+            worth: u32::try_from(admitted.worth.0).expect("a price has fewer bits"),
             older: OrderHandle::NONE,
             younger: OrderHandle::NONE,
-            firm: admission.firm,
-            instrument: admission.instrument,
+            firm: admitted.firm,
+            instrument: admitted.instrument,
             group_id: order.group_id,
             user_ref_idx: order.user_ref_idx,
-            side: admission.side,
+            side: admitted.side,
             capacity: order.capacity,
             cross_type: order.cross_type,
             expires: order.expire_time_s != 0,
@@ -343,7 +355,7 @@ impl Engine {
     }
 
     /// Puts the remaining shares of an order into the section of the book where they belong.
-    fn rest(
+    fn add_to_book(
         &mut self,
         order: &NewOrder,
         instrument: InstrumentId,
@@ -363,30 +375,30 @@ impl Engine {
 
     /// Cancels the remaining shares of an order that may not rest. The feed has never shown them
     /// and gets no message.
-    fn drop_rest(
+    fn cancel_unbooked(
         &mut self,
         order: &NewOrder,
-        admission: &Admission,
+        admitted: &AdmittedOrder,
         incoming: &Incoming,
         reason: CancelReason,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
-        let &Admission { side, firm, cash, shares, worth, scale, .. } = admission;
+        let &AdmittedOrder { side, firm, cash, shares, worth, scale, .. } = admitted;
         let (quantity, value) = (incoming.open, value(worth, incoming.open, scale));
-        self.manager.give_back(&Rest { side, firm, cash, shares, value, quantity });
-        self.tell_dropped(order, admission, (incoming.order, incoming.open), reason, out);
+        self.manager.release(&Remainder { side, firm, cash, shares, value, quantity });
+        self.emit_unbooked_cancel(order, admitted, (incoming.order, incoming.open), reason, out);
     }
 
     /// Emits the cancel of shares that have never rested.
-    fn tell_dropped(
+    fn emit_unbooked_cancel(
         &mut self,
         order: &NewOrder,
-        admission: &Admission,
+        admitted: &AdmittedOrder,
         (reference, decrement): (OrderRef, Quantity),
         reason: CancelReason,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
-        let &Admission { instrument, firm, .. } = admission;
+        let &AdmittedOrder { instrument, firm, .. } = admitted;
         let canceled = Canceled {
             header: header_of::<Canceled>(instrument),
             order: reference,
@@ -405,7 +417,7 @@ impl Engine {
         order: &NewOrder,
         identity: Option<&Identity>,
         reason: u16,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let reason = if self.day.is_some() { reason } else { RejectReason::PostMarket.code() };
         let rejected = Rejected {
@@ -417,16 +429,16 @@ impl Engine {
             cl_ord_id: order.cl_ord_id,
             reserved2: [0; 2],
         };
-        self.tell_rejected(order.header.port, &rejected, identity, out);
+        self.emit_rejected(order.header.port, &rejected, identity, out);
     }
 
     /// Emits the rejection of an order or a Replace, with its client order id if that is valid.
-    pub(crate) fn tell_rejected(
+    pub(crate) fn emit_rejected(
         &mut self,
         port: PortId,
         rejected: &Rejected,
         identity: Option<&Identity>,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let firm = self.manager.ports.get(port.0).expect("it has a session").firm;
         let route = Route::order_entry(port, firm);
@@ -438,7 +450,7 @@ impl Engine {
     }
 }
 
-impl Arrival {
+impl EntryOutcome {
     /// Shares that the feed shows of an order on its arrival.
     #[inline(always)]
     pub(crate) fn shown_of(self, order: &NewOrder, is_fast: bool) -> Quantity {
@@ -464,8 +476,8 @@ pub(crate) fn value(price: Price, quantity: Quantity, scale: i64) -> i64 {
 }
 
 /// The price in an order's acceptance: its own, or the edge of the price band if that is nearer.
-pub(crate) const fn accepted_price(order: &NewOrder, admission: &Admission) -> Price {
-    if order.price.0 == Price::MARKET.0 { order.price } else { admission.limit }
+pub(crate) const fn accepted_price(order: &NewOrder, admitted: &AdmittedOrder) -> Price {
+    if order.price.0 == Price::MARKET.0 { order.price } else { admitted.limit }
 }
 
 #[inline(always)]

@@ -18,10 +18,10 @@ use rialto_protocol::types::{
     CancelReason, Cross, InstrumentId, MatchNumber, OrderHandle, Price, Quantity,
 };
 
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::matching::{BookSide, Clearing, Section};
 use crate::order_manager::{OpenOrder, Settlement};
-use crate::orders::display::Cut;
+use crate::orders::display::Reduction;
 use crate::orders::trading::value;
 use crate::{Engine, header_of};
 
@@ -33,7 +33,7 @@ impl Engine {
         id: InstrumentId,
         cross: Cross,
         is_close: bool,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         let section = section_of(cross);
         let mut clearing = self.final_clearing(id, section, is_close);
@@ -42,7 +42,7 @@ impl Engine {
                 while let Some(first) = self.books.first_in(id, section, side)
                     && self.books.order(first).price == side.no_limit()
                 {
-                    self.cancel_rest(first, CancelReason::Collars, out);
+                    self.cancel_remainder(first, CancelReason::Collars, out);
                 }
             }
             clearing = self.final_clearing(id, section, is_close);
@@ -75,7 +75,7 @@ impl Engine {
     }
 
     /// Publishes the price and the volume that the auction would have now.
-    pub(crate) fn indicate(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
+    pub(crate) fn indicate(&mut self, id: InstrumentId, out: &mut dyn EventSink) {
         if let Some(indication) = self.indication(id) {
             self.emit(Route::FEED, &indication, out);
         }
@@ -144,7 +144,7 @@ impl Engine {
         cross: Cross,
         price: Price,
         most: u64,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) -> Quantity {
         let first = |side| self.books.first_of_auction(id, section_of(cross), side);
         let (buyer, seller) = (first(BookSide::Bids), first(BookSide::Asks));
@@ -181,7 +181,7 @@ impl Engine {
             seller_fee,
             fee_cash,
         });
-        let (bid_cut, ask_cut) = (Cut::of(&bid, quantity), Cut::of(&ask, quantity));
+        let (bid_cut, ask_cut) = (Reduction::of(&bid, quantity), Reduction::of(&ask, quantity));
         self.manager.orders.get_mut(buyer).fee = buyer_meter;
         self.manager.orders.get_mut(seller).fee = seller_meter;
         let bought = Executed {
@@ -248,7 +248,7 @@ pub(crate) const fn section_of(cross: Cross) -> Section {
     }
 }
 
-fn route_of(order: &OpenOrder, cut: &Cut) -> Route {
+fn route_of(order: &OpenOrder, cut: &Reduction) -> Route {
     Route::order_entry(order.port, order.firm).and_feed(!cut.shown.is_zero())
 }
 

@@ -9,10 +9,10 @@ use rialto_protocol::types::{
     Date, DownReason, Nanos, Phase, PortId, PortKind, Refusal, SessionId, SystemCode,
 };
 
-use crate::administration::Asker;
+use crate::administration::Requester;
 use crate::administration::changes::time_zone_set;
 use crate::administration::definitions::system_message;
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::{Day, Engine};
 
 impl Engine {
@@ -20,8 +20,8 @@ impl Engine {
     pub(crate) fn start_day(
         &mut self,
         start: &DayStart,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         if self.day.is_some() {
             return Err(Refusal::Day);
@@ -31,7 +31,7 @@ impl Engine {
         if !is_utc && self.time_zone != *start.time_zone() {
             // Tells the sender in which time zone to compute the midnight.
             let zone = time_zone_set(&self.time_zone, 0);
-            self.emit(Route::port(asker.port), &zone, out);
+            self.emit(Route::port(requester.port), &zone, out);
             return Err(Refusal::TimeZone);
         }
         let name = generation(session, date).map(|generation| (date, generation));
@@ -55,13 +55,13 @@ impl Engine {
         self.start_phases(midnight);
         let started = DayStarted {
             header: EventHeader::new::<DayStarted>(),
-            request: asker.request,
+            request: requester.request,
             midnight,
             date,
             session,
             reserved: [0; 58],
         };
-        self.emit(Route::port(asker.port).and_feed(true), &started, out);
+        self.emit(Route::port(requester.port).and_feed(true), &started, out);
         self.say_everything(out);
         self.say_rows(out);
         self.say_system(SystemCode::StartOfSystem, out);
@@ -77,8 +77,8 @@ impl Engine {
     pub(crate) fn end_day(
         &mut self,
         end: &DayEnd,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         if self.day.is_none() {
             return Err(Refusal::Day);
@@ -92,14 +92,14 @@ impl Engine {
         assert!(self.manager.wallet.is_conserved(), "balances are not conserved");
         let ended = DayEnded {
             header: EventHeader::new::<DayEnded>(),
-            request: asker.request,
+            request: requester.request,
             reserved: [0; 16],
         };
-        self.emit(Route::port(asker.port), &ended, out);
+        self.emit(Route::port(requester.port), &ended, out);
         Ok(())
     }
 
-    fn end_sessions_of_day(&mut self, out: &mut dyn Outlet) {
+    fn end_sessions_of_day(&mut self, out: &mut dyn EventSink) {
         for number in 1..=self.manager.ports.len() {
             let port = self.manager.ports.get(number).expect("numbers are dense");
             if port.is_of_the_day() {
@@ -111,7 +111,7 @@ impl Engine {
 
     /// Sends a system message to every order entry port, every firm and the feed, once each: the
     /// stream of a firm would otherwise get it once for every port.
-    fn say_system(&mut self, code: SystemCode, out: &mut dyn Outlet) {
+    fn say_system(&mut self, code: SystemCode, out: &mut dyn EventSink) {
         let message = system_message(code);
         for number in 1..=self.manager.ports.len() {
             let port = self.manager.ports.get(number).expect("numbers are dense");

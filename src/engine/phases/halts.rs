@@ -6,9 +6,9 @@ use rialto_protocol::types::command::{Halt, Resume, SetPhase};
 use rialto_protocol::types::{HaltCause, InstrumentId, Phase, Price, Refusal, Rules, Symbol};
 
 use crate::Engine;
-use crate::administration::Asker;
+use crate::administration::Requester;
 use crate::administration::definitions::trading_action;
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::phases::{AUCTION_MS_MAX, Move, NO_REASON};
 
 impl Engine {
@@ -16,10 +16,10 @@ impl Engine {
     pub(crate) fn halt(
         &mut self,
         halt: &Halt,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
-        let to = Move { asker, ..Move::to(Phase::Halted, reason(halt.reason)?) };
+        let to = Move { requester, ..Move::to(Phase::Halted, reason(halt.reason)?) };
         if self.manager.rules.halts_have_causes() {
             return self.switch_halt(halt.symbol, HaltCause::of(halt.symbol, 0), to, out);
         }
@@ -31,15 +31,18 @@ impl Engine {
     pub(crate) fn resume(
         &mut self,
         resume: &Resume,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         let &Resume { symbol, auction_ms, .. } = resume;
         if auction_ms > AUCTION_MS_MAX {
             return Err(Refusal::Invalid);
         }
-        let to =
-            Move { auction_ms, asker, ..Move::to(Phase::ReopeningAuction, reason(resume.reason)?) };
+        let to = Move {
+            auction_ms,
+            requester,
+            ..Move::to(Phase::ReopeningAuction, reason(resume.reason)?)
+        };
         self.check_no_overdue_action(symbol)?;
         self.carry_all(out);
         if self.manager.rules.halts_have_causes() {
@@ -81,14 +84,15 @@ impl Engine {
     pub(crate) fn override_phase(
         &mut self,
         set: &SetPhase,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         let phase = Phase::from_byte(set.phase).ok_or(Refusal::Invalid)?;
         if set.auction_ms > AUCTION_MS_MAX {
             return Err(Refusal::Invalid);
         }
-        let to = Move { auction_ms: set.auction_ms, asker, ..Move::to(phase, reason(set.reason)?) };
+        let to =
+            Move { auction_ms: set.auction_ms, requester, ..Move::to(phase, reason(set.reason)?) };
         self.carry_all(out);
         let cause = HaltCause::of(set.symbol, set.cause());
         if phase == Phase::Halted && self.manager.rules.halts_have_causes() {
@@ -112,7 +116,7 @@ impl Engine {
         symbol: Symbol,
         cause: HaltCause,
         to: Move,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         let halt = (to.phase == Phase::Halted).then_some(to.reason);
         let knows_breaks = cause == HaltCause::Market && self.manager.rules.halts_replace_breaks();
@@ -154,8 +158,8 @@ impl Engine {
                 let is_news =
                     is_open && phase == Phase::Halted && shown != row.controls.halt_reason();
                 let (row, rules) = (self.instrument_row(id), self.manager.rules);
-                let event = trading_action(row, rules, to.reason, to.asker.request);
-                self.emit(Route::port(to.asker.port).and_feed(is_news), &event, out);
+                let event = trading_action(row, rules, to.reason, to.requester.request);
+                self.emit(Route::port(to.requester.port).and_feed(is_news), &event, out);
             }
         }
         Ok(())
@@ -179,7 +183,7 @@ impl Engine {
         &mut self,
         symbol: Symbol,
         to: impl Fn(&mut Self, InstrumentId, Phase) -> Option<Move>,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         self.day.ok_or(Refusal::Day)?;
         let mut moved = Err(Refusal::Phase);

@@ -32,9 +32,9 @@ use rialto_protocol::types::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::administration::Asker;
+use crate::administration::Requester;
 use crate::administration::definitions::{feed_state, system_message, trading_action};
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::matching::{Auction, BookSide, Section, ladders};
 use crate::order_manager::{AUCTION_MS_DEFAULT, Instrument, Trading};
 use crate::phases::calendar::{Calendar, GROUPS_MAX, Schedule};
@@ -111,7 +111,7 @@ pub(crate) struct Move {
     pub(crate) reason: [u8; 4],
     /// Duration of a volatility or reopening auction; 0 = the instrument's default.
     pub(crate) auction_ms: u32,
-    pub(crate) asker: Asker,
+    pub(crate) requester: Requester,
     /// Whether the closing auction takes place, if the move ends it.
     pub(crate) trades: bool,
     /// The number of the extension that the move begins; 0 = none.
@@ -120,7 +120,14 @@ pub(crate) struct Move {
 
 impl Move {
     pub(crate) const fn to(phase: Phase, reason: [u8; 4]) -> Self {
-        Self { phase, reason, auction_ms: 0, asker: Asker::NOBODY, trades: true, extensions: 0 }
+        Self {
+            phase,
+            reason,
+            auction_ms: 0,
+            requester: Requester::NONE,
+            trades: true,
+            extensions: 0,
+        }
     }
 }
 
@@ -130,8 +137,8 @@ impl Engine {
     pub(crate) fn set_price_band(
         &mut self,
         band: &PriceBand,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         if band.band_bps > BAND_BPS_MAX || band.auction_ms > AUCTION_MS_MAX {
             return Err(Refusal::Invalid);
@@ -144,8 +151,8 @@ impl Engine {
         if self.manager.rules.has_safeguards() {
             self.instrument_mut(id).set_safeguards(band.safeguards());
         }
-        let event = price_band_set(self.instrument_row(id), asker.request);
-        self.emit(Route::port(asker.port), &event, out);
+        let event = price_band_set(self.instrument_row(id), requester.request);
+        self.emit(Route::port(requester.port), &event, out);
         self.start_band(id);
         Ok(())
     }
@@ -154,16 +161,16 @@ impl Engine {
     pub(crate) fn set_calendar(
         &mut self,
         calendar: &command::Calendar,
-        asker: Asker,
-        out: &mut dyn Outlet,
+        requester: Requester,
+        out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         let schedule = self.phases.calendar.set(calendar)?;
-        self.emit(Route::port(asker.port), &calendar_set(&schedule, asker.request), out);
+        self.emit(Route::port(requester.port), &calendar_set(&schedule, requester.request), out);
         Ok(())
     }
 
     /// Handles a timer that is due: the calendar's, an auction's or a price band's.
-    pub(crate) fn fire_phase_timer(&mut self, timer: u32, out: &mut dyn Outlet) {
+    pub(crate) fn fire_phase_timer(&mut self, timer: u32, out: &mut dyn EventSink) {
         let Some((id, ends)) = owner(timer) else {
             self.follow_calendar(timer as usize, out);
             return;
@@ -216,7 +223,7 @@ impl Engine {
     }
 
     /// Ends the day's phases: cancels or parks all orders, and stops all timers.
-    pub(crate) fn end_phases(&mut self, end: &DayEnd, out: &mut dyn Outlet) {
+    pub(crate) fn end_phases(&mut self, end: &DayEnd, out: &mut dyn EventSink) {
         for id in self.instrument_ids() {
             self.hurry_close(id, out);
             if self.manager.rules.prices_follow_busts() {
@@ -236,7 +243,7 @@ impl Engine {
     }
 
     /// Tells the feed that trading begins, once a day.
-    pub(crate) fn say_start_of_market(&mut self, out: &mut dyn Outlet) {
+    pub(crate) fn say_start_of_market(&mut self, out: &mut dyn EventSink) {
         if self.phases.hours == Hours::Ahead {
             self.phases.hours = Hours::Open;
             self.emit(Route::FEED, &system_message(SystemCode::StartOfMarket), out);
@@ -244,7 +251,7 @@ impl Engine {
     }
 
     /// Tells the feed that trading has ended, once a day and only if it had begun.
-    fn say_end_of_market(&mut self, out: &mut dyn Outlet) {
+    fn say_end_of_market(&mut self, out: &mut dyn EventSink) {
         if self.phases.hours == Hours::Open {
             self.phases.hours = Hours::Over;
             self.emit(Route::FEED, &system_message(SystemCode::EndOfMarket), out);
@@ -252,7 +259,7 @@ impl Engine {
     }
 
     /// Pauses trading because the next fill would be too far from the last price.
-    pub(crate) fn pause(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
+    pub(crate) fn pause(&mut self, id: InstrumentId, out: &mut dyn EventSink) {
         self.move_to(id, Move::to(Phase::VolatilityAuction, PAUSED), out);
     }
 
@@ -277,7 +284,7 @@ impl Engine {
     }
 
     /// Moves the instruments of a schedule to its next phase.
-    fn follow_calendar(&mut self, slot: usize, out: &mut dyn Outlet) {
+    fn follow_calendar(&mut self, slot: usize, out: &mut dyn EventSink) {
         let Some(phase) = self.phases.calendar.advance(slot) else { return };
         for number in 1..=self.manager.instruments.len() {
             let row = self.manager.instruments.get(number).expect("numbers are dense");
@@ -292,7 +299,7 @@ impl Engine {
     }
 
     /// Moves an instrument to another phase, unless its auction must be extended.
-    pub(crate) fn move_to(&mut self, id: InstrumentId, mut to: Move, out: &mut dyn Outlet) {
+    pub(crate) fn move_to(&mut self, id: InstrumentId, mut to: Move, out: &mut dyn EventSink) {
         let is_crossed = || {
             self.books.best_bid(id).is_some_and(|bid| self.books.crosses(id, BookSide::Bids, bid))
         };
@@ -310,7 +317,7 @@ impl Engine {
 
     /// Moves an instrument to another phase, with the auction, cancels and messages that follow
     /// from that.
-    pub(crate) fn enter_phase(&mut self, id: InstrumentId, to: Move, out: &mut dyn Outlet) {
+    pub(crate) fn enter_phase(&mut self, id: InstrumentId, to: Move, out: &mut dyn EventSink) {
         let from = self.trading_of(id).phase;
         self.phases.timers.disarm(indication(id));
         self.phases.timers.disarm(indication(id) + 1);
@@ -338,9 +345,9 @@ impl Engine {
         let usual = trading.auction_ms;
         let rules = self.manager.rules;
         let row = self.manager.instruments.get(id.0.into()).expect("it exists");
-        let event = trading_action(row, rules, to.reason, to.asker.request);
+        let event = trading_action(row, rules, to.reason, to.requester.request);
         let is_news = !rules.only_halts_are_told() || event.state != feed_state(from, rules).byte();
-        self.emit(Route::port(to.asker.port).and_feed(is_news), &event, out);
+        self.emit(Route::port(to.requester.port).and_feed(is_news), &event, out);
         self.cancel_what_waited(id, out);
         self.resume_stops(id);
         self.start_band(id);
@@ -366,7 +373,7 @@ impl Engine {
     }
 
     /// Cancels the orders of an instrument. Those that outlive the date stay, or are parked.
-    fn close_book(&mut self, id: InstrumentId, closing: Closing, out: &mut dyn Outlet) {
+    fn close_book(&mut self, id: InstrumentId, closing: Closing, out: &mut dyn EventSink) {
         let mut all = std::mem::take(&mut self.to_cancel);
         all.clear();
         for (section, side) in ladders() {
@@ -378,7 +385,7 @@ impl Engine {
         }
         for &(_, handle) in &all {
             if !self.outlives(handle, closing == Closing::Break) {
-                self.cancel_rest(handle, CancelReason::Closed, out);
+                self.cancel_remainder(handle, CancelReason::Closed, out);
             } else if closing != Closing::Instrument {
                 self.park(handle, out);
             }
@@ -392,18 +399,18 @@ impl Engine {
         id: InstrumentId,
         section: Section,
         reason: CancelReason,
-        out: &mut dyn Outlet,
+        out: &mut dyn EventSink,
     ) {
         for side in [BookSide::Bids, BookSide::Asks] {
             while let Some(first) = self.books.first_in(id, section, side) {
-                self.cancel_rest(first, reason, out);
+                self.cancel_remainder(first, reason, out);
             }
         }
     }
 
     /// Carries out the cancels that were noted while orders were final, if the orders are no longer
     /// final.
-    fn cancel_what_waited(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
+    fn cancel_what_waited(&mut self, id: InstrumentId, out: &mut dyn EventSink) {
         let mut waited = std::mem::take(&mut self.to_cancel);
         waited.clear();
         for section in [Section::Opening, Section::Closing] {
@@ -416,7 +423,7 @@ impl Engine {
         }
         for &(_, handle) in &waited {
             if !self.is_final(handle) {
-                self.cancel_rest(handle, CancelReason::User, out);
+                self.cancel_remainder(handle, CancelReason::User, out);
             }
         }
         self.to_cancel = waited;

@@ -5,7 +5,7 @@ use rialto_protocol::types::{Cross, InstrumentId, Nanos, Phase};
 use twox_hash::XxHash3_64;
 
 use crate::Engine;
-use crate::events::{Outlet, Route};
+use crate::events::{EventSink, Route};
 use crate::matching::{BookSide, Section};
 use crate::phases::crossing::section_of;
 use crate::phases::{AUCTION_MS_MAX, Move, NO_REASON, indication};
@@ -57,7 +57,12 @@ impl Engine {
     }
 
     /// Carries out a move of the calendar, or leaves it to the timer that ends the auction.
-    pub(crate) fn move_by_calendar(&mut self, id: InstrumentId, to: Phase, out: &mut dyn Outlet) {
+    pub(crate) fn move_by_calendar(
+        &mut self,
+        id: InstrumentId,
+        to: Phase,
+        out: &mut dyn EventSink,
+    ) {
         let end = self.auction_end(id, self.now);
         if end > self.now && trades(self.trading_of(id).phase, to) {
             self.end_auction_after(id, self.now);
@@ -82,7 +87,7 @@ impl Engine {
     }
 
     /// Publishes the collar of an auction that was just extended.
-    pub(crate) fn say_collar(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
+    pub(crate) fn say_collar(&mut self, id: InstrumentId, out: &mut dyn EventSink) {
         let row = self.instrument_row(id);
         let extensions = row.controls.extensions;
         if let Some(collar) = row.auction_collar().filter(|_| extensions > 0)
@@ -93,7 +98,7 @@ impl Engine {
     }
 
     /// The day ends. A closing auction that is past its time takes place now.
-    pub(crate) fn hurry_close(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
+    pub(crate) fn hurry_close(&mut self, id: InstrumentId, out: &mut dyn EventSink) {
         let is_overdue = self.trading_of(id).phase == Phase::ClosingAuction
             && self.phases.timers.is_armed(indication(id) + 1);
         if is_overdue && self.now >= self.phases.reopening {
@@ -103,7 +108,7 @@ impl Engine {
 
     /// An outage has ended, and no overdue timer has fired yet. No resting order trades for so many
     /// milliseconds, unless an operator says so; 0 = there was no outage.
-    pub(crate) fn end_outage(&mut self, millis: u32, out: &mut dyn Outlet) {
+    pub(crate) fn end_outage(&mut self, millis: u32, out: &mut dyn EventSink) {
         let is_due = millis > 0 && self.manager.rules.has_safeguards();
         if !is_due || self.day.is_none() && !self.manager.rules.sessions_continue() {
             return;

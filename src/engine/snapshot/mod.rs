@@ -130,7 +130,7 @@ impl Engine {
             // Working memory.
             to_cancel: _,
             // For tests only.
-            #[cfg(any(test, feature = "stories"))]
+            #[cfg(any(test, feature = "scenarios"))]
                 guesses_wildly: _,
         } = self;
         let version = self.version();

@@ -9,11 +9,11 @@ use super::{invariants, script};
 use crate::order_manager::FILLS_MAX;
 use crate::{Capacity, Engine, FrameList};
 
-fn tell(capacity: Capacity, lines: &str) -> Vec<String> {
-    tell_in(World::with(capacity), lines)
+fn play(capacity: Capacity, lines: &str) -> Vec<String> {
+    play_in(World::with(capacity), lines)
 }
 
-fn tell_in(mut world: World, lines: &str) -> Vec<String> {
+fn play_in(mut world: World, lines: &str) -> Vec<String> {
     script::lines(lines).flat_map(|line| script::run(&mut world, line)).collect()
 }
 
@@ -42,7 +42,7 @@ fn order_that_would_rest_in_a_full_book_is_rejected() {
         A1 buy 6 10 ACME @10.00
     ";
     let capacity = Capacity { orders: 2, ..Capacity::SMALL };
-    let said = tell(capacity, &[MARKET, orders].concat());
+    let said = play(capacity, &[MARKET, orders].concat());
     assert_eq!(
         said[said.len() - 8..],
         [
@@ -69,7 +69,7 @@ fn replaced_order_leaves_its_room_and_its_price_to_its_successor() {
         A1 replace 4 by 6 20 @10.03
     ";
     let capacity = Capacity { orders: 2, ..Capacity::SMALL };
-    let said = tell(capacity, &[MARKET, orders].concat());
+    let said = play(capacity, &[MARKET, orders].concat());
     assert_eq!(
         said[said.len() - 6..],
         [
@@ -86,7 +86,7 @@ fn replaced_order_leaves_its_room_and_its_price_to_its_successor() {
 #[test]
 fn order_that_needs_a_new_balance_beyond_the_limit_is_rejected() {
     let capacity = Capacity { balances: 3, ..Capacity::SMALL };
-    let said = tell(capacity, &[MARKET, "A1 buy 1 10 ACME @10.00"].concat());
+    let said = play(capacity, &[MARKET, "A1 buy 1 10 ACME @10.00"].concat());
     assert_eq!(said.last().unwrap(), "rejected A1.1 Other");
 }
 
@@ -107,7 +107,7 @@ fn refused_orders_and_empty_balances_take_no_room() {
         day start 20260303
         deposit 2 1.00 EUR
     ";
-    let said = tell(capacity, &[MARKET, more].concat());
+    let said = play(capacity, &[MARKET, more].concat());
     let said: Vec<_> = said.iter().map(String::as_str).collect();
     let at = |line| said.iter().position(|&said| said == line).unwrap_or_else(|| panic!("{line}"));
     // Room for cash and shares of both accounts, and one more.
@@ -151,7 +151,7 @@ fn version_2_refuses_transfers_beyond_the_days_number_until_the_next_day() {
         deposit 1 1.00 USD ref=5
         show balance 1 USD
     ";
-    let said = tell_in(World::of(2, capacity), &[MARKET, more].concat());
+    let said = play_in(World::of(2, capacity), &[MARKET, more].concat());
     let said: Vec<_> =
         said.iter().filter(|said| said.contains("Transfer") || said.contains("USD,")).collect();
     assert_eq!(
@@ -187,7 +187,7 @@ fn definitions_beyond_their_number_are_refused() {
         account 3 ALFA
         instrument BOLT USD 2
     ";
-    let said = tell(capacity, &[MARKET, more].concat());
+    let said = play(capacity, &[MARKET, more].concat());
     assert_eq!(
         said[said.len() - 5..],
         [
@@ -203,7 +203,7 @@ fn definitions_beyond_their_number_are_refused() {
 #[test]
 fn firm_with_more_open_orders_than_the_venue_has_left_is_refused() {
     let capacity = Capacity { orders: 100, ..Capacity::SMALL };
-    let said = tell(
+    let said = play(
         capacity,
         "
         firm ALFA open=60

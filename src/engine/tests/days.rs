@@ -1,5 +1,5 @@
 //! Random trading days for tests of modules that read the event log. Those modules are above the
-//! engine and do not know the notation of stories.
+//! engine and do not know the notation of scenarios.
 #![allow(
     missing_debug_implementations,
     clippy::pedantic,

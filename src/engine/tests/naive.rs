@@ -163,7 +163,7 @@ impl Naive {
                 }
                 Due::Expiry(at) => said.extend(self.take(at, self.orders[at].open, "Timeout")),
             }
-            self.look();
+            self.record_best_prices();
         }
         said
     }

@@ -48,7 +48,7 @@ impl<'a> Speaker<'a> {
                 self.request = request.strip_prefix('#').unwrap().parse().unwrap();
                 self.run(rest)
             }
-            // Leaves out the events, which do not matter to the story.
+            // Leaves out the events, which do not matter to the scenario.
             ["quietly", ref rest @ ..] => {
                 self.run(rest);
                 Vec::new()

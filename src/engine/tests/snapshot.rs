@@ -26,7 +26,7 @@ fn reborn(engine: &Engine) -> Engine {
     assert!(twin.snapshot() == bytes, "the restored engine writes another snapshot");
     assert_eq!(twin.full_state_hash(), full_state_hash(&bytes));
     assert_eq!(twin.state_hash(), engine.state_hash());
-    // Snapshots have no counters, but stories show them.
+    // Snapshots have no counters, but scenarios show them.
     twin.counters = engine.counters;
     twin
 }
@@ -94,18 +94,18 @@ proptest! {
 }
 
 #[test]
-fn every_story_gives_the_same_events_with_engines_restored_from_snapshots() {
+fn every_scenario_gives_the_same_events_with_engines_restored_from_snapshots() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/golden");
     let (mut commands, mut snapshots) = (0_u32, 0);
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            continue; // Stories of earlier versions.
+            continue; // Scenarios of earlier versions.
         }
-        let stories = fs::read_to_string(&path).unwrap();
+        let scenarios = fs::read_to_string(&path).unwrap();
         let (mut world, mut twin) = (World::open(), World::open());
         let mut plain = false;
-        for (number, line) in (1..).zip(stories.lines()) {
+        for (number, line) in (1..).zip(scenarios.lines()) {
             if line.starts_with("# ") {
                 (world, twin, plain) = (World::open(), World::open(), false);
             }
@@ -114,7 +114,7 @@ fn every_story_gives_the_same_events_with_engines_restored_from_snapshots() {
             for command in script::lines(line).filter(|_| !line.starts_with("    ")) {
                 let said = script::run(&mut twin, command);
                 assert_eq!(said, script::run(&mut world, command), "{}:{number}", path.display());
-                // Not after each command, because a snapshot takes longer than a story.
+                // Not after each command, because a snapshot takes longer than a scenario.
                 commands += 1;
                 if !plain && commands % 3 == 0 {
                     twin.engine = reborn(&twin.engine);

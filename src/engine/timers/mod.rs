@@ -10,7 +10,7 @@ pub(crate) mod queue;
 use rialto_protocol::types::{Nanos, OrderHandle, OrderRef, PortId};
 
 use crate::Engine;
-use crate::events::Outlet;
+use crate::events::EventSink;
 use crate::order_manager::OpenOrder;
 use crate::timers::queue::TimerQueue;
 
@@ -46,7 +46,7 @@ impl Engine {
     }
 
     /// Fires the timers that are due at the current log time.
-    pub(crate) fn fire_due(&mut self, out: &mut dyn Outlet) {
+    pub(crate) fn fire_due_timers(&mut self, out: &mut dyn EventSink) {
         loop {
             let first = self.next_due();
             // No auction takes place with a part of its orders.

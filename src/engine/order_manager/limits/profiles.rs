@@ -17,14 +17,14 @@ type Sources = ([u32; 9], bool);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(C, align(64))]
 pub(super) struct Profile {
-    pub(super) position: Position,
+    pub(super) position: OrderLimits,
     pub(super) exposure: Exposure,
 }
 
 /// The limits that apply to an account in one instrument, or in all that have no limits of their
 /// own. The largest number means that there is no limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::order_manager) struct Position {
+pub(in crate::order_manager) struct OrderLimits {
     pub(in crate::order_manager) quantity_max: u32,
     /// Largest distance from the reference price, in basis points; `u32::MAX` = no collar.
     pub(in crate::order_manager) collar: u32,
@@ -62,7 +62,7 @@ const _: () = assert!(offset_of!(Profile, exposure) + size_of::<u64>() <= LINE_B
 
 impl Profile {
     /// No limits.
-    const NONE: Self = Self { position: Position::NONE, exposure: Exposure::NONE };
+    const NONE: Self = Self { position: OrderLimits::NONE, exposure: Exposure::NONE };
 
     /// A hash for the index. Equal hashes of different profiles are resolved by comparison.
     fn key(&self) -> u64 {
@@ -84,7 +84,7 @@ impl Profile {
     }
 }
 
-impl Position {
+impl OrderLimits {
     /// No limits.
     pub(in crate::order_manager) const NONE: Self = Self {
         quantity_max: u32::MAX,

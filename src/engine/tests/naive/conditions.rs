@@ -145,7 +145,7 @@ impl Naive {
     pub(in super::super) fn finish_command(&mut self) -> Vec<String> {
         let mut said = Vec::new();
         loop {
-            self.look();
+            self.record_best_prices();
             let turn = |(at, Order { ticket, trigger, place, .. }): (usize, &Order)| {
                 let (sells, stop) = (ticket.side != "buy", ticket.wishes.stop.cast_signed());
                 let trade = trigger.filter(|_| match self.trading[ticket.listing].phase {

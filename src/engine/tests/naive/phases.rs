@@ -249,7 +249,7 @@ impl Naive {
     }
 
     /// Records the best bid and offer for the next measurement.
-    pub(in super::super) fn look(&mut self) {
+    pub(in super::super) fn record_best_prices(&mut self) {
         for listing in 0..LISTINGS.len() {
             let [bid, ask] = self.best(listing);
             let worst = &mut self.trading[listing].worst;

@@ -11,8 +11,8 @@ use crate::matching::BookSide;
 
 /// Timers fire only with commands, so time counts in commands that are at least this far apart.
 const LOOK: Nanos = Nanos::from_secs(15);
-/// Within so many looks in continuous trading an order is sold, or comes closer to the bid.
-const LOOKS_MAX: u32 = 4;
+/// Within so many checks in continuous trading an order is sold, or comes closer to the bid.
+const CHECKS_MAX: u32 = 4;
 /// Reasons for which any order may end: the owner's wish, its lifetime, a suspension, a self-match,
 /// a lost session, and the rules of a new day.
 const FAIR_ENDS: &[u8] = b"UTEDQZAPNS";
@@ -24,7 +24,7 @@ struct StopLoss {
     limit: Price,
     is_triggered: bool,
     lowest: Price,
-    looks: u32,
+    checks: u32,
 }
 
 #[derive(Default)]
@@ -60,7 +60,7 @@ impl StopLosses {
                 let limit = if e.price == Price::MARKET { any } else { e.price };
                 let lowest = Price::MARKET;
                 let order =
-                    StopLoss { instrument, stop, limit, is_triggered: false, lowest, looks: 0 };
+                    StopLoss { instrument, stop, limit, is_triggered: false, lowest, checks: 0 };
                 self.open.insert(OrderRef(sequence), order);
             }
             LogEvent::Replaced(e) => {
@@ -68,7 +68,7 @@ impl StopLosses {
                 let Some(mut order) = order else { return };
                 assert_eq!(e.order_state, b'L', "{order:?} is given up");
                 if !e.waits() && e.price < order.lowest {
-                    (order.lowest, order.looks) = (e.price, order.looks.min(1));
+                    (order.lowest, order.checks) = (e.price, order.checks.min(1));
                 }
                 self.open.insert(OrderRef(sequence), order);
             }
@@ -77,7 +77,8 @@ impl StopLosses {
                     order.is_triggered |=
                         order.instrument == e.header.instrument && e.price <= order.stop;
                 }
-                if e.leaves.is_zero() && self.open.remove(&e.order).is_some_and(|it| it.looks > 0) {
+                if e.leaves.is_zero() && self.open.remove(&e.order).is_some_and(|it| it.checks > 0)
+                {
                     self.sold_late += 1;
                 }
             }
@@ -100,8 +101,8 @@ impl StopLosses {
         for row in world.engine.order_manager().instruments.rows() {
             for order in self.open.values_mut().filter(|it| it.instrument == row.id) {
                 let is_sellable = row.trading.phase == Phase::Continuous && order.has_a_bid(world);
-                order.looks = if is_sellable { order.looks + u32::from(is_due) } else { 0 };
-                assert!(order.looks <= LOOKS_MAX, "{order:?} is not sold");
+                order.checks = if is_sellable { order.checks + u32::from(is_due) } else { 0 };
+                assert!(order.checks <= CHECKS_MAX, "{order:?} is not sold");
             }
         }
     }

@@ -34,7 +34,7 @@ struct Year {
     busy_steps: usize,
     random: TestRunner,
     /// The session's lines, each with its events.
-    story: Vec<String>,
+    scenario: Vec<String>,
     /// Parts of events that every year must have, and this one still lacks.
     missing: Vec<&'static str>,
     number: u32,
@@ -87,7 +87,7 @@ impl Year {
             busy_steps: STEPS,
             naive,
             random,
-            story: Vec::new(),
+            scenario: Vec::new(),
             missing,
             number: 0,
             date: 0,
@@ -142,7 +142,7 @@ impl Year {
     }
 
     fn start(&mut self, date: u32, generation: u64, midnight: Nanos) {
-        (self.story, self.number) = Default::default();
+        (self.scenario, self.number) = Default::default();
         if std::mem::replace(&mut self.date, date) != date {
             self.put_logs_away();
         }
@@ -332,7 +332,7 @@ impl Year {
     /// The engine's events, without those that the oracle does not count.
     fn run(&mut self, line: &str) -> Vec<String> {
         let said = script::run(&mut self.world, line);
-        self.story.push(format!("{line}\n    {}", said.join("\n    ")));
+        self.scenario.push(format!("{line}\n    {}", said.join("\n    ")));
         self.customers.check(&self.world);
         self.missing.retain(|part| !said.iter().any(|event| event.contains(part)));
         let said = said.iter().take_while(|it| !it.starts_with("system EndOfSystem"));
@@ -342,7 +342,7 @@ impl Year {
 
     fn compare(&self, said: &[String], mut expected: Vec<String>) {
         expected.retain(|it| !it.starts_with("second"));
-        assert_eq!(said, expected, "{}", self.story.join("\n"));
+        assert_eq!(said, expected, "{}", self.scenario.join("\n"));
     }
 }
 
