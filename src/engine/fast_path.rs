@@ -18,6 +18,7 @@ use crate::matching::{Incoming, Section};
 use crate::order_manager::AdmittedOrder;
 use crate::orders::canceling::canceled;
 
+/// Sizes in lines of an order and a Replace with a client order id.
 const ORDER_WITH_ID: u8 = NewOrder::LINES + 1;
 const REPLACE_WITH_ID: u8 = Replace::LINES + 1;
 
@@ -72,7 +73,7 @@ impl Engine {
         };
         let handle = self.books.collect(admitted.instrument, Section::Continuous, &incoming);
         let open = self.open_order(order, admitted, shown_as, admitted.executed);
-        self.manager.hold_resting(&open, (order.quantity, admitted.notional));
+        self.manager.hold_resting(&open, order.quantity, admitted.notional);
         self.manager.open_order(handle, open, admitted.owner);
     }
 
@@ -90,6 +91,8 @@ impl Engine {
         let order = *self.manager.orders.get(handle);
         let is_simple = order.cross_type == b'N' && !order.expires;
         let Some(open) = self.books.all_shown(handle).filter(|_| is_simple) else { return false };
+
+        // This reads the order's place in the book, so it comes before the removal.
         let moves_band = self.may_move_band(order.instrument, handle);
         self.manager.release_resting(&order, open);
         self.manager.close_order(handle);
@@ -97,9 +100,9 @@ impl Engine {
         if moves_band {
             self.record_best_prices(order.instrument);
         }
-        let canceled = || canceled(&order, (open, Quantity::ZERO), CancelReason::User);
+        let event = || canceled(&order, open, Quantity::ZERO, CancelReason::User);
         let route = Route::order_entry(order.port, order.firm).and_feed(true);
-        self.emit_with(route, canceled, out);
+        self.emit_with(route, event, out);
         self.fast_path_commands += 1;
         true
     }

@@ -4,7 +4,19 @@
 //! A pure function of the command log: no clock, no I/O, no randomness, no float. The same commands
 //! give the same event log, byte for byte, on every node.
 //!
-//! See `docs/concepts/trading-rules.md`.
+//! | module | job |
+//! |---|---|
+//! | `agent` | the stage: reads the command log and writes the event log |
+//! | `apply`, `fast_path`, `look_ahead` | the loop over a frame's commands, and their dispatch |
+//! | `orders`, `conditional` | brokers' commands; stop orders and orders that outlive the day |
+//! | `administration`, `sessions` | operators' commands; logins and disconnects |
+//! | `phases`, `timers` | the trading day, halts and auctions; deadlines in log time |
+//! | [`order_manager`] | participants, balances, open orders, and the checks of an order |
+//! | [`matching`] | the order books |
+//! | `events` | numbers events for their streams, and cuts the event frames |
+//! | `snapshot`, `state_hash` | the state as bytes, and its hash that nodes compare |
+//!
+//! `docs/concepts/trading-rules.md` describes the rules.
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
@@ -13,6 +25,7 @@ pub mod order_manager;
 
 mod administration;
 mod agent;
+mod apply;
 mod compat;
 mod conditional;
 mod error;
@@ -29,38 +42,36 @@ mod state_hash;
 mod timers;
 mod version;
 
-use std::mem;
-
-#[doc(hidden)]
-pub use agent::{Crash, EngineBlocks, EngineParts, RecoveredEngine, RecoveryParts};
-pub use agent::{EngineAgent, EngineGauges, FastPathCounters, OnClose, RecoveryError, Replayed};
-pub use error::{ApplyError, CommandError};
-pub use memory::{CommandFrames, FrameList, MEMORY_SEGMENT_BYTES};
-pub use phases::day::DAY_LENGTH_MAX;
-use rialto_protocol::types::command::{
-    AnyCommandKind, Identity, LogCommand, TimeZone, VenueLimits,
-};
-use rialto_protocol::types::event::{EventHeader, TimePassed};
+use rialto_protocol::types::command::{TimeZone, VenueLimits};
+use rialto_protocol::types::event::EventHeader;
 use rialto_protocol::types::{
-    Cause, FrameChain, FrameHeader, FrameKind, FrameSink, InstrumentId, Line, Nanos, OrderHandle,
-    OrderRef, Record, RecordError, SessionId, split_record,
+    FrameChain, InstrumentId, Nanos, OrderHandle, OrderRef, Record, SessionId,
 };
 use rialto_runtime::counters::counter_set;
 use serde::{Deserialize, Serialize};
-pub use snapshot::{SNAPSHOT_FORMAT, full_state_hash};
-pub use state_hash::{SAMPLE_INTERVAL, StateSample};
-pub use version::VERSION_MAX;
+
+#[doc(hidden)]
+pub use self::agent::{Crash, EngineBlocks, EngineParts, RecoveredEngine, RecoveryParts};
+pub use self::agent::{
+    EngineAgent, EngineGauges, FastPathCounters, OnClose, RecoveryError, Replayed,
+};
+pub use self::error::{ApplyError, CommandError};
+pub use self::memory::{CommandFrames, FrameList, MEMORY_SEGMENT_BYTES};
+pub use self::order_manager::{Capacity, IndexSeed};
+pub use self::phases::day::DAY_LENGTH_MAX;
+pub use self::snapshot::{SNAPSHOT_FORMAT, full_state_hash};
+pub use self::state_hash::{SAMPLE_INTERVAL, StateSample};
+pub use self::version::VERSION_MAX;
 
 use self::administration::registry::Registry;
 use self::administration::venue_limits::Sizing;
-use self::events::{EventSink, EventWriter, FirstError, Route};
-use self::look_ahead::LookAhead;
+use self::conditional::Conditional;
+use self::events::EventWriter;
+use self::matching::Books;
+use self::order_manager::OrderManager;
 use self::phases::Phases;
 use self::state_hash::Samples;
 use self::timers::Deadlines;
-use crate::matching::Books;
-pub use crate::order_manager::{Capacity, IndexSeed};
-use crate::order_manager::{Guess, OrderManager};
 
 /// The deterministic core of the exchange: commands in, events out.
 ///
@@ -195,18 +206,25 @@ use crate::order_manager::{Guess, OrderManager};
 /// ```
 #[derive(Debug)]
 pub struct Engine {
+    /// Participants, their balances and their open orders.
     manager: OrderManager,
+    /// The order books of all instruments.
     books: Books,
+    /// The event frame that is being filled.
     events: EventWriter,
+    /// Grace periods of ports and expiries of orders.
     deadlines: Deadlines,
-    conditional: conditional::Conditional,
+    /// Stop orders, and orders with an exact expiry or a last date.
+    conditional: Conditional,
     /// Trading phases: calendar, timers and auctions.
     phases: Phases,
     /// The limits in force.
     limits: VenueLimits,
+    /// The capacity of the tables, and whether they must grow to these limits.
     sizing: Sizing,
     /// Whether the command log has set these limits.
     limits_set: bool,
+    /// The trading day that is open.
     day: Option<Day>,
     /// Name of the market's time zone, as in [`TimeZone`].
     time_zone: [u8; TimeZone::NAME_BYTES],
@@ -215,7 +233,7 @@ pub struct Engine {
     counters: EngineCounters,
     /// The number of commands that took the fast path.
     fast_path_commands: u64,
-    /// Requests that may have passed many orders without an event. Not part of the state.
+    /// Commands that may have visited many orders without an event. Not part of the state.
     searches: u64,
     /// The sequence of the next frame's first command.
     next_command: u64,
@@ -291,7 +309,7 @@ impl Engine {
             events: EventWriter::new(limits),
             deadlines: Deadlines::new(capacity.all_ports(), orders),
             phases: Phases::new(instruments, orders),
-            conditional: conditional::Conditional::new(orders, instruments, seed),
+            conditional: Conditional::new(orders, instruments, seed),
             day: None,
             time_zone: [b' '; TimeZone::NAME_BYTES],
             last_day: (0, 0),
@@ -307,83 +325,6 @@ impl Engine {
             #[cfg(any(test, feature = "scenarios"))]
             guesses_wildly: false,
         }
-    }
-
-    /// Applies the next command frame and passes its event frames to `out`: none if the commands
-    /// caused no events, several if the events do not fit into one frame.
-    ///
-    /// # Errors
-    /// The sink's error, or [`CommandError`] for a command that cannot be applied. Later events are
-    /// lost, so the engine must not be used again: a node stops, and its next start replays the
-    /// command log.
-    ///
-    /// # Panics
-    /// If the frame is not the next one, because applying a command twice would move money twice.
-    /// If the log's first limits exceed those that the engine was created for. If cash or shares
-    /// are not conserved.
-    pub fn apply<S: FrameSink>(
-        &mut self,
-        header: &FrameHeader,
-        payload: &[Line],
-        out: &mut S,
-    ) -> Result<(), ApplyError<S::Error>> {
-        assert_eq!(header.first_sequence, self.next_command, "not the next command frame");
-        if header.kind != FrameKind::Normal as u8 {
-            // Frames of other kinds serve consensus alone and hold no commands.
-            return Ok(());
-        }
-        self.next_command += u64::from(header.count);
-        let mut out = FirstError::new(out, mem::take(&mut self.events.buffer));
-        self.events.begin_frame(Cause {
-            index: header.index,
-            term: header.term,
-            time: header.time,
-        });
-        let mut rest = payload;
-        let mut ahead = (header.count > 1).then(|| LookAhead::new(header.count, payload));
-        for ordinal in 0..header.count {
-            self.sequence = header.first_sequence + u64::from(ordinal);
-            self.manager.guess = self.guess(ahead.as_mut(), ordinal.into());
-            self.events.begin_command(ordinal);
-            if header.time != self.now {
-                self.advance_clock(header.time, &mut out);
-            }
-            let is_due = self.next_due() <= self.now;
-            let fast = if is_due { None } else { self.apply_fast(rest, &mut out) };
-            rest = match fast {
-                Some(after) => after,
-                None => self.apply_next(rest, &mut out)?,
-            };
-            if self.conditional.is_busy {
-                self.process_conditional_orders(&mut out);
-            }
-            if self.events.has_full() {
-                self.close_full_streams(&mut out);
-            }
-        }
-        self.counters.commands += u64::from(header.count);
-        if !rest.is_empty() {
-            return Err(CommandError::Surplus { sequence: self.sequence }.into());
-        }
-        self.events.end_frame(&mut out);
-        self.events.buffer = mem::take(&mut out.buffer);
-        self.sample_state(header.first_sequence);
-        self.manager.wallet.audit_after(header.count.into());
-        if self.sizing.is_due && out.result.is_ok() {
-            self.resize();
-        }
-        out.result.map_err(ApplyError::Sink)
-    }
-
-    /// Prefetches data for later commands and returns the guess about the command `ordinal`.
-    #[inline(always)]
-    fn guess(&self, ahead: Option<&mut LookAhead<'_>>, ordinal: usize) -> Guess {
-        let guess = ahead.map_or_else(Guess::default, |ahead| ahead.look(self, ordinal));
-        #[cfg(any(test, feature = "scenarios"))]
-        if self.guesses_wildly {
-            return Guess::wild(self.sequence);
-        }
-        guess
     }
 
     /// The end of the event log that this engine has derived.
@@ -447,138 +388,6 @@ impl Engine {
     pub const fn feed_sequence(&self) -> u64 {
         self.events.feed_sequence()
     }
-
-    /// Applies the first command of `lines` and returns the lines after it.
-    fn apply_next<'a>(
-        &mut self,
-        lines: &'a [Line],
-        out: &mut dyn EventSink,
-    ) -> Result<&'a [Line], CommandError> {
-        let ParsedCommand { command, identity, after } = self.parse_command(lines)?;
-        // A new term first makes up for the outage before it, or the timers that ran out meanwhile
-        // would fire.
-        if let LogCommand::TermStart(start) = command
-            && start.header.port.is_none()
-        {
-            self.postpone_graces(start);
-            self.end_outage(start.reopening_ms(), out);
-        }
-        self.fire_due_timers(out);
-        self.dispatch(command, identity, out)?;
-        Ok(after)
-    }
-
-    /// Parses the first command of `lines`. A command of unknown kind or size is an error: skipping
-    /// it would give another state than that of the node that wrote the log.
-    fn parse_command<'a>(&self, lines: &'a [Line]) -> Result<ParsedCommand<'a>, CommandError> {
-        let sequence = self.sequence;
-        let unreadable = |why| CommandError::Unreadable { sequence, why };
-        let (record, after) = split_record(lines).map_err(unreadable)?;
-        let command = LogCommand::parse(record).map_err(unreadable)?;
-        let [kind, size, ..] = record[0].0;
-        let mut identity = None;
-        if AnyCommandKind::from_number(kind).is_none_or(|kind| kind.lines() != size) {
-            // The only permitted extra line is a client order id.
-            identity = Identity::view(record).filter(|_| self.manager.rules.orders_have_ids());
-            if identity.is_none() {
-                return Err(unreadable(RecordError::Lines { kind, lines: size }));
-            }
-        }
-        let may_be_first = matches!(command, LogCommand::TermStart(_) | LogCommand::VenueLimits(_));
-        if !self.limits_set && !may_be_first {
-            return Err(CommandError::BeforeLimits { sequence });
-        }
-        Ok(ParsedCommand { command, identity, after })
-    }
-
-    /// Sets log time to that of a later frame, and emits an event if a new second has begun.
-    fn advance_clock(&mut self, time: Nanos, out: &mut dyn EventSink) {
-        let is_first = self.now == Nanos::ZERO;
-        let second = time.second();
-        if second != self.now.second() && !is_first {
-            let passed =
-                TimePassed { header: EventHeader::new::<TimePassed>(), second, reserved: [0; 16] };
-            self.emit(Route::NONE, &passed, out);
-        }
-        self.now = time;
-    }
-
-    /// Passes a command to its handler. `identity` is its client order id, if it has one.
-    ///
-    /// The match has no wildcard, so a new kind of command does not compile without a handler.
-    #[deny(clippy::wildcard_enum_match_arm)]
-    fn dispatch(
-        &mut self,
-        command: LogCommand<'_>,
-        identity: Option<&Identity>,
-        out: &mut dyn EventSink,
-    ) -> Result<(), CommandError> {
-        match command {
-            // From brokers.
-            LogCommand::NewOrder(c) => self.new_order(c, identity, out),
-            LogCommand::Cancel(c) => self.cancel(c, out),
-            LogCommand::Replace(c) => self.replace(c, identity, out),
-            LogCommand::Modify(c) => self.modify(c, out),
-            LogCommand::MassCancel(c) => self.mass_cancel(c, out),
-            LogCommand::DisableEntry(c) => self.disable_entry(c, out),
-            LogCommand::EnableEntry(c) => self.enable_entry(c, out),
-            LogCommand::AccountQuery(c) => self.answer_query(c, out),
-
-            // From gateways, about their sessions.
-            LogCommand::PortUp(c) => self.port_up(c, out),
-            LogCommand::PortDown(c) => self.port_down(c, out),
-
-            // From the node itself.
-            LogCommand::VenueLimits(c) => self.set_limits(c, out),
-            LogCommand::TermStart(c) => self.term_start(c, out),
-            LogCommand::StateHash(c) => self.compare_state(c, out)?,
-            LogCommand::ActivateVersion(c) => self.activate_version(c, out)?,
-            // A tick only advances log time, which has happened already.
-            LogCommand::Tick(_) => {}
-
-            // From the programs around the engine, which keep their state in the registry.
-            LogCommand::Put(c) => self.put(c, out),
-
-            // From operators, or from the node on their behalf.
-            LogCommand::DayStart(c) => self.administer(c, Self::start_day, out),
-            LogCommand::DayEnd(c) => self.administer(c, Self::end_day, out),
-            LogCommand::CurrencyDefine(c) => self.administer(c, Self::define_currency, out),
-            LogCommand::FirmDefine(c) => self.administer(c, Self::define_firm, out),
-            LogCommand::PortDefine(c) => self.administer(c, Self::define_port, out),
-            LogCommand::AccountOpen(c) => self.administer(c, Self::open_account, out),
-            LogCommand::AccountUpdate(c) => self.administer(c, Self::update_account, out),
-            LogCommand::Transfer(c) => self.administer(c, Self::transfer, out),
-            LogCommand::InstrumentDefine(c) => self.administer(c, Self::define_instrument, out),
-            LogCommand::Fee(c) => self.administer(c, Self::set_fee, out),
-            LogCommand::RiskLimit(c) => self.administer(c, Self::set_limit, out),
-            LogCommand::Calendar(c) => self.administer(c, Self::set_calendar, out),
-            LogCommand::PriceBand(c) => self.administer(c, Self::set_price_band, out),
-            LogCommand::InstrumentUpdate(c) => self.administer(c, Self::update_instrument, out),
-            LogCommand::InstrumentSplit(c) => self.administer(c, Self::split_instrument, out),
-            LogCommand::SecretReplace(c) => self.administer(c, Self::replace_secret, out),
-            LogCommand::TimeZone(c) => self.administer(c, Self::set_time_zone, out),
-            LogCommand::FeeRemove(c) => self.administer(c, Self::remove_fee, out),
-            LogCommand::Halt(c) => self.administer(c, Self::halt, out),
-            LogCommand::Resume(c) => self.administer(c, Self::resume, out),
-            LogCommand::SetPhase(c) => self.administer(c, Self::override_phase, out),
-            LogCommand::BustTrade(c) => self.administer(c, Self::bust_trade, out),
-            LogCommand::TradeCorrection(c) => self.administer(c, Self::correct_trade, out),
-            LogCommand::TickTableDefine(c) => self.administer(c, Self::define_tick_table, out),
-            LogCommand::InstrumentName(c) => self.administer(c, Self::name_instrument, out),
-            LogCommand::CorporateAction(c) => self.administer(c, Self::announce, out),
-            LogCommand::IssueDefine(c) => self.administer(c, Self::define_issue, out),
-        }
-        Ok(())
-    }
-}
-
-/// The first command of some lines.
-struct ParsedCommand<'a> {
-    command: LogCommand<'a>,
-    /// The command's client order id, if it has one.
-    identity: Option<&'a Identity>,
-    /// The lines after the command.
-    after: &'a [Line],
 }
 
 /// The header of an event about an instrument.

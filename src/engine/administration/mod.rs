@@ -22,7 +22,7 @@ use rialto_protocol::types::{
 use crate::Engine;
 use crate::events::{EventSink, Route};
 
-/// Who sent an administrative command.
+/// The sender of an administrative command.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Requester {
     /// The operator's port, or none for the node itself.
@@ -52,7 +52,8 @@ impl Engine {
             return;
         }
         let requester = Requester { port: common.port, request };
-        let done = self.allow(requester).and_then(|()| carry_out(self, command, requester, out));
+        let done =
+            self.authorize(requester).and_then(|()| carry_out(self, command, requester, out));
         if let Err(refusal) = done {
             self.refuse::<C>(requester, refusal, out);
         }
@@ -76,7 +77,7 @@ impl Engine {
     }
 
     /// Checks that the port is an operator's and the request new, and records the request's number.
-    fn allow(&mut self, requester: Requester) -> Result<(), Refusal> {
+    fn authorize(&mut self, requester: Requester) -> Result<(), Refusal> {
         let Some(port) = self.manager.ports.get(requester.port.0) else {
             return Ok(()); // The node itself.
         };

@@ -53,9 +53,8 @@ impl Engine {
         }
         let OpenOrder { user_ref_num, user_ref_idx, .. } = *row;
         let order = NewOrder { user_ref_num, user_ref_idx, ..NewOrder::new_zeroed() };
-        let event =
-            identified(&order, (row.instrument, row.account), row.order, ClientOrderId::NONE)
-                .with_history(OrderHistory::default().with_prices(Price::MARKET, limit));
+        let event = identified(&order, row.instrument, row.account, row.order, ClientOrderId::NONE)
+            .with_history(OrderHistory::default().with_prices(Price::MARKET, limit));
         self.emit(Route::about(row.port), &event, out);
     }
 
@@ -65,7 +64,7 @@ impl Engine {
         let (price, scale) = (row.worth(), self.instrument_row(row.instrument).scale);
         let before = std::mem::replace(self.manager.orders.get_mut(handle), *row);
         self.manager.release_resting(&before, open);
-        self.manager.hold_resting(row, (open, value(price, open, scale)));
+        self.manager.hold_resting(row, open, value(price, open, scale));
         self.books.remove(handle);
         let hidden = Incoming {
             order: row.order,

@@ -83,7 +83,7 @@ impl Engine {
             (ticket.as_replace(&row, open), self.manager.release_resting(&row, open));
         // In a halt, or without the cash for a higher price, it stays where it is.
         let Ok((order, admitted)) = self.admit_stop(&row, &replace, price) else {
-            return self.manager.hold_resting(&row, (open, value));
+            return self.manager.hold_resting(&row, open, value);
         };
         self.forget(&row);
         self.book_ticket(&order, &admitted, ticket, Some((&replace, handle)), out);

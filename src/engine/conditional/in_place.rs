@@ -10,15 +10,17 @@ use crate::events::{EventSink, Route};
 use crate::matching::ALL_SHOWN_AS_OTHER;
 use crate::order_manager::OpenOrder;
 use crate::orders::display::display_of;
-use crate::orders::replacing::replaced;
+use crate::orders::replacing::{Original, Successor, replaced};
 use crate::orders::trading::EntryOutcome;
 
 impl Engine {
-    /// Returns false, and changes nothing, if the Replace asks for more than fewer shares.
+    /// Reduces an order and keeps its time priority. Returns false, and changes nothing, if the
+    /// Replace does anything but reduce the order's shares.
     #[inline(never)]
     pub(crate) fn replace_in_place(
         &mut self,
-        (replace, identity): (&Replace, Option<&Identity>),
+        replace: &Replace,
+        identity: Option<&Identity>,
         handle: OrderHandle,
         out: &mut dyn EventSink,
     ) -> bool {
@@ -32,9 +34,15 @@ impl Engine {
         let cut =
             self.withdraw(handle, Quantity(self.books.order(handle).open.0 - order.quantity.0));
         let waits = self.ticket(handle).is_some_and(|ticket| ticket.trigger.is_some());
-        let terms = (order.price, original.executed, Quantity::ZERO);
+        let successor = Successor {
+            order: &order,
+            price: order.price,
+            executed: original.executed,
+            shown: Quantity::ZERO,
+            outcome: EntryOutcome::Rests,
+        };
         let event =
-            replaced(replace, (&original, OrderRef::NONE), &order, terms, EntryOutcome::Rests)
+            replaced(replace, Original { order: &original, shown_as: OrderRef::NONE }, successor)
                 .with_self_match(replace.self_match())
                 .with_conditions(conditions, waits)
                 .continuing(OrderRef::NONE, true);
@@ -47,14 +55,14 @@ impl Engine {
         if let Some(deadline) = self.deadlines.expiry.deadline(handle.0) {
             self.deadlines.expiry.arm_ranked(handle.0, reference.0, deadline);
         }
-        let (identity, mut history) =
-            (identity.copied().unwrap_or_else(Identity::new_zeroed), None);
+        let identity = identity.copied().unwrap_or_else(Identity::new_zeroed);
+        let mut history = None;
         if let Some(ticket) = self.conditional.open.remove(original.order) {
             let ticket = ticket.succeeded(&order, &identity, reference, self.now);
             self.conditional.open.insert(reference, ticket);
             history = identity.has_conditions().then_some(ticket.history);
         }
-        self.name_order(&order, &row, (identity.id, history.unwrap_or_default()), out);
+        self.name_order(&order, &row, identity.id, history.unwrap_or_default(), out);
         self.emit_reduced(&row, &cut, out);
         true
     }

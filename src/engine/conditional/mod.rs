@@ -31,10 +31,11 @@ use self::tickets::Tickets;
 use crate::Engine;
 use crate::events::{EventSink, Route};
 use crate::matching::Incoming;
-use crate::order_manager::{AdmittedOrder, IndexSeed, NamedRows, OpenOrder, lifetime};
-use crate::orders::replacing::replaced;
+use crate::order_manager::{AdmittedOrder, IndexSeed, NamedRows, OpenOrder, StopState, lifetime};
+use crate::orders::replacing::{Original, Successor, replaced};
 use crate::orders::trading::{EntryOutcome, accepted, accepted_price, identified};
 
+/// The state of all orders with conditions.
 #[derive(Debug)]
 pub(crate) struct Conditional {
     /// Whether work may be left for the end of a command.
@@ -75,7 +76,7 @@ impl Conditional {
         later.map_while(move |((of, order), ())| (of == chain).then_some(order))
     }
 
-    /// The order has ended, or its fills can no longer be busted.
+    /// Forgets the fills of an order that has ended, or whose fills can no longer be busted.
     fn forget_fills(&mut self, chain: OrderRef) {
         while let Some(order) = { self.traded_as(chain).next() } {
             self.traded_as.remove((chain, order));
@@ -179,7 +180,8 @@ impl Engine {
     #[cold]
     pub(crate) fn accept_conditional(
         &mut self,
-        (order, named): (&NewOrder, NamedRows),
+        order: &NewOrder,
+        named: NamedRows,
         identity: &Identity,
         replaces: Option<(&Replace, OrderHandle)>,
         out: &mut dyn EventSink,
@@ -209,8 +211,9 @@ impl Engine {
         let stop = conditions.stop().filter(|_| !was_triggered || needs_limit);
         let bid = |id| self.books.best_bid(id);
         let admitted = self.manager.admit_conditional(
-            (order, named),
-            (stop, was_triggered),
+            order,
+            named,
+            StopState { waits_for: stop, was_triggered },
             original.as_ref(),
             self.now,
             &bid,
@@ -238,7 +241,8 @@ impl Engine {
         replaces: Option<(&Replace, OrderHandle)>,
         out: &mut dyn EventSink,
     ) {
-        let (mut order, id, waits) = (*order, admitted.instrument, ticket.trigger.is_some());
+        let mut order = *order;
+        let waits = ticket.trigger.is_some();
         let reference = OrderRef(self.events.next_sequence());
         let outcome =
             if waits { EntryOutcome::Rests } else { self.entry_outcome(&order, admitted) };
@@ -246,36 +250,32 @@ impl Engine {
         let route = Route::order_entry(order.header.port, admitted.firm);
         ticket.price = accepted_price(&order, admitted);
         if let Some((replace, handle)) = replaces {
-            let (original, shown_as) =
-                (*self.manager.orders.get(handle), self.books.order(handle).shown_as);
+            let original = *self.manager.orders.get(handle);
+            let shown_as = self.books.order(handle).shown_as;
             self.close_order(handle);
             self.books.remove(handle);
             order.display = self.display_as_before(&order, &original, shown_as);
             ticket.display = order.display;
-            let event = replaced(
-                replace,
-                (&original, shown_as),
-                &order,
-                (ticket.price, admitted.executed, shown),
+            let successor = Successor {
+                order: &order,
+                price: ticket.price,
+                executed: admitted.executed,
+                shown,
                 outcome,
-            )
-            .with_self_match(replace.self_match())
-            .attributed_to(self.attribution(&order, admitted))
-            .with_conditions(ticket.conditions, waits)
-            .continuing(
-                if ticket.first == reference { OrderRef::NONE } else { ticket.first },
-                false,
-            );
+            };
+            let event = replaced(replace, Original { order: &original, shown_as }, successor)
+                .with_self_match(replace.self_match())
+                .attributed_to(self.attribution(&order, admitted))
+                .with_conditions(ticket.conditions, waits)
+                .continuing(
+                    if ticket.first == reference { OrderRef::NONE } else { ticket.first },
+                    false,
+                );
             self.emit(route.and_feed(!shown_as.is_none() || !shown.is_zero()), &event, out);
         } else {
-            let event = accepted(
-                &order,
-                (id, ticket.price, admitted.account),
-                outcome.order_state(),
-                shown,
-            )
-            .attributed_to(self.attribution(&order, admitted))
-            .with_conditions(ticket.conditions, waits);
+            let event = accepted(&order, admitted, outcome, shown)
+                .attributed_to(self.attribution(&order, admitted))
+                .with_conditions(ticket.conditions, waits);
             self.emit(route.and_feed(!shown.is_zero()), &event, out);
         }
         let row = self.open_order(&order, admitted, reference, admitted.executed);
@@ -283,12 +283,12 @@ impl Engine {
             ticket.fix_limit(&row, &mut self.manager);
         }
         if ticket.first == reference {
-            self.name_order(&order, &row, (ticket.id, ticket.history), out);
+            self.name_order(&order, &row, ticket.id, ticket.history, out);
         }
         self.keep(&row, ticket);
         if waits {
-            self.hold_aside(&row, (order.quantity, admitted.notional));
-            self.record_best_prices(id);
+            self.hold_aside(&row, order.quantity, admitted.notional);
+            self.record_best_prices(admitted.instrument);
         } else {
             self.trade(&order, admitted, outcome, reference, out);
         }
@@ -300,17 +300,19 @@ impl Engine {
         &mut self,
         order: &NewOrder,
         row: &OpenOrder,
-        (id, history): (ClientOrderId, OrderHistory),
+        id: ClientOrderId,
+        history: OrderHistory,
         out: &mut dyn EventSink,
     ) {
         let port = self.manager.ports.get_mut(row.port.0).expect("orders come from ports");
         port.user_refs.consume(row.user_ref_idx, row.user_ref_num);
-        let (owner, identity) = (self.owner_of(row), Identity { id, reserved: [0; 28] });
+        let owner = self.owner_of(row);
+        let identity = Identity { id, reserved: [0; 28] };
         if self.manager.check_client_order_id(Some(owner), &identity).is_ok() {
-            self.manager.use_client_order_id(order, (owner, row.firm), &identity);
+            self.manager.use_client_order_id(order, owner, row.firm, &identity);
         }
         if (id, history) != Default::default() {
-            let event = identified(order, (row.instrument, row.account), row.order, id);
+            let event = identified(order, row.instrument, row.account, row.order, id);
             self.emit(Route::about(row.port), &event.with_history(history), out);
         }
     }
@@ -319,12 +321,17 @@ impl Engine {
         self.manager.account(row.account).expect("accounts stay")
     }
 
-    /// Opens a stop order with so many shares of this value.
-    fn hold_aside(&mut self, row: &OpenOrder, (open, value): (Quantity, i64)) {
-        let (side, price) = (row.side.into(), row.worth());
-        let hidden = Incoming { order: row.order, side, price, open, display: Quantity::ZERO };
+    /// Opens a waiting stop order with `open` shares of this value, and holds its cash or shares.
+    fn hold_aside(&mut self, row: &OpenOrder, open: Quantity, value: i64) {
+        let hidden = Incoming {
+            order: row.order,
+            side: row.side.into(),
+            price: row.worth(),
+            open,
+            display: Quantity::ZERO,
+        };
         let handle = self.books.set_aside(row.instrument, &hidden);
-        self.manager.hold_resting(row, (open, value));
+        self.manager.hold_resting(row, open, value);
         self.manager.open_order(handle, *row, self.owner_of(row));
     }
 
@@ -348,7 +355,7 @@ impl Engine {
         }
     }
 
-    /// An order has ended.
+    /// Removes all state of an order that has ended.
     pub(crate) fn discard_ticket(&mut self, row: &OpenOrder) {
         if let Some(ticket) = self.forget(row) {
             self.conditional.forget_fills(ticket.chain);
@@ -374,7 +381,7 @@ impl Engine {
         self.ticket(handle).is_some_and(|ticket| ticket.conditions.last_date != 0)
     }
 
-    /// Two orders have traded, in an instrument that has orders with conditions.
+    /// Records a fill in an instrument that has orders with conditions, and triggers stop orders.
     #[cold]
     pub(crate) fn note_fill(
         &mut self,
@@ -393,7 +400,7 @@ impl Engine {
         self.trigger(id, price);
     }
 
-    /// A trade has another price now; 0 if it was busted.
+    /// Updates the orders' histories for a trade that has another price now; 0 if it was busted.
     pub(crate) fn note_amendment(&mut self, trade: &TradeTerms, price: Price) {
         let [was, is] = [trade.price, price].map(|price| price.0 * u64::from(trade.quantity.0));
         let Conditional { open, traded_as, .. } = &mut self.conditional;

@@ -16,7 +16,7 @@ use crate::matching::{BookSide, Incoming, Section};
 use crate::order_manager::{OpenOrder, successor};
 use crate::orders::canceling::canceled;
 use crate::orders::display::{display_of, shown_of};
-use crate::orders::replacing::replaced;
+use crate::orders::replacing::{Original, Successor, replaced};
 use crate::orders::trading::EntryOutcome;
 use crate::phases::{Move, NO_REASON};
 
@@ -135,7 +135,7 @@ impl Engine {
     fn reduce_parked(&mut self, rank: OrderRef, shares: Quantity, out: &mut dyn EventSink) {
         let mut parked = self.take_parked(rank);
         parked.open.0 -= shares.0;
-        let event = canceled(&parked.row, (shares, parked.open), CancelReason::User);
+        let event = canceled(&parked.row, shares, parked.open, CancelReason::User);
         self.emit(Route::order_entry(parked.row.port, parked.row.firm), &event, out);
         if parked.open.is_zero() {
             self.conditional.forget_fills(parked.ticket.chain);
@@ -250,28 +250,30 @@ impl Engine {
             Replace { orig_user_ref_num: UserRefNum::NONE, ..ticket.as_replace(&row, open) };
         let order = successor(&replace, &row, self.instrument_row(id).symbol, self.manager.rules);
         let shown = if rests { shown_of(&order, open) } else { Quantity::ZERO };
-        let event = replaced(
-            &replace,
-            (&row, OrderRef::NONE),
-            &order,
-            (ticket.price, row.executed, shown),
-            EntryOutcome::Rests,
-        )
-        .with_self_match(row.self_match())
-        .attributed_to(row.attribution())
-        .with_conditions(ticket.conditions, stop.is_some())
-        .continuing(ticket.first, false);
+        let original = Original { order: &row, shown_as: OrderRef::NONE };
+        let carried = Successor {
+            order: &order,
+            price: ticket.price,
+            executed: row.executed,
+            shown,
+            outcome: EntryOutcome::Rests,
+        };
+        let event = replaced(&replace, original, carried)
+            .with_self_match(row.self_match())
+            .attributed_to(row.attribution())
+            .with_conditions(ticket.conditions, stop.is_some())
+            .continuing(ticket.first, false);
         let route = Route::order_entry(row.port, row.firm).and_feed(!shown.is_zero());
         row.order = OrderRef(self.emit(route, &event, out));
         if self.logs_hold_price(&order) {
             ticket.history = ticket.history.with_prices(Price::MARKET, row.worth());
         }
-        self.name_order(&order, &row, (ticket.id, ticket.history), out);
+        self.name_order(&order, &row, ticket.id, ticket.history, out);
         if date != today || value.is_err() {
             self.conditional.forget_fills(std::mem::take(&mut ticket.chain));
         }
         match value {
-            Err(reason) => return self.emit_lapsed(&row, open, (reason, 0), out),
+            Err(reason) => return self.emit_lapsed(&row, open, reason, 0, out),
             Ok(value) if rests => {
                 let incoming = Incoming {
                     order: row.order,
@@ -286,10 +288,10 @@ impl Engine {
                 };
                 let section = if is_on_close { Section::Closing } else { Section::Continuous };
                 let handle = self.books.collect(id, section, &incoming);
-                self.manager.hold_resting(&row, (open, value));
+                self.manager.hold_resting(&row, open, value);
                 self.manager.open_order(handle, row, self.owner_of(&row));
             }
-            Ok(value) => self.hold_aside(&row, (open, value)),
+            Ok(value) => self.hold_aside(&row, open, value),
         }
         if let Some(Trigger { rank, .. }) = &mut ticket.trigger {
             *rank = row.order;

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{Conditional, Ticket};
 use crate::Engine;
 use crate::events::{EventSink, Route};
-use crate::order_manager::{OpenOrder, as_triggered, successor};
+use crate::order_manager::{OpenOrder, StopState, as_triggered, successor};
 use crate::orders::canceling::canceled;
 
 /// Stop orders that one command enters.
@@ -57,8 +57,8 @@ impl Trigger {
 
 impl Engine {
     pub(super) fn trigger(&mut self, id: InstrumentId, price: Price) {
-        let (trade, Conditional { stops, open, .. }) =
-            (self.events.next_sequence(), &mut self.conditional);
+        let trade = self.events.next_sequence();
+        let Conditional { stops, open, .. } = &mut self.conditional;
         for side in [Side::Buy, Side::Sell] {
             let last = Trigger::new(side, price, OrderRef(u64::MAX));
             for is_immediate in [false, true] {
@@ -76,7 +76,7 @@ impl Engine {
         self.resume_stops(id);
     }
 
-    /// The instrument may have triggered stops that can enter.
+    /// Schedules the instrument's triggered stop orders, if its phase lets any of them enter.
     pub(crate) fn resume_stops(&mut self, id: InstrumentId) {
         if self.next_stop(id).is_some() {
             self.conditional.ready.insert(id, ());
@@ -116,7 +116,8 @@ impl Engine {
     }
 
     fn enter_stop(&mut self, handle: OrderHandle, out: &mut dyn EventSink) {
-        let (row, open) = (*self.manager.orders.get(handle), self.books.order(handle).open);
+        let row = *self.manager.orders.get(handle);
+        let open = self.books.order(handle).open;
         let ticket = Ticket { trigger: None, ..self.forget(&row).expect("a stop order is kept") };
         let replace = ticket.as_replace(&row, open);
         self.manager.release_resting(&row, open);
@@ -126,11 +127,12 @@ impl Engine {
         } else {
             let symbol = self.instrument_row(row.instrument).symbol;
             let order = as_triggered(&successor(&replace, &row, symbol, self.manager.rules));
-            let (named, bid) =
-                (self.manager.named_by_successor(&row), |id| self.books.best_bid(id));
+            let named = self.manager.named_by_successor(&row);
+            let bid = |id| self.books.best_bid(id);
             let checked = self.manager.admit_conditional(
-                (&order, named),
-                (None, true),
+                &order,
+                named,
+                StopState { waits_for: None, was_triggered: true },
                 Some(&row),
                 self.now,
                 &bid,
@@ -145,7 +147,7 @@ impl Engine {
                 self.conditional.forget_fills(ticket.chain);
                 self.close_order(handle);
                 self.books.remove(handle);
-                self.emit_lapsed(&row, open, (Lapse::StopRejected.byte(), code), out);
+                self.emit_lapsed(&row, open, Lapse::StopRejected.byte(), code, out);
             }
         }
     }
@@ -155,10 +157,11 @@ impl Engine {
         &mut self,
         row: &OpenOrder,
         open: Quantity,
-        (reason, code): (u8, u16),
+        reason: u8,
+        code: u16,
         out: &mut dyn EventSink,
     ) {
-        let event = canceled(row, (open, Quantity::ZERO), CancelReason::System);
+        let event = canceled(row, open, Quantity::ZERO, CancelReason::System);
         let event = Canceled { reason, ..event }.with_reject_code(code);
         self.emit(Route::order_entry(row.port, row.firm), &event, out);
     }

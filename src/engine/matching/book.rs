@@ -218,12 +218,13 @@ impl Books {
         let handle = OrderHandle(self.level(ladder.best()).oldest);
         let &RestingOrder { order, open, shown, display, .. } = self.orders.get(handle.0);
         let shown_as = self.shown_as(handle.0);
-        let at_once = if shown_as.is_none() { open } else { shown };
-        let quantity = at_once.min(incoming.open);
+        // A hidden order trades with all its shares, any other only with its shown part.
+        let available = if shown_as.is_none() { open } else { shown };
+        let quantity = available.min(incoming.open);
         assert!(!quantity.is_zero(), "order {order} has not been refreshed");
         incoming.open.0 -= quantity.0;
         let shown = Quantity(shown.0.saturating_sub(quantity.0));
-        let leaves = self.cut(handle, quantity, shown);
+        let leaves = self.take_shares(handle, quantity, shown);
         let is_used_up = shown.is_zero() && !shown_as.is_none();
         let refresh = if is_used_up { display.min(leaves) } else { Quantity::ZERO };
         Some(Fill { handle, order, price, quantity, leaves, shown_as, refresh })
@@ -239,7 +240,7 @@ impl Books {
         self.show(handle, resting.display.min(resting.open), shown_as);
     }
 
-    /// Adds the rest of an order that no longer crosses the book.
+    /// Adds the remainder of an order that no longer crosses the book.
     ///
     /// # Panics
     /// If the order has no shares or would trade, which callers must check first. If there is no
@@ -288,10 +289,12 @@ impl Books {
         rank: OrderRef,
     ) {
         let resting = self.orders.get_mut(slot);
-        (resting.order, resting.display) = (order, resting.display.min(ALL_SHOWN_AS_OTHER));
+        resting.order = order;
+        resting.display = resting.display.min(ALL_SHOWN_AS_OTHER);
         self.reserves[slot as usize] = rank;
     }
 
+    /// Adds an order to the ladder at `place`, at the end of the queue of its price.
     #[inline(always)]
     fn collect_at(&mut self, place: usize, order: &Incoming) -> OrderHandle {
         assert!(!order.open.is_zero(), "order {} has no shares", order.order);
@@ -313,6 +316,7 @@ impl Books {
         row.quantity += u64::from(order.open.0);
         row.orders += 1;
         link(&mut self.orders, row, slot, order.display.is_zero());
+        // Only hidden and reserve orders need a second reference.
         if order.display != Quantity::MAX {
             self.reserves[slot as usize] = order.order;
         }
@@ -328,18 +332,24 @@ impl Books {
     pub fn reduce(&mut self, handle: OrderHandle, quantity: Quantity) -> Quantity {
         let &RestingOrder { open, shown, .. } = self.orders.get(handle.0);
         assert!(quantity <= open, "cannot remove {quantity} of {open} shares");
-        self.cut(handle, quantity, shown.min(Quantity(open.0 - quantity.0)))
+        self.take_shares(handle, quantity, shown.min(Quantity(open.0 - quantity.0)))
     }
 
     /// Removes `quantity` shares from an order. `shown` is the number of shares visible afterwards.
-    fn cut(&mut self, handle: OrderHandle, quantity: Quantity, shown: Quantity) -> Quantity {
+    fn take_shares(
+        &mut self,
+        handle: OrderHandle,
+        quantity: Quantity,
+        shown: Quantity,
+    ) -> Quantity {
         let resting = self.orders.get_mut(handle.0);
         let leaves = Quantity(resting.open.0 - quantity.0);
         if leaves.is_zero() {
             self.remove(handle);
             return leaves;
         }
-        (resting.open, resting.shown) = (leaves, shown);
+        resting.open = leaves;
+        resting.shown = shown;
         self.rungs.levels.get_mut(resting.level).quantity -= u64::from(quantity.0);
         leaves
     }
@@ -360,8 +370,8 @@ impl Books {
         if level.orders == 0 {
             assert_eq!(level.quantity, 0, "shares without orders");
             let ladder = &mut self.ladders[level.ladder as usize];
-            let soon = ladder.remove(&mut self.rungs, resting.level);
-            self.orders.prefetch(soon);
+            let needed_soon = ladder.remove(&mut self.rungs, resting.level);
+            self.orders.prefetch(needed_soon);
         }
         resting.open
     }
@@ -461,6 +471,7 @@ const fn is_reserve(display: Quantity) -> bool {
 
 /// Adds an order to its level's queue, after the other shown or the other hidden orders.
 fn link(orders: &mut Slab<RestingOrder>, level: &mut Level, slot: u32, is_hidden: bool) {
+    // The queue has the shown orders first, then the hidden ones. Slot 0 means no order.
     let older =
         if is_hidden { level.youngest } else { std::mem::replace(&mut level.youngest_shown, slot) };
     let younger = match older {
@@ -472,7 +483,8 @@ fn link(orders: &mut Slab<RestingOrder>, level: &mut Level, slot: u32, is_hidden
         younger => orders.get_mut(younger).older = slot,
     }
     let linked = orders.get_mut(slot);
-    (linked.older, linked.younger) = (older, younger);
+    linked.older = older;
+    linked.younger = younger;
 }
 
 /// Removes an order from its level's queue.
@@ -498,6 +510,7 @@ pub(super) const fn place_of(instrument: InstrumentId, section: Section, side: B
     book.wrapping_add(2 * section as usize + side as usize)
 }
 
+/// Index of the ladder for a side's orders that are set aside.
 pub(super) const fn place_aside(instrument: InstrumentId, side: BookSide) -> usize {
     place_of(instrument, Section::Closing, side).wrapping_add(2)
 }

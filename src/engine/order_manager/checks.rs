@@ -40,13 +40,14 @@ use rialto_protocol::types::{
 use zerocopy::FromZeros;
 
 use super::RECORD_ACCOUNT;
+use super::limits::LimitKey;
 use super::phase::{check_phase, cross_of};
 use super::recent::RecentOrder;
-use super::risk::{RiskCheck, Usage};
-use super::terms::{check_terms, is_ordinary};
+use super::risk::{OrderPrices, RiskCheck, Usage};
+use super::terms::{Terms, check_terms, is_ordinary};
 use super::{
-    Asset, BalanceId, FeeMeter, Firm, Instrument, OpenOrder, OrderManager, Port, Rates, Trading,
-    Wallet, risk,
+    Account, Asset, BalanceId, FeeMeter, Firm, Instrument, OpenOrder, OrderManager, Port, Rates,
+    Trading, Wallet, risk,
 };
 
 /// The rows that an order names, as far as they exist. Several checks need them.
@@ -96,7 +97,8 @@ pub(crate) struct AdmittedOrder {
     pub(crate) executed: Quantity,
     /// Whether the order takes the fast path: it is ordinary, and trading is continuous.
     pub(crate) is_fast: bool,
-    /// Whether it has held its shares so far, and may although short sales have used them up.
+    /// Whether this is a triggered stop order. A sale then holds its shares again even if short
+    /// sales have used them up meanwhile.
     pub(crate) was_open: bool,
 }
 
@@ -129,6 +131,7 @@ impl OrderManager {
 
     /// The rows that the successor of an open order names.
     pub(crate) fn named_by_successor(&mut self, original: &OpenOrder) -> NamedRows {
+        // The successor has the original's balance, which saves the checks a look-up.
         self.guess.shares = original.shares;
         let account = self.wallet.get(original.cash).account;
         NamedRows { instrument: Some(original.instrument), account: Some(account) }
@@ -144,14 +147,15 @@ impl OrderManager {
     #[inline(always)]
     pub(crate) fn admit(
         &mut self,
-        (order, named): (&NewOrder, NamedRows),
+        order: &NewOrder,
+        named: NamedRows,
         now: Nanos,
         best_bid: impl Fn(InstrumentId) -> Option<Price>,
     ) -> Result<AdmittedOrder, u16> {
         if order.header.form_error != 0 {
             return Err(order.header.form_error);
         }
-        self.run_checks((order, named), (Some(now), 0), best_bid).map_err(RejectReason::code)
+        self.run_checks(order, named, Some(now), 0, best_bid).map_err(RejectReason::code)
     }
 
     /// The new order of `replace`, if it passes the checks and may replace `original`. The original
@@ -165,19 +169,25 @@ impl OrderManager {
     #[inline(always)]
     pub(crate) fn admit_successor(
         &mut self,
-        (replace, named): (&Replace, NamedRows),
+        replace: &Replace,
+        named: NamedRows,
         original: &OpenOrder,
         best_bid: impl Fn(InstrumentId) -> Option<Price>,
     ) -> Result<(NewOrder, AdmittedOrder), u16> {
         let order = self.successor_of(replace, original)?;
         let admitted =
-            self.run_checks((&order, named), (None, 1), best_bid).map_err(RejectReason::code)?;
+            self.run_checks(&order, named, None, 1, best_bid).map_err(RejectReason::code)?;
         Ok((order, AdmittedOrder { executed: original.executed, ..admitted }))
     }
 
     /// Whether a price is exempt from the tick table: see [`RECORD_ACCOUNT`].
     #[cold]
-    fn repeats_a_record(&self, price: Price, named: NamedRows, instrument: &Instrument) -> bool {
+    fn is_exempt_from_ticks(
+        &self,
+        price: Price,
+        named: NamedRows,
+        instrument: &Instrument,
+    ) -> bool {
         let account = named.account.and_then(|owner| self.accounts.get(owner));
         let exempt = if self.rules.replay_marks_its_account() {
             self.replay_account.0
@@ -215,110 +225,129 @@ impl OrderManager {
         Ok(order)
     }
 
-    /// `now` is the log time, or `None` for an order that is never a duplicate. It takes the place
-    /// of `replaced` open orders.
+    /// Makes the checks 2 to 10 of the list above.
+    ///
+    /// `now` is the log time, or `None` for an order that is never a duplicate. The order takes the
+    /// place of `replaced` open orders. `best_bid` is called only for a sale.
     #[inline(always)]
     pub(super) fn run_checks(
         &mut self,
-        (order, named): (&NewOrder, NamedRows),
-        (now, replaced): (Option<Nanos>, u32),
+        order: &NewOrder,
+        named: NamedRows,
+        now: Option<Nanos>,
+        replaced: u32,
         best_bid: impl Fn(InstrumentId) -> Option<Price>,
     ) -> Result<AdmittedOrder, RejectReason> {
         let port = self.ports.get(order.header.port.0).expect("the port has a session");
         let firm = self.firms.get(port.firm.0.into()).expect("order entry ports have a firm");
+
+        // 2. The instrument.
         let id = named.instrument.ok_or(RejectReason::InvalidSymbol)?;
         let instrument = self.instruments.get(id.0.into()).expect("it was found");
         let &Instrument { currency, scale, trading: Trading { phase, .. }, .. } = instrument;
         require(!instrument.retired, RejectReason::InvalidSymbol)?;
         check_phase(phase)?;
-        let is_fast = phase == Phase::Continuous && is_ordinary(order) && self.has_fast_path();
-        let (side, immediate) = check_terms(order, instrument, is_fast)?;
-        let is_prevented = || self_match(order, firm).is_some();
-        require(order.self_match == 0 || is_prevented(), RejectReason::InvalidSelfMatch)?;
-        if let Err(reason) = check_price(order, immediate, instrument) {
-            require(self.repeats_a_record(order.price, named, instrument), reason)?;
-        }
-        require(
-            (Quantity(1)..=Quantity::MAX).contains(&order.quantity),
-            RejectReason::InvalidQuantity,
-        )?;
-        let is_whole = order.quantity.0.is_multiple_of(instrument.lot_size);
-        require(
-            is_whole || self.closes_odd_lot(order, named, instrument),
-            RejectReason::InvalidQuantity,
-        )?;
-        let has_room = port.room.min(firm.room) != 0 && self.has_fast_path();
-        let is_enabled = has_room || firm.entry_disabled == 0 && !port.entry_disabled;
-        require(is_enabled, RejectReason::FirmNotAuthorized)?;
-        let names_firm = order.firm != [0; 4] && order.firm != *b"    ";
-        require(!names_firm || order.firm == port.firm_code.0, RejectReason::FirmNotAuthorized)?;
-        let owner = named.account.ok_or(RejectReason::FirmNotAuthorized)?;
-        let row = self.accounts.get_mut(owner).expect("it was found");
-        require(row.status == AccountStatus::Approved, RejectReason::FirmNotAuthorized)?;
-        require(!is_short(side) || row.short_allowed, RejectReason::ShortSellRestricted)?;
 
-        // An immediate order never rests.
+        // 3. The terms.
+        let is_fast = phase == Phase::Continuous && is_ordinary(order) && self.has_fast_path();
+        let Terms { side, immediate } = check_terms(order, instrument, is_fast)?;
+        let has_strategy = order.self_match != 0;
+        require(
+            !has_strategy || self_match(order, firm).is_some(),
+            RejectReason::InvalidSelfMatch,
+        )?;
+
+        // 4. The price.
+        if let Err(reason) = check_price(order, immediate, instrument) {
+            require(self.is_exempt_from_ticks(order.price, named, instrument), reason)?;
+        }
+
+        // 5. The quantity.
+        self.check_quantity(order, named, instrument)?;
+
+        // 6. The account. Port and firm have room only while their order entry is enabled.
+        let has_room = port.room.min(firm.room) != 0 && self.has_fast_path();
+        let is_enabled = has_room || (firm.entry_disabled == 0 && !port.entry_disabled);
+        require(is_enabled, RejectReason::FirmNotAuthorized)?;
+        check_firm_code(order, port)?;
+        let owner = named.account.ok_or(RejectReason::FirmNotAuthorized)?;
+        let account = self.accounts.get_mut(owner).expect("it was found");
+        check_account(account, side)?;
+
+        // 7. Open orders. An immediate order never rests.
         require(has_room || immediate || has_place(port, firm, replaced), RejectReason::Other)?;
 
+        // A rejected order must open no balance, so missing ones are checked as empty copies.
         let assets = [Asset::Cash(currency), Asset::Shares(id)];
-        let balances = self.guess.balances(&self.wallet, (owner, row), assets);
+        let existing = self.guess.balances(&self.wallet, owner, account, assets);
         let mut copies;
-        let mut rows = if let Some((cash, shares)) = balances {
+        let mut balances = if let Some((cash, shares)) = existing {
             self.wallet.pair_mut(cash, shares)
         } else {
             copies = assets.map(|asset| self.wallet.copy(owner, asset));
             copies.each_mut()
         };
-        let (limits, exposure) = self.limits.resolve(&mut rows, (owner, port.firm), (id, currency));
-        let [cash, shares] = rows;
-        let (limit, worth) =
-            risk::limit_of(order, side, limits, (instrument, self.rules), || best_bid(id));
+
+        // 8. The value. That of a market order depends on the collar, which is one of the limits.
+        let key = LimitKey { account: owner, firm: port.firm, instrument: id, currency };
+        let (limits, exposure) = self.limits.resolve(&mut balances, key);
+        let [cash, shares] = balances;
+        let OrderPrices { limit, worth } =
+            risk::prices_of(order, side, limits, instrument, self.rules, || best_bid(id));
         let notional =
             notional(worth, order.quantity, scale).ok_or(RejectReason::ExceedsMaxNotional)?;
-        let measured = RiskCheck {
+
+        // 9. The risk limits, of which the duplicate window is the last.
+        let risk = RiskCheck {
             order,
             side,
             immediate,
             reference: instrument.reference(),
             notional,
             account: Usage {
-                open_orders: row.open_orders - replaced,
+                open_orders: account.open_orders - replaced,
                 shares: shares.today.buys,
                 value: cash.today,
             },
             firm: Usage {
                 open_orders: firm.open_orders - replaced,
                 shares: self.firm_activity.shares(port.firm, id),
-                value: *self.firm_activity.value((port.firm, firm), currency),
+                value: *self.firm_activity.value(port.firm, firm, currency),
             },
         };
-        measured.check(limits, exposure)?;
+        risk.check(limits, exposure)?;
         let window = limits.duplicate_window_ms;
-        let recent = now.filter(|_| window != 0).map(|now| RecentOrder::new(order, id, now));
-        let recent = recent.map(RecentOrder::marked);
-        let repeats = recent.is_some_and(|new| self.recent.has((owner, &row.recent), &new, window));
-        require(!repeats, RejectReason::DuplicateOrder)?;
+        let recent =
+            now.filter(|_| window != 0).map(|now| RecentOrder::new(order, id, now).marked());
+        if let Some(new) = &recent {
+            let is_duplicate = self.recent.has(owner, &account.recent, new, window);
+            require(!is_duplicate, RejectReason::DuplicateOrder)?;
+        }
 
+        // 10. Cash or shares.
         let rates = self.fees.rates(firm, instrument);
         let fee_hold = fee_hold(rates, side, notional);
-        let needed = notional.checked_add(fee_hold).ok_or(RejectReason::ExceedsMaxNotional)?;
-        let is_covered = match side {
-            Side::Buy => cash.available() >= needed,
-            Side::Sell => shares.available() >= i64::from(order.quantity.0),
+        let cost = notional.checked_add(fee_hold).ok_or(RejectReason::ExceedsMaxNotional)?;
+        let quantity = i64::from(order.quantity.0);
+        match side {
+            Side::Buy => require(cash.available() >= cost, RejectReason::AggregateExposure)?,
+            Side::Sell => require(shares.available() >= quantity, RejectReason::AggregateExposure)?,
             Side::SellShort | Side::SellShortExempt => {
-                let short = i64::from(order.quantity.0) - shares.available();
-                let is_allowed = self.short_limits.allow((owner, port.firm), id, short);
+                let short = quantity - shares.available();
+                let is_allowed = self.short_limits.allow(owner, port.firm, id, short);
                 require(is_allowed, RejectReason::ShortSellRestricted)?;
-                true
             }
+        }
+        let (cash, shares) = match existing {
+            Some(both) => both,
+            None => open_balances(&mut self.wallet, owner, assets)?,
         };
-        require(is_covered, RejectReason::AggregateExposure)?;
-        let (firm, account) = (port.firm, row.id);
-        let (cash, shares) =
-            balances.map_or_else(|| open_balances(&mut self.wallet, owner, assets), Ok)?;
-        (row.cash, row.shares) = (cash, shares);
+
+        // The order has passed. Its account remembers it, and its balances for the next order.
+        account.cash = cash;
+        account.shares = shares;
         if let Some(new) = recent {
-            self.recent.note((owner, &mut row.recent), new);
+            self.recent.add(owner, &mut account.recent, new);
         }
         Ok(AdmittedOrder {
             instrument: id,
@@ -328,9 +357,9 @@ impl OrderManager {
             worth,
             side,
             immediate,
-            account,
+            account: account.id,
             owner,
-            firm,
+            firm: port.firm,
             cash,
             shares,
             notional,
@@ -340,6 +369,23 @@ impl OrderManager {
             is_fast,
             was_open: false,
         })
+    }
+
+    /// Checks that the quantity is in range, and in whole lots unless it closes an odd lot.
+    #[inline(always)]
+    fn check_quantity(
+        &self,
+        order: &NewOrder,
+        named: NamedRows,
+        instrument: &Instrument,
+    ) -> Result<(), RejectReason> {
+        let is_in_range = (Quantity(1)..=Quantity::MAX).contains(&order.quantity);
+        require(is_in_range, RejectReason::InvalidQuantity)?;
+        let is_whole = order.quantity.0.is_multiple_of(instrument.lot_size);
+        require(
+            is_whole || self.closes_odd_lot(order, named, instrument),
+            RejectReason::InvalidQuantity,
+        )
     }
 
     /// Whether the order gets rid of the part of a lot that its account holds or is short.
@@ -450,6 +496,21 @@ pub(crate) fn successor(
     }
 }
 
+/// Checks that an order names no firm, or that of its port.
+#[inline(always)]
+fn check_firm_code(order: &NewOrder, port: &Port) -> Result<(), RejectReason> {
+    let names_firm = order.firm != [0; 4] && order.firm != *b"    ";
+    require(!names_firm || order.firm == port.firm_code.0, RejectReason::FirmNotAuthorized)
+}
+
+/// Checks that the account may trade, and for a short sale that it may sell short.
+#[inline(always)]
+fn check_account(account: &Account, side: Side) -> Result<(), RejectReason> {
+    require(account.status == AccountStatus::Approved, RejectReason::FirmNotAuthorized)?;
+    require(!is_short(side) || account.short_allowed, RejectReason::ShortSellRestricted)
+}
+
+/// Checks a limit price, or that the instrument can take a market order of this kind.
 #[inline(always)]
 fn check_price(
     order: &NewOrder,
@@ -458,11 +519,11 @@ fn check_price(
 ) -> Result<(), RejectReason> {
     let price = order.price;
     if price == Price::MARKET {
-        let may = match cross_of(order) {
+        let is_allowed = match cross_of(order) {
             Some(_) => instrument.trading.collar > Price(0),
             None => immediate && instrument.reference() > Price(0),
         };
-        return require(may, RejectReason::MarketOrderNotAllowed);
+        return require(is_allowed, RejectReason::MarketOrderNotAllowed);
     }
     instrument.check_limit(price)
 }
@@ -478,6 +539,7 @@ pub(super) const fn is_short(side: Side) -> bool {
     matches!(side, Side::SellShort | Side::SellShortExempt)
 }
 
+/// Fails with `otherwise` unless `rule` holds.
 pub(super) fn require(rule: bool, otherwise: RejectReason) -> Result<(), RejectReason> {
     if rule { Ok(()) } else { Err(otherwise) }
 }

@@ -39,7 +39,7 @@ pub(super) struct ClientOrderIds {
     of_firm: Vec<Window>,
     /// The number of ids that each port has used.
     of_port: Vec<u32>,
-    /// So many of a port's last ids stay, however busy the firm's other ports are.
+    /// This many of a port's last ids stay, however busy the firm's other ports are.
     port_window: u32,
     seed: IndexSeed,
 }
@@ -193,20 +193,22 @@ impl OrderManager {
     pub(crate) fn use_client_order_id(
         &mut self,
         order: &NewOrder,
-        (account, firm): (u32, FirmId),
+        account: u32,
+        firm: FirmId,
         identity: &Identity,
     ) {
         let used = UsedId { account, id: identity.id };
         if let Some(hand) = self.client_order_ids.hand {
             self.sweep_ids(hand, &used);
         }
-        let (size, ids) = (self.id_window(firm), &mut self.client_order_ids);
+        let size = self.id_window(firm);
+        let ids = &mut self.client_order_ids;
         let mut origin = Origin::default();
         if self.rules.ids_have_a_window() {
-            let (port, channel, number) =
-                (order.header.port, order.user_ref_idx, order.user_ref_num);
+            let port = order.header.port;
             let place = ids.of_port[port.0 as usize].saturating_add(1);
-            origin = Origin { port, channel, number, place };
+            origin =
+                Origin { port, channel: order.user_ref_idx, number: order.user_ref_num, place };
         }
         ids.insert((firm, ids.next_place(firm)), size, used, origin);
     }

@@ -1,5 +1,5 @@
-//! What an order holds and counts when it is entered, releases when it is canceled, and settles
-//! when it trades.
+//! Holds: an order holds cash or shares when it is entered, releases them when it is canceled, and
+//! pays out of them when it trades.
 //!
 //! Only this module changes the wallet's holds and the day's counts of shares and value, and it
 //! changes both together, for the account and its firm. A count that exceeds the largest number
@@ -8,6 +8,7 @@
 
 use rialto_protocol::types::{FirmId, Quantity, Side, notional};
 
+use super::firm_activity::FirmCounts;
 use super::wallet::Activity;
 use super::{AdmittedOrder, Asset, Balance, BalanceId, OpenOrder, OrderManager, Settlement};
 
@@ -46,6 +47,7 @@ impl OrderManager {
         match side {
             Side::Buy => self.wallet.hold(cash, notional + admitted.fee_hold),
             Side::Sell if !admitted.was_open => self.wallet.hold(shares, quantity.0.into()),
+            // Short sales and triggered stop orders need no available shares.
             _ => self.wallet.hold_short(shares, quantity),
         }
         self.count_shares(firm, shares, quantity.0.into());
@@ -55,7 +57,7 @@ impl OrderManager {
     /// Holds what a resting order needs for its `open` shares of this value, and counts them.
     /// Enough must be available: the order has passed the checks, or held it before.
     #[inline(always)]
-    pub(crate) fn hold_resting(&mut self, order: &OpenOrder, (open, notional): (Quantity, i64)) {
+    pub(crate) fn hold_resting(&mut self, order: &OpenOrder, open: Quantity, notional: i64) {
         self.hold(order, &Need::of(order, open, notional));
     }
 
@@ -70,18 +72,19 @@ impl OrderManager {
         value
     }
 
+    /// Applies `need` to the balances and the firm of a resting order.
     #[inline(always)]
     fn hold(&mut self, order: &OpenOrder, need: &Need) {
         let &OpenOrder { side, firm, cash, shares, instrument, .. } = order;
         let row = self.firms.get_mut(firm.0.into()).expect("it has accounts");
         let traded = self.instruments.get(instrument.0.into()).expect("it trades");
-        let of_firm = self.firm_activity.of_order((firm, row), (instrument, traded));
+        let of_firm = self.firm_activity.of_order(firm, row, instrument, traded.currency);
         need.hold(side, self.wallet.pair_mut(cash, shares), of_firm);
     }
 
     /// Releases what was held for part of an order, and no longer counts it.
-    pub(crate) fn release(&mut self, rest: &Remainder) {
-        let &Remainder { side, firm, cash, shares, value, quantity } = rest;
+    pub(crate) fn release(&mut self, remainder: &Remainder) {
+        let &Remainder { side, firm, cash, shares, value, quantity } = remainder;
         self.count_shares(firm, shares, -i64::from(quantity.0));
         self.count_open(firm, cash, side, -value);
         if side.is_buy() {
@@ -103,8 +106,8 @@ impl OrderManager {
     pub(crate) fn settle(&mut self, fill: &Settlement) {
         self.wallet.settle(fill);
         let &Settlement { notional, buyer_hold, seller_value, .. } = fill;
-        self.count_trade(fill.buyer_firm, fill.buyer_cash, Side::Buy, (buyer_hold, notional));
-        self.count_trade(fill.seller_firm, fill.seller_cash, Side::Sell, (seller_value, notional));
+        self.count_trade(fill.buyer_firm, fill.buyer_cash, Side::Buy, buyer_hold, notional);
+        self.count_trade(fill.seller_firm, fill.seller_cash, Side::Sell, seller_value, notional);
     }
 
     /// Counts what an account and its firm traded, instead of its value while it was open.
@@ -114,12 +117,13 @@ impl OrderManager {
         firm: FirmId,
         cash: BalanceId,
         side: Side,
-        (was_open, traded): (i64, i64),
+        was_open: i64,
+        traded: i64,
     ) {
         let balance = self.wallet.get_mut(cash);
         let Asset::Cash(currency) = balance.asset else { unreachable!("value is cash") };
-        balance.today.trade(side, (was_open, traded));
-        self.firm_value_mut(firm, currency).trade(side, (was_open, traded));
+        balance.today.trade(side, was_open, traded);
+        self.firm_value_mut(firm, currency).trade(side, was_open, traded);
     }
 
     /// Changes the counted value of an account's open orders on one side, and of its firm's.
@@ -157,12 +161,9 @@ impl Need {
     /// Holds and counts this in an account's balances, and counts it for its firm; less if it is
     /// negative.
     #[inline(always)]
-    fn hold(
-        &self,
-        side: Side,
-        [cash, shares]: [&mut Balance; 2],
-        (firm_shares, firm_value): (&mut i64, &mut Activity),
-    ) {
+    fn hold(&self, side: Side, [cash, shares]: [&mut Balance; 2], firm: FirmCounts<'_>) {
+        let FirmCounts { shares: firm_shares, value: firm_value } = firm;
+        // A buy holds cash and a sale shares; both count their value and their shares.
         let is_buy = side.is_buy();
         cash.hold_more(if is_buy { self.notional + self.fee } else { 0 });
         count(cash.today.open_mut(side), self.notional);
@@ -180,7 +181,7 @@ impl Activity {
     }
 
     /// Counts what was traded on a side, instead of its value while it was open.
-    fn trade(&mut self, side: Side, (was_open, traded): (i64, i64)) {
+    fn trade(&mut self, side: Side, was_open: i64, traded: i64) {
         count(self.open_mut(side), traded - was_open);
         count(if side.is_buy() { &mut self.bought } else { &mut self.sold }, traded);
     }

@@ -7,13 +7,22 @@ use rialto_protocol::types::{
 };
 
 use super::checks::{fee_hold, has_place, open_balances, require};
-use super::limits::OrderLimits;
+use super::limits::{LimitKey, OrderLimits};
 use super::phase::check_phase;
 use super::risk::{MARKET_COLLAR, collar_price};
 use super::terms::{EXPIRE_TIME_S_MAX, check_terms};
 use super::{
     AdmittedOrder, Asset, BalanceId, FeeMeter, NamedRows, OpenOrder, OrderManager, Trading,
 };
+
+/// The stop price of an order that is being checked.
+#[derive(Clone, Copy)]
+pub(crate) struct StopState {
+    /// The stop price, if the order is to wait for it.
+    pub(crate) waits_for: Option<Price>,
+    /// Whether its original was triggered. Only then may the market have passed the stop price.
+    pub(crate) was_triggered: bool,
+}
 
 /// The order with a time in force that the other checks know.
 fn for_today(order: &NewOrder) -> NewOrder {
@@ -71,20 +80,22 @@ pub(crate) fn lifetime(
 }
 
 impl OrderManager {
-    /// As [`OrderManager::admit`], for an order that takes the place of `original`, if any. One
-    /// that waits for `stop` is checked as if the market traded there, which it may
-    /// have done already only if the original `was_triggered`.
+    /// As [`OrderManager::admit`], for an order that takes the place of `original`, if any. A
+    /// waiting stop order is checked as if the market traded at its stop price.
     #[inline(never)]
     pub(crate) fn admit_conditional(
         &mut self,
-        (order, named): (&NewOrder, NamedRows),
-        (stop, was_triggered): (Option<Price>, bool),
+        order: &NewOrder,
+        named: NamedRows,
+        stop: StopState,
         original: Option<&OpenOrder>,
         now: Nanos,
         best_bid: &dyn Fn(InstrumentId) -> Option<Price>,
     ) -> Result<AdmittedOrder, u16> {
+        let StopState { waits_for: stop, was_triggered } = stop;
         let lasts = order.time_in_force == Conditions::GOOD_TILL_CANCELED;
-        let (code, mut order) = (RejectReason::code, for_today(order));
+        let code = RejectReason::code;
+        let mut order = for_today(order);
         let id = named.instrument.ok_or(RejectReason::InvalidSymbol.code())?;
         let buys = order.side == Side::Buy.byte();
         let protected = stop
@@ -94,6 +105,7 @@ impl OrderManager {
         let row = self.instruments.get_mut(id.0.into()).expect("it was found");
         let real @ Trading { last_price, phase, .. } = row.trading;
         let day = row.day;
+        // The instrument shows the stop price during the checks, and is restored after them.
         if let Some(stop) = stop {
             check_phase(phase).map_err(code)?;
             require(stop <= Price::MAX && row.ticks().allows(stop), RejectReason::InvalidPrice)
@@ -115,17 +127,17 @@ impl OrderManager {
         }
         let replaced = u32::from(original.is_some());
         let now = (original.is_none() && stop.is_none()).then_some(now);
-        let checked = self.run_checks((&order, named), (now, replaced), |id| {
-            best_bid(id).filter(|_| stop.is_none())
-        });
+        let checked = self
+            .run_checks(&order, named, now, replaced, |id| best_bid(id).filter(|_| stop.is_none()));
         let row = self.instruments.get_mut(id.0.into()).expect("as above");
-        (row.trading, row.day) = (real, day);
+        row.trading = real;
+        row.day = day;
         let it = checked.map_err(code)?;
         if protection.is_some() && self.limits_of(it.owner, id).no_market_orders {
             return Err(RejectReason::MarketOrderNotAllowed.code());
         }
         if stop.is_some() {
-            self.check_room(order.header.port, id, (it.cash, it.shares), replaced).map_err(code)?;
+            self.check_room(order.header.port, id, it.cash, it.shares, replaced).map_err(code)?;
         }
         Ok(AdmittedOrder {
             executed: original.map_or(Quantity::ZERO, |it| it.executed),
@@ -164,7 +176,8 @@ impl OrderManager {
         let firm = self.accounts.get(owner).expect("accounts stay").firm;
         let mut copies =
             [Asset::Cash(currency), Asset::Shares(id)].map(|it| self.wallet.copy(owner, it));
-        self.limits.resolve(&mut copies.each_mut(), (owner, firm), (id, currency)).0
+        let key = LimitKey { account: owner, firm, instrument: id, currency };
+        self.limits.resolve(&mut copies.each_mut(), key).0
     }
 
     /// Admits a triggered stop order at a price within its limit. It has been open all the time, so
@@ -223,7 +236,8 @@ impl OrderManager {
         &mut self,
         port: PortId,
         id: InstrumentId,
-        (cash, shares): (BalanceId, BalanceId),
+        cash: BalanceId,
+        shares: BalanceId,
         replaced: u32,
     ) -> Result<(), RejectReason> {
         let port = self.ports.get(port.0).expect("orders come from ports");
@@ -233,8 +247,7 @@ impl OrderManager {
         let open = self.accounts.get(owner).expect("it has balances").open_orders;
         let (limits, _) = self.limits.resolve(
             &mut self.wallet.pair_mut(cash, shares),
-            (owner, port.firm),
-            (id, currency),
+            LimitKey { account: owner, firm: port.firm, instrument: id, currency },
         );
         require(!limits.restricted, RejectReason::RestrictedStock)?;
         let is_within = open - replaced < limits.open_orders_max
@@ -273,10 +286,12 @@ impl OrderManager {
             && (Price(1)..=Price::MAX).contains(&order.worth())
             && (1..=Quantity::MAX.0.saturating_sub(order.executed.0)).contains(&open.0)
             && order.fee.is_sound();
-        let add = |(id, amount): (BalanceId, i64)| {
-            held[id.index()] = held[id.index()].saturating_add(amount);
-        };
-        is_sound && self.parked_need(order, open).map(add).is_some()
+        if !is_sound {
+            return false;
+        }
+        let Some((id, amount)) = self.parked_need(order, open) else { return false };
+        held[id.index()] = held[id.index()].saturating_add(amount);
+        true
     }
 
     /// Gives a parked order, which holds nothing now, today's balances and fees. Returns its value,
@@ -314,7 +329,7 @@ impl OrderManager {
         };
         (order.cash, order.shares) =
             open_balances(&mut self.wallet, owner, assets).map_err(lapse)?;
-        self.check_room(order.port, order.instrument, (order.cash, order.shares), 0)
+        self.check_room(order.port, order.instrument, order.cash, order.shares, 0)
             .map_err(lapse)?;
         let need = self.parked_need(order, open);
         let is_covered = need.is_some_and(|(id, amount)| self.wallet.get(id).available() >= amount);

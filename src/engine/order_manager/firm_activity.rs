@@ -11,7 +11,7 @@ use rialto_runtime::sys::memory::{prefer_huge_pages, prefetch_in};
 
 use super::table::index;
 use super::wallet::Activity;
-use super::{Capacity, Firm, Instrument, OrderManager};
+use super::{Capacity, Firm, OrderManager};
 
 mod snapshot;
 
@@ -27,6 +27,14 @@ pub(crate) struct FirmActivity {
     value: Vec<Activity>,
 }
 
+/// The two counts of a firm that an order changes.
+pub(super) struct FirmCounts<'a> {
+    /// Shares of the order's instrument.
+    pub(super) shares: &'a mut i64,
+    /// Value in the instrument's currency.
+    pub(super) value: &'a mut Activity,
+}
+
 /// The currency whose value is stored in the firms' rows.
 const FIRST: CurrencyId = CurrencyId(1);
 
@@ -36,7 +44,7 @@ const FIRST: CurrencyId = CurrencyId(1);
 const PADDING: usize = 8;
 
 impl FirmActivity {
-    /// Without any definition.
+    /// Creates the counts for a market without definitions.
     pub(super) fn new(capacity: &Capacity) -> Self {
         let &Capacity { firms, currencies, instruments, .. } = capacity;
         let stride = usize::from(firms) + PADDING;
@@ -59,7 +67,7 @@ impl FirmActivity {
         self.shares[self.place(instrument.0, firm)]
     }
 
-    /// The same count, mutable.
+    /// As [`FirmActivity::shares`], mutable.
     pub(super) fn shares_mut(&mut self, firm: FirmId, instrument: InstrumentId) -> &mut i64 {
         let place = self.place(instrument.0, firm);
         &mut self.shares[place]
@@ -69,16 +77,18 @@ impl FirmActivity {
     #[inline(always)]
     pub(super) fn value<'a>(
         &'a self,
-        (id, firm): (FirmId, &'a Firm),
+        id: FirmId,
+        firm: &'a Firm,
         currency: CurrencyId,
     ) -> &'a Activity {
         self.value_place(currency, id).map_or(&firm.today, |place| &self.value[place])
     }
 
-    /// The same value, mutable.
+    /// As [`FirmActivity::value`], mutable.
     fn value_mut<'a>(
         &'a mut self,
-        (id, firm): (FirmId, &'a mut Firm),
+        id: FirmId,
+        firm: &'a mut Firm,
         currency: CurrencyId,
     ) -> &'a mut Activity {
         match self.value_place(currency, id) {
@@ -87,26 +97,28 @@ impl FirmActivity {
         }
     }
 
-    /// Both counts that an order for this instrument changes: the firm's shares and its value.
+    /// The firm's counts that an order for this instrument changes.
     #[inline(always)]
     pub(super) fn of_order<'a>(
         &'a mut self,
-        (id, firm): (FirmId, &'a mut Firm),
-        (instrument, row): (InstrumentId, &Instrument),
-    ) -> (&'a mut i64, &'a mut Activity) {
+        id: FirmId,
+        firm: &'a mut Firm,
+        instrument: InstrumentId,
+        currency: CurrencyId,
+    ) -> FirmCounts<'a> {
         let shares = self.place(instrument.0, id);
-        let value = match self.value_place(row.currency, id) {
+        let value = match self.value_place(currency, id) {
             None => &mut firm.today,
             Some(place) => &mut self.value[place],
         };
-        (&mut self.shares[shares], value)
+        FirmCounts { shares: &mut self.shares[shares], value }
     }
 
     /// Prefetches the counts that an order of a firm changes.
     #[inline(always)]
-    pub(crate) fn prefetch(&self, firm: FirmId, (instrument, row): (InstrumentId, &Instrument)) {
+    pub(crate) fn prefetch(&self, firm: FirmId, instrument: InstrumentId, currency: CurrencyId) {
         prefetch_in(&self.shares, self.place(instrument.0, firm));
-        if let Some(place) = self.value_place(row.currency, firm) {
+        if let Some(place) = self.value_place(currency, firm) {
             prefetch_in(&self.value, place);
         }
     }
@@ -138,13 +150,13 @@ impl OrderManager {
     /// See [`FirmActivity::value`].
     pub(super) fn firm_value(&self, firm: FirmId, currency: CurrencyId) -> Activity {
         let row = self.firms.get(firm.0.into()).expect("it has accounts");
-        *self.firm_activity.value((firm, row), currency)
+        *self.firm_activity.value(firm, row, currency)
     }
 
     /// See [`FirmActivity::value_mut`].
     pub(super) fn firm_value_mut(&mut self, firm: FirmId, currency: CurrencyId) -> &mut Activity {
         let row = self.firms.get_mut(firm.0.into()).expect("it has accounts");
-        self.firm_activity.value_mut((firm, row), currency)
+        self.firm_activity.value_mut(firm, row, currency)
     }
 
     /// A firm's counts for its limits, in the form of a balance's counts.

@@ -81,14 +81,17 @@ impl Guess {
     pub(super) fn balances(
         self,
         wallet: &Wallet,
-        (account, row): (u32, &Account),
+        account: u32,
+        row: &Account,
         [cash, shares]: [Asset; 2],
     ) -> Option<(BalanceId, BalanceId)> {
+        // The account's row remembers the balances of its last order.
         let likely_shares =
             if self.shares == BalanceId::default() { row.shares } else { self.shares };
         let is_cash = wallet.is(row.cash, account, cash);
         let cash = if is_cash { row.cash } else { wallet.find(account, cash)? };
         let is_shares = wallet.is(likely_shares, account, shares);
-        Some((cash, if is_shares { likely_shares } else { wallet.find(account, shares)? }))
+        let shares = if is_shares { likely_shares } else { wallet.find(account, shares)? };
+        Some((cash, shares))
     }
 }

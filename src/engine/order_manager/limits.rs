@@ -37,7 +37,18 @@ const KEYS: usize = 13;
 /// The longest duplicate window: a day, in milliseconds.
 const WINDOW_MS_MAX: u64 = 86_400_000;
 
-/// What a limit applies to.
+/// The account and the instrument whose limits are wanted.
+#[derive(Clone, Copy)]
+pub(super) struct LimitKey {
+    /// The account's dense number.
+    pub(super) account: u32,
+    pub(super) firm: FirmId,
+    pub(super) instrument: InstrumentId,
+    /// The instrument's currency.
+    pub(super) currency: CurrencyId,
+}
+
+/// The scope and the rows to which a limit applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subject {
     /// The scope, which determines the meaning of the other fields.
@@ -187,35 +198,29 @@ impl Limits {
     pub(super) fn resolve(
         &mut self,
         [cash, shares]: &mut [&mut Balance; 2],
-        owner: (u32, FirmId),
-        traded: (InstrumentId, CurrencyId),
+        key: LimitKey,
     ) -> (&OrderLimits, &Exposure) {
-        // Before any is resolved, because discarding them would invalidate the other.
+        // Room for both profiles is made first: discarding them later would invalidate the first.
         if self.profiles.are_full() {
             self.forget_profiles();
         }
-        let of_account = self.place(cash, owner, (InstrumentId::NONE, traded.1));
+        let of_account = self.place(cash, LimitKey { instrument: InstrumentId::NONE, ..key });
         let position =
-            if self.are_own(traded.0) { self.place(shares, owner, traded) } else { of_account };
+            if self.has_own_limits(key.instrument) { self.place(shares, key) } else { of_account };
         (&self.profiles.get(position).position, &self.profiles.get(of_account).exposure)
     }
 
     /// Whether the instrument may have limits of its own: for everyone, a firm or an account.
-    fn are_own(&self, InstrumentId(instrument): InstrumentId) -> bool {
-        self.instruments.get(usize::from(instrument)).is_some_and(|&are_own| are_own)
+    fn has_own_limits(&self, InstrumentId(instrument): InstrumentId) -> bool {
+        self.instruments.get(usize::from(instrument)).is_some_and(|&has_own| has_own)
     }
 
     /// The place of the profile to which a balance refers. It is resolved if a limit has changed
     /// since the last time.
     #[inline(always)]
-    fn place(
-        &mut self,
-        balance: &mut Balance,
-        owner: (u32, FirmId),
-        traded: (InstrumentId, CurrencyId),
-    ) -> u32 {
+    fn place(&mut self, balance: &mut Balance, key: LimitKey) -> u32 {
         if balance.profile.generation != self.generation {
-            let place = self.resolve_anew(owner, traded);
+            let place = self.resolve_anew(key.account, key.firm, key.instrument, key.currency);
             balance.profile = ProfileRef { generation: self.generation, place };
         }
         balance.profile.place
@@ -226,10 +231,13 @@ impl Limits {
     #[cold]
     fn resolve_anew(
         &mut self,
-        (account, firm): (u32, FirmId),
-        (instrument, CurrencyId(currency)): (InstrumentId, CurrencyId),
+        account: u32,
+        firm: FirmId,
+        instrument: InstrumentId,
+        CurrencyId(currency): CurrencyId,
     ) -> u32 {
-        let (firm, symbol) = (u32::from(firm.0), instrument.0);
+        let firm = u32::from(firm.0);
+        let symbol = instrument.0;
         let numbers = self.numbers_of([
             Subject::new(RiskScope::FirmSymbol, firm, symbol),
             Subject::new(RiskScope::Firm, firm, 0),
@@ -289,15 +297,18 @@ impl OrderManager {
     pub(crate) fn prefetch_limits(
         &self,
         instrument: InstrumentId,
-        (shares, cash): (BalanceId, BalanceId),
+        shares: BalanceId,
+        cash: BalanceId,
     ) {
         let prefetch_profile = |id: BalanceId| {
             let balance = self.wallet.balances().get(id.index());
             let profile = balance.and_then(|row| self.limits.profiles.find(row.profile.place));
-            profile.map(prefetch);
+            if let Some(profile) = profile {
+                prefetch(profile);
+            }
         };
         prefetch_profile(cash);
-        if self.limits.are_own(instrument) {
+        if self.limits.has_own_limits(instrument) {
             prefetch_profile(shares);
         }
     }

@@ -50,7 +50,7 @@ pub use changes::RATIO_MAX;
 pub(crate) use checks::{AdmittedOrder, NamedRows, SelfMatch, successor};
 use client_order_ids::ClientOrderIds;
 pub(crate) use commitments::Remainder;
-pub(crate) use conditions::{as_triggered, lifetime};
+pub(crate) use conditions::{StopState, as_triggered, lifetime};
 use controls::Controls;
 pub use definitions::{Account, Currency, Firm, Instrument, OrderManager};
 pub(crate) use definitions::{DISABLED_BY_FIRM, DISABLED_BY_STOP, DISABLED_BY_VENUE};

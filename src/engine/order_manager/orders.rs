@@ -215,16 +215,17 @@ impl OpenOrders {
     }
 
     /// Appends the open orders of a port that pass a filter to `found`, the oldest first.
-    /// Returns the number of orders that it has looked at.
+    /// Returns the number of orders that it has visited.
     pub(crate) fn list_in(
         &mut self,
-        of: (&Port, Filter),
+        port: &Port,
+        filter: Filter,
         found: &mut Vec<(OrderRef, OrderHandle)>,
     ) -> usize {
         let Self { orders, by_filter, .. } = self;
-        by_filter
-            .index_for(of.1)
-            .visit(orders, of, |it| found.push((orders[index(it.0)].order, it)))
+        by_filter.index_for(filter).visit(orders, (port, filter), |handle| {
+            found.push((orders[index(handle.0)].order, handle));
+        })
     }
 
     pub(super) fn prefault(&mut self) {

@@ -65,7 +65,8 @@ impl RecentOrders {
     #[inline(always)]
     pub(super) fn has(
         &self,
-        (account, marks): (u32, &RecentMarks),
+        account: u32,
+        marks: &RecentMarks,
         &Marked { order: ref new, mark }: &Marked,
         window_ms: u32,
     ) -> bool {
@@ -84,7 +85,7 @@ impl RecentOrders {
 
     /// Stores an order in place of the oldest.
     #[inline(always)]
-    pub(super) fn note(&mut self, (account, marks): (u32, &mut RecentMarks), new: Marked) {
+    pub(super) fn add(&mut self, account: u32, marks: &mut RecentMarks, new: Marked) {
         let at = usize::from(marks.next) % RECENT_MAX;
         marks.marks[at] = new.mark;
         self.rings[account as usize - 1][at] = new.order;
@@ -112,7 +113,7 @@ impl RecentOrders {
                 orders.len() <= RECENT_MAX && orders.iter().all(|order| !order.quantity.is_zero());
             consistent(sound, "invalid recent orders of an account")?;
             for order in orders {
-                self.note((account, &mut row.recent), order.marked());
+                self.add(account, &mut row.recent, order.marked());
             }
         }
         Ok(())
@@ -172,24 +173,25 @@ mod tests {
         let instrument = InstrumentId(1);
         let has = |recent: &RecentOrders, marks: &RecentMarks, order: &NewOrder, millis| {
             let now = NOW.after(Nanos::from_millis(millis));
-            recent.has((1, marks), &RecentOrder::new(order, instrument, now).marked(), WINDOW_MS)
+            recent.has(1, marks, &RecentOrder::new(order, instrument, now).marked(), WINDOW_MS)
         };
-        recent.note((1, &mut marks), RecentOrder::new(&order(7), instrument, NOW).marked());
+        recent.add(1, &mut marks, RecentOrder::new(&order(7), instrument, NOW).marked());
         assert!(has(&recent, &marks, &order(7), 9));
         assert!(!has(&recent, &marks, &order(7), 10));
         assert!(!has(&recent, &marks, &order(8), 0));
         assert!(!has(&recent, &marks, &NewOrder { quantity: Quantity(6), ..order(7) }, 0));
         assert!(!has(&recent, &marks, &NewOrder { side: b'S', ..order(7) }, 0));
         assert!(!recent.has(
-            (1, &marks),
+            1,
+            &marks,
             &RecentOrder::new(&order(7), InstrumentId(2), NOW).marked(),
             WINDOW_MS
         ));
         for price in 100..115 {
-            recent.note((1, &mut marks), RecentOrder::new(&order(price), instrument, NOW).marked());
+            recent.add(1, &mut marks, RecentOrder::new(&order(price), instrument, NOW).marked());
         }
         assert!(has(&recent, &marks, &order(7), 0));
-        recent.note((1, &mut marks), RecentOrder::new(&order(200), instrument, NOW).marked());
+        recent.add(1, &mut marks, RecentOrder::new(&order(200), instrument, NOW).marked());
         assert!(!has(&recent, &marks, &order(7), 0), "sixteen others came");
         assert!(has(&recent, &marks, &order(100), 0));
     }
@@ -203,14 +205,16 @@ mod tests {
         let other = other.expect("one of 2^24 orders has an equal 16-bit mark");
         let (mut recent, mut marks) = (RecentOrders::new(1), RecentMarks::default());
         recent.add_account();
-        recent.note((1, &mut marks), RecentOrder::new(&order(1), InstrumentId(1), NOW).marked());
+        recent.add(1, &mut marks, RecentOrder::new(&order(1), InstrumentId(1), NOW).marked());
         assert!(!recent.has(
-            (1, &marks),
+            1,
+            &marks,
             &RecentOrder::new(&other, InstrumentId(1), NOW).marked(),
             WINDOW_MS
         ));
         assert!(recent.has(
-            (1, &marks),
+            1,
+            &marks,
             &RecentOrder::new(&order(1), InstrumentId(1), NOW).marked(),
             WINDOW_MS
         ));

@@ -51,6 +51,7 @@ use rialto_protocol::types::{
     InstrumentId, Nanos, Phase, PortId, Price, Quantity, RejectReason, RiskKey, Rules, Side, Ticks,
 };
 
+use super::checks::require;
 use super::limits::{Exposure, ExposureMax, OrderLimits};
 use super::symbol_messages::SymbolMessages;
 use super::wallet::Activity;
@@ -79,7 +80,8 @@ pub(super) fn collar_price(reference: Price, collar: u32, ticks: Ticks<'_>, buys
 }
 
 impl OrderManager {
-    /// Counts a message of a port about an order of this instrument, if that exists.
+    /// Counts a port's message about an order, and checks the port's rate and its rate for the
+    /// instrument, if that exists.
     ///
     /// # Errors
     /// The reject reason of the exceeded rate.
@@ -94,15 +96,15 @@ impl OrderManager {
         now: Nanos,
     ) -> Result<(), RejectReason> {
         let row = self.ports.get_mut(port.0).expect("it has a session");
-        let is_taken = count_message((port, row), &mut self.symbol_messages, now);
-        require(is_taken, RejectReason::PortMessageRate)?;
+        let is_within_rate = count_port_message(port, row, &mut self.symbol_messages, now);
+        require(is_within_rate, RejectReason::PortMessageRate)?;
         if !self.limits.has(RiskKey::SymbolMessageRate) {
             return Ok(());
         }
         let Some(instrument) = instrument else { return Ok(()) };
         let most = self.instruments.get(instrument.0.into()).expect("found").symbol_messages_max;
         let most = most.min(row.symbol_messages_max);
-        let messages = self.symbol_messages.count((port, row), instrument);
+        let messages = self.symbol_messages.count(port, row, instrument);
         require(messages <= most, RejectReason::SymbolMessageRate)
     }
 
@@ -112,66 +114,78 @@ impl OrderManager {
     /// If the port does not exist. Callers have checked its session.
     pub(crate) fn count_message(&mut self, port: PortId, now: Nanos) -> bool {
         let row = self.ports.get_mut(port.0).expect("it has a session");
-        count_message((port, row), &mut self.symbol_messages, now)
+        count_port_message(port, row, &mut self.symbol_messages, now)
     }
 }
 
+/// Counts a message of a port. Returns false if the port has exceeded its rate in this second.
 #[inline(always)]
-fn count_message(
-    (port, row): (PortId, &mut Port),
+fn count_port_message(
+    id: PortId,
+    port: &mut Port,
     of_symbols: &mut SymbolMessages,
     now: Nanos,
 ) -> bool {
-    if row.rate_second != now.second() {
-        row.rate_second = now.second();
-        row.messages = 0;
-        of_symbols.clear((port, row));
+    if port.rate_second != now.second() {
+        port.rate_second = now.second();
+        port.messages = 0;
+        of_symbols.clear(id, port);
     }
-    row.messages = row.messages.saturating_add(1);
-    if row.room > 1 {
-        row.room -= 1;
+    port.messages = port.messages.saturating_add(1);
+    // While the port has room, its rate cannot be exceeded, and the limit is not even read.
+    if port.room > 1 {
+        port.room -= 1;
         return true;
     }
-    row.find_room();
-    row.messages <= row.messages_max
+    port.find_room();
+    port.messages <= port.messages_max
 }
 
-/// The worst price at which an order may trade, and the price at which its shares are held and
-/// counted. For a limit order both are the limit, except that a sale counts at the market's price
-/// if that is higher. A market order trades up to its collar, and counts on either side like a buy.
-/// An order without a limit for an auction has no worst price here; it counts at the instrument's
-/// collar, beyond which no auction trades it. During continuous trading the price band also bounds
-/// the worst price.
+/// The two prices that the checks derive from an order's own.
+#[derive(Clone, Copy)]
+pub(super) struct OrderPrices {
+    /// The worst price at which the order may trade.
+    pub(super) limit: Price,
+    /// The price at which its shares are held and counted.
+    pub(super) worth: Price,
+}
+
+/// Computes the prices of an order. During continuous trading the price band bounds its limit.
 #[inline(always)]
-pub(super) fn limit_of(
+pub(super) fn prices_of(
     order: &NewOrder,
     side: Side,
     limits: &OrderLimits,
-    (instrument, rules): (&Instrument, Rules),
+    instrument: &Instrument,
+    rules: Rules,
     best_bid: impl Fn() -> Option<Price>,
-) -> (Price, Price) {
+) -> OrderPrices {
     let Trading { phase, band_bps, .. } = instrument.trading;
-    let is_held = || cross_of(order).is_some();
+    let is_for_auction = || cross_of(order).is_some();
     let has_band =
-        band_bps != 0 && phase == Phase::Continuous && rules.band_is_a_limit() && !is_held();
+        band_bps != 0 && phase == Phase::Continuous && rules.band_is_a_limit() && !is_for_auction();
     let in_band = |limit| instrument.limit_in_band(limit, side.is_buy(), rules);
+
+    // A limit order counts at its limit, but a sale at the market's price if that is higher.
     if order.price != Price::MARKET {
         // The order's own limit is on a tick, so it stays if the band reaches it.
         let is_beyond = has_band && instrument.trading.is_beyond_band(order.price, side.is_buy());
         let limit = if is_beyond { in_band(order.price) } else { order.price };
         let market = if side.is_buy() { Price(0) } else { market_price(instrument, best_bid) };
-        return (limit, limit.max(market));
+        return OrderPrices { limit, worth: limit.max(market) };
     }
-    if is_held() {
-        return (Price::MARKET, instrument.trading.collar);
+    // A market order for an auction counts at the instrument's collar, which no auction exceeds.
+    if is_for_auction() {
+        return OrderPrices { limit: Price::MARKET, worth: instrument.trading.collar };
     }
+    // Any other market order trades up to its collar, and counts on either side like a buy.
     let collar = limits.collar.min(MARKET_COLLAR);
     let bound = |buys| {
         let ticks = instrument.ticks();
         instrument.within_limits(collar_price(instrument.reference(), collar, ticks, buys))
     };
     let limit = bound(side.is_buy());
-    (if has_band { in_band(limit) } else { limit }, bound(true))
+    OrderPrices { limit: if has_band { in_band(limit) } else { limit }, worth: bound(true) }
 }
 
 /// The price that a sale may bring now, 0 = unknown. Before an auction the best bid says little
@@ -185,7 +199,7 @@ fn market_price(instrument: &Instrument, best_bid: impl Fn() -> Option<Price>) -
     best_bid().map_or(reference, |bid| bid.max(reference))
 }
 
-/// What is counted for limits: of one account, or of all accounts of a firm.
+/// The use of the limits so far, by one account or by all accounts of a firm.
 #[derive(Clone, Copy)]
 pub(super) struct Usage {
     pub(super) open_orders: u32,
@@ -205,9 +219,9 @@ pub(super) struct RiskCheck<'a> {
     pub(super) reference: Price,
     /// The order's value.
     pub(super) notional: i64,
-    /// What is counted of its account.
+    /// The usage of the order's account.
     pub(super) account: Usage,
-    /// What is counted of its firm.
+    /// The usage of the order's firm.
     pub(super) firm: Usage,
 }
 
@@ -232,8 +246,8 @@ impl RiskCheck<'_> {
     #[inline(always)]
     fn is_within_all(&self, limits: &OrderLimits, lowest: u64) -> bool {
         let &Self { order: &NewOrder { price, quantity, .. }, reference, notional, .. } = self;
-        let (account, firm) = (&self.account, &self.firm);
-        let all = account.all() | firm.all() | notional.cast_unsigned();
+        let Self { account, firm, .. } = self;
+        let all_bits = account.bits() | firm.bits() | notional.cast_unsigned();
         let reference = reference.min(Price::MAX);
         let (lower, higher) =
             if self.side.is_buy() { (reference, price) } else { (price, reference) };
@@ -241,8 +255,8 @@ impl RiskCheck<'_> {
         // No exposure exceeds the sum of all that is counted.
         let exposure = account.value.sum().wrapping_add(firm.value.sum()).wrapping_add(notional);
         let rules = [
-            // So no sum overflows.
-            all >> 60 == 0,
+            // Every count is small enough that none of the sums has wrapped.
+            all_bits >> 60 == 0,
             !limits.restricted && price != Price::MARKET,
             quantity.0 <= limits.quantity_max,
             higher.0.saturating_sub(lower.0) * BASIS_POINTS
@@ -254,10 +268,12 @@ impl RiskCheck<'_> {
             firm.open_orders < limits.firm_open_orders_max,
             exposure.cast_unsigned() <= lowest,
         ];
+        // `&` instead of `all`, which would branch after each rule.
         rules.into_iter().fold(true, |all, rule| all & rule)
     }
 
-    /// Needed if a limit is exceeded, or if much of one for exposure is used up.
+    /// Checks the limits one by one. Needed only if one is exceeded, or if much of an exposure
+    /// limit is used up.
     #[cold]
     fn check_each(&self, limits: &OrderLimits, exposure: &Exposure) -> Result<(), RejectReason> {
         let &Self { order, side, immediate, reference, ref account, ref firm, .. } = self;
@@ -276,15 +292,15 @@ impl RiskCheck<'_> {
         let has_place = account.open_orders < limits.open_orders_max
             && firm.open_orders < limits.firm_open_orders_max;
         require(immediate || has_place, RejectReason::Other)?;
-        let within = exposure.account.takes(&account.value, side, notional)
-            && exposure.firm.takes(&firm.value, side, notional);
+        let within = exposure.account.allows(&account.value, side, notional)
+            && exposure.firm.allows(&firm.value, side, notional);
         require(within, RejectReason::AggregateExposure)
     }
 }
 
 impl Usage {
     /// Every bit that is set in a count of shares or value.
-    fn all(&self) -> u64 {
+    fn bits(&self) -> u64 {
         let &Activity { buys, bought, sells, sold } = &self.value;
         (self.shares | buys | bought | sells | sold).cast_unsigned()
     }
@@ -299,7 +315,7 @@ fn is_within_shares_limit(most: u64, counted: i64, quantity: Quantity) -> bool {
 
 impl ExposureMax {
     /// Whether another order of this value is within both limits.
-    fn takes(&self, value: &Activity, side: Side, notional: u64) -> bool {
+    fn allows(&self, value: &Activity, side: Side, notional: u64) -> bool {
         let (gross, net) = value.with(side, notional);
         let within = |most: u64, counted| most == u64::MAX || counted <= i128::from(most);
         within(self.gross, gross) && within(self.net, net)
@@ -314,7 +330,8 @@ fn is_within_collar(limit: Price, side: Side, collar: u32, reference: Price) -> 
         return true;
     }
     // Both prices are at most the highest, so the products fit 64 bits.
-    let (limit, reference) = (limit.0 * BASIS_POINTS, reference.min(Price::MAX).0);
+    let limit = limit.0 * BASIS_POINTS;
+    let reference = reference.min(Price::MAX).0;
     if side.is_buy() {
         limit <= reference * (BASIS_POINTS + u64::from(collar))
     } else {
@@ -335,16 +352,17 @@ impl Activity {
             return (i128::MAX, i128::MAX);
         }
         let wide = i128::from;
-        let (mut buys, mut sells) = (wide(buys), wide(sells));
-        *if side.is_buy() { &mut buys } else { &mut sells } += i128::from(notional);
+        let mut buys = wide(buys);
+        let mut sells = wide(sells);
+        if side.is_buy() {
+            buys += i128::from(notional);
+        } else {
+            sells += i128::from(notional);
+        }
         let long = buys - wide(sold);
         let short = sells - wide(bought);
         (buys + sells, long.max(short))
     }
-}
-
-fn require(rule: bool, otherwise: RejectReason) -> Result<(), RejectReason> {
-    if rule { Ok(()) } else { Err(otherwise) }
 }
 
 #[cfg(test)]

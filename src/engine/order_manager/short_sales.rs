@@ -22,14 +22,14 @@ impl ShortLimits {
         self.0.iter().map(|(&(scope, who, what), &value)| (Subject { scope, who, what }, value))
     }
 
-    /// Whether an account may be short by so many shares.
+    /// Whether an account may be short by this many shares.
     #[inline(never)]
-    pub(super) fn allow(&self, owner: (u32, FirmId), id: InstrumentId, shares: i64) -> bool {
+    pub(super) fn allow(&self, account: u32, firm: FirmId, id: InstrumentId, shares: i64) -> bool {
         self.0.is_empty()
-            || self.tightest(owner, id).is_none_or(|most| i128::from(shares) <= most.into())
+            || self.tightest(account, firm, id).is_none_or(|most| i128::from(shares) <= most.into())
     }
 
-    fn tightest(&self, (account, firm): (u32, FirmId), id: InstrumentId) -> Option<u64> {
+    fn tightest(&self, account: u32, firm: FirmId, id: InstrumentId) -> Option<u64> {
         let subjects = [
             (RiskScope::Venue, 0, 0),
             (RiskScope::Symbol, 0, id.0),
@@ -74,7 +74,7 @@ impl OrderManager {
     pub(super) fn short_value(&self, account: u32, currency: CurrencyId) -> i128 {
         let firm = self.accounts.get(account).expect("it exists").firm;
         let value = |row: &Instrument| {
-            self.short_limits.tightest((account, firm), row.id)?;
+            self.short_limits.tightest(account, firm, row.id)?;
             let short = -i128::from(self.wallet.copy(account, Asset::Shares(row.id)).total.min(0));
             Some(short * i128::from(row.reference().0) * i128::from(row.scale))
         };

@@ -14,22 +14,30 @@ pub(crate) struct Stream {
     pub(crate) position: Position,
 }
 
+/// The place of an event in a stream.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Link {
+    /// The event's number in the stream.
+    pub(crate) sequence: u32,
+    /// The distance in lines to the stream's previous event; 0 if there is none or it is too far.
+    pub(crate) distance: u32,
+}
+
 impl Stream {
     /// The last message.
     pub(crate) fn end(self) -> StreamEnd {
         StreamEnd { sequence: self.sequence, position: self.position }
     }
 
-    /// Adds an event at `position`. Returns its number and the distance in lines to the stream's
-    /// previous event, 0 if there is none or if it is too far.
+    /// Adds an event at `position`.
     #[inline(always)]
-    pub(crate) fn extend(&mut self, position: Position) -> (u32, u32) {
+    pub(crate) fn extend(&mut self, position: Position) -> Link {
         let lines = (position.0 - { self.position }.0) / LINE_BYTES as u64;
         let distance =
             if self.sequence == 0 { 0 } else { u32::try_from(lines).unwrap_or_default() };
         self.sequence = self.sequence.checked_add(1).expect("a stream is closed before its end");
         self.position = position;
-        (self.sequence, distance)
+        Link { sequence: self.sequence, distance }
     }
 }
 
@@ -40,9 +48,15 @@ mod tests {
     #[test]
     fn a_distance_beyond_32_bits_is_zero() {
         let mut stream = Stream::default();
-        assert_eq!(stream.extend(Position(128)), (1, 0));
-        assert_eq!(stream.extend(Position(256)), (2, 2));
-        assert_eq!(stream.extend(Position(256 + 64 * u64::from(u32::MAX))), (3, u32::MAX));
-        assert_eq!(stream.extend(Position(512 + 128 * u64::from(u32::MAX))), (4, 0));
+        assert_eq!(stream.extend(Position(128)), Link { sequence: 1, distance: 0 });
+        assert_eq!(stream.extend(Position(256)), Link { sequence: 2, distance: 2 });
+        assert_eq!(
+            stream.extend(Position(256 + 64 * u64::from(u32::MAX))),
+            Link { sequence: 3, distance: u32::MAX }
+        );
+        assert_eq!(
+            stream.extend(Position(512 + 128 * u64::from(u32::MAX))),
+            Link { sequence: 4, distance: 0 }
+        );
     }
 }

@@ -53,11 +53,11 @@ impl SymbolMessages {
 
     /// Counts a message of a port for an instrument, and returns the new count.
     #[inline(always)]
-    pub(super) fn count(&mut self, port: (PortId, &mut Port), instrument: InstrumentId) -> u32 {
-        let at = self.place(port.0, instrument);
+    pub(super) fn count(&mut self, id: PortId, port: &mut Port, instrument: InstrumentId) -> u32 {
+        let at = self.place(id, instrument);
         let messages = match self.counts.get_mut(at) {
             Some(count) if count.instrument == instrument => &mut count.messages,
-            _ => self.messages(port, instrument),
+            _ => self.messages(id, port, instrument),
         };
         *messages = messages.saturating_add(1);
         *messages
@@ -66,7 +66,8 @@ impl SymbolMessages {
     /// The count that a port's messages for an instrument belong to.
     fn messages<'a>(
         &'a mut self,
-        (id, port): (PortId, &'a mut Port),
+        id: PortId,
+        port: &'a mut Port,
         instrument: InstrumentId,
     ) -> &'a mut u32 {
         let places = self.places;
@@ -88,11 +89,12 @@ impl SymbolMessages {
     }
 
     /// Resets the counts of a port at the start of a new second.
-    pub(super) fn clear(&mut self, (id, port): (PortId, &mut Port)) {
+    pub(super) fn clear(&mut self, id: PortId, port: &mut Port) {
         if port.symbols_counted != 0 {
             let places = self.places;
             self.counts[first(places, id)..][..places].fill(Count::default());
-            (port.symbols_counted, port.other_messages) = (0, 0);
+            port.symbols_counted = 0;
+            port.other_messages = 0;
         }
     }
 
@@ -135,7 +137,7 @@ impl SymbolMessages {
                 && (others == 0 || used.len() == SYMBOLS_COUNTED_MAX);
             consistent(exist && once && fits, "invalid message counts of a port")?;
             for (instrument, messages) in used {
-                *self.messages((row.id, row), instrument) = messages;
+                *self.messages(row.id, row, instrument) = messages;
             }
             row.other_messages = others;
         }
@@ -174,14 +176,14 @@ mod tests {
         let messages = &mut manager.symbol_messages;
         // Multiples of 32, so that they collide in the table.
         let instrument = |number: u16| InstrumentId(number * 32);
-        let mut count = |number| messages.count((id, port), instrument(number));
+        let mut count = |number| messages.count(id, port, instrument(number));
         for number in 1..=most {
             assert_eq!(count(number), 1);
         }
         let others = [count(most + 1), count(most + 2)];
         assert_eq!((others, count(1), count(most)), ([1, 2], 2, 2));
-        messages.clear((id, port));
-        let mut count = |number| messages.count((id, port), instrument(number));
+        messages.clear(id, port);
+        let mut count = |number| messages.count(id, port, instrument(number));
         assert_eq!([count(most + 2), count(most + 1), count(most + 1)], [1, 1, 2]);
     }
 }

@@ -13,6 +13,14 @@ use super::{Instrument, OrderManager};
 /// Largest lifetime of a good-till-time order, in seconds: less than a day.
 pub(super) const EXPIRE_TIME_S_MAX: u32 = 86_399;
 
+/// The terms of an order that the later checks need.
+#[derive(Clone, Copy)]
+pub(super) struct Terms {
+    pub(super) side: Side,
+    /// Whether the order is immediate or cancel.
+    pub(super) immediate: bool,
+}
+
 /// Whether this is a fully displayed order for continuous trading that is immediate or for the day,
 /// and has no rare term. In continuous trading it would pass [`check_rare_terms`].
 #[inline(always)]
@@ -24,7 +32,7 @@ pub(super) fn is_ordinary(order: &NewOrder) -> bool {
         && matches!(order.display, b'Y' | b'A')
         && order.cross_type == b'N'
         && order.intermarket_sweep != b'Y';
-    // One branch for all of these is faster than one for each.
+    // All other terms must be absent. One branch for all of them is faster than one for each.
     let numbers = order.min_quantity.0
         | order.max_floor.0
         | order.expire_time_s
@@ -33,7 +41,7 @@ pub(super) fn is_ordinary(order: &NewOrder) -> bool {
         | order.discretion_peg_offset.cast_unsigned()
         | u32::from_ne_bytes(order.route);
     let letters = order.price_type | order.discretion_price_type | order.handling | order.trade_now;
-    usual && order.discretion_price.0 | u64::from(numbers) | u64::from(letters) == 0
+    usual && (order.discretion_price.0 | u64::from(numbers) | u64::from(letters)) == 0
 }
 
 impl OrderManager {
@@ -55,22 +63,22 @@ impl OrderManager {
     }
 }
 
-/// The side, and whether the order is immediate or cancel. `is_fast` skips the rare terms.
+/// Checks an order's terms. `is_fast` skips the rare ones.
 #[inline(always)]
 pub(super) fn check_terms(
     order: &NewOrder,
     instrument: &Instrument,
     is_fast: bool,
-) -> Result<(Side, bool), RejectReason> {
+) -> Result<Terms, RejectReason> {
     let side = Side::from_byte(order.side).ok_or(RejectReason::InvalidSide)?;
     require(!is_short(side) || instrument.short_allowed, RejectReason::ShortSellRestricted)?;
     let immediate = order.time_in_force == TimeInForce::ImmediateOrCancel.byte();
     if is_fast {
-        return Ok((side, immediate));
+        return Ok(Terms { side, immediate });
     }
     check_rare_terms(order, instrument, immediate)?;
     // An order for an auction rests until then, whatever its time in force.
-    Ok((side, immediate && cross_of(order).is_none()))
+    Ok(Terms { side, immediate: immediate && cross_of(order).is_none() })
 }
 
 /// Terms that the exchange does not support are rejected, not ignored: the participant would assume

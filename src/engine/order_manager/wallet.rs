@@ -48,7 +48,7 @@ impl BalanceId {
         index(self.0)
     }
 
-    /// The same place, `None` for the number 0.
+    /// As [`BalanceId::index`], but `None` for the number 0.
     pub(super) fn checked_index(self) -> Option<usize> {
         (self.0 as usize).checked_sub(1)
     }
@@ -181,6 +181,7 @@ pub struct Wallet {
     /// The sums that the balances should have. They are updated with every supply and every
     /// balance.
     kept: Sums,
+    /// Sums the balances a few at a time, and compares the result with `kept`.
     audit: Audit,
 }
 
@@ -335,6 +336,8 @@ impl Wallet {
         assert!(fill.buyer_fee_hold >= fill.buyer_fee.max(0), "a fee beyond its hold: {fill:?}");
         assert!(fill.seller_fee <= fill.notional, "a fee beyond the proceeds: {fill:?}");
         let quantity = i64::from(fill.quantity.0);
+
+        // Cash moves from the buyer to the seller and the fee account.
         self.release(fill.buyer_cash, fill.buyer_hold + fill.buyer_fee_hold);
         self.change(fill.buyer_cash, -fill.notional - fill.buyer_fee);
         self.change(fill.seller_cash, fill.notional - fill.seller_fee);
@@ -342,6 +345,8 @@ impl Wallet {
         if fees != 0 {
             self.change(fill.fee_cash.expect("fees go somewhere"), fees);
         }
+
+        // Shares move from the seller to the buyer.
         self.release(fill.seller_shares, quantity);
         self.change(fill.seller_shares, -quantity);
         self.change(fill.buyer_shares, quantity);
@@ -380,6 +385,7 @@ impl Wallet {
         balance.total = balance.total.checked_add(amount).expect("supplies are limited");
         let &mut Balance { account, asset, .. } = balance;
         self.kept.hash = self.kept.hash.wrapping_add(weighed(account, asset, amount));
+        // The running audit has already summed this balance, so its sums must follow the change.
         if id.index() < self.audit.done {
             self.audit.sums.add(account, asset, amount);
         }

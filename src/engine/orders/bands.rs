@@ -68,7 +68,8 @@ impl Engine {
         middle.ask = middle.ask.zip(ask).map(|(was, is)| was.max(is));
     }
 
-    /// Whether [`Engine::record_best_prices`] may record another price once this order has left the book.
+    /// Whether [`Engine::record_best_prices`] may record another price once this order has left
+    /// the book.
     #[inline(always)]
     pub(crate) fn may_move_band(&self, id: InstrumentId, handle: OrderHandle) -> bool {
         self.trading_of(id).band_bps != 0 && self.books.is_first(handle)

@@ -11,7 +11,6 @@ use rialto_protocol::types::event::{CancelRejected, Canceled};
 use rialto_protocol::types::{CancelReason, OrderHandle, Quantity};
 
 use crate::events::{EventSink, Route};
-use crate::matching::OrderView;
 use crate::order_manager::{OpenOrder, Remainder};
 use crate::orders::display::Reduction;
 use crate::orders::trading::value;
@@ -30,27 +29,33 @@ impl Engine {
         }
         let found =
             self.manager.find_order(cancel.header.port, cancel.user_ref_idx, cancel.user_ref_num);
-        let decrement = found.and_then(|handle| {
-            self.decrement(
-                self.manager.orders.get(handle),
-                self.books.order(handle).open,
-                cancel.quantity,
-            )
-        });
-        let (Some(handle), Some(decrement)) = (found, decrement) else {
-            self.counters.idle_cancels += u64::from(!self.cancel_parked(cancel, out));
-            return;
+        let Some(handle) = found else { return self.cancel_outside_book(cancel, out) };
+        let order = self.manager.orders.get(handle);
+        let open = self.books.order(handle).open;
+        let Some(decrement) = self.decrement(order, open, cancel.quantity) else {
+            return self.cancel_outside_book(cancel, out);
         };
         if !self.is_final(handle) {
-            self.take_shares(handle, decrement, CancelReason::User, out);
-        } else if !self.manager.rules.late_cancels_are_noted() {
+            return self.cancel_shares(handle, decrement, CancelReason::User, out);
+        }
+
+        // The order's auction is near, so only a cancel of all its shares is kept for later.
+        if !self.manager.rules.late_cancels_are_noted() {
             self.reject_cancel(handle, out);
-        } else if self.manager.orders.get(handle).is_cancel_pending() {
+        } else if order.is_cancel_pending() {
             self.counters.idle_cancels += 1;
-        } else if decrement == self.books.order(handle).open {
-            self.note_cancel(handle, out);
+        } else if decrement == open {
+            self.defer_cancel(handle, out);
         } else {
             self.reject_cancel(handle, out);
+        }
+    }
+
+    /// Handles a cancel that changes no resting order. It may name an order that is parked between
+    /// two trading days.
+    fn cancel_outside_book(&mut self, cancel: &Cancel, out: &mut dyn EventSink) {
+        if !self.cancel_parked(cancel, out) {
+            self.counters.idle_cancels += 1;
         }
     }
 
@@ -62,7 +67,7 @@ impl Engine {
         out: &mut dyn EventSink,
     ) {
         let open = self.books.order(handle).open;
-        self.take_shares(handle, open, reason, out);
+        self.cancel_shares(handle, open, reason, out);
     }
 
     /// The shares to remove so that `intended` is the order's total size, executed shares included;
@@ -77,18 +82,19 @@ impl Engine {
         let &OpenOrder { executed, instrument, .. } = order;
         let leaves = intended.0.saturating_sub(executed.0);
         let instrument = self.manager.instruments.get(instrument.0.into()).expect("it trades");
-        (leaves < open.0 && leaves.is_multiple_of(instrument.lot_size))
-            .then(|| Quantity(open.0 - leaves))
+        let is_valid = leaves < open.0 && leaves.is_multiple_of(instrument.lot_size);
+        is_valid.then(|| Quantity(open.0 - leaves))
     }
 
     /// Removes shares from a resting order and emits the event.
-    fn take_shares(
+    fn cancel_shares(
         &mut self,
         handle: OrderHandle,
         quantity: Quantity,
         reason: CancelReason,
         out: &mut dyn EventSink,
     ) {
+        // A copy, because an order without shares is closed before its event is emitted.
         let order = *self.manager.orders.get(handle);
         let cut = self.withdraw(handle, quantity);
         self.record_best_prices(order.instrument);
@@ -98,16 +104,18 @@ impl Engine {
     /// Removes shares from a resting order and releases the cash or shares held for them.
     pub(crate) fn withdraw(&mut self, handle: OrderHandle, quantity: Quantity) -> Reduction {
         let view = self.books.order(handle);
-        let OrderView { open, .. } = view;
         let order = self.manager.orders.get(handle);
         let &OpenOrder { side, firm, cash, shares, instrument, fee, .. } = order;
         let worth = order.worth();
         let instrument = self.manager.instruments.get(instrument.0.into());
         let scale = instrument.expect("it trades").scale;
-        let (all, gone) = (value(worth, open, scale), value(worth, quantity, scale));
-        self.manager.release(&Remainder { side, firm, cash, shares, value: gone, quantity });
+        let value_before = value(worth, view.open, scale);
+        let removed = value(worth, quantity, scale);
+        self.manager.release(&Remainder { side, firm, cash, shares, value: removed, quantity });
         if side.is_buy() {
-            self.manager.release_fee(cash, fee.hold(all) - fee.hold(all - gone));
+            // Fee holds are rounded, so the release is the difference of two holds.
+            let fee_released = fee.hold(value_before) - fee.hold(value_before - removed);
+            self.manager.release_fee(cash, fee_released);
         }
         let leaves = self.books.reduce(handle, quantity);
         if leaves.is_zero() {
@@ -123,7 +131,7 @@ impl Engine {
     }
 
     /// Marks a final order, to be canceled as soon as it is no longer final.
-    fn note_cancel(&mut self, handle: OrderHandle, out: &mut dyn EventSink) {
+    fn defer_cancel(&mut self, handle: OrderHandle, out: &mut dyn EventSink) {
         self.counters.late_cancels += 1;
         let order = self.manager.orders.get_mut(handle);
         order.note_cancel();
@@ -132,6 +140,7 @@ impl Engine {
         self.emit(route, &noted, out);
     }
 
+    /// Tells the owner of a final order that its request is too late.
     pub(crate) fn reject_cancel(&mut self, handle: OrderHandle, out: &mut dyn EventSink) {
         self.counters.late_cancels += 1;
         let order = self.manager.orders.get(handle);
@@ -153,7 +162,8 @@ fn cancel_rejected(order: &OpenOrder) -> CancelRejected {
 #[inline]
 pub(crate) fn canceled(
     order: &OpenOrder,
-    (decrement, leaves): (Quantity, Quantity),
+    decrement: Quantity,
+    leaves: Quantity,
     reason: CancelReason,
 ) -> Canceled {
     Canceled {

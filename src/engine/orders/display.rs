@@ -102,13 +102,13 @@ impl Engine {
         let &Reduction { quantity, leaves, .. } = cut;
         let suits_feed = cut.suits_feed(order);
         let route = Route::order_entry(order.port, order.firm).and_feed(suits_feed);
-        self.emit(route, &canceled(order, (quantity, leaves), reason), out);
+        self.emit(route, &canceled(order, quantity, leaves, reason), out);
         if !suits_feed {
             self.emit_reduced(order, cut, out);
         }
     }
 
-    /// Tells the feed alone that shown shares were removed, if any were.
+    /// Emits to the feed alone that shown shares were removed, if any were.
     pub(crate) fn emit_reduced(
         &mut self,
         order: &OpenOrder,

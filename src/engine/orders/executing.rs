@@ -1,4 +1,4 @@
-//! Executing: an incoming order trades with resting ones, one fill after another.
+//! Executing: an incoming order (the taker) trades with resting ones (the makers), fill by fill.
 //!
 //! Orders of one price trade in the order of their commands, at the resting order's price. An order
 //! trades with at most [`FILLS_MAX`] others, so that it does not delay other commands for long.
@@ -9,7 +9,7 @@ use rialto_protocol::types::{Liquidity, MatchNumber, Quantity};
 
 use crate::events::{EventSink, Route};
 use crate::matching::{BookSide, Fill, Incoming};
-use crate::order_manager::{AdmittedOrder, FILLS_MAX, FeeMeter, Settlement};
+use crate::order_manager::{AdmittedOrder, FILLS_MAX, FeeMeter, OpenOrder, Settlement};
 use crate::orders::display::liquidity_of;
 use crate::orders::trading::value;
 use crate::{Engine, header_of};
@@ -23,6 +23,16 @@ pub(crate) struct TakerTotals {
     pub(crate) fee: FeeMeter,
     /// The cash that it holds for fees.
     pub(crate) fee_hold: i64,
+}
+
+/// The cash amounts of one fill.
+struct FillAmounts {
+    /// Price times quantity, in cash units.
+    notional: i64,
+    maker_fee: i64,
+    taker_fee: i64,
+    /// The resting order's fee meter after the fill.
+    maker_meter: FeeMeter,
 }
 
 /// Why an incoming order stopped trading.
@@ -49,9 +59,9 @@ impl Engine {
         let instrument = admitted.instrument;
         // The prices of this order's own fills move the band for the next order, not for itself.
         let band = self.pausing_band(instrument);
-        let prevents = self.manager.self_match_of(order, admitted.firm).is_some();
+        let prevents_self_match = self.manager.self_match_of(order, admitted.firm).is_some();
         for _ in 0..FILLS_MAX {
-            if prevents && self.prevent_self_match(order, admitted, incoming, out) {
+            if prevents_self_match && self.prevent_self_match(order, admitted, incoming, out) {
                 continue;
             }
             if band.is_some_and(|band| self.leaves_band(instrument, incoming, band)) {
@@ -60,16 +70,20 @@ impl Engine {
             let Some(fill) = self.books.next_fill(instrument, incoming) else {
                 return MatchEnd::Done;
             };
+            // Taken now, because the events of the fill advance the sequence.
             let number = MatchNumber(self.events.next_sequence());
             self.execute_fill(order, admitted, incoming, &fill, totals, out);
             if !fill.refresh.is_zero() {
+                // An iceberg shows its next part before the next fill, which may take that part.
                 let resting = *self.manager.orders.get(fill.handle);
                 self.restate(&fill, &resting, out);
             }
             let row = self.instrument_mut(instrument);
-            row.controls.prints.add(number, fill.price, fill.quantity.0 >= row.rules.round_lot);
+            let is_round_lot = fill.quantity.0 >= row.rules.round_lot;
+            row.controls.prints.add(number, fill.price, is_round_lot);
             row.trade_at(fill.price);
             if row.controls.conditional != 0 {
+                // The fill may trigger stop orders. They enter at the end of the command.
                 self.note_fill(instrument, [fill.order, incoming.order], fill.price, fill.quantity);
             }
         }
@@ -90,70 +104,38 @@ impl Engine {
         totals: &mut TakerTotals,
         out: &mut dyn EventSink,
     ) {
+        // A copy, because a filled order is closed before its event is emitted.
         let resting = *self.manager.orders.get(fill.handle);
-        let paid = value(fill.price, fill.quantity, admitted.scale);
-        let mut maker = resting.fee;
-        let (maker_fee, taker_fee) = (maker.charge(paid), totals.fee.charge(paid));
-        let fee_cash = self.manager.fee_cash(admitted.currency);
-        let own_value = value(admitted.worth, fill.quantity, admitted.scale);
-        self.manager.settle(&match incoming.side {
-            BookSide::Bids => Settlement {
-                buyer_firm: admitted.firm,
-                seller_firm: resting.firm,
-                buyer_cash: admitted.cash,
-                buyer_shares: admitted.shares,
-                seller_cash: resting.cash,
-                seller_shares: resting.shares,
-                notional: paid,
-                buyer_hold: own_value,
-                seller_value: value(resting.worth(), fill.quantity, admitted.scale),
-                quantity: fill.quantity,
-                buyer_fee: taker_fee,
-                buyer_fee_hold: taker_fee,
-                seller_fee: maker_fee,
-                fee_cash,
-            },
-            BookSide::Asks => {
-                let left = value(fill.price, fill.leaves, admitted.scale);
-                let maker_fee_hold = resting.fee.hold(paid + left) - maker.hold(left);
-                Settlement {
-                    buyer_firm: resting.firm,
-                    seller_firm: admitted.firm,
-                    buyer_cash: resting.cash,
-                    buyer_shares: resting.shares,
-                    seller_cash: admitted.cash,
-                    seller_shares: admitted.shares,
-                    notional: paid,
-                    buyer_hold: paid,
-                    seller_value: own_value,
-                    quantity: fill.quantity,
-                    buyer_fee: maker_fee,
-                    buyer_fee_hold: maker_fee_hold,
-                    seller_fee: taker_fee,
-                    fee_cash,
-                }
-            }
-        });
+        let notional = value(fill.price, fill.quantity, admitted.scale);
+        let mut maker_meter = resting.fee;
+        let maker_fee = maker_meter.charge(notional);
+        let taker_fee = totals.fee.charge(notional);
+        let amounts = FillAmounts { notional, maker_fee, taker_fee, maker_meter };
+
+        let settlement = self.settlement(admitted, incoming.side, &resting, fill, &amounts);
+        self.manager.settle(&settlement);
+
         totals.executed.0 += fill.quantity.0;
         if admitted.side.is_buy() {
             totals.fee_hold -= taker_fee;
         }
-        let passive = self.manager.orders.get_mut(fill.handle);
-        passive.executed.0 += fill.quantity.0;
-        passive.fee = maker;
+        let maker = self.manager.orders.get_mut(fill.handle);
+        maker.executed.0 += fill.quantity.0;
+        maker.fee = maker_meter;
         if fill.leaves.is_zero() {
             self.close_order(fill.handle);
         }
 
+        // The match number is the sequence of the first of the two events.
         let match_number = MatchNumber(self.events.next_sequence());
-        let passive = || Executed {
+        let of_maker = || Executed {
             header: header_of::<Executed>(admitted.instrument),
             order: fill.order,
             contra: incoming.order,
             match_number,
             price: fill.price,
-            notional: paid,
-            fee: maker_fee,
+            notional: amounts.notional,
+            fee: amounts.maker_fee,
             shown_as: fill.shown_as,
             user_ref_num: resting.user_ref_num,
             quantity: fill.quantity,
@@ -167,10 +149,10 @@ impl Engine {
             liquidity: liquidity_of(fill.shown_as).byte(),
             reserved: [0; 5],
         };
-        let aggressive = || Executed {
+        let of_taker = || Executed {
             order: incoming.order,
             contra: fill.order,
-            fee: taker_fee,
+            fee: amounts.taker_fee,
             user_ref_num: order.user_ref_num,
             leaves: incoming.open,
             account: admitted.account,
@@ -178,11 +160,66 @@ impl Engine {
             user_ref_idx: order.user_ref_idx,
             side: order.side,
             liquidity: Liquidity::Removed.byte(),
-            ..passive()
+            ..of_maker()
         };
         let route = Route::order_entry(resting.port, resting.firm).and_feed(true);
-        self.emit_with(route, passive, out);
+        self.emit_with(route, of_maker, out);
         let route = Route::order_entry(order.header.port, admitted.firm);
-        self.emit_with(route, aggressive, out);
+        self.emit_with(route, of_taker, out);
+    }
+
+    /// Restates a fill between taker and maker as one between buyer and seller.
+    #[inline(always)]
+    fn settlement(
+        &self,
+        taker: &AdmittedOrder,
+        taker_side: BookSide,
+        maker: &OpenOrder,
+        fill: &Fill,
+        amounts: &FillAmounts,
+    ) -> Settlement {
+        let &FillAmounts { notional, maker_fee, taker_fee, maker_meter } = amounts;
+        let fee_cash = self.manager.fee_cash(taker.currency);
+        // The value at which the taker has held or counted these shares.
+        let taker_value = value(taker.worth, fill.quantity, taker.scale);
+        match taker_side {
+            BookSide::Bids => Settlement {
+                buyer_firm: taker.firm,
+                seller_firm: maker.firm,
+                buyer_cash: taker.cash,
+                buyer_shares: taker.shares,
+                seller_cash: maker.cash,
+                seller_shares: maker.shares,
+                notional,
+                buyer_hold: taker_value,
+                seller_value: value(maker.worth(), fill.quantity, taker.scale),
+                quantity: fill.quantity,
+                buyer_fee: taker_fee,
+                buyer_fee_hold: taker_fee,
+                seller_fee: maker_fee,
+                fee_cash,
+            },
+            BookSide::Asks => {
+                // The resting buy releases its fee hold, except for that of its remaining shares.
+                let left = value(fill.price, fill.leaves, taker.scale);
+                let maker_fee_hold = maker.fee.hold(notional + left) - maker_meter.hold(left);
+                Settlement {
+                    buyer_firm: maker.firm,
+                    seller_firm: taker.firm,
+                    buyer_cash: maker.cash,
+                    buyer_shares: maker.shares,
+                    seller_cash: taker.cash,
+                    seller_shares: taker.shares,
+                    notional,
+                    buyer_hold: notional,
+                    seller_value: taker_value,
+                    quantity: fill.quantity,
+                    buyer_fee: maker_fee,
+                    buyer_fee_hold: maker_fee_hold,
+                    seller_fee: taker_fee,
+                    fee_cash,
+                }
+            }
+        }
     }
 }

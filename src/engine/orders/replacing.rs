@@ -25,13 +25,35 @@
 
 use rialto_protocol::types::command::{Identity, NewOrder, Replace};
 use rialto_protocol::types::event::{EventHeader, Rejected, Replaced};
-use rialto_protocol::types::{CancelReason, OrderHandle, OrderRef, Price, Quantity, RejectReason};
+use rialto_protocol::types::{
+    CancelReason, OrderHandle, OrderRef, PortId, Price, Quantity, RejectReason,
+};
 
 use crate::events::{EventSink, Route};
 use crate::order_manager::{AdmittedOrder, NamedRows, OpenOrder};
-use crate::orders::display::Reduction;
 use crate::orders::trading::{EntryOutcome, accepted_price};
 use crate::{Engine, header_of};
+
+/// The order that a Replace removes.
+#[derive(Clone, Copy)]
+pub(crate) struct Original<'a> {
+    pub(crate) order: &'a OpenOrder,
+    /// The reference under which the feed showed it; none if it was hidden.
+    pub(crate) shown_as: OrderRef,
+}
+
+/// The order that a Replace enters.
+#[derive(Clone, Copy)]
+pub(crate) struct Successor<'a> {
+    pub(crate) order: &'a NewOrder,
+    /// The price that applies to it.
+    pub(crate) price: Price,
+    /// The executed shares of the whole chain of replaced orders.
+    pub(crate) executed: Quantity,
+    /// The shares that the feed shows.
+    pub(crate) shown: Quantity,
+    pub(crate) outcome: EntryOutcome,
+}
 
 impl Engine {
     /// Replaces an order by the table above.
@@ -41,18 +63,16 @@ impl Engine {
         identity: Option<&Identity>,
         out: &mut dyn EventSink,
     ) {
-        let (now, port, channel) = (self.now, replace.header.port, replace.user_ref_idx);
+        let port = replace.header.port;
+        let channel = replace.user_ref_idx;
         let Some(row) = self.trading_port(&replace.header) else { return };
         let is_new = row.user_refs.is_new(channel, replace.user_ref_num);
         let Some(handle) = self.manager.find_order(port, channel, replace.orig_user_ref_num) else {
             if is_new && self.find_parked(port, channel, replace.orig_user_ref_num).is_some() {
-                return self.reject_replace(
-                    (replace, identity),
-                    RejectReason::PostMarket.code(),
-                    out,
-                );
+                self.reject_replace(replace, identity, RejectReason::PostMarket.code(), out);
+            } else {
+                self.counters.idle_replaces += 1;
             }
-            self.counters.idle_replaces += 1;
             return;
         };
         if !is_new {
@@ -60,79 +80,100 @@ impl Engine {
             return;
         }
         let original = *self.manager.orders.get(handle);
-        let named @ NamedRows { instrument, account } = self.manager.named_by_successor(&original);
-        let taken = self.manager.check_message_rates(port, instrument, now);
-        let refused = taken
-            .err()
-            .or_else(|| self.is_final(handle).then_some(RejectReason::ReplaceNotAllowed))
-            .or_else(|| self.manager.check_client_order_id(account, identity?).err());
-        if let Some(reason) = refused {
-            return self.reject_replace((replace, identity), reason.code(), out);
+        let named = self.manager.named_by_successor(&original);
+        if let Err(reason) = self.check_replace(port, handle, named, identity) {
+            return self.reject_replace(replace, identity, reason.code(), out);
         }
 
         if replace.keeps_place()
             && self.manager.rules.has_conditions()
-            && self.replace_in_place((replace, identity), handle, out)
+            && self.replace_in_place(replace, identity, handle, out)
         {
             return;
         }
 
-        // An order that left the book would lose its time priority, so the checks come first. They
+        // The successor may use what the original holds, so that is released first. The original
+        // stays in the book during the checks, or a refusal would cost it its time priority. They
         // read the best bid only for a sale, whose original is not among the bids.
         let resting = self.books.order(handle);
-        let held = (resting.open, self.manager.release_resting(&original, resting.open));
-        if let Some(it) = identity
-            && it.has_conditions()
+        let released = self.manager.release_resting(&original, resting.open);
+        if let Some(conditions) = identity
+            && conditions.has_conditions()
             && self.manager.rules.has_conditions()
         {
-            let order = self.manager.successor_of(replace, &original);
-            let accepted = order.and_then(|order| {
-                self.accept_conditional((&order, named), it, Some((replace, handle)), out)
+            let accepted = self.manager.successor_of(replace, &original).and_then(|order| {
+                self.accept_conditional(&order, named, conditions, Some((replace, handle)), out)
             });
-            return accepted.unwrap_or_else(|reason| {
-                self.refuse_successor((replace, identity), (handle, held), reason, out);
-            });
+            if let Err(reason) = accepted {
+                self.refuse_successor(replace, identity, handle, released, reason, out);
+            }
+            return;
         }
-        let bid = |id| self.books.best_bid(id);
+        let best_bid = |id| self.books.best_bid(id);
         let (mut order, admitted) =
-            match self.manager.admit_successor((replace, named), &original, bid) {
-                Ok(admitted) => admitted,
+            match self.manager.admit_successor(replace, named, &original, best_bid) {
+                Ok(successor) => successor,
                 Err(reason) => {
-                    return self.refuse_successor((replace, identity), (handle, held), reason, out);
+                    return self.refuse_successor(replace, identity, handle, released, reason, out);
                 }
             };
+
+        // This reads the original's place in the book, so it comes before the removal.
         let moves_band = self.may_move_band(original.instrument, handle);
         self.close_order(handle);
         self.books.remove(handle);
-        let cut = Reduction::of(&resting, resting.open);
-        order.display = self.display_as_before(&order, &original, cut.shown_as);
-        self.enter_successor((replace, identity), (&original, &cut), &order, &admitted, out);
+        order.display = self.display_as_before(&order, &original, resting.shown_as);
+        let removed = Original { order: &original, shown_as: resting.shown_as };
+        self.enter_successor(replace, identity, removed, &order, &admitted, out);
         if moves_band {
             self.record_best_prices(original.instrument);
         }
     }
 
+    /// Counts a Replace towards its port's message rates, and makes the checks whose failure leaves
+    /// the original at `handle` as it is.
+    #[inline(always)]
+    fn check_replace(
+        &mut self,
+        port: PortId,
+        handle: OrderHandle,
+        named: NamedRows,
+        identity: Option<&Identity>,
+    ) -> Result<(), RejectReason> {
+        self.manager.check_message_rates(port, named.instrument, self.now)?;
+        if self.is_final(handle) {
+            return Err(RejectReason::ReplaceNotAllowed);
+        }
+        let Some(identity) = identity else { return Ok(()) };
+        self.manager.check_client_order_id(named.account, identity)
+    }
+
     /// Gives the original its holds back, and cancels it unless the Replace asks that it stays.
+    /// `released` is the value of its shares.
     #[cold]
     fn refuse_successor(
         &mut self,
-        asked: (&Replace, Option<&Identity>),
-        (handle, held): (OrderHandle, (Quantity, i64)),
+        replace: &Replace,
+        identity: Option<&Identity>,
+        handle: OrderHandle,
+        released: i64,
         reason: u16,
         out: &mut dyn EventSink,
     ) {
         let original = *self.manager.orders.get(handle);
-        self.manager.hold_resting(&original, held);
-        if asked.0.keeps_original() && self.manager.rules.replace_may_keep_original() {
-            return self.reject_replace(asked, reason, out);
+        self.manager.hold_resting(&original, self.books.order(handle).open, released);
+        if replace.keeps_original() && self.manager.rules.replace_may_keep_original() {
+            self.reject_replace(replace, identity, reason, out);
+        } else {
+            self.cancel_remainder(handle, CancelReason::User, out);
         }
-        self.cancel_remainder(handle, CancelReason::User, out);
     }
 
     /// Rejects a Replace, which uses up its number. The original stays.
     fn reject_replace(
         &mut self,
-        (replace, identity): (&Replace, Option<&Identity>),
+        replace: &Replace,
+        identity: Option<&Identity>,
         reason: u16,
         out: &mut dyn EventSink,
     ) {
@@ -141,11 +182,13 @@ impl Engine {
         self.emit_rejected(replace.header.port, &rejected(replace, reason), identity, out);
     }
 
+    /// Emits `Replaced` for a successor that passed the checks, and trades it like a new order.
     #[inline(always)]
     fn enter_successor(
         &mut self,
-        (replace, identity): (&Replace, Option<&Identity>),
-        (original, cut): (&OpenOrder, &Reduction),
+        replace: &Replace,
+        identity: Option<&Identity>,
+        original: Original<'_>,
         order: &NewOrder,
         admitted: &AdmittedOrder,
         out: &mut dyn EventSink,
@@ -156,17 +199,18 @@ impl Engine {
 
         let outcome = self.entry_outcome(order, admitted);
         let shown = outcome.shown_of(order, admitted.is_fast);
-        let terms = (accepted_price(order, admitted), admitted.executed, shown);
+        let price = accepted_price(order, admitted);
+        let successor = Successor { order, price, executed: admitted.executed, shown, outcome };
         let has_strategy = self.manager.rules.replace_keeps_self_match();
         let firm = self.attribution(order, admitted);
-        let replaced = || {
-            replaced(replace, (original, cut.shown_as), order, terms, outcome)
+        let event = || {
+            replaced(replace, original, successor)
                 .with_self_match(if has_strategy { replace.self_match() } else { 0 })
                 .attributed_to(firm)
         };
-        let is_seen = !cut.shown_as.is_none() || !shown.is_zero();
-        let route = Route::order_entry(original.port, original.firm).and_feed(is_seen);
-        let reference = OrderRef(self.emit_with(route, replaced, out));
+        let in_feed = !original.shown_as.is_none() || !shown.is_zero();
+        let route = Route::order_entry(original.order.port, original.order.firm).and_feed(in_feed);
+        let reference = OrderRef(self.emit_with(route, event, out));
         self.identify(order, admitted, identity, reference, out);
         self.trade(order, admitted, outcome, reference, out);
         if order.cross_type == b'C' {
@@ -207,16 +251,15 @@ fn rejected(replace: &Replace, reason: u16) -> Rejected {
     }
 }
 
-/// The event for a replaced order, with the price that applies to its successor, the executed
-/// shares of the whole chain, and the shares that the feed shows.
+/// The event for a replaced order.
 #[inline(always)]
 pub(crate) fn replaced(
     replace: &Replace,
-    (original, shown_as): (&OpenOrder, OrderRef),
-    order: &NewOrder,
-    (price, executed, shown): (Price, Quantity, Quantity),
-    outcome: EntryOutcome,
+    original: Original<'_>,
+    successor: Successor<'_>,
 ) -> Replaced {
+    let Original { order: original, shown_as } = original;
+    let Successor { order, price, executed, shown, outcome } = successor;
     Replaced {
         header: header_of::<Replaced>(original.instrument),
         original: original.order,

@@ -97,7 +97,7 @@ impl Engine {
         let mut found = std::mem::take(&mut self.to_cancel);
         found.clear();
         let port = self.manager.ports.get(id.0).expect("it exists");
-        self.manager.orders.list_in((port, filter), &mut found);
+        self.manager.orders.list_in(port, filter, &mut found);
         for &(_, handle) in &found {
             let order = self.manager.orders.get(handle);
             if matches(order, self.trading_of(order.instrument).phase) {

@@ -1,5 +1,9 @@
 //! Trading: takes a new order through checks, hold and matching, and puts what remains into a book.
 //!
+//! 1. [`Engine::new_order`] has the order manager check the order, and rejects it if a check fails.
+//! 2. [`Engine::accept`] emits `Accepted`. That event's sequence is the order's reference.
+//! 3. [`Engine::trade`] holds its cash or shares, matches it, and books or cancels the remainder.
+//!
 //! An order that has matched [`FILLS_MAX`](crate::order_manager::FILLS_MAX) others and would match
 //! more loses its remaining shares: resting, it would cross the book, and more fills would delay
 //! other commands.
@@ -23,7 +27,7 @@ use crate::orders::executing::{MatchEnd, TakerTotals};
 use crate::phases::crossing::section_of;
 use crate::{Engine, header_of};
 
-/// The outcome of an order's arrival.
+/// The first thing that happens to an order that has passed the checks.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum EntryOutcome {
     /// No resting order matches, or the instrument collects orders for an auction: the order rests
@@ -47,8 +51,8 @@ impl Engine {
         identity: Option<&Identity>,
         out: &mut dyn EventSink,
     ) {
-        let now = self.now;
         let Some(port) = self.trading_port(&order.header) else { return };
+        // The number is used up even if the order is rejected.
         if !port.user_refs.consume(order.user_ref_idx, order.user_ref_num) {
             self.counters.duplicate_orders += 1;
             return;
@@ -59,32 +63,50 @@ impl Engine {
             let &NewOrder { ref header, user_ref_idx, user_ref_num, .. } = order;
             self.manager.orders.prefetch_number(header.port, user_ref_idx, user_ref_num);
         }
-        let named @ NamedRows { instrument, account } = self.manager.named_by(order);
-        // If the order is a repetition, the checks after that of its id could fail only because the
-        // first one was accepted.
-        let taken = self.manager.check_message_rates(order.header.port, instrument, now);
-        let refused =
-            taken.err().or_else(|| self.manager.check_client_order_id(account, identity?).err());
-        if let Some(reason) = refused {
+
+        // The client order id is checked before funds and limits. A resent order could fail those
+        // only because its first copy was accepted, and their reject codes would mislead.
+        let named = self.manager.named_by(order);
+        if let Err(reason) = self.check_rates_and_id(order, named, identity) {
             return self.reject(order, identity, reason.code(), out);
         }
-        let order = match instrument
-            .and_then(|id| self.manager.least_display(id, order.quantity, order.max_floor))
-        {
+
+        // An iceberg that would show less than the minimum shows the minimum instead.
+        let least_display = named
+            .instrument
+            .and_then(|id| self.manager.least_display(id, order.quantity, order.max_floor));
+        let order = match least_display {
             Some(max_floor) => &NewOrder { max_floor, ..*order },
             None => order,
         };
-        if let Some(it) = identity
-            && it.has_conditions()
+
+        if let Some(conditions) = identity
+            && conditions.has_conditions()
             && self.manager.rules.has_conditions()
         {
-            let accepted = self.accept_conditional((order, named), it, None, out);
-            return accepted.unwrap_or_else(|reason| self.reject(order, identity, reason, out));
+            if let Err(reason) = self.accept_conditional(order, named, conditions, None, out) {
+                self.reject(order, identity, reason, out);
+            }
+            return;
         }
-        match self.manager.admit((order, named), now, |id| self.books.best_bid(id)) {
+        match self.manager.admit(order, named, self.now, |id| self.books.best_bid(id)) {
             Ok(admitted) => self.accept(order, &admitted, identity, out),
             Err(reason) => self.reject(order, identity, reason, out),
         }
+    }
+
+    /// Counts the order towards its port's message rates, and checks that its client order id is
+    /// new.
+    #[inline(always)]
+    fn check_rates_and_id(
+        &mut self,
+        order: &NewOrder,
+        named: NamedRows,
+        identity: Option<&Identity>,
+    ) -> Result<(), RejectReason> {
+        self.manager.check_message_rates(order.header.port, named.instrument, self.now)?;
+        let Some(identity) = identity else { return Ok(()) };
+        self.manager.check_client_order_id(named.account, identity)
     }
 
     /// Whether the command comes from the session of an order entry port.
@@ -116,14 +138,14 @@ impl Engine {
         identity: Option<&Identity>,
         out: &mut dyn EventSink,
     ) {
+        // The outcome is determined first, because `Accepted` tells the owner whether the order is
+        // live, and adds it to the feed if it rests at once.
         let outcome = self.entry_outcome(order, admitted);
-        let route = Route::order_entry(order.header.port, admitted.firm);
         let shown = outcome.shown_of(order, admitted.is_fast);
-        let route = route.and_feed(!shown.is_zero());
-        let terms = (admitted.instrument, accepted_price(order, admitted), admitted.account);
+        let route = Route::order_entry(order.header.port, admitted.firm).and_feed(!shown.is_zero());
         let firm = self.attribution(order, admitted);
-        let accepted = || accepted(order, terms, outcome.order_state(), shown).attributed_to(firm);
-        let reference = OrderRef(self.emit_with(route, accepted, out));
+        let event = || accepted(order, admitted, outcome, shown).attributed_to(firm);
+        let reference = OrderRef(self.emit_with(route, event, out));
         self.identify(order, admitted, identity, reference, out);
         self.trade(order, admitted, outcome, reference, out);
         if order.cross_type == b'C' {
@@ -131,7 +153,7 @@ impl Engine {
         }
     }
 
-    /// Notes the client order id of an accepted order, and emits it to the event log.
+    /// Records the client order id of an accepted order, and emits it to the event log.
     #[inline(always)]
     pub(crate) fn identify(
         &mut self,
@@ -145,25 +167,29 @@ impl Engine {
             return self.identify_with_hold_price(order, admitted, identity, reference, out);
         }
         let Some(identity) = identity else { return };
-        self.manager.use_client_order_id(order, (admitted.owner, admitted.firm), identity);
-        let identified =
-            || identified(order, (admitted.instrument, admitted.account), reference, identity.id);
+        self.manager.use_client_order_id(order, admitted.owner, admitted.firm, identity);
+        let route = Route::about(order.header.port);
+        let event =
+            || identified(order, admitted.instrument, admitted.account, reference, identity.id);
         if accepted_price(order, admitted) != order.price && self.manager.rules.has_conditions() {
+            // The price band has changed the limit, so the event keeps the one that was asked for.
             let asked = OrderHistory::default().with_prices(order.price, Price(0));
-            self.emit(Route::about(order.header.port), &identified().with_history(asked), out);
-            return;
+            self.emit(route, &event().with_history(asked), out);
+        } else {
+            self.emit_with(route, event, out);
         }
-        self.emit_with(Route::about(order.header.port), identified, out);
     }
 
     /// Whether the log states the price that the order holds: it is a market buy for an auction.
     #[inline(always)]
     pub(crate) fn logs_hold_price(&self, order: &NewOrder) -> bool {
         order.cross_type != b'N'
-            && (order.price, order.side) == (Price::MARKET, Side::Buy.byte())
+            && order.price == Price::MARKET
+            && order.side == Side::Buy.byte()
             && self.manager.rules.auction_holds_are_told()
     }
 
+    /// As [`Engine::identify`], but always emits the event, with the price at which cash is held.
     #[cold]
     fn identify_with_hold_price(
         &mut self,
@@ -174,10 +200,10 @@ impl Engine {
         out: &mut dyn EventSink,
     ) {
         if let Some(identity) = identity {
-            self.manager.use_client_order_id(order, (admitted.owner, admitted.firm), identity);
+            self.manager.use_client_order_id(order, admitted.owner, admitted.firm, identity);
         }
-        let id = identity.map_or(ClientOrderId::NONE, |it| it.id);
-        let event = identified(order, (admitted.instrument, admitted.account), reference, id)
+        let id = identity.map_or(ClientOrderId::NONE, |identity| identity.id);
+        let event = identified(order, admitted.instrument, admitted.account, reference, id)
             .with_history(OrderHistory::default().with_prices(order.price, admitted.worth));
         self.emit(Route::about(order.header.port), &event, out);
     }
@@ -188,7 +214,7 @@ impl Engine {
         if is_named { admitted.firm } else { FirmId::NONE }
     }
 
-    /// The outcome on arrival of an order that has passed the checks.
+    /// Determines from the book whether an order will rest, trade or neither.
     #[inline(always)]
     pub(crate) fn entry_outcome(
         &mut self,
@@ -196,20 +222,23 @@ impl Engine {
         admitted: &AdmittedOrder,
     ) -> EntryOutcome {
         let &AdmittedOrder { instrument, side, limit, immediate, .. } = admitted;
-        let is_continuous = || self.trading_of(instrument).phase == Phase::Continuous;
-        if !(admitted.is_fast || is_continuous() && cross_of(order).is_none()) {
+        let matches_now = admitted.is_fast
+            || (self.trading_of(instrument).phase == Phase::Continuous
+                && cross_of(order).is_none());
+        if !matches_now {
             return EntryOutcome::Rests;
         }
-        match (self.books.crosses(instrument, side.into(), limit), immediate) {
-            (true, _) if order.post_only == b'P' => EntryOutcome::WouldTake,
-            (true, true) if !self.can_fill_minimum(order, admitted) => {
-                self.searches += 1;
-                EntryOutcome::Dies
-            }
-            (true, _) => EntryOutcome::Trades,
-            (false, false) => EntryOutcome::Rests,
-            (false, true) => EntryOutcome::Dies,
+        if !self.books.crosses(instrument, side.into(), limit) {
+            return if immediate { EntryOutcome::Dies } else { EntryOutcome::Rests };
         }
+        if order.post_only == b'P' {
+            return EntryOutcome::WouldTake;
+        }
+        if immediate && !self.can_fill_minimum(order, admitted) {
+            self.searches += 1;
+            return EntryOutcome::Dies;
+        }
+        EntryOutcome::Trades
     }
 
     /// Holds the cash or shares of an accepted order, trades it, and lets its remaining shares rest
@@ -231,6 +260,7 @@ impl Engine {
         self.record_best_prices(admitted.instrument);
     }
 
+    /// The general case of [`Engine::trade`].
     fn trade_or_rest(
         &mut self,
         order: &NewOrder,
@@ -239,79 +269,93 @@ impl Engine {
         reference: OrderRef,
         out: &mut dyn EventSink,
     ) {
-        match outcome {
-            EntryOutcome::Dies => return,
-            EntryOutcome::WouldTake => {
-                let rest = (reference, order.quantity);
-                return self.emit_unbooked_cancel(
-                    order,
-                    admitted,
-                    rest,
-                    CancelReason::PostOnly,
-                    out,
-                );
-            }
-            EntryOutcome::Rests | EntryOutcome::Trades => {}
-        }
-        let &AdmittedOrder { instrument, side, immediate, .. } = admitted;
-        self.manager.hold_incoming(admitted, order.quantity);
         let mut incoming = Incoming {
             order: reference,
-            side: side.into(),
+            side: admitted.side.into(),
             price: admitted.limit,
             open: order.quantity,
             display: display_of(order),
         };
+        match outcome {
+            // `Accepted` has said so already, and nothing is held yet.
+            EntryOutcome::Dies => return,
+            EntryOutcome::WouldTake => {
+                let reason = CancelReason::PostOnly;
+                return self.emit_unbooked_cancel(order, admitted, &incoming, reason, out);
+            }
+            EntryOutcome::Rests | EntryOutcome::Trades => {}
+        }
+
+        // The whole order is held first; each fill then pays out of that hold.
+        self.manager.hold_incoming(admitted, order.quantity);
         let mut totals = TakerTotals {
             executed: admitted.executed,
             fee: FeeMeter::new(admitted.rates.taker),
             fee_hold: admitted.fee_hold,
         };
-        let ended = match outcome {
-            EntryOutcome::Trades => {
-                self.match_order(order, admitted, &mut incoming, &mut totals, out)
-            }
-            EntryOutcome::Rests | EntryOutcome::Dies | EntryOutcome::WouldTake => MatchEnd::Done,
+        let end = if outcome == EntryOutcome::Trades {
+            self.match_order(order, admitted, &mut incoming, &mut totals, out)
+        } else {
+            MatchEnd::Done
         };
-        let rests = !(incoming.open.is_zero() || ended == MatchEnd::FillLimit || immediate);
-        let kept = if rests && side.is_buy() {
-            let left = value(admitted.worth, incoming.open, admitted.scale);
-            FeeMeter::new(admitted.rates.maker).hold(left)
+
+        // The fee hold is released, except for the maker's fee of a buy's resting remainder.
+        let rests = !incoming.open.is_zero() && end != MatchEnd::FillLimit && !admitted.immediate;
+        let fee_kept = if rests && admitted.side.is_buy() {
+            let remainder = value(admitted.worth, incoming.open, admitted.scale);
+            FeeMeter::new(admitted.rates.maker).hold(remainder)
         } else {
             0
         };
-        self.manager.release_fee(admitted.cash, totals.fee_hold - kept);
+        self.manager.release_fee(admitted.cash, totals.fee_hold - fee_kept);
         if incoming.open.is_zero() {
             return;
         }
-        match ended {
+
+        match end {
             MatchEnd::Done => {}
             MatchEnd::FillLimit => {
-                self.cancel_unbooked(order, admitted, &incoming, CancelReason::System, out);
-                return;
+                return self.cancel_unbooked(order, admitted, &incoming, CancelReason::System, out);
             }
-            MatchEnd::OutOfBand => self.pause(instrument, out),
+            // Trading pauses before the remainder is booked, because it still crosses the book.
+            MatchEnd::OutOfBand => self.pause(admitted.instrument, out),
         }
-        if immediate {
+        if admitted.immediate {
             self.cancel_unbooked(order, admitted, &incoming, CancelReason::ImmediateOrCancel, out);
-            return;
+        } else {
+            self.rest_remainder(order, admitted, outcome, &incoming, totals.executed, out);
         }
-        let handle = self.add_to_book(order, instrument, &incoming);
-        let open = self.open_order(order, admitted, incoming.order, totals.executed);
+    }
+
+    /// Makes the remaining shares of an order, which are held already, an open order.
+    #[inline(always)]
+    fn rest_remainder(
+        &mut self,
+        order: &NewOrder,
+        admitted: &AdmittedOrder,
+        outcome: EntryOutcome,
+        incoming: &Incoming,
+        executed: Quantity,
+        out: &mut dyn EventSink,
+    ) {
+        let handle = self.add_to_book(order, admitted.instrument, incoming);
+        let open = self.open_order(order, admitted, incoming.order, executed);
         self.manager.open_order(handle, open, admitted.owner);
         self.arm_expiry(handle, incoming.order, order.expire_time_s);
+
+        // An order that rests at once is in the feed through `Accepted`. One that has traded first
+        // needs an event of its own.
         let shown = shown_of(order, incoming.open);
         if outcome == EntryOutcome::Trades && !shown.is_zero() {
             let rested = Rested {
-                header: header_of::<Rested>(instrument),
+                header: header_of::<Rested>(admitted.instrument),
                 order: incoming.order,
                 price: incoming.price,
                 quantity: shown,
                 side: order.side,
                 reserved: [0; 3],
-            }
-            .attributed_to(open.attribution());
-            self.emit(Route::FEED, &rested, out);
+            };
+            self.emit(Route::FEED, &rested.attributed_to(open.attribution()), out);
         }
     }
 
@@ -384,9 +428,10 @@ impl Engine {
         out: &mut dyn EventSink,
     ) {
         let &AdmittedOrder { side, firm, cash, shares, worth, scale, .. } = admitted;
-        let (quantity, value) = (incoming.open, value(worth, incoming.open, scale));
+        let quantity = incoming.open;
+        let value = value(worth, quantity, scale);
         self.manager.release(&Remainder { side, firm, cash, shares, value, quantity });
-        self.emit_unbooked_cancel(order, admitted, (incoming.order, incoming.open), reason, out);
+        self.emit_unbooked_cancel(order, admitted, incoming, reason, out);
     }
 
     /// Emits the cancel of shares that have never rested.
@@ -394,16 +439,16 @@ impl Engine {
         &mut self,
         order: &NewOrder,
         admitted: &AdmittedOrder,
-        (reference, decrement): (OrderRef, Quantity),
+        incoming: &Incoming,
         reason: CancelReason,
         out: &mut dyn EventSink,
     ) {
         let &AdmittedOrder { instrument, firm, .. } = admitted;
         let canceled = Canceled {
             header: header_of::<Canceled>(instrument),
-            order: reference,
+            order: incoming.order,
             user_ref_num: order.user_ref_num,
-            decrement,
+            decrement: incoming.open,
             leaves: Quantity::ZERO,
             user_ref_idx: order.user_ref_idx,
             reason: reason.byte(),
@@ -412,6 +457,7 @@ impl Engine {
         self.emit(Route::order_entry(order.header.port, firm), &canceled, out);
     }
 
+    /// Rejects an order. While no day is open, the reject code says so, whichever check has failed.
     fn reject(
         &mut self,
         order: &NewOrder,
@@ -461,6 +507,7 @@ impl EntryOutcome {
         }
     }
 
+    /// The state that the acceptance reports.
     pub(crate) const fn order_state(self) -> OrderState {
         match self {
             Self::Rests | Self::Trades | Self::WouldTake => OrderState::Live,
@@ -472,7 +519,7 @@ impl EntryOutcome {
 /// The cash value of some shares of an order that has passed the checks.
 pub(crate) fn value(price: Price, quantity: Quantity, scale: i64) -> i64 {
     // A fill's price is at most the buyer's limit, and a part is less than the whole.
-    notional(price, quantity, scale).expect("the checks found that the whole order's fits")
+    notional(price, quantity, scale).expect("the value of the whole order was checked")
 }
 
 /// The price in an order's acceptance: its own, or the edge of the price band if that is nearer.
@@ -480,10 +527,12 @@ pub(crate) const fn accepted_price(order: &NewOrder, admitted: &AdmittedOrder) -
     if order.price.0 == Price::MARKET.0 { order.price } else { admitted.limit }
 }
 
+/// The event that gives an order's client order id to the readers of the log.
 #[inline(always)]
 pub(crate) fn identified(
     order: &NewOrder,
-    (instrument, account): (InstrumentId, AccountId),
+    instrument: InstrumentId,
+    account: AccountId,
     reference: OrderRef,
     client_order_id: ClientOrderId,
 ) -> OrderIdentified {
@@ -498,17 +547,17 @@ pub(crate) fn identified(
     }
 }
 
-/// The acceptance of an order, with the price that applies and its account.
+/// The acceptance of an order. The feed shows `shown` of its shares.
 #[inline(always)]
 pub(crate) fn accepted(
     order: &NewOrder,
-    (instrument, price, account): (InstrumentId, Price, AccountId),
-    state: OrderState,
+    admitted: &AdmittedOrder,
+    outcome: EntryOutcome,
     shown: Quantity,
 ) -> Accepted {
     Accepted {
-        header: header_of::<Accepted>(instrument),
-        price,
+        header: header_of::<Accepted>(admitted.instrument),
+        price: accepted_price(order, admitted),
         discretion_price: order.discretion_price,
         symbol: order.symbol,
         user_ref_num: order.user_ref_num,
@@ -517,7 +566,7 @@ pub(crate) fn accepted(
         min_quantity: order.min_quantity,
         max_floor: order.max_floor,
         expire_time_s: order.expire_time_s,
-        account,
+        account: admitted.account,
         peg_offset: order.peg_offset,
         discretion_peg_offset: order.discretion_peg_offset,
         random_reserves: order.random_reserves,
@@ -533,7 +582,7 @@ pub(crate) fn accepted(
         capacity: order.capacity,
         intermarket_sweep: order.intermarket_sweep,
         cross_type: order.cross_type,
-        order_state: state.byte(),
+        order_state: outcome.order_state().byte(),
         customer_type: order.customer_type,
         post_only: order.post_only,
         handling: order.handling,

@@ -73,8 +73,7 @@ fn steps_with(
     let instrument = manager.instrument(Symbol::new(symbol).unwrap()).unwrap_or_default();
     let port = manager.ports.get(id.0).unwrap();
     let (mut listed, mut walked, mut next) = (Vec::new(), Vec::new(), port.oldest);
-    let steps =
-        manager.orders.list_in((port, Filter::new(instrument, side, group, 0)), &mut listed);
+    let steps = manager.orders.list_in(port, Filter::new(instrument, side, group, 0), &mut listed);
     while !next.is_none() {
         let order = manager.orders.get(next);
         let passes = (instrument.is_none() || order.instrument == instrument)

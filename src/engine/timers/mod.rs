@@ -38,7 +38,7 @@ impl Engine {
         self.phases.timers.next().min(grace.next()).min(expiry.next())
     }
 
-    /// When the engine needs a command, if none comes by itself.
+    /// The log time at which the engine needs a tick, unless another command comes first.
     #[doc(hidden)]
     #[must_use]
     pub fn next_wake(&self) -> Nanos {
@@ -49,13 +49,13 @@ impl Engine {
     pub(crate) fn fire_due_timers(&mut self, out: &mut dyn EventSink) {
         loop {
             let first = self.next_due();
-            // No auction takes place with a part of its orders.
+            // Timers wait until all of yesterday's orders are carried over, or an auction would
+            // run with only some of them.
             if first > self.now || self.is_carrying() {
                 return;
             }
-            let (phases, Deadlines { grace, expiry }) =
-                (&mut self.phases.timers, &mut self.deadlines);
-            if let Some(timer) = phases.pop_due(first) {
+            let Deadlines { grace, expiry } = &mut self.deadlines;
+            if let Some(timer) = self.phases.timers.pop_due(first) {
                 self.fire_phase_timer(timer, out);
             } else if let Some(port) = grace.pop_due(first) {
                 self.end_grace(PortId(port), out);
@@ -88,6 +88,7 @@ impl Engine {
     #[cold]
     fn end_timer(&mut self, handle: OrderHandle) {
         self.deadlines.expiry.disarm(handle.0);
-        self.discard_ticket(&{ *self.manager.orders.get(handle) });
+        let order = *self.manager.orders.get(handle);
+        self.discard_ticket(&order);
     }
 }
