@@ -150,7 +150,8 @@ impl Engine {
         while let Some(owner) = self.events.take_full() {
             for number in 1..=self.manager.ports.len() {
                 let port = self.manager.ports.get(number).expect("numbers are dense");
-                let (id, firm) = (port.id, port.firm);
+                let id = port.id;
+                let firm = port.firm;
                 if owner == StreamOwner::Port(id) || owner == StreamOwner::Firm(firm) {
                     self.cancel_open(id, CancelReason::System, |_, _| true, out);
                     self.deadlines.grace.disarm(number);
@@ -226,7 +227,7 @@ impl Engine {
             matches(order, engine.trading_of(order.instrument).phase)
         };
         self.cancel_open(id, reason, is_meant, out);
-        self.cancel_parked_of_port((id, InstrumentId::NONE), reason, &matches, out);
+        self.cancel_parked_of_port(id, InstrumentId::NONE, reason, &matches, out);
     }
 
     /// Cancels orders of one side that hold part of a balance, the youngest first, while more is

@@ -46,7 +46,8 @@ impl Engine {
             return Ok(());
         }
         if c.version > VERSION_MAX {
-            let (sequence, version) = (self.sequence, c.version);
+            let sequence = self.sequence;
+            let version = c.version;
             return Err(CommandError::UnknownVersion { sequence, version, knows: VERSION_MAX });
         }
         let rules = Rules::of(c.version);

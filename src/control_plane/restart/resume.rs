@@ -71,7 +71,7 @@ impl Restart {
         events: Reader,
     ) -> Result<Resumed, NodeError> {
         let newest = self.newest.filter(|_| limits.says_the_same_as(&self.limits));
-        resume_with(&self.snapshots, (limits, self.seed), (commands, events), newest)
+        resume_with(&self.snapshots, (limits, self.seed), commands, events, newest)
     }
 }
 
@@ -96,14 +96,15 @@ pub fn resume(
     commands: Reader,
     events: Reader,
 ) -> Result<Resumed, NodeError> {
-    resume_with(snapshots, venue, (commands, events), None)
+    resume_with(snapshots, venue, commands, events, None)
 }
 
 /// As [`resume`]. `newest` is a thread that restores the snapshot with this path.
 fn resume_with(
     snapshots: &Snapshots,
     venue: (&VenueLimits, IndexSeed),
-    (commands, events): (Reader, Reader),
+    commands: Reader,
+    events: Reader,
     mut newest: Option<(PathBuf, JoinHandle<Result<Restored, Useless>>)>,
 ) -> Result<Resumed, NodeError> {
     let mut passed_over = Vec::new();

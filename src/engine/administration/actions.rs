@@ -63,7 +63,7 @@ impl Engine {
                     let split = CorporateAction::new(Symbol::BLANK, terms).split();
                     self.finish_split((id, effects), &split, Requester::NONE, out);
                 }
-                Ok(effects) => self.say_effects((id, effects), terms.action, out),
+                Ok(effects) => self.say_effects(id, effects, terms.action, out),
                 Err(_) => failed = Some(id),
             }
         }
@@ -108,7 +108,7 @@ impl Engine {
         self.emit(Route::port(port), &event, out);
         let row = *self.instrument_row(id);
         self.books.set_tick(id, row.tick_size);
-        self.say_effects((id, effects), ActionKind::Split.byte(), out);
+        self.say_effects(id, effects, ActionKind::Split.byte(), out);
         if row.controls.issue.shares != 0 {
             self.emit(Route::NONE, &issue_defined(&row, 0, self.now), out);
         }
@@ -116,7 +116,8 @@ impl Engine {
 
     fn say_effects(
         &mut self,
-        (id, effects): (InstrumentId, Effects),
+        id: InstrumentId,
+        effects: Effects,
         kind: u8,
         out: &mut dyn EventSink,
     ) {
@@ -150,8 +151,8 @@ pub(crate) fn list_actions(manager: &OrderManager, now: Nanos, listener: &mut im
 }
 
 fn issue_defined(row: &Instrument, request: u64, now: Nanos) -> IssueDefined {
-    let (header, Issue { shares, account, isin }) =
-        (header_of::<IssueDefined>(row.id), row.controls.issue);
+    let header = header_of::<IssueDefined>(row.id);
+    let Issue { shares, account, isin } = row.controls.issue;
     IssueDefined { header, second: now.second(), request, shares, account, isin, reserved: [0; 48] }
 }
 
@@ -160,6 +161,8 @@ fn action_noted(
     state: ActionState,
     now: Nanos,
 ) -> ActionNoted {
-    let (header, second, state) = (header_of::<ActionNoted>(id), now.second(), state.byte());
+    let header = header_of::<ActionNoted>(id);
+    let second = now.second();
+    let state = state.byte();
     ActionNoted { header, second, request: 0, terms, state, reason: 0, reserved: [0; 14] }
 }

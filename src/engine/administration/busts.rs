@@ -92,7 +92,8 @@ impl Engine {
         let was = self.totals_of(&trade);
         let value = self.manager.correct(&trade, (price, print_number))?;
         self.amend_prices(&trade, &terms, price);
-        let (was_in_feed, printed) = (terms.in_feed(), terms.in_feed() && !terms.in_auction());
+        let was_in_feed = terms.in_feed();
+        let printed = terms.in_feed() && !terms.in_auction();
         let corrected = TradeCorrected {
             header: header_of::<TradeCorrected>(trade.instrument),
             request: requester.request,
@@ -155,7 +156,8 @@ impl Engine {
 
     /// Another operator may have busted one of them since the sender has read the log.
     fn recall_earlier_trades(&mut self, trade: &StandingTrade, bust: &BustTrade) {
-        let (row, busted) = (self.instrument_row(trade.instrument), bust.terms.match_number);
+        let row = self.instrument_row(trade.instrument);
+        let busted = bust.terms.match_number;
         let stands = |&(number, price): &(MatchNumber, Price)| {
             number < busted
                 && self.manager.busts.may_stand(number.0)

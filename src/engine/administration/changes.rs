@@ -34,7 +34,8 @@ impl Engine {
         let before = before.is_some_and(|row| row.short_allowed);
         let id = self.manager.update_instrument(update, self.day.is_some())?;
         let row = self.manager.instruments.get(id.0.into()).expect("just changed");
-        let (tick_size, short_allowed) = (row.tick_size, row.short_allowed);
+        let tick_size = row.tick_size;
+        let short_allowed = row.short_allowed;
         self.say_instrument(id, Route::port(requester.port), requester.request, out);
         if self.day.is_none() {
             self.books.set_tick(id, tick_size);
@@ -111,7 +112,8 @@ impl Engine {
     ) -> Result<(), Refusal> {
         self.may_change()?;
         let payer = self.manager.remove_fee(remove)?;
-        let (mut firm, mut symbol) = (FirmCode::BLANK, Symbol::BLANK);
+        let mut firm = FirmCode::BLANK;
+        let mut symbol = Symbol::BLANK;
         let (scope, instrument) = match payer {
             FeePayer::Venue => (RiskScope::Venue, InstrumentId::NONE),
             FeePayer::Firm(_) => {

@@ -191,7 +191,7 @@ impl Engine {
     pub(crate) fn say_everything(&mut self, out: &mut dyn EventSink) {
         let Self { manager, limits, phases, time_zone, events, now, .. } = self;
         let told = (&*manager, &*limits, phases.calendar.schedules());
-        list_definitions(told, (time_zone, *now), &mut Streams { events, out });
+        list_definitions(told, time_zone, *now, &mut Streams { events, out });
         for number in 1..=self.manager.instruments.len() {
             let id = InstrumentId(u16::try_from(number).expect("ids are u16"));
             self.say_collecting(id, out);
@@ -227,7 +227,7 @@ impl Engine {
     #[doc(hidden)]
     pub fn show_definitions(&self, see: &mut dyn FnMut(&[Line])) {
         let told = (&self.manager, &self.limits, self.phases.calendar.schedules());
-        list_definitions(told, (&self.time_zone, self.now), &mut Shown(see));
+        list_definitions(told, &self.time_zone, self.now, &mut Shown(see));
     }
 }
 
@@ -260,7 +260,8 @@ impl Listener for Shown<'_> {
 
 fn list_definitions(
     (manager, limits, schedules): (&OrderManager, &VenueLimits, &[Schedule]),
-    (time_zone, now): (&[u8; TimeZone::NAME_BYTES], Nanos),
+    time_zone: &[u8; TimeZone::NAME_BYTES],
+    now: Nanos,
     listener: &mut impl Listener,
 ) {
     listener.hear(Route::NONE, &limits_set(limits));

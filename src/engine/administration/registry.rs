@@ -100,7 +100,8 @@ impl Engine {
         if !self.manager.rules.has_registry() {
             return Err(Refusal::Version);
         }
-        let (port, table) = (put.header.port, Table(put.table));
+        let port = put.header.port;
+        let table = Table(put.table);
         let is_open = self.manager.rules.has_supervision()
             && table.is_of_operators()
             && self.manager.ports.get(port.0).is_some_and(|port| port.kind == PortKind::Admin);

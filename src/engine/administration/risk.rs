@@ -100,7 +100,9 @@ pub(crate) fn limit_set(
 
 /// The event with a payer's fees, if any are set.
 fn fee_set(manager: &OrderManager, payer: FeePayer, request: u64) -> Option<FeeSet> {
-    let (mut account, mut firm, mut symbol) = (AccountId::NONE, FirmCode::BLANK, Symbol::BLANK);
+    let mut account = AccountId::NONE;
+    let mut firm = FirmCode::BLANK;
+    let mut symbol = Symbol::BLANK;
     let mut instrument = InstrumentId::NONE;
     let (scope, rates) = match payer {
         FeePayer::Venue => {
@@ -115,7 +117,8 @@ fn fee_set(manager: &OrderManager, payer: FeePayer, request: u64) -> Option<FeeS
         }
         FeePayer::Symbol(id) => {
             let row = manager.instruments.get(id.0.into())?;
-            (symbol, instrument) = (row.symbol, id);
+            symbol = row.symbol;
+            instrument = id;
             (RiskScope::Symbol, row.rates?)
         }
     };

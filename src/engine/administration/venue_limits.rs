@@ -59,7 +59,8 @@ impl Engine {
         } else if !self.limits_set {
             self.found(limits);
         } else if may_rise && raises(limits, &self.limits) {
-            (self.limits, self.sizing.is_due) = (*limits, true);
+            self.limits = *limits;
+            self.sizing.is_due = true;
         } else {
             self.emit(Route::NONE, &refused::<VenueLimits>(0, Refusal::Exists), out);
             return;
@@ -77,10 +78,13 @@ impl Engine {
         );
         let Self { manager, books, phases, deadlines, sizing, .. } =
             Self::new(limits, self.sizing.seed);
-        (self.manager, self.books, self.phases, self.deadlines) =
-            (manager, books, phases, deadlines);
+        self.manager = manager;
+        self.books = books;
+        self.phases = phases;
+        self.deadlines = deadlines;
         // The event writer is in the middle of a frame, and follows at its end.
-        (self.limits, self.sizing) = (*limits, Sizing { is_due: true, ..sizing });
+        self.limits = *limits;
+        self.sizing = Sizing { is_due: true, ..sizing };
     }
 
     /// A new engine of the same venue, with these limits.

@@ -60,8 +60,10 @@ impl Engine {
 
     /// Lets a waiting buy hold cash at the price in `row`, which is not above its former one.
     fn hold_anew(&mut self, handle: OrderHandle, row: &OpenOrder) {
-        let (open, rank) = (self.books.order(handle).open, self.books.rank(handle));
-        let (price, scale) = (row.worth(), self.instrument_row(row.instrument).scale);
+        let open = self.books.order(handle).open;
+        let rank = self.books.rank(handle);
+        let price = row.worth();
+        let scale = self.instrument_row(row.instrument).scale;
         let before = std::mem::replace(self.manager.orders.get_mut(handle), *row);
         self.manager.release_resting(&before, open);
         self.manager.hold_resting(row, open, value(price, open, scale));

@@ -45,7 +45,8 @@ impl Engine {
     /// At its far limit the order would give its shares or its cash to whoever comes next.
     pub(super) fn chasing_price(&self, row: &OpenOrder, ticket: &Ticket, open: Quantity) -> Price {
         let trading = self.trading_of(row.instrument);
-        let (limit, near) = (ticket.limit(), self.worst_resting_price(row, ticket));
+        let limit = ticket.limit();
+        let near = self.worst_resting_price(row, ticket);
         let corridor = self.pausing_band(row.instrument);
         let fills_now = |it: &Price| {
             trading.phase == Phase::Continuous

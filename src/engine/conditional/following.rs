@@ -68,7 +68,8 @@ impl Engine {
         let Some(&ticket) = self.ticket(handle).filter(|it| it.deadline > self.now) else {
             return self.cancel_remainder(handle, CancelReason::Timeout, out);
         };
-        let (row, open) = (*self.manager.orders.get(handle), self.books.order(handle).open);
+        let row = *self.manager.orders.get(handle);
+        let open = self.books.order(handle).open;
         self.deadlines.expiry.arm_ranked(handle.0, row.order.0, self.due(&ticket));
         if !ticket.may_follow(self.manager.rules) {
             return;
@@ -79,8 +80,8 @@ impl Engine {
         if !(is_beyond(price, ticket.price) || is_exposed && price != ticket.price) {
             return;
         }
-        let (replace, value) =
-            (ticket.as_replace(&row, open), self.manager.release_resting(&row, open));
+        let replace = ticket.as_replace(&row, open);
+        let value = self.manager.release_resting(&row, open);
         // In a halt, or without the cash for a higher price, it stays where it is.
         let Ok((order, admitted)) = self.admit_stop(&row, &replace, price) else {
             return self.manager.hold_resting(&row, open, value);

@@ -79,7 +79,8 @@ impl Engine {
     }
 
     fn only_shrinks(&self, handle: OrderHandle, order: &NewOrder, conditions: Conditions) -> bool {
-        let (row, resting) = (self.manager.orders.get(handle), self.books.order(handle));
+        let row = self.manager.orders.get(handle);
+        let resting = self.books.order(handle);
         let is_continuous = row.cross_type == b'N';
         let has_same_terms = if let Some(ticket) = self.ticket(handle).filter(|_| is_continuous) {
             let is_stop = conditions.stop().is_some() && self.manager.rules.stops_persist();

@@ -61,7 +61,8 @@ impl Engine {
         }
         let handle = self.manager.orders.find(port.id, order.user_ref_idx, order.user_ref_num);
         let row = *self.manager.orders.get(handle.expect("it waits for its auction"));
-        let (deadline, last_date) = (Nanos::MAX, self.last_day.0);
+        let deadline = Nanos::MAX;
+        let last_date = self.last_day.0;
         let ticket = Ticket { deadline, last_date, price: order.price, ..Ticket::default() };
         let identity = identity.copied().unwrap_or_else(Identity::new_zeroed);
         self.keep(&row, ticket.succeeded(order, &identity, row.order, self.now));
@@ -88,9 +89,10 @@ impl Engine {
 
     /// Takes an order out of the book and the feed. Its owner gets no message.
     pub(crate) fn park(&mut self, handle: OrderHandle, out: &mut dyn EventSink) {
-        let (row, open) = (*self.manager.orders.get(handle), self.books.order(handle).open);
-        let (rank, ticket) =
-            (self.books.rank(handle), self.forget(&row).expect("it has a last date"));
+        let row = *self.manager.orders.get(handle);
+        let open = self.books.order(handle).open;
+        let rank = self.books.rank(handle);
+        let ticket = self.forget(&row).expect("it has a last date");
         let cut = self.withdraw(handle, open);
         self.emit_reduced(&row, &cut, out);
         self.add_parked(rank, Parked { row, open, ticket, date: self.last_day.0, lapse: None });
@@ -147,13 +149,15 @@ impl Engine {
     /// Without an instrument, it looks at all parked orders of the port.
     pub(crate) fn cancel_parked_of_port(
         &mut self,
-        (port, id): (PortId, InstrumentId),
+        port: PortId,
+        id: InstrumentId,
         reason: CancelReason,
         matches: &dyn Fn(&OpenOrder, Phase) -> bool,
         out: &mut dyn EventSink,
     ) {
         let Conditional { parked_by_number, parked_by_instrument, .. } = &self.conditional;
-        let (first, last) = ((port, 0, UserRefNum::NONE), (port, u8::MAX, UserRefNum(u32::MAX)));
+        let first = (port, 0, UserRefNum::NONE);
+        let last = (port, u8::MAX, UserRefNum(u32::MAX));
         let own: Vec<_> = if id.is_none() {
             parked_by_number.range(first..=last).map(|(_, rank)| *rank).collect()
         } else {
@@ -217,7 +221,9 @@ impl Engine {
         Parked { mut row, open, mut ticket, date, lapse }: Parked,
         out: &mut dyn EventSink,
     ) {
-        let (id, side, today) = (row.instrument, BookSide::from(row.side), self.last_day.0);
+        let id = row.instrument;
+        let side = BookSide::from(row.side);
+        let today = self.last_day.0;
         let stop = ticket.trigger.map(|_| ticket.conditions.stop);
         let lot = self.instrument_row(id).lot_size;
         let is_on_close = row.cross_type != b'N';
@@ -230,7 +236,7 @@ impl Engine {
                 Err(CancelReason::Closed.byte())
             }
             None if !ticket.max_floor.0.is_multiple_of(lot) => Err(Lapse::Terms.byte()),
-            None => self.manager.readmit(&mut row, open, (ticket.price, stop)),
+            None => self.manager.readmit(&mut row, open, ticket.price, stop),
         };
         if let Some(least) = self.manager.least_display(id, open, ticket.max_floor) {
             ticket.max_floor = least;

@@ -77,7 +77,8 @@ impl<K: Copy + Default + Ord, V: Copy + Default> SortedMap<K, V> {
 
     /// The slot of the lowest key that is high enough.
     fn first(&self, is_high_enough: impl Fn(K) -> bool) -> Option<u32> {
-        let (mut at, mut found) = (self.root, None);
+        let mut at = self.root;
+        let mut found = None;
         while at != 0 {
             let &Node { key, below: [lower, higher], .. } = self.nodes.get(at);
             (at, found) = if is_high_enough(key) { (lower, Some(at)) } else { (higher, found) };

@@ -68,7 +68,8 @@ impl Auction {
         (market_bids, bids): (u64, impl Iterator<Item = (Price, u64)>),
         (market_asks, asks): (u64, impl Iterator<Item = (Price, u64)>),
     ) {
-        let (mut bids, mut asks) = (bids.peekable(), asks.peekable());
+        let mut bids = bids.peekable();
+        let mut asks = asks.peekable();
         let best_bid = bids.peek().map(|&(price, _)| price);
         let best_ask = asks.peek().map(|&(price, _)| price);
         let crosses = |price| best_ask.is_some_and(|ask| price >= ask);
@@ -96,8 +97,10 @@ impl Auction {
             let takers = side.limits.iter().take_while(|(limit, _)| takes(limit, &price));
             side.market + takers.map(|(_, shares)| shares).sum::<u64>()
         };
-        let (demand, supply) = (shares(&self.bids, Price::ge), shares(&self.asks, Price::le));
-        let (volume, imbalance) = (demand.min(supply), demand.cast_signed() - supply.cast_signed());
+        let demand = shares(&self.bids, Price::ge);
+        let supply = shares(&self.asks, Price::le);
+        let volume = demand.min(supply);
+        let imbalance = demand.cast_signed() - supply.cast_signed();
         (volume > 0).then_some(Clearing { price, volume, imbalance })
     }
 
@@ -108,8 +111,10 @@ impl Auction {
         ticks: Ticks<'_>,
         rules: Rules,
     ) -> Option<Clearing> {
-        let (bids, asks) = (&self.bids, &self.asks);
-        let (no_bid, no_ask) = (bids.limits.is_empty(), asks.limits.is_empty());
+        let bids = &self.bids;
+        let asks = &self.asks;
+        let no_bid = bids.limits.is_empty();
+        let no_ask = asks.limits.is_empty();
         let edge = ticks.floor(reference).0;
         // A limit that was not stored leaves more shares over than the prices before it.
         let lowest = match bids.next {
@@ -164,7 +169,8 @@ impl Side {
         market_opposite: u64,
         crosses: impl Fn(Price) -> bool,
     ) {
-        (self.market, self.next) = (market, None);
+        self.market = market;
+        self.next = None;
         self.limits.clear();
         let mut better = market;
         for (price, shares) in limits {
@@ -212,7 +218,8 @@ impl Choice<'_> {
         let imbalance = signed(demand) - signed(supply);
         let nearest = self.nearest(low, high);
         let distance = nearest.abs_diff(self.reference);
-        let (buyers, sellers) = (imbalance > 0, imbalance < 0);
+        let buyers = imbalance > 0;
+        let sellers = imbalance < 0;
         let rank = |volume: u64, imbalance: i64| (volume, u64::MAX - imbalance.unsigned_abs());
         match &mut self.best {
             Some(best) if rank(volume, imbalance) < rank(best.volume, best.imbalance) => {}
@@ -221,7 +228,9 @@ impl Choice<'_> {
                 best.sellers_left &= sellers;
                 best.highest = high;
                 if distance <= best.distance {
-                    (best.nearest, best.distance, best.imbalance) = (nearest, distance, imbalance);
+                    best.nearest = nearest;
+                    best.distance = distance;
+                    best.imbalance = imbalance;
                 }
             }
             best => {

@@ -70,7 +70,8 @@ fn merged(
         BookSide::Bids => u64::MAX - price.0,
         BookSide::Asks => price.0,
     };
-    let (mut one, mut other) = (one.peekable(), other.peekable());
+    let mut one = one.peekable();
+    let mut other = other.peekable();
     std::iter::from_fn(move || {
         let heads = one.peek().into_iter().chain(other.peek());
         let price = heads.map(|&(price, _)| price).min_by_key(|&price| rank(price))?;

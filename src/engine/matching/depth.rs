@@ -34,14 +34,18 @@ impl Books {
         prevented: impl Fn(OrderHandle) -> Option<SelfMatchStrategy>,
     ) -> bool {
         let &Wanted { side, limit, quantity, least, fills_max } = wanted;
-        let (mut wanted, mut fills_left) = (u64::from(least.0), fills_max);
+        let mut wanted = u64::from(least.0);
+        let mut fills_left = fills_max;
         // Shares that self-match prevention may take from the order without endangering the
         // minimum.
         let mut spare = quantity.0 - least.0;
         let orders = self.orders(instrument, side.opposite());
         let mut orders = orders.take_while(|order| side.reaches(limit, order.price)).peekable();
         while let Some(price) = orders.peek().map(|order| order.price) {
-            let (mut looked_at, mut shown, mut open, mut fills) = (0, 0, 0, 0);
+            let mut looked_at = 0;
+            let mut shown = 0;
+            let mut open = 0;
+            let mut fills = 0;
             while let Some(order) = orders.next_if(|order| order.price == price) {
                 looked_at += 1;
                 if let Some(strategy) = prevented(order.handle) {
@@ -92,7 +96,8 @@ impl Books {
             let all = self.level_slots(instrument, Section::Continuous, side.opposite());
             all.take_while(|(price, _)| side.reaches(limit, *price)).map(|(_, it)| self.level(it))
         };
-        let (mut wanted, mut spare) = (u64::from(least.0), quantity.0 - least.0);
+        let mut wanted = u64::from(least.0);
+        let mut spare = quantity.0 - least.0;
         // The totals of the levels decide most kills, without a look at any order.
         let mut total = 0;
         if levels().take(fills_max).all(|level| {
@@ -104,7 +109,8 @@ impl Books {
         let mut fills = 0;
         for level in levels() {
             // The reserves at this price, and the fills that all of them take.
-            let (mut reserve, mut refills) = (0, 0);
+            let mut reserve = 0;
+            let mut refills = 0;
             for (handle, &RestingOrder { open, shown, display, .. }) in self.queue(level) {
                 if fills >= fills_max {
                     return false;
@@ -144,7 +150,8 @@ impl Books {
                     return fills + refills <= fills_max
                         || reserves_give(icebergs, wanted, (fills_max - fills) as u64);
                 }
-                (wanted, fills) = (wanted - reserve, fills + refills);
+                wanted -= reserve;
+                fills += refills;
             }
         }
         false
@@ -161,7 +168,8 @@ fn reserves_give<I: Iterator<Item = (u64, u64)>>(
     let fills = |rounds| {
         icebergs().map(|(reserve, display)| reserve.div_ceil(display).min(rounds)).sum::<u64>()
     };
-    let (mut rounds, mut too_many) = (0, fills_max + 1);
+    let mut rounds = 0;
+    let mut too_many = fills_max + 1;
     while rounds + 1 < too_many {
         let middle = u64::midpoint(rounds, too_many);
         *(if fills(middle) <= fills_max { &mut rounds } else { &mut too_many }) = middle;

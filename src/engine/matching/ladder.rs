@@ -212,19 +212,22 @@ impl Ladder {
         let near = self.used.first().map_or(0, |place| self.near[place]);
         let near_rank = if near == 0 { UNUSED } else { levels.get(near).rank };
         if near_rank < self.far_rank {
-            (self.best, self.best_rank) = (near, near_rank);
+            self.best = near;
+            self.best_rank = near_rank;
             let next = self.used.iter().skip(1).map(|place| self.near[place]);
             prefetch_next(levels, next)
         } else {
             let first = self.far.first(&rungs.nodes);
-            (self.best, self.best_rank) = (first.first().copied().unwrap_or(0), self.far_rank);
+            self.best = first.first().copied().unwrap_or(0);
+            self.best_rank = self.far_rank;
             prefetch_next(levels, first.iter().copied().skip(1))
         }
     }
 
     fn compare_with_best(&mut self, level: u32, rank: u32) {
         if rank < self.best_rank {
-            (self.best, self.best_rank) = (level, rank);
+            self.best = level;
+            self.best_rank = rank;
         }
     }
 
@@ -260,7 +263,8 @@ impl Ladder {
             return;
         };
         let Rungs { levels, nodes } = rungs;
-        let (mut leaving, mut upcoming) = ([0; PLACES], [0; PLACES]);
+        let mut leaving = [0; PLACES];
+        let mut entering = [0; PLACES];
         for (level, place) in leaving.iter_mut().zip(std::mem::take(&mut self.used).iter()) {
             *level = std::mem::take(&mut self.near[place]);
         }
@@ -270,8 +274,8 @@ impl Ladder {
         let is_in = |&level: &u32| self.place(rank(level)).is_some();
         let is_tick = |level| self.ticks.number(rank(level) ^ self.flip).is_some();
         let first = self.far.iter(nodes).take_while(|level| is_in(level) || !is_tick(*level));
-        upcoming.iter_mut().zip(first.filter(is_in)).for_each(|(to, level)| *to = level);
-        for level in upcoming.into_iter().take_while(|&level| level != 0) {
+        entering.iter_mut().zip(first.filter(is_in)).for_each(|(to, level)| *to = level);
+        for level in entering.into_iter().take_while(|&level| level != 0) {
             self.far.remove(nodes, levels.get(level).rank);
             self.put(levels, nodes, level);
         }

@@ -145,7 +145,8 @@ impl Tree {
             self.first = self.root;
             return;
         }
-        let (mut rank, mut child) = (rank, level);
+        let mut rank = rank;
+        let mut child = level;
         for step in (0..=self.height).rev() {
             let (at, place) = way.steps[step];
             // In an inner node, the new child comes after the one that was split.
@@ -211,7 +212,8 @@ impl Tree {
             self.height -= 1;
         } else if root.len() == 0 {
             nodes.remove(self.root);
-            (self.root, self.first) = (0, 0);
+            self.root = 0;
+            self.first = 0;
         }
     }
 }
@@ -289,7 +291,8 @@ impl Node {
     fn remove(&mut self, place: usize) {
         self.ranks.copy_within(place + 1.., place);
         self.children.copy_within(place + 1.., place);
-        (self.ranks[RANKS_MAX - 1], self.children[RANKS_MAX - 1]) = (UNUSED, 0);
+        self.ranks[RANKS_MAX - 1] = UNUSED;
+        self.children[RANKS_MAX - 1] = 0;
         self.count -= 1;
     }
 
@@ -301,7 +304,8 @@ impl Node {
 
     /// Appends the entries `from..to` of another node, whose ranks are all higher.
     fn append(&mut self, other: &Self, from: usize, to: usize) {
-        let (len, more) = (self.len(), to - from);
+        let len = self.len();
+        let more = to - from;
         self.ranks[len..len + more].copy_from_slice(&other.ranks[from..to]);
         self.children[len..len + more].copy_from_slice(&other.children[from..to]);
         self.count += u32::try_from(more).expect("at most 15");

@@ -55,7 +55,8 @@ impl OrderManager {
     #[doc(hidden)]
     #[must_use]
     pub fn forecast(&self) -> Vec<(InstrumentId, ActionTerms, Result<(), Refusal>)> {
-        let (mut paid, mut ratios) = (BTreeMap::new(), BTreeMap::new());
+        let mut paid = BTreeMap::new();
+        let mut ratios = BTreeMap::new();
         let mut check = |id: InstrumentId, terms: &ActionTerms| {
             let row = self.instruments.get(id.0.into()).ok_or(Refusal::Unknown)?;
             let price = self.price_after(row, terms)?;
@@ -66,7 +67,8 @@ impl OrderManager {
             *new = new.saturating_mul(terms.new_shares.max(1).into());
             *old = old.saturating_mul(terms.old_shares.max(1).into());
             let Some(issuer) = self.account(row.controls.issue.account) else { return Ok(()) };
-            let (cash, payments) = (Asset::Cash(row.currency), self.payments(row, &terms, price)?);
+            let cash = Asset::Cash(row.currency);
+            let payments = self.payments(row, &terms, price)?;
             let sum = paid.entry((issuer, cash)).or_insert(0);
             let after =
                 *sum - payments.iter().find(|it| it.0 == issuer).map_or(0, |it| i128::from(it.1));
@@ -180,7 +182,8 @@ impl OrderManager {
         let remainder = issuer
             .map(|it| self.wallet.open(it, Asset::Shares(id)).ok_or(Refusal::Capacity))
             .transpose()?;
-        let (payments, mut effects) = (self.payments(&row, terms, price)?, Effects::default());
+        let payments = self.payments(&row, terms, price)?;
+        let mut effects = Effects::default();
         let changed = self.instruments.get_mut(id.0.into()).expect("as above");
         match terms.kind() {
             Some(ActionKind::Dividend) => changed.rebase(price, self.rules),

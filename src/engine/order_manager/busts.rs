@@ -215,7 +215,8 @@ impl OrderManager {
         require(print_number.0 < next_event, Refusal::Unknown)?;
         let fee_cash = self.fee_cash(row.currency);
         let found = |side: &TradeSide| self.party(side, match_number.0, row.currency, instrument);
-        let (buyer, seller) = (found(&terms.buyer)?, found(&terms.seller)?);
+        let buyer = found(&terms.buyer)?;
+        let seller = found(&terms.seller)?;
         require(is_buy(&terms.buyer) && !is_buy(&terms.seller), Refusal::Invalid)?;
         for side in [&terms.buyer, &terms.seller] {
             let costs = side.fee.unsigned_abs() <= notional.unsigned_abs() / FEE_PART as u64 + 1;
@@ -316,7 +317,8 @@ impl OrderManager {
             self.wallet.change(balance, amount);
         }
         self.wallet.end_move();
-        let (change, none) = (value.notional - was.notional, Activity::default());
+        let change = value.notional - was.notional;
+        let none = Activity::default();
         self.count_value(buyer.firm, buyer.cash, Activity { buys: change, bought: change, ..none });
         self.count_value(
             seller.firm,

@@ -104,14 +104,16 @@ impl Index {
     pub(super) fn visit(
         &mut self,
         orders: &[OpenOrder],
-        (port, filter): (&Port, Filter),
+        port: &Port,
+        filter: Filter,
         mut found: impl FnMut(OrderHandle),
     ) -> usize {
         let mut steps = self.catch_up(orders, port, filter);
         let head = self.bucket(port.id, filter);
         let mut next = self.node(head).next;
         while next != head {
-            let (at, handle) = (next, OrderHandle(next - self.buckets + 1));
+            let at = next;
+            let handle = OrderHandle(next - self.buckets + 1);
             next = self.node(at).next;
             let order = &orders[index(handle.0)];
             if (order.port, filter.project(order)) == (port.id, filter) {
@@ -138,14 +140,15 @@ impl Index {
         let mut count = 0;
         while !handle.is_none() {
             let order = &orders[index(handle.0)];
-            let (at, head) =
-                (self.buckets + handle.0 - 1, self.bucket(port.id, filter.project(order)));
+            let at = self.buckets + handle.0 - 1;
+            let head = self.bucket(port.id, filter.project(order));
             // An earlier order with this handle may still have the node.
             self.unlink(at);
             let previous = std::mem::replace(&mut self.node(head).previous, at);
             self.node(previous).next = at;
             *self.node(at) = Node { previous, next: head };
-            (handle, count) = (order.younger, count + 1);
+            handle = order.younger;
+            count += 1;
         }
         count
     }

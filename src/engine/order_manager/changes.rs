@@ -48,7 +48,8 @@ impl Ratio {
         if before == Price(0) {
             return before;
         }
-        let (new, old) = (u128::from(self.new), u128::from(self.old));
+        let new = u128::from(self.new);
+        let old = u128::from(self.old);
         let step = u128::from(tick) * new;
         let ticks = (u128::from(before.0) * old + step / 2) / step;
         let most = Price::MAX.0 / tick;
@@ -140,7 +141,9 @@ impl OrderManager {
         let limits = self.split_limits(id, limit_after);
         let short_limits = self.short_limits.split(id, limit_after);
         let row = self.instruments.get_mut(id.0.into()).expect("found");
-        (row.tick_size, row.lot_size, row.last_split) = (after.tick_size, after.lot_size, date);
+        row.tick_size = after.tick_size;
+        row.lot_size = after.lot_size;
+        row.last_split = date;
         if row.controls.issue.shares != 0 {
             row.controls.issue.shares = limit_after(row.controls.issue.shares);
         }
@@ -152,7 +155,8 @@ impl OrderManager {
     /// within the capacity.
     pub(crate) fn raise_firm(&mut self, define: &FirmDefine) -> Option<FirmId> {
         let id = self.firm(define.code).filter(|_| self.rules.firm_limits_rise())?;
-        let (left, firm) = (self.orders_left(), self.firms.get_mut(id.0.into())?);
+        let left = self.orders_left();
+        let firm = self.firms.get_mut(id.0.into())?;
         let more = define.open_orders_max.saturating_sub(firm.open_orders_max);
         if !(1..=left).contains(&more) || define.self_match_key != firm.self_match_key.byte() {
             return None;
@@ -241,7 +245,8 @@ impl Instrument {
             Price(0) => Price(0),
             // Rounded twice, a price just below the middle of two ticks would go up.
             price if rules.has_corporate_actions() => {
-                let (below, above) = (ticks.floor(price), ticks.ceil(price));
+                let below = ticks.floor(price);
+                let above = ticks.ceil(price);
                 let exact = u128::from(self.trading.last_price.0) * u128::from(ratio.old);
                 let is_low = 2 * exact < u128::from(below.0 + above.0) * u128::from(ratio.new);
                 if is_low { below } else { above }.max(ticks.first())
@@ -255,7 +260,8 @@ impl Instrument {
 
     /// Gives the next session this reference price.
     pub(super) fn rebase(&mut self, price: Price, rules: Rules) {
-        (self.reference_price, self.trading.last_price) = (price, price);
+        self.reference_price = price;
+        self.trading.last_price = price;
         self.controls.begin_anew();
         self.prepare_day(rules);
     }

@@ -130,7 +130,8 @@ impl ClientOrderIds {
     fn insert(&mut self, (firm, place): (FirmId, u32), size: u32, used: UsedId, origin: Origin) {
         let number = if let Some(number) = self.free.pop() {
             let slot = number as usize - 1;
-            (self.slots[slot], self.ages[slot]) = ((used, origin), (firm, place));
+            self.slots[slot] = (used, origin);
+            self.ages[slot] = (firm, place);
             number
         } else {
             self.slots.push((used, origin));

@@ -119,7 +119,8 @@ impl OrderManager {
             order = as_triggered(&order);
             if let Some(limit) = protection {
                 // Its owner has not chosen this limit, so the daily limits must not reject it.
-                (order.price, row.day.limits) = (limit, None);
+                order.price = limit;
+                row.day.limits = None;
             } else if lasts && order.price == Price::MARKET && self.rules.stops_persist() {
                 // Today's upper limit may be below the stop price.
                 row.set_day(stop, self.rules);
@@ -300,7 +301,8 @@ impl OrderManager {
         &mut self,
         order: &mut OpenOrder,
         open: Quantity,
-        (limit, stop): (Price, Option<Price>),
+        limit: Price,
+        stop: Option<Price>,
     ) -> Result<i64, u8> {
         let require = |rule: bool, reason: u8| if rule { Ok(()) } else { Err(reason) };
         let row = self.instruments.get(order.instrument.0.into()).expect("it had an order");

@@ -45,7 +45,8 @@ pub(crate) struct Controls {
 
 impl Controls {
     pub(super) fn begin_anew(&mut self) {
-        (self.date_reference, self.begins_anew) = (Price(0), true);
+        self.date_reference = Price(0);
+        self.begins_anew = true;
     }
 
     pub(super) fn new(last_price: Price) -> Self {
@@ -88,7 +89,8 @@ impl Instrument {
     /// The ticks within so many basis points of `centre`, and at least one to either side. `None`
     /// if either is 0.
     pub(crate) fn around(&self, centre: Price, bps: u64) -> Option<(Price, Price)> {
-        let (ticks, width) = (self.ticks(), centre.0.saturating_mul(bps) / 10_000);
+        let ticks = self.ticks();
+        let width = centre.0.saturating_mul(bps) / 10_000;
         let below = ticks.floor(Price(centre.0.checked_sub(1)?));
         let lowest = ticks.ceil(Price(centre.0.saturating_sub(width))).min(below);
         let highest = ticks.floor(Price(centre.0 + width).min(Price::MAX));

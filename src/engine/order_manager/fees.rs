@@ -106,7 +106,8 @@ impl FeeMeter {
         if self.rate == 0 {
             return (0, 0);
         }
-        let (rate, remainder) = (i64::from(self.rate.unsigned_abs()), i64::from(self.remainder));
+        let rate = i64::from(self.rate.unsigned_abs());
+        let remainder = i64::from(self.remainder);
         let owed = value.checked_mul(rate).and_then(|owed| owed.checked_add(remainder));
         let (fee, remainder) = if let Some(owed) = owed {
             (owed / MILLION, owed % MILLION)

@@ -67,7 +67,8 @@ impl IndexSeed {
 const fn fold(a: u64, b: u64) -> u64 {
     let product = a as u128 * b as u128;
     #[expect(clippy::cast_possible_truncation, reason = "the two halves of 128 bits")]
-    let (low, high) = (product as u64, (product >> 64) as u64);
+    let low = product as u64;
+    let high = (product >> 64) as u64;
     low ^ high
 }
 

@@ -117,14 +117,16 @@ impl Instrument {
         }
         self.find_usual_prices();
         self.set_collar();
-        let (controls, price) = (&mut self.controls, self.trading.last_price);
+        let controls = &mut self.controls;
+        let price = self.trading.last_price;
         // The session before has ended at its close, which an odd lot may have followed.
         let goes_on = controls.prints.last_price() == price
             || rules.busts_name_prices() && controls.prints.close() == price;
         if std::mem::take(&mut controls.begins_anew) || !goes_on {
             controls.prints = Prints::after(price);
         }
-        (controls.anchor, controls.extensions) = (price, 0);
+        controls.anchor = price;
+        controls.extensions = 0;
         controls.date_reference = self.day.reference;
     }
 
@@ -146,7 +148,8 @@ impl Instrument {
         let (TickStep { from, tick }, last) = self.ticks().step(self.trading.last_price);
         let (lowest, highest) = self.day.limits.unwrap_or((Price(1), Price::MAX));
         let short = |price: u64| u32::try_from(price).expect("at most Price::MAX");
-        let (lowest, highest) = (short(from.max(lowest).0), short(last.min(highest).0));
+        let lowest = short(from.max(lowest).0);
+        let highest = short(last.min(highest).0);
         self.trading.usual = PriceRange { lowest, highest, tick: short(tick) };
     }
 
@@ -159,7 +162,8 @@ impl Instrument {
 impl OrderManager {
     /// Defines a tick table.
     pub(crate) fn define_tick_table(&mut self, define: &TickTableDefine) -> Result<(), Refusal> {
-        let (number, count) = (usize::from(define.table), self.listings.tables.len());
+        let number = usize::from(define.table);
+        let count = self.listings.tables.len();
         if (1..=count).contains(&number) {
             return Err(Refusal::Exists);
         }

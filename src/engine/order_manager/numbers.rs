@@ -42,7 +42,8 @@ impl Key {
 impl OrderNumbers {
     /// Room for `max` orders of this number of ports.
     pub(super) fn new(max: u32, ports: u32, seed: IndexSeed) -> Self {
-        let (max, ports) = (max as usize, ports.max(1) as usize);
+        let max = max as usize;
+        let ports = ports.max(1) as usize;
         let window = (PLACES * max / ports).next_power_of_two().max(WINDOW_MIN);
         let others = IdMap::with_spare_capacity(max, seed);
         Self { places: zeroes(window * ports), window, others }
@@ -112,7 +113,8 @@ impl OrderNumbers {
     /// Out of range for other channels than the first, and for no port.
     #[expect(clippy::cast_possible_truncation, reason = "only the last bits matter")]
     const fn place(&self, Key(key): Key) -> usize {
-        let (port, channel) = ((key >> 40) as usize, key as usize >> 32 & 0xFF);
+        let port = (key >> 40) as usize;
+        let channel = key as usize >> 32 & 0xFF;
         if channel != 0 {
             return usize::MAX;
         }

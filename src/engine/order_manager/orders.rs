@@ -223,7 +223,7 @@ impl OpenOrders {
         found: &mut Vec<(OrderRef, OrderHandle)>,
     ) -> usize {
         let Self { orders, by_filter, .. } = self;
-        by_filter.index_for(filter).visit(orders, (port, filter), |handle| {
+        by_filter.index_for(filter).visit(orders, port, filter, |handle| {
             found.push((orders[index(handle.0)].order, handle));
         })
     }

@@ -147,7 +147,8 @@ impl Instrument {
 
     /// The limit, held back by the ticks, the daily limit and the band.
     pub(crate) fn allowed_limit(&self, limit: Price, buys: bool, rules: Rules) -> Price {
-        let (ticks, daily) = (self.ticks(), self.within_limits(limit));
+        let ticks = self.ticks();
+        let daily = self.within_limits(limit);
         let limit = if buys { ticks.floor(limit.min(daily)) } else { ticks.ceil(limit.max(daily)) };
         let has_band = self.trading.phase == Phase::Continuous;
         if has_band { self.limit_in_band(limit, buys, rules) } else { limit }

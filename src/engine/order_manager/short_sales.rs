@@ -59,7 +59,8 @@ impl OrderManager {
         let scope = RiskScope::from_byte(limit.scope).ok_or(Refusal::Invalid)?;
         require(scope != RiskScope::Port && i64::try_from(limit.value).is_ok())?;
         let subject = self.subject(scope, RiskKey::SharesPerDay, limit)?;
-        let (key, limits) = ((scope, subject.who, subject.what), &mut self.short_limits.0);
+        let key = (scope, subject.who, subject.what);
+        let limits = &mut self.short_limits.0;
         limits.remove(&key);
         if limit.value != 0 {
             if limits.len() >= SUBJECTS_MAX {

@@ -213,7 +213,8 @@ impl OrderManager {
             for (row, (retired, last_split)) in rows.iter_mut().zip(lives) {
                 let sound = last_split == 0 || Date::from_number(last_split).is_some();
                 consistent(sound, "an invalid date of a split")?;
-                (row.retired, row.last_split) = (retired, last_split);
+                row.retired = retired;
+                row.last_split = last_split;
             }
         }
         for row in input.take::<Vec<Port>>()? {
@@ -282,7 +283,8 @@ impl OrderManager {
     pub(crate) fn check_open_order(
         &self,
         order: &OpenOrder,
-        (price, open): (Price, Quantity),
+        price: Price,
+        open: Quantity,
         held: &mut [i64],
     ) -> Result<(), SnapshotError> {
         let instrument = self.instruments.get(order.instrument.0.into());
@@ -291,7 +293,8 @@ impl OrderManager {
         let firm = port.map(|port| port.firm);
         consistent(firm == Some(order.firm), "an order of an unknown port or firm")?;
         consistent(!order.user_ref_num.is_none(), "an order without a number")?;
-        let (worth, at_limit) = (order.worth(), instrument.trading.worth(price));
+        let worth = order.worth();
+        let at_limit = instrument.trading.worth(price);
         let counted = if order.side.is_buy() { worth == at_limit } else { worth >= at_limit };
         consistent(counted && worth <= Price::MAX, "an order counted at a wrong price")?;
         let value = notional(worth, open, instrument.scale);
@@ -355,7 +358,8 @@ impl OrderManager {
     pub(crate) fn owner(&self, order: &OpenOrder, instrument: &Instrument) -> Option<&Account> {
         let balances = self.wallet.balances();
         let get = |id: BalanceId| balances.get(id.checked_index()?);
-        let (cash, shares) = (get(order.cash)?, get(order.shares)?);
+        let cash = get(order.cash)?;
+        let shares = get(order.shares)?;
         let fits = cash.asset == Asset::Cash(instrument.currency)
             && shares.asset == Asset::Shares(instrument.id)
             && cash.account == shares.account;

@@ -96,7 +96,8 @@ impl Engine {
     /// without the orders that self-match prevention excludes.
     pub(crate) fn can_fill_minimum(&self, order: &NewOrder, admitted: &AdmittedOrder) -> bool {
         let &AdmittedOrder { instrument, side, mut limit, .. } = admitted;
-        let (side, least) = (BookSide::from(side), order.min_quantity);
+        let side = BookSide::from(side);
+        let least = order.min_quantity;
         if least.is_zero() {
             return true;
         }

@@ -73,7 +73,8 @@ impl Engine {
                 && (channel == 0 || (order.port, order.user_ref_idx) == (header.port, channel))
         };
         self.searches += 1;
-        let (own, filter) = (header.port.0, Filter::new(instrument, side, mass.group_id, channel));
+        let own = header.port.0;
+        let filter = Filter::new(instrument, side, mass.group_id, channel);
         for number in if asked.all_ports { 1..=self.manager.ports.len() } else { own..=own } {
             let port = self.manager.ports.get(number).expect("numbers are dense");
             if port.firm != asked.firm || (channel != 0 && number != own) {
@@ -82,7 +83,7 @@ impl Engine {
             if filter == Filter::default() {
                 self.cancel_orders_of_port(port.id, CancelReason::User, matches, out);
             } else {
-                self.cancel_filtered((port.id, filter), &matches, out);
+                self.cancel_filtered(port.id, filter, &matches, out);
             }
         }
     }
@@ -90,7 +91,8 @@ impl Engine {
     /// As [`Engine::cancel_orders_of_port`], without looking at those that the filter excludes.
     fn cancel_filtered(
         &mut self,
-        (id, filter): (PortId, Filter),
+        id: PortId,
+        filter: Filter,
         matches: &dyn Fn(&OpenOrder, Phase) -> bool,
         out: &mut dyn EventSink,
     ) {
@@ -105,21 +107,21 @@ impl Engine {
             }
         }
         self.to_cancel = found;
-        self.cancel_parked_of_port((id, filter.instrument()), CancelReason::User, matches, out);
+        self.cancel_parked_of_port(id, filter.instrument(), CancelReason::User, matches, out);
     }
 
     /// Refuses new orders of a port or its firm from now on, or those of all firms if the node
     /// itself asks.
     pub(crate) fn disable_entry(&mut self, disable: &DisableEntry, out: &mut dyn EventSink) {
         let &DisableEntry { ref header, user_ref_idx, user_ref_num, firm, .. } = disable;
-        self.switch_entry(header, (user_ref_idx, user_ref_num), (firm, false), out);
+        self.switch_entry(header, user_ref_idx, user_ref_num, firm, false, out);
     }
 
     /// Accepts new orders of a port or its firm again, or those of all firms if the node itself
     /// asks.
     pub(crate) fn enable_entry(&mut self, enable: &EnableEntry, out: &mut dyn EventSink) {
         let &EnableEntry { ref header, user_ref_idx, user_ref_num, firm, .. } = enable;
-        self.switch_entry(header, (user_ref_idx, user_ref_num), (firm, true), out);
+        self.switch_entry(header, user_ref_idx, user_ref_num, firm, true, out);
     }
 
     /// Whether the node refuses the new orders of all firms.
@@ -151,8 +153,10 @@ impl Engine {
     fn switch_entry(
         &mut self,
         header: &CommandHeader,
-        (channel, number): (u8, UserRefNum),
-        (code, enabled): (FirmCode, bool),
+        channel: u8,
+        number: UserRefNum,
+        code: FirmCode,
+        enabled: bool,
         out: &mut dyn EventSink,
     ) {
         if header.port.is_none() {

@@ -83,7 +83,8 @@ impl Engine {
 
     pub(crate) fn indication(&mut self, id: InstrumentId) -> Option<Indication> {
         let row = self.manager.instruments.get(id.0.into()).expect("it exists");
-        let (symbol, reference) = (row.symbol, row.trading.last_price);
+        let symbol = row.symbol;
+        let reference = row.trading.last_price;
         let cross = row.trading.phase.cross()?;
         let near = self.clearing(id, section_of(cross), true);
         let far = self.clearing(id, section_of(cross), false);
@@ -147,23 +148,30 @@ impl Engine {
         out: &mut dyn EventSink,
     ) -> Quantity {
         let first = |side| self.books.first_of_auction(id, section_of(cross), side);
-        let (buyer, seller) = (first(BookSide::Bids), first(BookSide::Asks));
+        let buyer = first(BookSide::Bids);
+        let seller = first(BookSide::Asks);
         let (buyer, seller) = buyer.zip(seller).expect("as many shares as were cleared");
-        let (bid, ask) = (self.books.order(buyer), self.books.order(seller));
+        let bid = self.books.order(buyer);
+        let ask = self.books.order(seller);
         let quantity = bid.open.min(ask.open);
         let quantity =
             Quantity(u32::try_from(most).map_or(quantity.0, |most| quantity.0.min(most)));
         assert!(ask.price <= price && price <= bid.price, "a fill at {price} of {bid:?} {ask:?}");
 
         let row = self.manager.instruments.get(id.0.into()).expect("it exists");
-        let (currency, scale) = (row.currency, row.scale);
+        let currency = row.currency;
+        let scale = row.scale;
         let fee_cash = self.manager.fee_cash(currency);
-        let (of_buyer, of_seller) =
-            (*self.manager.orders.get(buyer), *self.manager.orders.get(seller));
-        let (bid_worth, ask_worth) = (of_buyer.worth(), of_seller.worth());
-        let (paid, buyer_hold) = (value(price, quantity, scale), value(bid_worth, quantity, scale));
-        let (mut buyer_meter, mut seller_meter) = (of_buyer.fee, of_seller.fee);
-        let (buyer_fee, seller_fee) = (buyer_meter.charge(paid), seller_meter.charge(paid));
+        let of_buyer = *self.manager.orders.get(buyer);
+        let of_seller = *self.manager.orders.get(seller);
+        let bid_worth = of_buyer.worth();
+        let ask_worth = of_seller.worth();
+        let paid = value(price, quantity, scale);
+        let buyer_hold = value(bid_worth, quantity, scale);
+        let mut buyer_meter = of_buyer.fee;
+        let mut seller_meter = of_seller.fee;
+        let buyer_fee = buyer_meter.charge(paid);
+        let seller_fee = seller_meter.charge(paid);
         let left = value(bid_worth, Quantity(bid.open.0 - quantity.0), scale);
         self.manager.settle(&Settlement {
             buyer_firm: of_buyer.firm,
@@ -181,7 +189,8 @@ impl Engine {
             seller_fee,
             fee_cash,
         });
-        let (bid_cut, ask_cut) = (Reduction::of(&bid, quantity), Reduction::of(&ask, quantity));
+        let bid_cut = Reduction::of(&bid, quantity);
+        let ask_cut = Reduction::of(&ask, quantity);
         self.manager.orders.get_mut(buyer).fee = buyer_meter;
         self.manager.orders.get_mut(seller).fee = seller_meter;
         let bought = Executed {

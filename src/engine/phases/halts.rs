@@ -135,10 +135,12 @@ impl Engine {
             return Err(Refusal::Phase);
         }
         for id in self.named(symbol)? {
-            let (is_open, resumed) = (self.day.is_some(), self.phase_after_halt(id));
+            let is_open = self.day.is_some();
+            let resumed = self.phase_after_halt(id);
             let reopens = !is_open && self.manager.rules.sessions_continue();
             let row = self.instrument_mut(id);
-            let (from, shown) = (row.trading.phase, row.controls.halt_reason());
+            let from = row.trading.phase;
+            let shown = row.controls.halt_reason();
             row.controls.reopens |= reopens && shown.is_some();
             row.controls.halts[cause as usize] = halt;
             let phase = match (from, row.controls.halt_reason()) {
@@ -157,7 +159,8 @@ impl Engine {
                 row.trading.phase = phase;
                 let is_news =
                     is_open && phase == Phase::Halted && shown != row.controls.halt_reason();
-                let (row, rules) = (self.instrument_row(id), self.manager.rules);
+                let row = self.instrument_row(id);
+                let rules = self.manager.rules;
                 let event = trading_action(row, rules, to.reason, to.requester.request);
                 self.emit(Route::port(to.requester.port).and_feed(is_news), &event, out);
             }

@@ -288,7 +288,8 @@ impl Engine {
         let Some(phase) = self.phases.calendar.advance(slot) else { return };
         for number in 1..=self.manager.instruments.len() {
             let row = self.manager.instruments.get(number).expect("numbers are dense");
-            let (id, from) = (row.id, row.trading.phase);
+            let id = row.id;
+            let from = row.trading.phase;
             if self.phases.calendar.slot(row.market_category) == Some(slot) && follows(from, phase)
             {
                 self.move_by_calendar(id, phase, out);

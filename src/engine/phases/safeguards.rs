@@ -119,7 +119,8 @@ impl Engine {
             return;
         }
         for id in self.instrument_ids() {
-            let (row, end) = (self.instrument_row(id), indication(id) + 1);
+            let row = self.instrument_row(id);
+            let end = indication(id) + 1;
             match row.trading.phase {
                 Phase::Halted | Phase::Closed => {}
                 _ if self.closing_time(id).is_some_and(|close| close <= self.now) => {

@@ -194,8 +194,8 @@ impl Engine {
         &mut self,
         bytes: &'a [u8],
     ) -> Result<[&'a [u8]; 2], SnapshotError> {
-        let (mut input, segment_bytes) =
-            (SnapshotReader::new(bytes), self.limits.event_segment_bytes);
+        let mut input = SnapshotReader::new(bytes);
+        let segment_bytes = self.limits.event_segment_bytes;
         check_venue(&mut input, &self.sizing.founded.limits(segment_bytes))?;
         let raised: Option<Capacity> = if input.format() >= 10 { input.take()? } else { None };
         if let Some(raised) = raised.filter(|raised| *raised != self.capacity()) {

@@ -64,7 +64,8 @@ pub(super) fn write(
             let orders = books.orders_of(instrument.id, section, side);
             write_ladder(
                 orders.map(|view| with_owner(view, manager, deadlines)),
-                (books, deadlines),
+                books,
+                deadlines,
                 out,
             );
         }
@@ -91,7 +92,8 @@ fn with_owner<'a>(
 /// Writes the orders of one side and section of a book.
 fn write_ladder<'a>(
     orders: impl Iterator<Item = (OrderView, &'a OpenOrder)>,
-    (books, deadlines): (&Books, &Deadlines),
+    books: &Books,
+    deadlines: &Deadlines,
     out: &mut SnapshotWriter<'_>,
 ) {
     // Hidden orders that have kept an original's place.
@@ -222,7 +224,8 @@ fn read_ladder(
     read: &mut Read,
 ) -> Result<(), SnapshotError> {
     let (instrument, section, side) = place;
-    let (before, first) = (input.rest(), read.orders.len());
+    let before = input.rest();
+    let first = read.orders.len();
     let rows = input.take::<Vec<Row>>()?;
     consistent(
         rows.len() <= engine.limits.orders as usize - first,
@@ -240,7 +243,7 @@ fn read_ladder(
         owned.marks = marks[at];
         consistent(has_sound_marks(engine, &owned), "invalid marks of an order")?;
         let &Row { order, price, open, shown, shown_as, display, expires, .. } = row;
-        engine.manager.check_open_order(&owned, (price, open), &mut read.held)?;
+        engine.manager.check_open_order(&owned, price, open, &mut read.held)?;
         let incoming = Incoming { order, side, price, open, display };
         let handle = match section {
             Some(section) => {
@@ -265,7 +268,7 @@ fn read_ladder(
     let mut again = SnapshotWriter::comparing(written);
     again.set_format(input.format());
     let views = engine.books.orders_of(instrument, section, side);
-    write_ladder(views.zip(&read.orders[first..]), (&engine.books, &engine.deadlines), &mut again);
+    write_ladder(views.zip(&read.orders[first..]), &engine.books, &engine.deadlines, &mut again);
     consistent(again.is_as_expected(), "orders are not in canonical form")
 }
 

@@ -81,7 +81,8 @@ impl ClientOrderId {
         // compiler uses vector instructions.
         let Self(bytes) = self;
         let may_follow = |at: usize| {
-            let (before, byte) = (bytes[at - 1], bytes[at]);
+            let before = bytes[at - 1];
+            let byte = bytes[at];
             (byte == b' ') | (is_allowed(byte) & (before != b' '))
         };
         let lanes = std::array::from_fn(|at| {

@@ -161,7 +161,8 @@ macro_rules! with_conditions {
             #[must_use]
             #[inline]
             pub fn conditions(&self) -> Conditions {
-                let (stop, expires) = (self.stop_price(), self.expires());
+                let stop = self.stop_price();
+                let expires = self.expires();
                 Conditions { stop, expires, last_date: self.last_date() }
             }
 

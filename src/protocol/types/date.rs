@@ -147,7 +147,9 @@ impl FromStr for Date {
     fn from_str(text: &str) -> Result<Self, DateError> {
         let mut parts = text.split('-').map(|part| part.parse::<u32>().map_err(|_| DateError));
         let mut next = || parts.next().unwrap_or(Err(DateError));
-        let (year, month, day) = (next()?, next()?, next()?);
+        let year = next()?;
+        let month = next()?;
+        let day = next()?;
         let is_whole = parts.next().is_none();
         Self::new(year, month, day).filter(|_| is_whole).ok_or(DateError)
     }

@@ -67,7 +67,8 @@ impl ListingRules {
     ) -> DayPrices {
         let reference = reference.min(Price::MAX);
         let width = adjust(reference.0 * u64::from(self.daily_limit_bps) / 10_000);
-        let (lowest, highest) = (Price(reference.0.saturating_sub(width)), reference.0 + width);
+        let lowest = Price(reference.0.saturating_sub(width));
+        let highest = reference.0 + width;
         // A reference price between two ticks would leave a narrow limit without any price.
         let lowest = ticks.ceil(lowest).min(ticks.floor(reference)).max(ticks.first());
         let highest = ticks.floor(Price(highest)).max(ticks.ceil(reference));

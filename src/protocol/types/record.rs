@@ -86,7 +86,8 @@ pub enum RecordError {
 #[inline]
 pub fn split_record(lines: &[Line]) -> Result<(&[Line], &[Line]), RecordError> {
     let first = lines.first().ok_or(RecordError::Short)?;
-    let (kind, count) = (first.0[0], first.0[1]);
+    let kind = first.0[0];
+    let count = first.0[1];
     if count == 0 || usize::from(count) > RECORD_LINES_MAX {
         return Err(RecordError::Lines { kind, lines: count });
     }
@@ -129,7 +130,8 @@ macro_rules! records {
             #[inline]
             pub fn parse(lines: &'a [Line]) -> Result<Self, RecordError> {
                 let (record, _) = split_record(lines)?;
-                let (kind, count) = (record[0].0[0], record[0].0[1]);
+                let kind = record[0].0[0];
+                let count = record[0].0[1];
                 let short = RecordError::Lines { kind, lines: count };
                 match kind {
                     $( $number => Ok(Self::$name($name::view(record).ok_or(short)?)), )*
@@ -198,7 +200,8 @@ macro_rules! records {
             /// [`RecordError`] for an unknown kind or too few lines.
             pub fn parse(lines: &'a [Line]) -> Result<Self, RecordError> {
                 let (record, _) = split_record(lines)?;
-                let (kind, count) = (record[0].0[0], record[0].0[1]);
+                let kind = record[0].0[0];
+                let count = record[0].0[1];
                 match kind {
                     $( $number => {
                         let view = $name::view(record);

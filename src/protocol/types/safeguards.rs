@@ -35,7 +35,8 @@ macro_rules! has_safeguards {
             /// The instrument's safeguards.
             #[must_use]
             pub fn safeguards(&self) -> Safeguards {
-                let (near, far) = (self.dynamic_corridor_bps(), self.static_corridor_bps());
+                let near = self.dynamic_corridor_bps();
+                let far = self.static_corridor_bps();
                 Safeguards::of([near, far, self.random_end_ms()])
             }
 
@@ -80,7 +81,8 @@ impl Indication {
     /// for it, and an ordinary indication follows.
     #[must_use]
     pub fn collar(&self) -> Option<AuctionCollar> {
-        let (lowest, highest) = (self.collar_low(), self.collar_high());
+        let lowest = self.collar_low();
+        let highest = self.collar_high();
         let extensions = self.extensions();
         (extensions > 0).then_some(AuctionCollar { lowest, highest, extensions })
     }

@@ -98,7 +98,8 @@ impl AccountUpdate {
             _ => return None,
         };
         let is_on = self.status == AccountStatus::Suspended.byte();
-        let (header, request) = (self.header, self.request);
+        let header = self.header;
+        let request = self.request;
         let sound = Self { header, request, ..Self::of_suspension(suspension, is_on) };
         (sound.as_bytes() == self.as_bytes()).then_some((suspension, is_on))
     }

@@ -98,9 +98,11 @@ fn encode(tick: u64) -> Option<u16> {
     if !(1..=Price::MAX.0).contains(&tick) {
         return None;
     }
-    let (mut digits, mut zeroes) = (tick, 0);
+    let mut digits = tick;
+    let mut zeroes = 0;
     while digits.is_multiple_of(10) {
-        (digits, zeroes) = (digits / 10, zeroes + 1);
+        digits /= 10;
+        zeroes += 1;
     }
     u16::try_from(digits * 10 + zeroes).ok().filter(|_| digits < 1_000)
 }
@@ -137,7 +139,9 @@ impl<'a> Ticks<'a> {
     #[must_use]
     #[inline]
     pub fn step(self, price: Price) -> (TickStep, Price) {
-        let (mut from, mut code, mut last) = (0, 0, Price::MAX);
+        let mut from = 0;
+        let mut code = 0;
+        let mut last = Price::MAX;
         for (&next, &next_code) in self.table.from.iter().zip(&self.table.ticks) {
             if next_code == 0 {
                 break;
@@ -146,7 +150,8 @@ impl<'a> Ticks<'a> {
                 last = Price(u64::from(next) - 1);
                 break;
             }
-            (from, code) = (next, next_code);
+            from = next;
+            code = next_code;
         }
         let tick = if code == 0 { self.size } else { decode(code).max(1) };
         (TickStep { from: Price(from.into()), tick }, last)
@@ -190,7 +195,8 @@ impl<'a> Ticks<'a> {
     /// Rounds to the nearest tick; of two equally near, the higher.
     #[must_use]
     pub fn nearest(self, price: Price) -> Price {
-        let (below, above) = (self.floor(price), self.ceil(price));
+        let below = self.floor(price);
+        let above = self.ceil(price);
         if price.0 - below.0 < above.0 - price.0 { below } else { above }
     }
 }

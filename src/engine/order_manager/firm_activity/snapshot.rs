@@ -59,7 +59,8 @@ impl OrderManager {
     fn add_up_accounts(&mut self) {
         for number in 0..self.wallet.balances().len() {
             let balance = &self.wallet.balances()[number];
-            let (asset, today) = (balance.asset, balance.today);
+            let asset = balance.asset;
+            let today = balance.today;
             let account = self.accounts.get(balance.account).expect("balances were checked");
             let firm = account.firm;
             match asset {

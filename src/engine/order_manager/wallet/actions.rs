@@ -63,7 +63,8 @@ impl Wallet {
         let rounded: i128 = owned.clone().map(|(it, _)| i128::from(after(it.total))).sum();
         let lost = i128::from(after(self.supply(asset))) - rounded;
         let mut changes = Vec::new();
-        let (mut supply, mut most) = (0_i128, 0_i128);
+        let mut supply = 0_i128;
+        let mut most = 0_i128;
         for (balance, id) in owned {
             let total = i128::from(after(balance.total))
                 + if remainder == Some(BalanceId(id)) { lost } else { 0 };

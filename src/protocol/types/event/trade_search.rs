@@ -57,7 +57,8 @@ impl TradeSearch {
     /// A search for the trade with this match number.
     #[must_use]
     pub fn new(number: MatchNumber) -> Self {
-        let (buyer, seller) = (Found::default(), Found::default());
+        let buyer = Found::default();
+        let seller = Found::default();
         Self { number, date: 0, over: false, buyer, seller, corrected: None, busted: false }
     }
 
