@@ -47,7 +47,6 @@ mod render_orders;
 mod replay;
 mod risk;
 mod script;
-mod script_requests;
 #[cfg(test)]
 mod snapshot;
 #[cfg(test)]
