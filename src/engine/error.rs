@@ -32,7 +32,7 @@ pub enum CommandError {
     Unreadable {
         /// The command's sequence.
         sequence: u64,
-        /// What is wrong with it.
+        /// The defect of its record.
         why: RecordError,
     },
     /// A frame holds data after the last command that it counts.

@@ -120,7 +120,7 @@ pub enum NodeError {
     EventsGone {
         /// The log's directory.
         directory: PathBuf,
-        /// What is wrong with it.
+        /// The defect that was found.
         why: String,
     },
     /// There is a log, but its control file is missing.

@@ -63,7 +63,7 @@ impl Engine {
                     let split = CorporateAction::new(Symbol::BLANK, terms).split();
                     self.finish_split((id, effects), &split, Requester::NONE, out);
                 }
-                Ok(effects) => self.say_effects(id, effects, terms.action, out),
+                Ok(effects) => self.emit_effects(id, effects, terms.action, out),
                 Err(_) => failed = Some(id),
             }
         }
@@ -108,13 +108,13 @@ impl Engine {
         self.emit(Route::port(port), &event, out);
         let row = *self.instrument_row(id);
         self.books.set_tick(id, row.tick_size);
-        self.say_effects(id, effects, ActionKind::Split.byte(), out);
+        self.emit_effects(id, effects, ActionKind::Split.byte(), out);
         if row.controls.issue.shares != 0 {
             self.emit(Route::NONE, &issue_defined(&row, 0, self.now), out);
         }
     }
 
-    fn say_effects(
+    fn emit_effects(
         &mut self,
         id: InstrumentId,
         effects: Effects,
@@ -122,7 +122,7 @@ impl Engine {
         out: &mut dyn EventSink,
     ) {
         self.lapse_parked(id);
-        self.say_instrument(id, Route::NONE, 0, out);
+        self.emit_instrument(id, Route::NONE, 0, out);
         for limit in effects.limits {
             self.emit(Route::NONE, &limit_set(&self.manager, limit, 0), out);
         }

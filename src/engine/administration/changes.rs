@@ -36,13 +36,13 @@ impl Engine {
         let row = self.manager.instruments.get(id.0.into()).expect("just changed");
         let tick_size = row.tick_size;
         let short_allowed = row.short_allowed;
-        self.say_instrument(id, Route::port(requester.port), requester.request, out);
+        self.emit_instrument(id, Route::port(requester.port), requester.request, out);
         if self.day.is_none() {
             self.books.set_tick(id, tick_size);
             return Ok(());
         }
         if short_allowed != before {
-            self.say_short_sales(id, out);
+            self.emit_short_sales(id, out);
             if !short_allowed {
                 self.cancel_short_sales_of(id, out);
             }

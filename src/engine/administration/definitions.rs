@@ -86,7 +86,7 @@ impl Engine {
         out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
         let account = self.manager.open_account(open)?;
-        self.say_account(account, requester, out);
+        self.emit_account(account, requester, out);
         Ok(())
     }
 
@@ -100,7 +100,7 @@ impl Engine {
             return self.suspend(update, requester, out);
         }
         let account = self.manager.update_account(update)?;
-        self.say_account(account, requester, out);
+        self.emit_account(account, requester, out);
         let row = self.manager.accounts.get(account).expect("changed");
         let trades = row.status == AccountStatus::Approved;
         if !trades {
@@ -125,7 +125,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn say_account(
+    pub(crate) fn emit_account(
         &mut self,
         account: u32,
         requester: Requester,
@@ -145,7 +145,7 @@ impl Engine {
         let id = self.manager.define_instrument(define)?;
         self.books.open(define.tick_size);
         let in_feed = self.day.is_some();
-        self.say_instrument(
+        self.emit_instrument(
             id,
             Route::port(requester.port).and_feed(in_feed),
             requester.request,
@@ -157,8 +157,8 @@ impl Engine {
             let rules = self.manager.rules;
             let event = trading_action(instrument, rules, [b' '; 4], 0);
             self.emit(Route::FEED, &event, out);
-            self.say_collecting(id, out);
-            self.say_short_sales(id, out);
+            self.emit_collecting(id, out);
+            self.emit_short_sales(id, out);
         }
         Ok(())
     }
@@ -188,27 +188,27 @@ impl Engine {
 
     /// Emits every definition and every balance again, so that a day's event log is complete by
     /// itself.
-    pub(crate) fn say_everything(&mut self, out: &mut dyn EventSink) {
+    pub(crate) fn emit_everything(&mut self, out: &mut dyn EventSink) {
         let Self { manager, limits, phases, time_zone, events, now, .. } = self;
         let told = (&*manager, &*limits, phases.calendar.schedules());
         list_definitions(told, time_zone, *now, &mut Streams { events, out });
         for number in 1..=self.manager.instruments.len() {
             let id = InstrumentId(u16::try_from(number).expect("ids are u16"));
-            self.say_collecting(id, out);
-            self.say_short_sales(id, out);
+            self.emit_collecting(id, out);
+            self.emit_short_sales(id, out);
         }
     }
 
     /// Publishes an indication if the instrument collects orders for an auction, because no trading
     /// state tells the feed so.
-    fn say_collecting(&mut self, id: InstrumentId, out: &mut dyn EventSink) {
+    fn emit_collecting(&mut self, id: InstrumentId, out: &mut dyn EventSink) {
         if self.manager.rules.only_halts_are_told() {
             self.indicate(id, out);
         }
     }
 
     /// Tells the feed whether an instrument may be sold short.
-    pub(crate) fn say_short_sales(&mut self, id: InstrumentId, out: &mut dyn EventSink) {
+    pub(crate) fn emit_short_sales(&mut self, id: InstrumentId, out: &mut dyn EventSink) {
         let row = self.manager.instruments.get(id.0.into()).expect("it is defined");
         if row.retired || !self.manager.rules.feed_names_firms_and_bans() {
             return;

@@ -36,12 +36,12 @@ impl Engine {
     ) -> Result<(), Refusal> {
         self.may_list()?;
         let id = self.manager.name_instrument(name)?;
-        self.say_instrument(id, Route::port(requester.port), requester.request, out);
+        self.emit_instrument(id, Route::port(requester.port), requester.request, out);
         Ok(())
     }
 
     /// Emits the definition of an instrument, then its long name if it has one.
-    pub(crate) fn say_instrument(
+    pub(crate) fn emit_instrument(
         &mut self,
         id: InstrumentId,
         route: Route,

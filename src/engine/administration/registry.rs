@@ -68,7 +68,7 @@ impl Engine {
     }
 
     /// Emits every row again, so that a day's event log is complete by itself.
-    pub(crate) fn say_rows(&mut self, out: &mut dyn EventSink) {
+    pub(crate) fn emit_rows(&mut self, out: &mut dyn EventSink) {
         for event in self.registry.events(self.now.second()) {
             self.events.emit(Route::NONE, &event, out);
         }

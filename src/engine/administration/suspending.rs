@@ -25,7 +25,7 @@ impl Engine {
                 let account = self.manager.account(id).ok_or(Refusal::Unknown)?;
                 let row = self.manager.accounts.get_mut(account).expect("found above");
                 row.switch_cause(SuspensionCauses::COMPLIANCE, is_on);
-                self.say_account(account, requester, out);
+                self.emit_account(account, requester, out);
                 if is_on {
                     self.cancel_orders_of_account(account, |_| true, out);
                 }
@@ -52,7 +52,7 @@ impl Engine {
             let row = self.manager.accounts.get_mut(account).expect("numbers are dense");
             if row.firm == firm && row.causes().contains(SuspensionCauses::FIRM_STOP) != is_on {
                 row.switch_cause(SuspensionCauses::FIRM_STOP, is_on);
-                self.say_account(account, Requester::NONE, out);
+                self.emit_account(account, Requester::NONE, out);
             }
         }
         let row = self.manager.firms.get_mut(firm.0.into()).expect("found above");

@@ -72,7 +72,7 @@ impl Engine {
         }
     }
 
-    /// The price up to which the other side has so many shares, or else its worst within `limit`.
+    /// The price up to which the other side has `wanted` shares, or else its worst within `limit`.
     fn price_to_fill(&self, row: &OpenOrder, mut wanted: u64, limit: Price) -> Option<Price> {
         let side = BookSide::from(row.side);
         let levels = self.books.levels(row.instrument, side.opposite()).take(FILLS_MAX);

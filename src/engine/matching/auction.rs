@@ -91,7 +91,7 @@ impl Auction {
         self.clear_by(reference, ticks, Rules::FIRST)
     }
 
-    /// What trades at a given price.
+    /// The volume and the imbalance at a given price.
     pub(crate) fn clear_at(&self, price: Price) -> Option<Clearing> {
         let shares = |side: &Side, takes: fn(&Price, &Price) -> bool| {
             let takers = side.limits.iter().take_while(|(limit, _)| takes(limit, &price));

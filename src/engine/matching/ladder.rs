@@ -20,8 +20,9 @@ use super::tree::{Nodes, Tree, UNUSED, nodes_max};
 pub(super) struct Ladder {
     /// Its index in [`Books::ladders`](super::Books), which its levels store.
     index: u32,
-    /// See [`flip_of`]. A tick's number and its step differ in the same way.
+    /// Turns a price into its rank, see [`flip_of`], and a tick's number into its step.
     flip: u32,
+    /// The level at the best price, 0 = none.
     best: u32,
     /// The rank of the best level, [`UNUSED`] if there is none.
     best_rank: u32,
@@ -29,6 +30,7 @@ pub(super) struct Ladder {
     start: u32,
     /// The levels in the window, by place; 0 = none.
     near: Box<[u32; PLACES]>,
+    /// The places of the window that have a level.
     used: Places,
     /// All other levels, and the lowest of their ranks.
     far: Tree,
@@ -164,6 +166,7 @@ impl Ladder {
         let rank = number ^ self.flip;
         assert_ne!(rank, UNUSED, "no order may bid 0 or ask 2^32 - 1");
         if self.best == 0 {
+            // The ladder is empty, so its window can move to this price at no cost.
             self.start = self.start_for(rank).unwrap_or(self.start);
         }
         let Some(place) = self.place(rank) else { return self.far_level(rungs, rank) };
@@ -224,6 +227,7 @@ impl Ladder {
         }
     }
 
+    /// Makes a new level the best one if its price is better.
     fn compare_with_best(&mut self, level: u32, rank: u32) {
         if rank < self.best_rank {
             self.best = level;
@@ -256,6 +260,7 @@ impl Ladder {
         }
     }
 
+    /// Moves the window to the best price, and exchanges levels between it and the tree.
     #[cold]
     fn move_window(&mut self, rungs: &mut Rungs) {
         let Some(start) = self.start_for(self.best_rank).filter(|&start| start != self.start)
@@ -274,7 +279,9 @@ impl Ladder {
         let is_in = |&level: &u32| self.place(rank(level)).is_some();
         let is_tick = |level| self.ticks.number(rank(level) ^ self.flip).is_some();
         let first = self.far.iter(nodes).take_while(|level| is_in(level) || !is_tick(*level));
-        entering.iter_mut().zip(first.filter(is_in)).for_each(|(to, level)| *to = level);
+        for (to, level) in entering.iter_mut().zip(first.filter(is_in)) {
+            *to = level;
+        }
         for level in entering.into_iter().take_while(|&level| level != 0) {
             self.far.remove(nodes, levels.get(level).rank);
             self.put(levels, nodes, level);

@@ -9,7 +9,7 @@ use rialto_protocol::types::{InstrumentId, OrderHandle, PortId, Side};
 use super::table::index;
 use super::{IndexSeed, OpenOrder, Port};
 
-/// With so many buckets, no two instruments of a port share one.
+/// With this many buckets, no two instruments of a port share one.
 const BUCKETS_MAX: u32 = 1 << u16::BITS;
 
 /// The orders of a port that a mass cancel names. Zero matches all.

@@ -86,8 +86,8 @@ impl Instrument {
             safeguards.dynamic_corridor_bps != 0 || safeguards.static_corridor_bps != 0;
     }
 
-    /// The ticks within so many basis points of `centre`, and at least one to either side. `None`
-    /// if either is 0.
+    /// The ticks within `bps` basis points of `centre`, and at least one to either side. `None`
+    /// if `centre` or `bps` is 0.
     pub(crate) fn around(&self, centre: Price, bps: u64) -> Option<(Price, Price)> {
         let ticks = self.ticks();
         let width = centre.0.saturating_mul(bps) / 10_000;

@@ -1,4 +1,4 @@
-//! What begins anew with a session, and what with a date.
+//! The state that is reset at the start of a session, and at the start of a date.
 
 use super::wallet::Activity;
 use super::{Instrument, OrderManager};

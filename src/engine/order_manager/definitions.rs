@@ -55,7 +55,7 @@ pub struct OrderManager {
     pub(super) recent: RecentOrders,
     /// The number of messages of each port in the current second, by instrument.
     pub(crate) symbol_messages: SymbolMessages,
-    /// What each firm traded today, except for the part stored in the firms' rows.
+    /// Each firm's shares and value of today, except for the part stored in the firms' rows.
     pub(crate) firm_activity: FirmActivity,
     /// The risk limits.
     pub(crate) limits: Limits,

@@ -121,7 +121,7 @@ impl FeeMeter {
     }
 }
 
-/// What fees were set for.
+/// The subject for which fees were set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FeePayer {
     Venue,

@@ -28,7 +28,7 @@ const PLACES: usize = 2;
 /// Places in the smallest window, one cache line.
 const WINDOW_MIN: usize = 16;
 
-/// What identifies an order: 24 bits for the port, 8 for the channel and 32 for the number.
+/// The key of an order: 24 bits for the port, 8 for the channel and 32 for the number.
 /// [`Capacity::PORTS_MAX`](super::Capacity::PORTS_MAX) ensures that the port fits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Key(u64);

@@ -45,7 +45,7 @@ pub struct Port {
     /// cache line.
     pub user_refs: UserRefNums,
 
-    /// What the port is used for.
+    /// The purpose of the port.
     pub kind: PortKind,
     /// Whether the port disabled its own order entry, until the day ends.
     pub(crate) entry_disabled: bool,
@@ -68,7 +68,7 @@ pub struct Port {
     pub message_rate_max: u32,
     /// The login name.
     pub name: PortName,
-    /// What happens to open orders when the session is lost.
+    /// The policy for open orders when the session is lost.
     pub disconnect: DisconnectPolicy,
     /// The protocol version of an order entry port.
     pub ouch_version: OuchVersion,

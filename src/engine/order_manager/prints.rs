@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Instrument;
 
-/// If so many last trades are busted by commands that name no earlier trade, the price is that of
+/// If this many last trades are busted by commands that name no earlier trade, the price is that of
 /// the date's start again.
 const PRINTS_MAX: usize = 32;
 

@@ -22,11 +22,11 @@ mod snapshot;
 pub(super) struct References {
     numbers: Vec<u64>,
     by_number: IdMap,
-    /// The same numbers, the lowest first.
+    /// The remembered references in a heap, the lowest first.
     lowest: BinaryHeap<Reverse<u64>>,
     /// The highest reference that was displaced, 0 = none.
     displaced: u64,
-    /// Before version 3: so many of the first numbers are those of the previous day.
+    /// Before version 3: this many of the first numbers are those of the previous day.
     of_yesterday: usize,
     /// Half of the room.
     day_max: usize,

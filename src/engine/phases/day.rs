@@ -62,13 +62,13 @@ impl Engine {
             reserved: [0; 58],
         };
         self.emit(Route::port(requester.port).and_feed(true), &started, out);
-        self.say_everything(out);
-        self.say_rows(out);
-        self.say_system(SystemCode::StartOfSystem, out);
+        self.emit_everything(out);
+        self.emit_rows(out);
+        self.emit_system(SystemCode::StartOfSystem, out);
         let instruments = self.manager.instruments.rows();
         let trades = instruments.iter().any(|row| row.trading.phase == Phase::Continuous);
         if trades || self.phases.calendar.is_empty() {
-            self.say_start_of_market(out);
+            self.emit_start_of_market(out);
         }
         Ok(())
     }
@@ -85,7 +85,7 @@ impl Engine {
         }
         self.carry_all(out);
         self.end_phases(end, out);
-        self.say_system(SystemCode::EndOfSystem, out);
+        self.emit_system(SystemCode::EndOfSystem, out);
         self.emit(Route::FEED, &system_message(SystemCode::EndOfMessages), out);
         self.end_sessions_of_day(out);
         self.day = None;
@@ -111,7 +111,7 @@ impl Engine {
 
     /// Sends a system message to every order entry port, every firm and the feed, once each: the
     /// stream of a firm would otherwise get it once for every port.
-    fn say_system(&mut self, code: SystemCode, out: &mut dyn EventSink) {
+    fn emit_system(&mut self, code: SystemCode, out: &mut dyn EventSink) {
         let message = system_message(code);
         for number in 1..=self.manager.ports.len() {
             let port = self.manager.ports.get(number).expect("numbers are dense");

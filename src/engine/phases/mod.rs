@@ -239,11 +239,11 @@ impl Engine {
         for slot in 0..GROUPS_MAX {
             self.phases.timers.disarm(u32::try_from(slot).expect("a few"));
         }
-        self.say_end_of_market(out);
+        self.emit_end_of_market(out);
     }
 
     /// Tells the feed that trading begins, once a day.
-    pub(crate) fn say_start_of_market(&mut self, out: &mut dyn EventSink) {
+    pub(crate) fn emit_start_of_market(&mut self, out: &mut dyn EventSink) {
         if self.phases.hours == Hours::Ahead {
             self.phases.hours = Hours::Open;
             self.emit(Route::FEED, &system_message(SystemCode::StartOfMarket), out);
@@ -251,7 +251,7 @@ impl Engine {
     }
 
     /// Tells the feed that trading has ended, once a day and only if it had begun.
-    fn say_end_of_market(&mut self, out: &mut dyn EventSink) {
+    fn emit_end_of_market(&mut self, out: &mut dyn EventSink) {
         if self.phases.hours == Hours::Open {
             self.phases.hours = Hours::Over;
             self.emit(Route::FEED, &system_message(SystemCode::EndOfMarket), out);
@@ -323,9 +323,9 @@ impl Engine {
         self.phases.timers.disarm(indication(id));
         self.phases.timers.disarm(indication(id) + 1);
         match (from, to.phase) {
-            (Phase::Closed, Phase::Continuous) => self.say_start_of_market(out),
+            (Phase::Closed, Phase::Continuous) => self.emit_start_of_market(out),
             (_, Phase::Continuous) => {
-                self.say_start_of_market(out);
+                self.emit_start_of_market(out);
                 self.uncross(id, from.cross().unwrap_or(Cross::Halt), false, out);
             }
             (Phase::ClosingAuction, Phase::Closed) if to.trades => {
@@ -354,7 +354,7 @@ impl Engine {
         self.start_band(id);
         if to.phase.cross().is_some() {
             if rules.only_halts_are_told() {
-                self.say_collar(id, out);
+                self.emit_collar(id, out);
                 self.indicate(id, out);
             }
             self.phases.timers.arm(indication(id), self.now.after(INDICATION_INTERVAL));
@@ -369,7 +369,7 @@ impl Engine {
         let is_over = |phase| matches!(phase, Phase::Closed | Phase::Halted);
         let rows = self.manager.instruments.rows();
         if to.phase == Phase::Closed && rows.iter().all(|row| is_over(row.trading.phase)) {
-            self.say_end_of_market(out);
+            self.emit_end_of_market(out);
         }
     }
 

@@ -87,7 +87,7 @@ impl Engine {
     }
 
     /// Publishes the collar of an auction that was just extended.
-    pub(crate) fn say_collar(&mut self, id: InstrumentId, out: &mut dyn EventSink) {
+    pub(crate) fn emit_collar(&mut self, id: InstrumentId, out: &mut dyn EventSink) {
         let row = self.instrument_row(id);
         let extensions = row.controls.extensions;
         if let Some(collar) = row.auction_collar().filter(|_| extensions > 0)
@@ -106,8 +106,8 @@ impl Engine {
         }
     }
 
-    /// An outage has ended, and no overdue timer has fired yet. No resting order trades for so many
-    /// milliseconds, unless an operator says so; 0 = there was no outage.
+    /// Handles the end of an outage, before any overdue timer fires. No resting order trades for
+    /// this many milliseconds, unless an operator resumes trading; 0 = there was no outage.
     pub(crate) fn end_outage(&mut self, millis: u32, out: &mut dyn EventSink) {
         let is_due = millis > 0 && self.manager.rules.has_safeguards();
         if !is_due || self.day.is_none() && !self.manager.rules.sessions_continue() {

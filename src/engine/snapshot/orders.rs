@@ -129,7 +129,7 @@ fn row(view: OrderView, owned: &OpenOrder, deadlines: &Deadlines) -> Row {
         display,
     } = view;
     let &OpenOrder {
-        // The same as that of the view.
+        // The book's view of the order has this reference too.
         order: _,
         cash,
         shares,

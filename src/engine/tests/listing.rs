@@ -58,7 +58,7 @@ pub(super) fn render(record: &[Line]) -> Option<String> {
     }
 }
 
-/// What the line for a definition says about its listing rules.
+/// The listing rules in the line that shows an instrument's definition.
 pub(super) fn render_rules(defined: &InstrumentDefined) -> String {
     let (rules, day) = (defined.rules(), defined.day_prices());
     let price = |price: Price| decimal(price.0.cast_signed(), defined.price_decimals);

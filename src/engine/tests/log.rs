@@ -37,7 +37,7 @@ fn events(log: &FrameList) -> Vec<(u64, EventHeader)> {
     events
 }
 
-/// A world with so many trades that its event log has several segments.
+/// A world with enough trades for an event log of several segments.
 fn busy_world() -> World {
     let mut world = World::open();
     for number in (2..8_000).step_by(2) {

@@ -57,7 +57,7 @@ mod world;
 
 use proptest::test_runner::{Config, FileFailurePersistence};
 
-/// So many random cases, after those that once failed, which are kept beside the test's file.
+/// Runs this many random cases, after the failed ones that are kept beside the test's file.
 fn cases(cases: u32) -> Config {
     let kept = Box::new(FileFailurePersistence::WithSource("regressions"));
     Config { cases, failure_persistence: Some(kept), ..Config::default() }

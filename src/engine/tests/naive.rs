@@ -86,7 +86,7 @@ pub(super) struct Naive {
     day: phases::Day,
     done: limits::Done,
     trades: Vec<busts::Trade>,
-    /// By listing: so many trades came before its last corporate action.
+    /// By listing: the number of trades before its last corporate action.
     final_trades: [usize; LISTINGS.len()],
     cash: BTreeMap<u32, i64>,
     shares: BTreeMap<(u32, usize), i64>,

@@ -7,7 +7,7 @@ use super::layout::layout;
 use super::{Price, Symbol};
 
 byte_enum! {
-    /// What a corporate action does. Those of one date are carried out in this order.
+    /// The kind of a corporate action. Actions of one date are carried out in this order.
     #[non_exhaustive]
     ActionKind {
         /// Holders get cash from the issuer's account.
@@ -22,7 +22,7 @@ byte_enum! {
 }
 
 byte_enum! {
-    /// What has become of a corporate action.
+    /// The state of a corporate action.
     #[non_exhaustive]
     ActionState {
         /// It waits for its date.

@@ -248,7 +248,7 @@ byte_enum! {
 }
 
 byte_enum! {
-    /// What a port is for.
+    /// The purpose of a port.
     PortKind {
         /// Order entry by a broker.
         OrderEntry = b'O',
@@ -270,7 +270,7 @@ byte_enum! {
 }
 
 byte_enum! {
-    /// What happens to a port's orders when its session is lost.
+    /// The policy for a port's orders when its session is lost.
     DisconnectPolicy {
         /// They stay in the book.
         Keep = b'K',
@@ -413,7 +413,7 @@ byte_enum! {
 }
 
 byte_enum! {
-    /// What happens when two orders that must not trade with each other would match, as OUCH writes
+    /// The action when two orders that must not trade with each other would match, as OUCH writes
     /// it. The incoming order's strategy applies.
     SelfMatchStrategy {
         /// The resting order is canceled.
@@ -457,8 +457,8 @@ impl RiskScope {
 }
 
 byte_enum! {
-    /// What a limit restricts, and with it the unit of its value. `order_manager::risk` lists what
-    /// happens to an order that exceeds each of them.
+    /// The kind of a limit, which determines the unit of its value. `order_manager::risk` lists
+    /// the reject code of each.
     RiskKey {
         /// Shares in one order.
         OrderQuantity = 1,

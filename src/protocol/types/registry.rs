@@ -76,7 +76,7 @@ impl fmt::Display for Table {
 /// While [`Table::EXCHANGE`] has a row with this key, only operators on a host can transfer.
 pub const TRANSFERS_BLOCKED: &str = "transfers-blocked";
 
-/// What a [`Put`](super::command::Put) does, or what a [`RowPut`](super::event::RowPut) reports.
+/// The action of a [`Put`](super::command::Put) or a [`RowPut`](super::event::RowPut).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[repr(u8)]

@@ -1,5 +1,5 @@
-//! What keeps halts and auctions safe since version 4. It is in reserved bytes of older records,
-//! which earlier versions ignore.
+//! The safeguards of halts and auctions since version 4. They are in reserved bytes of older
+//! records, which earlier versions ignore.
 
 use super::command::{PriceBand, Resume, SetPhase};
 use super::event::{Indication, PriceBandSet, TradingAction};
@@ -13,7 +13,7 @@ pub struct Safeguards {
     pub dynamic_corridor_bps: u16,
     /// The corridor to either side of the last auction's price, in basis points.
     pub static_corridor_bps: u16,
-    /// An auction ends up to so many milliseconds after its time.
+    /// An auction ends up to this many milliseconds after its time.
     pub random_end_ms: u16,
 }
 

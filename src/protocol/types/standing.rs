@@ -4,7 +4,7 @@
 use super::event::PortDefined;
 use super::{Epoch, FirmCode, FirmId, Nanos, Position, SessionId, Symbol};
 
-/// What a reader of the event log must know about the events before a position.
+/// The state that a reader of the event log needs in order to begin at a position.
 #[derive(Clone, Debug)]
 pub struct Standing {
     /// The position, at the end of a frame.

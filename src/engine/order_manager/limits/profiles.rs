@@ -8,8 +8,7 @@ use rialto_runtime::sys::prefault::prefaulted_room;
 use super::{LimitSet, or_none, short, tightest};
 use crate::order_manager::{IdMap, IndexSeed};
 
-/// What a profile is computed from: the numbers of nine sets of limits, and whether it has exposure
-/// limits.
+/// The inputs of a profile: the numbers of nine sets of limits, and whether it has exposure limits.
 type Sources = ([u32; 9], bool);
 
 /// The limits that apply to an account. Most orders need only the first cache line, which includes

@@ -198,7 +198,7 @@ impl Naive {
             terms(ticket)
         );
         let mut said = self.cut(self.orders.len() - 1, order.open - ticket.quantity, line);
-        // What it holds for a share stays, and is not told again.
+        // The order's hold for each share stays, and no event repeats it.
         said.splice(1..1, self.identify(&Ticket { cross: 'N', ..*ticket }));
         said
     }

@@ -11,7 +11,7 @@ use crate::matching::BookSide;
 
 /// Timers fire only with commands, so time counts in commands that are at least this far apart.
 const LOOK: Nanos = Nanos::from_secs(15);
-/// Within so many checks in continuous trading an order is sold, or comes closer to the bid.
+/// Within this many checks in continuous trading an order is sold, or comes closer to the bid.
 const CHECKS_MAX: u32 = 4;
 /// Reasons for which any order may end: the owner's wish, its lifetime, a suspension, a self-match,
 /// a lost session, and the rules of a new day.

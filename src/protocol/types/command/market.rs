@@ -169,7 +169,7 @@ record! {
         pub request: u64,
         /// The instrument's current symbol.
         pub symbol: Symbol,
-        /// What happens, and when.
+        /// The action's kind, terms and date.
         pub terms: ActionTerms,
         /// Whether a day of its date or a later one may have started: 0 no, 1 yes.
         pub is_late: u8,

@@ -135,7 +135,7 @@ impl CommandHeader {
         Self::ref_from_prefix(Line::bytes(lines)).ok().map(|(header, _)| header)
     }
 
-    /// The same header, writable.
+    /// As [`Self::view`], but writable.
     #[must_use]
     #[inline]
     pub fn view_mut(lines: &mut [Line]) -> Option<&mut Self> {
@@ -163,7 +163,7 @@ impl AdminHeader {
         Self::ref_from_prefix(Line::bytes(lines)).ok().map(|(header, _)| header)
     }
 
-    /// The same header, writable.
+    /// As [`Self::view`], but writable.
     #[must_use]
     #[inline]
     pub fn view_mut(lines: &mut [Line]) -> Option<&mut Self> {

@@ -107,7 +107,7 @@ record! {
         pub second: u64,
         /// The operator's request that caused the event, 0 = none.
         pub request: u64,
-        /// What happens, and when.
+        /// The action's kind, terms and date.
         pub terms: ActionTerms,
         /// An [`ActionState`](crate::types::ActionState).
         pub state: u8 as Text,

@@ -167,7 +167,7 @@ impl EventHeader {
         Self::ref_from_prefix(&first.0).ok().map(|(header, _)| header)
     }
 
-    /// The same header, writable.
+    /// As [`Self::view`], but writable.
     #[must_use]
     #[inline]
     pub fn view_mut(lines: &mut [Line]) -> Option<&mut Self> {

@@ -57,7 +57,7 @@ impl RowPut {
         Table(self.table)
     }
 
-    /// What was done.
+    /// The action that was carried out.
     #[must_use]
     pub fn action(&self) -> Option<PutAction> {
         PutAction::from_byte(self.action)

@@ -6,7 +6,7 @@
 use super::{Event, Executed, LogEvent};
 use crate::types::{ClOrdId, MatchNumber, OrderRef, Symbol, TradeSide, TradeTerms};
 
-/// What the events passed in so far say about one trade.
+/// The facts about one trade, collected from the events passed in so far.
 #[derive(Clone, Debug)]
 pub struct TradeSearch {
     number: MatchNumber,
