@@ -49,7 +49,7 @@ impl Engine {
         let due: Vec<_> = self.manager.actions().filter(|(_, terms)| terms.date <= date).collect();
         let mut failed = None;
         for &(id, terms) in &due {
-            // An instrument's actions keep their order: a dividend must not pass behind a split.
+            // An instrument's actions keep their order: a dividend and a split must not swap.
             if failed == Some(id) {
                 continue;
             }

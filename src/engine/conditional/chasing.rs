@@ -30,7 +30,7 @@ impl Ticket {
 }
 
 impl Engine {
-    /// Version 5 begins.
+    /// Gives the waiting stop-market orders their limits when version 5 is activated.
     pub(crate) fn fix_stop_limits(&mut self) {
         for (_, &handle) in self.conditional.stops.iter() {
             let row = *self.manager.orders.get(handle);

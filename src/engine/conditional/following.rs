@@ -38,7 +38,7 @@ impl Ticket {
     }
 }
 
-/// The price that gives the other side less.
+/// The less aggressive of two prices.
 pub(super) fn tighter(side: BookSide, one: Price, other: Price) -> Price {
     if side == BookSide::Bids { one.min(other) } else { one.max(other) }
 }
@@ -63,7 +63,7 @@ impl Engine {
         self.due(ticket).min(if has_swept { self.now } else { Nanos::MAX })
     }
 
-    /// An order expires, or follows the market.
+    /// Fires an order's timer: the order expires, or moves after the market.
     pub(crate) fn fire_order_timer(&mut self, handle: OrderHandle, out: &mut dyn EventSink) {
         let Some(&ticket) = self.ticket(handle).filter(|it| it.deadline > self.now) else {
             return self.cancel_remainder(handle, CancelReason::Timeout, out);

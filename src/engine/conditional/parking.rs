@@ -29,7 +29,8 @@ pub(crate) struct Parked {
     pub(crate) open: Quantity,
     pub(super) ticket: Ticket,
     pub(super) date: u32,
-    /// Why the exchange has canceled it. Nobody listens at night, so the next day says it.
+    /// Why the exchange has canceled it. No broker is logged in between two days, so the next day
+    /// emits the cancel.
     pub(super) lapse: Option<u8>,
 }
 
@@ -146,7 +147,7 @@ impl Engine {
         }
     }
 
-    /// Without an instrument, it looks at all parked orders of the port.
+    /// Cancels a port's parked orders that match: those of one instrument, or without one, of all.
     pub(crate) fn cancel_parked_of_port(
         &mut self,
         port: PortId,
@@ -173,7 +174,7 @@ impl Engine {
         }
     }
 
-    /// An instrument has had a corporate action.
+    /// Marks the parked orders of an instrument as canceled by a corporate action.
     pub(crate) fn lapse_parked(&mut self, id: InstrumentId) {
         for parked in self.conditional.parked.values_mut().filter(|it| it.row.instrument == id) {
             parked.lapse.get_or_insert(Lapse::CorporateAction.byte());

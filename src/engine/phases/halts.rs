@@ -55,8 +55,8 @@ impl Engine {
         self.move_each(symbol, resumed, out)
     }
 
-    /// A trade would take a dividend or a split from the holders of its eve. Between two days a
-    /// halt may end, because the next start imposes it again if the action fails again.
+    /// A trade would take a pending dividend or split from the holders of the day before. Between
+    /// two days a halt may end, because the next start imposes it again if the action fails again.
     fn check_no_overdue_action(&self, symbol: Symbol) -> Result<(), Refusal> {
         let Some((day, id)) = self.day.zip(self.manager.instrument(symbol)) else { return Ok(()) };
         let is_overdue = self.manager.rules.actions_conserve()

@@ -10,7 +10,7 @@ use crate::matching::{BookSide, Section};
 use crate::phases::crossing::section_of;
 use crate::phases::{AUCTION_MS_MAX, Move, NO_REASON, indication};
 
-/// The close cannot wait for ever.
+/// Limits the extensions of a closing auction, because the day must end.
 const CLOSING_EXTENSIONS_MAX: u32 = 2;
 /// ITCH's reason code for an operational halt.
 const OUTAGE: [u8; 4] = *b"O1  ";
@@ -97,7 +97,7 @@ impl Engine {
         }
     }
 
-    /// The day ends. A closing auction that is past its time takes place now.
+    /// Holds the closing auction now if it is past its time, because the day ends.
     pub(crate) fn hurry_close(&mut self, id: InstrumentId, out: &mut dyn EventSink) {
         let is_overdue = self.trading_of(id).phase == Phase::ClosingAuction
             && self.phases.timers.is_armed(indication(id) + 1);
@@ -137,7 +137,7 @@ impl Engine {
                 }
                 _ => {
                     if let Some(due) = self.phases.timers.deadline(end) {
-                        // Not from the deadline if it can be helped: its random delay is secret.
+                        // Not derived from the deadline if possible: its random delay is secret.
                         let announced =
                             Some(row.controls.auction_due).filter(|it| *it > Nanos::ZERO);
                         self.end_auction_after(id, announced.unwrap_or(due));
