@@ -128,7 +128,7 @@ impl Engine {
 
         // The match number is the sequence of the first of the two events.
         let match_number = MatchNumber(self.events.next_sequence());
-        let of_maker = || Executed {
+        let resting_event = || Executed {
             header: header_of::<Executed>(admitted.instrument),
             order: fill.order,
             contra: incoming.order,
@@ -149,7 +149,7 @@ impl Engine {
             liquidity: liquidity_of(fill.shown_as).byte(),
             reserved: [0; 5],
         };
-        let of_taker = || Executed {
+        let incoming_event = || Executed {
             order: incoming.order,
             contra: fill.order,
             fee: amounts.taker_fee,
@@ -160,12 +160,12 @@ impl Engine {
             user_ref_idx: order.user_ref_idx,
             side: order.side,
             liquidity: Liquidity::Removed.byte(),
-            ..of_maker()
+            ..resting_event()
         };
         let route = Route::order_entry(resting.port, resting.firm).and_feed(true);
-        self.emit_with(route, of_maker, out);
+        self.emit_with(route, resting_event, out);
         let route = Route::order_entry(order.header.port, admitted.firm);
-        self.emit_with(route, of_taker, out);
+        self.emit_with(route, incoming_event, out);
     }
 
     /// Restates a fill between taker and maker as one between buyer and seller.
