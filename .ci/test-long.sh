@@ -112,7 +112,7 @@ part() {
         guests)
             rm -f target/debian/rialto_*.deb
             TRY=no hwconfig/deb.sh
-            hwconfig/lab.sh python3 -B tests/guests/stories.py target/debian/rialto_*.deb
+            hwconfig/lab.sh python3 -B tests/guests/scenarios.py target/debian/rialto_*.deb
             ;;
         dependencies) cargo deny --workspace --all-features --locked check bans licenses sources ;;
         advisories) cargo deny --workspace --all-features --locked check advisories ;;

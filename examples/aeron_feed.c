@@ -229,9 +229,9 @@ int main(int count, char **arguments) {
         return 2;
     }
     server.sin_port = htons((uint16_t)atoi(arguments[3]));
-    struct timeval patience = {.tv_usec = 50000};
+    struct timeval timeout = {.tv_usec = 50000};
     requests = socket(AF_INET, SOCK_DGRAM, 0);
-    if (setsockopt(requests, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience) != 0 ||
+    if (setsockopt(requests, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) != 0 ||
         connect(requests, (struct sockaddr *)&server, sizeof server) != 0) {
         perror(arguments[2]);
         return 1;

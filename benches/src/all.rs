@@ -51,7 +51,7 @@ pub(crate) const BENCHES: [&str; 12] = [
 pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
     let Args { options, only, recorded } = args;
     let scratch = scratch(rialto_lab::scratch::temp_dir_on_disk(), "all")?;
-    let host = Host::look(&[0])?;
+    let host = Host::probe(&[0])?;
     let (mut json, mut seconds) = (Map::new(), Map::new());
     let (mut text, mut failed) = (Vec::new(), Vec::new());
     let is_wanted = |bench: &&str| only.is_empty() || only.iter().any(|name| name == bench);

@@ -88,7 +88,7 @@ impl Other {
             command.args(arguments);
             return Err(BenchError::file(self.program)(command.exec()));
         }
-        let host = Host::look(&[0])?;
+        let host = Host::probe(&[0])?;
         command.args(arguments.iter().filter(|argument| *argument != "--json")).arg("--json");
         let mut json = self.result(command, arguments.is_empty())?;
         json["host"] = json!(host);

@@ -61,7 +61,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     if args.hear {
         hear();
     }
-    let host = Host::look(&[0])?;
+    let host = Host::probe(&[0])?;
     let directory = scratch(env::temp_dir(), "replay")?;
     let make = |name: &str, symbols, messages| {
         let path = directory.path().join(name);

@@ -290,7 +290,7 @@ mod tests {
     }
 
     /// The items of the datagrams, one word each.
-    fn story(order: &mut FeedOrder, datagrams: &[Vec<u8>]) -> String {
+    fn transcript(order: &mut FeedOrder, datagrams: &[Vec<u8>]) -> String {
         let mut words = Vec::new();
         for datagram in datagrams {
             order.take(datagram, |item| {
@@ -310,7 +310,7 @@ mod tests {
     #[test]
     fn messages_come_out_in_order_and_once() {
         let mut order = FeedOrder::new(true);
-        let told = story(
+        let told = transcript(
             &mut order,
             &[
                 datagram(day(1), 1, &["a", "b"]),
@@ -330,7 +330,7 @@ mod tests {
     #[test]
     fn a_lost_datagram_is_a_gap() {
         let mut order = FeedOrder::new(true);
-        let told = story(
+        let told = transcript(
             &mut order,
             &[
                 datagram(day(1), 1, &["a"]),
@@ -347,22 +347,24 @@ mod tests {
     #[test]
     fn heartbeats_and_end_of_session_reveal_lost_messages() {
         let mut order = FeedOrder::new(true);
-        let told =
-            story(&mut order, &[heartbeat(day(1), 3).to_vec(), end_of_session(day(1), 5).to_vec()]);
+        let told = transcript(
+            &mut order,
+            &[heartbeat(day(1), 3).to_vec(), end_of_session(day(1), 5).to_vec()],
+        );
         assert_eq!(told, "began:2611220001 gap:1+2 gap:3+2 end");
     }
 
     #[test]
     fn a_late_subscriber_has_no_gap_but_is_not_complete() {
         let mut order = FeedOrder::new(false);
-        assert_eq!(story(&mut order, &[datagram(day(1), 9, &["i"])]), "began:2611220001 9:i");
+        assert_eq!(transcript(&mut order, &[datagram(day(1), 9, &["i"])]), "began:2611220001 9:i");
         assert_eq!((order.counters().gaps, order.is_complete()), (0, false));
     }
 
     #[test]
     fn a_new_session_begins_at_one_and_ends_the_old_one() {
         let mut order = FeedOrder::new(false);
-        let told = story(
+        let told = transcript(
             &mut order,
             &[
                 datagram(day(1), 9, &["i"]),
@@ -377,7 +379,7 @@ mod tests {
     #[test]
     fn a_datagram_of_another_protocol_is_counted() {
         let mut order = FeedOrder::new(true);
-        assert_eq!(story(&mut order, &[b"hello".to_vec()]), "");
+        assert_eq!(transcript(&mut order, &[b"hello".to_vec()]), "");
         assert_eq!(order.counters().strangers, 1);
     }
 

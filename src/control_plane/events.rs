@@ -108,7 +108,7 @@ impl<P: Projection> Events<P> {
     ) -> Result<(), RegistryError> {
         let mut versions = writer.write_all(batch).into_iter();
         let last = versions.try_fold(0, |last, version| version.map(|it| it.max(last)))?;
-        self.wait_for(last, writer.patience)
+        self.wait_for(last, writer.timeout)
     }
 
     /// Reads until the write with this version.

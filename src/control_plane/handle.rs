@@ -15,7 +15,7 @@ use crate::events::{Events, Projection};
 use crate::registry::{Grant, Registry, RegistryError, Table, Writer};
 use crate::role::Role;
 
-/// Interval between two looks for the logs of a node that has not started.
+/// Interval between two checks for the logs of a node that has not started.
 const OPEN_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A host's node, as a program beside it sees it. A service chooses between [`Self::companion`] and

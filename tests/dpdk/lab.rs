@@ -27,11 +27,11 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
 pub(crate) const BEYOND_THE_WIRE: &[&str] = &["ip", "netns", "exec", "brokers"];
 pub(crate) const BESIDE_THE_SERVER: &[&str] = &[];
 
-/// Runs `story` in a new process of this test, after `prefix`. Returns its standard error to the
+/// Runs `scenario` in a new process of this test, after `prefix`. Returns its standard error to the
 /// test's first process, and `None` to the new one.
-pub(crate) fn apart(prefix: &[&str], story: impl FnOnce()) -> Option<String> {
+pub(crate) fn apart(prefix: &[&str], scenario: impl FnOnce()) -> Option<String> {
     if env::var_os(ROLE).is_some() {
-        story();
+        scenario();
         return None;
     }
     let mut command = role(prefix, "server");

@@ -11,7 +11,7 @@ use crate::{LAB, with_node_files};
 /// node until it is ready or fails. As root on this machine it becomes another user; in the
 /// namespace of an ordinary user there is no other one. The program can be in a directory that only
 /// root reads.
-const STORY: &str = r#"
+const SCRIPT: &str = r#"
     exec 9<"$1"
     cd "$2"
     user=
@@ -36,7 +36,7 @@ fn run(order_entry: &str, capabilities: &str) -> String {
     let directory = Scratch::within("/var/tmp".as_ref()).unwrap();
     let directory = with_node_files(directory, &format!("order_entry = {{ {order_entry} }}"));
     let mut command = Command::new(LAB);
-    command.args(["sh", "-c", STORY, "sh", env!("CARGO_BIN_EXE_rialto")]);
+    command.args(["sh", "-c", SCRIPT, "sh", env!("CARGO_BIN_EXE_rialto")]);
     let output = command.arg(&*directory).arg(capabilities).output().unwrap();
     String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
 }

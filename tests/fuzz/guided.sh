@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Coverage-guided fuzzing with libFuzzer: each target that is named, or all, for FUZZ_SECONDS.
 # Inputs that reach new code stay in target/fuzz/corpus for the next run; one that fails is written to
-# target/fuzz/findings, and belongs in tests/corpus once the fault is mended.
+# target/fuzz/findings, and belongs in tests/corpus once the fault is fixed.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 

@@ -21,7 +21,7 @@ SOURCE = Path(__file__).resolve().parents[2]
 # QEMU, Debian's kernel and busybox, as `hwconfig/setup.sh long` has unpacked them.
 TOOLS = SOURCE / "target/tools/guest"
 # Only bounds a failure: an emulated processor on a busy machine is very slow.
-PATIENCE_S = 900
+TIMEOUT_S = 900
 EARLY_MODULES = ["virtio_pci", "virtio_blk", "9pnet_virtio", "9p", "overlay", "crc32c", "ext4"]
 # Units that need more of /etc than a guest has, or only take time.
 MASKED = "dbus.socket dbus.service systemd-logind.service getty.target systemd-pstore.service"
@@ -89,7 +89,7 @@ echo "$GRUB_CMDLINE_LINUX" >/grub-parameters
 
 def eventually(what: str, attempt: Callable[[], T | None]) -> T:
     """Repeats `attempt` until its result is true."""
-    end = time.monotonic() + PATIENCE_S
+    end = time.monotonic() + TIMEOUT_S
     while not (result := attempt()):
         assert time.monotonic() < end, f"never happened: {what}"
         time.sleep(1)
@@ -191,7 +191,7 @@ class Guest:
             self.qemu = subprocess.Popen(
                 words, cwd=self.home, pass_fds=ends, env=os.environ | modules
             )
-        self.answer(PATIENCE_S)
+        self.answer(TIMEOUT_S)
         if self.server:
             self.must("systemctl start multi-user.target")
 
@@ -207,7 +207,7 @@ class Guest:
     def send(self, command: str) -> None:
         self.shell.sendall(base64.b64encode(command.encode()) + b"\n")
 
-    def run(self, command: str, timeout: int = PATIENCE_S) -> tuple[int, str]:
+    def run(self, command: str, timeout: int = TIMEOUT_S) -> tuple[int, str]:
         """Runs shell commands as root. Returns the exit status and the output."""
         self.send(command)
         return self.answer(timeout)
@@ -224,7 +224,7 @@ class Guest:
         """Runs a command that reboots, and boots with the parameters of `update-grub`."""
         self.parameters += " " + self.must("cat /grub-parameters").strip()
         self.send(command)
-        self.qemu.wait(PATIENCE_S)
+        self.qemu.wait(TIMEOUT_S)
         self.boot()
 
     def plug(self, card: int, is_connected: bool) -> None:

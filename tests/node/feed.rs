@@ -39,8 +39,8 @@ impl Subscriber {
     }
 
     /// Receives a datagram. Returns false if none arrives in time.
-    fn listen(&mut self, patience: Duration) -> bool {
-        let Some(datagram) = self.socket.receive(patience).unwrap() else { return false };
+    fn listen(&mut self, timeout: Duration) -> bool {
+        let Some(datagram) = self.socket.receive(timeout).unwrap() else { return false };
         let (books, ended) = (&mut self.books, &mut self.ended);
         self.order.take(datagram, |item| match item {
             FeedItem::SessionBegan(_) => (*books, *ended) = (BookBuilder::new(), false),

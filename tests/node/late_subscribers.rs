@@ -118,10 +118,10 @@ fn the_second_line_has_the_messages_of_the_first() {
     assert_eq!(messages(&mut first, last), messages(&mut second, last));
 }
 
-/// The answer of the re-request server, if it arrives within `patience`.
-fn answer(socket: &UdpSocket, request: &[u8], patience: Duration) -> Option<Vec<u8>> {
+/// The answer of the re-request server, if it arrives within `timeout`.
+fn answer(socket: &UdpSocket, request: &[u8], timeout: Duration) -> Option<Vec<u8>> {
     socket.send(request).unwrap();
-    socket.set_read_timeout(Some(patience)).unwrap();
+    socket.set_read_timeout(Some(timeout)).unwrap();
     let mut datagram = [0; 2_000];
     let size = socket.recv(&mut datagram).ok()?;
     Some(datagram[..size].to_vec())

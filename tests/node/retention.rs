@@ -298,7 +298,7 @@ fn report_all(node: &Node) {
 
 #[test]
 fn days_that_are_not_archived_are_kept() {
-    // The reporter's counter shows each look of the node at its logs.
+    // The reporter's counter shows each time that the node checks its logs.
     let site = Site::new(&Setup { retention: "keep = \"needed\"\nreporter = true", ..setup() });
     let archive = site.disk.join("archive");
     site.configure(&format!("retention.archive = '{}'", archive.display()));
@@ -332,7 +332,7 @@ fn segments_are_kept_until_the_reporter_has_read_them() {
         flood.burst();
     }
     eventually("two snapshots", || snapshots_of(&node.site).len() == 2);
-    // With its next look at the logs the node counts the events of this burst, and removes nothing.
+    // With its next check of the logs the node counts the events of this burst, and removes nothing.
     let behind = || node.stat("reporter.behind_bytes");
     let before = Reader::open(&node.site.events()).unwrap().committed();
     flood.burst();

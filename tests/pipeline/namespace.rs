@@ -19,12 +19,12 @@ fn shell(script: &str) -> String {
     prints(Command::new("sh").args(["-ec", &format!("PATH=$PATH:/usr/sbin; {script}")]))
 }
 
-/// Runs the calling test again in a namespace with the interface `eth0`, and there runs `story`.
-fn in_namespace(story: impl FnOnce()) {
+/// Runs the calling test again in a namespace with the interface `eth0`, and there runs `scenario`.
+fn in_namespace(scenario: impl FnOnce()) {
     const IS_INSIDE: &str = "RIALTO_IN_NAMESPACE";
     if env::var_os(IS_INSIDE).is_some() {
         shell(LINK);
-        return story();
+        return scenario();
     }
     let mut again = Command::new("unshare");
     again.args(["--map-root-user", "--net"]).arg(env::current_exe().unwrap()).env(IS_INSIDE, "1");

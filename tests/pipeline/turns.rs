@@ -217,7 +217,7 @@ impl World {
     }
 }
 
-/// What each of some sessions has received since the first look. In each duty cycle a session has
+/// The share that each of some sessions has received so far. In each duty cycle a session has
 /// at most one turn, and no session may be more than one turn ahead of another.
 struct Shares {
     first: Vec<usize>,

@@ -123,7 +123,7 @@ fn every_share_of_a_random_record_trades_at_its_price() {
 }
 
 #[test]
-fn verify_counts_the_shares_that_mendings_leave_out() {
+fn verify_counts_the_shares_that_repairs_leave_out() {
     let rows = "1,1,1,100,250000,1\n2,4,1,30,250000,1\n3,5,0,7,250000,1\n4,6,0,500,250000,1\n";
     assert_eq!(verified(rows)["volume"], json!({"equal": 30, "all": 537, "extra": 0}));
 }

@@ -223,7 +223,7 @@ mod long {
 }
 
 #[test]
-fn a_mending_brings_back_no_shares_that_the_user_took() {
+fn a_repair_brings_back_no_shares_that_the_user_took() {
     let place = Place::new();
     let rows = "34200,1,1,100,250000,-1\n34201,1,2,5,250000,-1\n34201,4,2,5,250000,-1\n\
         34205,1,3,1,240000,1\n";

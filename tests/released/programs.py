@@ -42,6 +42,7 @@ MOVED = {
     "rialto_admin::venue": "rialto_control_plane::requests",
     "steward_socket(&config)": "socket_path(&config.control().directory)",
     "steward_socket": "socket_path",
+    ".patience(SOON)": ".timeout(SOON)",
     "prune(2, &self.scratch.archives(),": "prune(2, 1..=u64::MAX,",
     "prune(2, &copies,": "prune(2, 1..=u64::MAX,",
     # A test of 0.1.4 that makes an old schema from the newest overlooked this index.

@@ -67,7 +67,7 @@ pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
     let options = &args.options;
     has_venue(SERVER)?;
     let needs_host = options.json || options.has_files();
-    let host = (needs_host && !args.bare).then(|| Host::look(&[0])).transpose()?;
+    let host = (needs_host && !args.bare).then(|| Host::probe(&[0])).transpose()?;
     let measured = match args.crowd {
         Some(size) => crowd::measure(size, options.at_most(args.seconds, 2))
             .map(|it| (json!({ "crowd": it }), it.text())),

@@ -14,7 +14,7 @@ use crate::harness::nanos_since;
 const WINDOW: u32 = 1_024;
 /// Number of orders that are sent together.
 const BURST: u32 = 16;
-const PATIENCE: Duration = Duration::from_secs(10);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A broker whose orders do not trade and end at once.
 pub(super) struct Broker {
@@ -25,7 +25,8 @@ pub(super) struct Broker {
 
 impl Broker {
     pub(super) fn log_in(address: SocketAddrV4, login: Credentials) -> Result<Self, BenchError> {
-        let client = SessionClient::login(address.into(), login, SessionId::BLANK, 1, PATIENCE)?;
+        let client =
+            SessionClient::login(address.into(), login, SessionId::BLANK, 1, ANSWER_TIMEOUT)?;
         Ok(Self { client, sent: 0, accepted: 0 })
     }
 
@@ -76,8 +77,8 @@ impl Broker {
     }
 
     fn hear(&mut self) -> Result<(), BenchError> {
-        let silence = BenchError::Silence { what: "answer", seconds: PATIENCE.as_secs() };
-        match self.client.receive(PATIENCE)? {
+        let silence = BenchError::Silence { what: "answer", seconds: ANSWER_TIMEOUT.as_secs() };
+        match self.client.receive(ANSWER_TIMEOUT)? {
             None | Some(Incoming::EndOfSession) => Err(silence),
             Some(Incoming::Message { message, .. }) => match Outbound::parse(message) {
                 Ok(Outbound::Accepted(..)) => {

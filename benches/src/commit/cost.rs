@@ -23,7 +23,7 @@ pub(crate) fn cpu_ns(process: u32) -> Result<u64, BenchError> {
 
 /// The kernel's tracepoint at the start of every system call.
 const EVENT: &str = "raw_syscalls:sys_enter";
-const PATIENCE: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Why system calls cannot be counted on this host; none if they can.
 pub(crate) fn lacks_counting() -> Option<String> {
@@ -62,7 +62,7 @@ impl Calls {
             // It counts while its command runs.
             perf.args([option, &process.to_string(), "--", "sh", "-c", "echo counting; exec cat"]);
             let id = children.start(&format!("perf-{process}"), perf)?;
-            children.await_line(id, "counting", PATIENCE)?;
+            children.await_line(id, "counting", TIMEOUT)?;
             counters.push((id, file));
         }
         Ok(Self { children, counters })
@@ -74,7 +74,7 @@ impl Calls {
             self.children.close_input(*id);
         }
         let counted = self.counters.iter().map(|(id, file)| {
-            self.children.join(*id, PATIENCE)?;
+            self.children.join(*id, TIMEOUT)?;
             let text = fs::read_to_string(file).map_err(BenchError::file(file))?;
             count_in(&text).ok_or(BenchError::Program { program: "perf".to_owned(), said: text })
         });

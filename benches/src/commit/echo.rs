@@ -17,7 +17,7 @@ use rialto_lab::network::nodes::{back_address, front_address, program_on};
 use super::setup::ECHO_PORT;
 use crate::error::BenchError;
 use crate::harness::programs::exe;
-use crate::harness::{PATIENCE, nanos_since, silence};
+use crate::harness::{TIMEOUT, nanos_since, silence};
 use crate::wire::ways::{SleepingWire, Wire as _};
 
 /// About the size of an order. An echo begins with its number, which tells late copies from it.
@@ -43,7 +43,7 @@ pub(super) fn round_trips(address: SocketAddrV4, count: u32) -> Result<Vec<u64>,
         let start = Instant::now();
         wire.send(&bytes)?;
         while have < BYTES {
-            wire.wait(PATIENCE.checked_sub(start.elapsed()).ok_or_else(|| silence("echo"))?)?;
+            wire.wait(TIMEOUT.checked_sub(start.elapsed()).ok_or_else(|| silence("echo"))?)?;
             have += wire.receive(&mut bytes[have..])?;
         }
         Ok(nanos_since(start))
@@ -58,7 +58,7 @@ pub(super) fn through_three_hosts(dir: &Path, count: u32) -> Result<Vec<u64>, Be
         let mut command = program_on(host, &exe()?);
         command.args(["commit-echo", &host.to_string()]);
         let id = hosts.start(&format!("echo{host}"), command)?;
-        hosts.await_line(id, READY, PATIENCE)?;
+        hosts.await_line(id, READY, TIMEOUT)?;
     }
     round_trips(SocketAddrV4::new(front_address(1), PORT), count)
 }

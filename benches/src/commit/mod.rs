@@ -98,7 +98,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let memory = scratch("/dev/shm", "commit")?;
     let disk = scratch(&args.disk, "commit")?;
     network::check(Lab::Nodes(3))?;
-    let host = Host::look(&[0])?;
+    let host = Host::probe(&[0])?;
     let mut parts = if args.plan.only_exchange {
         Parts::default()
     } else {

@@ -15,7 +15,7 @@ use super::member::{Member, member, moment};
 use super::{Batches, with_logs};
 use crate::error::BenchError;
 use crate::harness::floors::{Stop, address, socket};
-use crate::harness::{PATIENCE, nanos, silence};
+use crate::harness::{TIMEOUT, nanos, silence};
 
 /// The cluster to measure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -177,7 +177,7 @@ impl Running {
         let begin = Instant::now();
         while !is_done(&self.node) {
             if !self.work()? {
-                if begin.elapsed() > PATIENCE {
+                if begin.elapsed() > TIMEOUT {
                     return Err(silence("commit"));
                 }
                 thread::yield_now();

@@ -30,7 +30,7 @@ const LACK_DIVISOR: u64 = 100;
 /// Segments that each log keeps: 384 MiB, the events of more than [`BEHIND_MAX`].
 const SEGMENTS_KEPT: u64 = 24;
 const PRUNE_INTERVAL: Duration = Duration::from_millis(100);
-const PATIENCE: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A step of a cluster.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -81,7 +81,7 @@ pub(super) fn step(
     let mut command = network::rialto()?;
     command.args(Feed::subscriber(INSIDE));
     let subscriber = children.start("feed", command)?;
-    children.await_line(subscriber, Feed::JOINED, PATIENCE)?;
+    children.await_line(subscriber, Feed::JOINED, TIMEOUT)?;
     let mut brokers = exchange.brokers()?;
     let behind_max = Some(BEHIND_MAX);
     let load = Load::Open { rate, orders: rate * seconds, batch: BATCH, behind_max };
@@ -91,7 +91,7 @@ pub(super) fn step(
     let (least, most) =
         events.fold((u64::MAX, 0), |(least, most), events| (least.min(events), most.max(events)));
     children.terminate(subscriber)?;
-    let feed = Some(Feed::heard(last_line(&mut children, subscriber, PATIENCE)?)?);
+    let feed = Some(Feed::heard(last_line(&mut children, subscriber, TIMEOUT)?)?);
     let all_follow = most > 0 && most - least <= most / LACK_DIVISOR;
     Ok(Held { step: Step { rate, seconds, outcome, feed }, all_follow })
 }

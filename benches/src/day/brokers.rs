@@ -13,7 +13,7 @@ use rialto_site::http::{Answer, Caller};
 use rialto_site::{Venue, credentials};
 
 use super::flow::Flow;
-use super::site::{FIX_FIRM, OUCH_FIRMS, PATIENCE, REST_FIRM, account, port, retry};
+use super::site::{FIX_FIRM, OUCH_FIRMS, REST_FIRM, TIMEOUT, account, port, retry};
 use super::{Args, Failure, failure};
 use crate::error::BenchError;
 use crate::fix::client::Client;
@@ -169,7 +169,7 @@ impl Rest {
                 self.stream.write_all(&self.caller.prepare(time, method, path, body));
             let answer = match Answer::read(&self.stream) {
                 // The server closes a connection that was idle between two loads.
-                Err(_) if start.elapsed() < PATIENCE => {
+                Err(_) if start.elapsed() < TIMEOUT => {
                     self.stream = rialto_site::connect(self.caller.address)?;
                     continue;
                 }
@@ -177,7 +177,7 @@ impl Rest {
             };
             match answer.status {
                 200 | 201 => return Ok(()),
-                503 | 504 if start.elapsed() < PATIENCE => thread::sleep(super::LOOK),
+                503 | 504 if start.elapsed() < TIMEOUT => thread::sleep(super::POLL_INTERVAL),
                 status => return Err(format!("{status} {}", answer.text()).into()),
             }
         }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use rialto::wire::soup;
 
 use super::orders::{Answer, Orders, Request};
-use super::site::{OUCH_FIRMS, PATIENCE};
+use super::site::{OUCH_FIRMS, TIMEOUT};
 use super::{Failure, failure};
 use crate::harness::nanos;
 use crate::wire::ways::Wire;
@@ -137,7 +137,7 @@ impl<W: Wire + ?Sized> Flow<W> {
         }
         self.received.drain(..taken);
         if now > self.beat_at {
-            if now - self.heard_at > PATIENCE {
+            if now - self.heard_at > TIMEOUT {
                 return Err("the venue has sent nothing for a minute".into());
             }
             self.beat_at = now + HEARTBEAT_INTERVAL;

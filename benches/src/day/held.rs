@@ -17,9 +17,9 @@ use super::flow::Flow;
 use super::report::line;
 use super::schedule::{Brokers, Held, Load, Schedule};
 use super::sessions::Sessions;
-use super::site::{PATIENCE, last_warnings, port, start_held};
+use super::site::{TIMEOUT, last_warnings, port, start_held};
 use super::threads::{self, Cost, Threads};
-use super::{Args, Backend, Failure, LOOK, Transport, brokers, failure};
+use super::{Args, Backend, Failure, POLL_INTERVAL, Transport, brokers, failure};
 use crate::commit::cost::{Calls, cpu_ns, lacks_counting};
 use crate::fix::client::Client;
 use crate::harness::distribution::Distributions;
@@ -155,7 +155,7 @@ impl Market<'_> {
             return Ok(writeln!(text, "Its system calls are unknown: {why}.")?);
         }
         let (thread, folder) = (order_thread(self.venue.id(1))?, self.venue.folder.to_path_buf());
-        let mut schedule = Schedule::new(load, Duration::ZERO, PATIENCE);
+        let mut schedule = Schedule::new(load, Duration::ZERO, TIMEOUT);
         schedule.has_singles = self.has_singles;
         let (held, calls) = self.brokers.hold(&schedule, || {
             let calls = Calls::of_thread(thread, &folder).and_then(|calls| {
@@ -359,7 +359,7 @@ fn account(node: u32, schedule: &Schedule) -> Result<(Value, [u64; 2]), Failure>
     update(&mut times)?;
     let (before, cpu_before, start) = (times.clone(), cpu()?, Instant::now());
     while schedule.goes_on() {
-        thread::sleep(schedule.end.saturating_duration_since(Instant::now()).min(LOOK));
+        thread::sleep(schedule.end.saturating_duration_since(Instant::now()).min(POLL_INTERVAL));
         update(&mut times)?;
     }
     let (all, running) = (cpu()?.saturating_sub(cpu_before), times.running.since(before.running).0);

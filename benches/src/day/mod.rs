@@ -26,7 +26,7 @@ use rialto_runtime::sys::file::{free_bytes, is_volatile};
 use rialto_site::http::Caller;
 
 use self::brokers::Progress;
-use self::processes::{LOOK, Processes};
+use self::processes::{POLL_INTERVAL, Processes};
 use self::report::Day;
 use self::site::Site;
 use crate::commit::setup::Transport;
@@ -193,7 +193,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     if args.backend.contains(&Backend::Dpdk) && args.options.inside.is_none() {
         return crate::wire::in_lab();
     }
-    let (host, folder) = (Host::look(&[])?, scratch(&args.disk, "day")?);
+    let (host, folder) = (Host::probe(&[])?, scratch(&args.disk, "day")?);
     let failed = |why: Failure, log: &str| {
         let said = format!("{why}\n{}", site::last_warnings(log));
         BenchError::Program { program: "the day".to_owned(), said: said.trim_end().to_owned() }
@@ -266,8 +266,8 @@ fn trade(
         ];
         let mut watched = Ok(());
         while watched.is_ok() && !threads.iter().any(|(_, thread)| thread.is_finished()) {
-            thread::sleep(LOOK);
-            watched = processes.look((100 * progress.orders.load(Relaxed) / args.orders).min(99));
+            thread::sleep(POLL_INTERVAL);
+            watched = processes.sample((100 * progress.orders.load(Relaxed) / args.orders).min(99));
             let is_awaited = |name: &str| args.drop_segments || matches!(name, "fix" | "api");
             progress.must_wait.store(processes.lag(is_awaited) > LAG_MAX, Relaxed);
         }

@@ -15,9 +15,9 @@ use super::Failure;
 use super::site::{Site, retry, start_node};
 use crate::harness::nanos;
 
-/// The time between two looks.
-pub(super) const LOOK: Duration = Duration::from_millis(100);
-/// A process is idle once it has taken less than `BUSY_NS` of each `LOOK` for so long.
+/// The interval at which waiting loops poll.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// A process is idle once it has taken less than `BUSY_NS` of each `POLL_INTERVAL` for so long.
 const QUIET: Duration = Duration::from_millis(1_500);
 const BUSY_NS: u64 = 30_000_000;
 /// The size of segments that `init` sets.
@@ -62,17 +62,17 @@ fn newest_segment(process: u32, log: &str) -> Option<usize> {
     read(process, "maps").lines().filter_map(number).max()
 }
 
-/// Waits until these processes are idle, and calls `look` meanwhile. Returns how long each was
+/// Waits until these processes are idle, and calls `sample` meanwhile. Returns how long each was
 /// busy.
 fn settle(
     processes: &[u32],
-    mut look: impl FnMut() -> Result<(), Failure>,
+    mut sample: impl FnMut() -> Result<(), Failure>,
 ) -> Result<BTreeMap<u32, u64>, Failure> {
     let start = Instant::now();
     let mut seen: Vec<_> = processes.iter().map(|&id| (id, cpu_ns(id), false, start)).collect();
     while seen.iter().any(|(.., busy)| busy.elapsed() < QUIET) {
-        thread::sleep(LOOK);
-        look()?;
+        thread::sleep(POLL_INTERVAL);
+        sample()?;
         for (id, used, waited, busy) in seen.iter_mut().filter(|it| it.3.elapsed() < QUIET) {
             // For a core or a disk; once may be chance.
             let states = of_threads(*id, "stat");
@@ -105,7 +105,7 @@ impl Processes {
     }
 
     /// Notes memory and lag, at this hundredth of the day.
-    pub(super) fn look(&mut self, percent: u64) -> Result<(), Failure> {
+    pub(super) fn sample(&mut self, percent: u64) -> Result<(), Failure> {
         let positions = ["sequencer.commit_position", "engine.commit_position"];
         for (name, position) in self.counters.counters() {
             if let Some(log) = positions.iter().position(|wanted| name == *wanted) {
@@ -146,7 +146,7 @@ impl Processes {
         let (prompt, late) = turns.split_at(turns.partition_point(|it| it.0 < QUIET));
         for group in [prompt, late] {
             let awaited: Vec<_> = group.iter().filter(|it| it.1 != "node").map(|it| it.2).collect();
-            settle(&awaited, || self.look(100))?;
+            settle(&awaited, || self.sample(100))?;
             let of_group = |process: &&mut Process| group.iter().any(|it| it.2 == process.id);
             for Process { id, measured, .. } in self.all.values_mut().filter(of_group) {
                 measured.cpu_ns = cpu_ns(*id).saturating_sub(measured.cpu_ns);

@@ -14,7 +14,7 @@ use rialto_site::output;
 
 use super::brokers::{FIX_SHARE, REST_SHARE, Rest};
 use super::sessions::{Pass, Sessions};
-use super::{Failure, LOOK};
+use super::{Failure, POLL_INTERVAL};
 use crate::fix::client::Client;
 use crate::harness::distribution::{Distribution, Distributions};
 use crate::harness::{nanos, nanos_since};
@@ -120,7 +120,7 @@ impl Brokers {
             let mut pass = Pass::new(sessions, schedule, spins);
             let mut ended = pass.run().inspect_err(|_| schedule.stop());
             while ended.is_ok() && !singles.iter().all(|(_, thread)| thread.is_finished()) {
-                ended = pass.poll(Instant::now() + LOOK).map(drop);
+                ended = pass.poll(Instant::now() + POLL_INTERVAL).map(drop);
             }
             // Later threads and programs inherit both.
             set_real_time(false);
@@ -213,7 +213,7 @@ impl Schedule {
         let first_counted = self.slots(share, phase).find(|due| *due >= self.counts_from);
         for due in self.slots(share, phase).filter(|due| *due >= Instant::now()) {
             while self.goes_on() && Instant::now() < due {
-                thread::sleep(due.saturating_duration_since(Instant::now()).min(LOOK));
+                thread::sleep(due.saturating_duration_since(Instant::now()).min(POLL_INTERVAL));
             }
             if self.stopped.get().is_some() || due >= self.end {
                 break;

@@ -15,8 +15,8 @@ use rialto_site::Venue;
 use super::brokers::{IN_FLIGHT_MAX, log_in};
 use super::flow::Flow;
 use super::schedule::{Load, Schedule};
-use super::site::{BROKERS, ECHO_PORTS, OUCH_FIRMS, PATIENCE, order_entry};
-use super::{Backend, Failure, LOOK, failure};
+use super::site::{BROKERS, ECHO_PORTS, OUCH_FIRMS, TIMEOUT, order_entry};
+use super::{Backend, Failure, POLL_INTERVAL, failure};
 use crate::harness::distribution::{Distribution, Distributions};
 use crate::harness::figures::float;
 use crate::harness::nanos;
@@ -160,7 +160,7 @@ impl<'a> Pass<'a> {
         let (mut due, mut random) = (schedule.start, fastrand::Rng::with_seed(rate));
         while schedule.goes_on() {
             let (flow, now) = (&mut self.sessions.flows[turn], Instant::now());
-            let next = if flow.pending.len() >= IN_FLIGHT_MAX { now + LOOK } else { due };
+            let next = if flow.pending.len() >= IN_FLIGHT_MAX { now + POLL_INTERVAL } else { due };
             if next <= now {
                 let before = sent;
                 tick += 1;
@@ -216,7 +216,7 @@ impl<'a> Pass<'a> {
     }
 
     fn await_answers(&mut self) -> Result<(), Failure> {
-        let limit = Instant::now() + PATIENCE;
+        let limit = Instant::now() + TIMEOUT;
         while self.awaiting() != 0 {
             if self.poll(limit)? > limit {
                 return Err("a request got no answer".into());
@@ -248,7 +248,7 @@ impl<'a> Pass<'a> {
         }
         self.has_awaited = awaiting != 0;
         if now >= self.sweep_at {
-            (ready, self.sweep_at) = (u64::MAX, now + LOOK);
+            (ready, self.sweep_at) = (u64::MAX, now + POLL_INTERVAL);
         }
         self.read(ready).map(|()| now)
     }

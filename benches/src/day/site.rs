@@ -11,7 +11,7 @@ use std::{fs, thread};
 use rialto::config::venue::{Endpoint, Program};
 use rialto_site::{Running, Venue, VenuePlan, output, signal};
 
-use super::{Args, Backend, Failure, KEPT_GIB, LOOK, Transport};
+use super::{Args, Backend, Failure, KEPT_GIB, POLL_INTERVAL, Transport};
 use crate::harness::programs::exe;
 use crate::wire::step::Feed;
 
@@ -23,7 +23,7 @@ pub(super) const FIX_FIRM: u32 = OUCH_FIRMS;
 pub(super) const REST_FIRM: u32 = FIX_FIRM + 1;
 /// The OUCH sessions of the headline figures.
 pub(super) const HEADLINE_SESSIONS: u32 = 32;
-pub(super) const PATIENCE: Duration = Duration::from_mins(1);
+pub(super) const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The brokers' address in the network of the DPDK port.
 pub(super) const BROKERS: Ipv4Addr = Ipv4Addr::new(10, 9, 5, 2);
@@ -111,7 +111,7 @@ pub(super) fn retry<T>(mut attempt: impl FnMut() -> Result<T, Failure>) -> Resul
     let start = Instant::now();
     loop {
         match attempt() {
-            Err(_) if start.elapsed() < PATIENCE => thread::sleep(LOOK / 5),
+            Err(_) if start.elapsed() < TIMEOUT => thread::sleep(POLL_INTERVAL / 5),
             result => return result,
         }
     }
@@ -256,7 +256,7 @@ pub(super) fn stop(program: &mut Running) {
         signal(program.id(), "TERM");
     }
     while program.status().is_none() {
-        thread::sleep(LOOK);
+        thread::sleep(POLL_INTERVAL);
     }
 }
 

@@ -30,7 +30,7 @@ const CROWDED_ORDERS: u32 = 10_000_000;
 /// Runs all measurements, with progress on standard error.
 pub(super) fn measure(args: &Args) -> Result<Report, BenchError> {
     let (rounds, shorten) = size(args);
-    let mut report = Report::new(Host::look(&[0])?, rounds);
+    let mut report = Report::new(Host::probe(&[0])?, rounds);
     // A bad file is reported at once; the flow is made after the measurement of memory.
     if !args.recorded.is_empty() {
         replay::count_messages(&args.recorded).map_err(Box::new)?;
@@ -69,7 +69,7 @@ pub(super) fn measure(args: &Args) -> Result<Report, BenchError> {
 /// Measures only the path of requests through a node.
 pub(super) fn path_alone(args: &Args) -> Result<Outcome, BenchError> {
     let (rounds, shorten) = size(args);
-    let host = Host::look(&[args.core])?;
+    let host = Host::probe(&[args.core])?;
     let path = path::measure(rounds, shorten, args.core)?;
     let text = path.text().trim_start().to_owned() + "\n";
     let json = json!({ "path": path.json(), "rounds": rounds, "host": host });
@@ -120,26 +120,26 @@ pub(super) fn engine_time(log: &Log) -> Nanos {
 fn engine_latencies(log: &Log) -> Vec<u64> {
     let mut appender = Appender::new();
     let mut engine = log.engine(&mut appender);
-    let look = look();
+    let overhead = clock_overhead();
     let mut times = Vec::with_capacity(log.timed.len());
     for (header, payload) in &log.timed {
         let start = Instant::now();
         engine.apply(header, payload, &mut appender).expect("it took them before");
-        times.push(nanos(start.elapsed()).saturating_sub(look));
+        times.push(nanos(start.elapsed()).saturating_sub(overhead));
     }
     times.sort_unstable();
     times
 }
 
 /// The shortest time between two readings of the clock.
-fn look() -> u64 {
+fn clock_overhead() -> u64 {
     (0..1_000).map(|_| nanos(Instant::now().elapsed())).min().unwrap_or(0)
 }
 
 /// The time of each single operation, sorted. The time for reading the clock, about 20 ns, is
 /// subtracted.
 fn latencies(matcher: &mut impl Matcher, workload: &Workload) -> Vec<u64> {
-    let look = look();
+    let overhead = clock_overhead();
     let (before, counted) = workload.operations.split_at(workload.prefilled);
     for operation in before {
         matcher.apply(operation, &mut |_| {});
@@ -151,7 +151,7 @@ fn latencies(matcher: &mut impl Matcher, workload: &Workload) -> Vec<u64> {
         matcher.apply(operation, &mut |trade| {
             black_box(trade);
         });
-        times.push(nanos(start.elapsed()).saturating_sub(look));
+        times.push(nanos(start.elapsed()).saturating_sub(overhead));
     }
     times.sort_unstable();
     times

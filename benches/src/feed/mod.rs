@@ -65,7 +65,7 @@ const COMMANDS_AFTER: usize = 1_000_000;
 const REQUESTS: u32 = 10_000;
 
 /// Number of times that a book is read in a round, and number of levels that are read on each side.
-const LOOKS: u32 = 1_000_000;
+const DEPTH_READS: u32 = 1_000_000;
 const DEPTH: usize = 10;
 
 /// The results of each round: times in picoseconds, for each event or for each time a book is read.
@@ -76,7 +76,7 @@ struct Report {
     read: Vec<u64>,
     orders: Vec<u64>,
     views: Vec<u64>,
-    look: Vec<u64>,
+    depth: Vec<u64>,
     /// For each event of the log.
     publish: Vec<u64>,
 }
@@ -85,7 +85,7 @@ struct Report {
 pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let rounds = args.options.at_most(args.rounds, 3);
     let shorten = args.options.at_least(args.shorten, 20);
-    let host = Host::look(&[0])?;
+    let host = Host::probe(&[0])?;
     let memory = scratch("/dev/shm", "feed")?;
     eprintln!("bench: event log");
     let count = COMMANDS / shorten as usize;
@@ -99,7 +99,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
         report.read(&events, from)?;
         let mut follower = Follower::new(events.clone())?;
         report.events = timed(&mut follower, from, &mut report.orders)?;
-        report.look(&follower, shorten);
+        report.read_depth(&follower, shorten);
         let directory = Some(candles.clone());
         let settings = TradeSettings { directory, ..TradeSettings::default() };
         let mut follower = Follower::with_trades(events.clone(), settings)?;
@@ -185,10 +185,10 @@ impl Report {
     }
 
     /// Reads both sides of one book after another.
-    fn look(&mut self, follower: &Follower, shorten: u32) {
-        let (books, looks) = (follower.view().books(), LOOKS / shorten);
+    fn read_depth(&mut self, follower: &Follower, shorten: u32) {
+        let (books, reads) = (follower.view().books(), DEPTH_READS / shorten);
         let begin = thread_cpu_time();
-        for number in 0..looks {
+        for number in 0..reads {
             // Each instrument once in a hundred times, but not in numerical order.
             let id = u16::try_from(number * 37 % u32::from(INSTRUMENTS)).expect("below 100") + 1;
             for side in [BookSide::Bids, BookSide::Asks] {
@@ -198,7 +198,7 @@ impl Report {
             }
         }
         let time = thread_cpu_time().since(begin);
-        self.look.push(time.0 * 1_000 / u64::from(looks.max(1)));
+        self.depth.push(time.0 * 1_000 / u64::from(reads.max(1)));
     }
 
     /// The figures for comparisons with other runs.
@@ -210,7 +210,7 @@ impl Report {
             ("read_ns", nanos(&self.read)),
             ("orders_ns", nanos(&self.orders)),
             ("views_ns", nanos(&self.views)),
-            ("depth10_ns", nanos(&self.look)),
+            ("depth10_ns", nanos(&self.depth)),
             ("publish_events_per_s", Figure::higher(published)),
             ("request_p50_ns", Figure::lower([float(median(&services.requests))])),
             ("snapshot_ms", Figure::lower([float(services.snapshot_ms)])),
@@ -230,7 +230,7 @@ impl Report {
             "views_ns": nanos(&self.views),
             "orders_update_ns": update(&self.orders),
             "views_update_ns": update(&self.views),
-            "depth10_ns": nanos(&self.look),
+            "depth10_ns": nanos(&self.depth),
             "publish_events_per_s": self.published(),
             "publish_messages": self.messages,
             "request_p50_ns": request_p50,
@@ -251,7 +251,7 @@ impl Report {
     fn table(&self, services: &Services) -> String {
         let [request_p50, request_p99] = quantiles(&services.requests, [500, 990]);
         let nanos = |times: &[u64]| median(times).div_ceil(1_000);
-        let Self { events, read, orders, views, look, .. } = self;
+        let Self { events, read, orders, views, depth, .. } = self;
         let lines = [
             format!("{events} events of {INSTRUMENTS} instruments, CPU time for each:"),
             format!("{:>8} ns  to read it only", nanos(read)),
@@ -260,7 +260,7 @@ impl Report {
                 "{:>8} ns  to read it and update orders, last trades and candles",
                 nanos(views)
             ),
-            format!("{:>8} ns  to read {DEPTH} levels on both sides of a book", nanos(look)),
+            format!("{:>8} ns  to read {DEPTH} levels on both sides of a book", nanos(depth)),
             format!("{:>8} events/s published on one core", self.published()),
             format!(
                 "{request_p50:>8} ns  until lost messages are sent again (p99 {request_p99} ns)"

@@ -20,7 +20,7 @@ use rialto::wire::mold::{PACKET_BYTES_MAX, Request};
 use super::publish::publish;
 use crate::error::BenchError;
 use crate::harness::nanos_since;
-use crate::harness::{PATIENCE, silence};
+use crate::harness::{TIMEOUT, silence};
 
 /// The results.
 #[derive(Debug)]
@@ -87,20 +87,20 @@ fn requests(events: &Reader, end: SnapshotEnd, count: u32) -> Result<Vec<u64>, B
 fn ask(server: SocketAddr, end: SnapshotEnd, count: u32) -> Result<Vec<u64>, BenchError> {
     let subscriber = UdpSocket::bind(loopback()).map_err(BenchError::Connection)?;
     subscriber.connect(server).map_err(BenchError::Connection)?;
-    subscriber.set_read_timeout(Some(PATIENCE)).map_err(BenchError::Connection)?;
+    subscriber.set_read_timeout(Some(TIMEOUT)).map_err(BenchError::Connection)?;
     let mut datagram = [0; PACKET_BYTES_MAX];
     // The server answers once it has read the log.
     let begun = Instant::now();
-    subscriber.set_read_timeout(Some(PATIENCE / 100)).map_err(BenchError::Connection)?;
+    subscriber.set_read_timeout(Some(TIMEOUT / 100)).map_err(BenchError::Connection)?;
     let last = Request { session: end.session, sequence: end.next - 1, count: 1 };
-    while begun.elapsed() < PATIENCE * 6 {
+    while begun.elapsed() < TIMEOUT * 6 {
         subscriber.send(&last.emit()).map_err(BenchError::Connection)?;
         if subscriber.recv(&mut datagram).is_ok() {
             break;
         }
     }
     while subscriber.recv(&mut datagram).is_ok() {}
-    subscriber.set_read_timeout(Some(PATIENCE)).map_err(BenchError::Connection)?;
+    subscriber.set_read_timeout(Some(TIMEOUT)).map_err(BenchError::Connection)?;
     let mut times = Vec::with_capacity(count as usize);
     for number in 0..u64::from(count) {
         // Spread over the whole day, so that successive requests never need the same frame.

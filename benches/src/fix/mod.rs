@@ -88,7 +88,7 @@ struct Report {
 pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
     let options = &args.options;
     if !args.bare && (options.json || options.has_files()) {
-        let host = Host::look(&[0])?;
+        let host = Host::probe(&[0])?;
         let report = report(args)?;
         let mut json = json!(report);
         json["host"] = json!(host);

@@ -195,12 +195,12 @@ struct Found {
 impl Found {
     fn in_result(result: &Value) -> Self {
         let mut found = Self::default();
-        found.look(result, "");
+        found.collect(result, "");
         found
     }
 
     /// Finds the figures of a result, or of all results in the one of `rialto bench all`.
-    fn look(&mut self, result: &Value, prefix: &str) {
+    fn collect(&mut self, result: &Value, prefix: &str) {
         let Some(result) = result.as_object() else { return };
         let host = result.get("host").unwrap_or(&Value::Null);
         self.host = self.host.take().or_else(|| host["fingerprint"].as_str().map(str::to_owned));
@@ -212,7 +212,7 @@ impl Found {
         }
         for (name, inner) in result.iter().filter(|(name, _)| *name != "host") {
             if inner.get("figures").is_some() && name != "comparison" {
-                self.look(inner, &format!("{prefix}{name}."));
+                self.collect(inner, &format!("{prefix}{name}."));
             }
         }
     }

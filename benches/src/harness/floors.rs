@@ -12,7 +12,7 @@ use rialto::types::Line;
 use rialto_runtime::quantile::median;
 
 use super::figures::{Figure, Figures, each};
-use super::{PATIENCE, nanos_since, silence};
+use super::{TIMEOUT, nanos_since, silence};
 use crate::error::BenchError;
 
 const ROUNDS: usize = 5;
@@ -102,7 +102,7 @@ pub(crate) fn round_trips(count: u32) -> Result<Vec<u64>, BenchError> {
             let begin = Instant::now();
             ours.send_to(&bytes, to).map_err(BenchError::Connection)?;
             while ours.recv(&mut bytes).is_err() {
-                if begin.elapsed() > PATIENCE {
+                if begin.elapsed() > TIMEOUT {
                     return Err(silence("echo"));
                 }
                 thread::yield_now();

@@ -63,7 +63,7 @@ const GAP_MAX_US: u64 = 1_000;
 
 impl Host {
     /// Reads the properties of the machine, and measures the jitter of `cores` and the floors.
-    pub(crate) fn look(cores: &[usize]) -> Result<Self, BenchError> {
+    pub(crate) fn probe(cores: &[usize]) -> Result<Self, BenchError> {
         let text = |path| fs::read_to_string(path).unwrap_or_default();
         let cpus = text("/proc/cpuinfo");
         let memory = field(&text("/proc/meminfo"), "MemTotal");
@@ -188,7 +188,7 @@ fn jitter(core: usize) -> Result<Jitter, BenchError> {
             lost_ppm: micros(lost) * 1_000_000 / micros(WINDOW),
         })
     });
-    watch.join().expect("looking at the clock does not panic")
+    watch.join().expect("reading the clock does not panic")
 }
 
 #[cfg(test)]

@@ -85,11 +85,11 @@ pub(crate) fn scratch(parent: impl AsRef<Path>, name: &str) -> Result<Scratch, B
 }
 
 /// Time limit for an answer on the loopback interface.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The error for something that did not arrive within [`PATIENCE`].
+/// The error for something that did not arrive within [`TIMEOUT`].
 pub(crate) fn silence(what: &'static str) -> BenchError {
-    BenchError::Silence { what, seconds: PATIENCE.as_secs() }
+    BenchError::Silence { what, seconds: TIMEOUT.as_secs() }
 }
 
 /// A time in nanoseconds.

@@ -8,7 +8,7 @@ use rialto::types::{Quantity, Side, UserRefNum};
 use rialto::wire::ouch::{Cancel, Enter, Options};
 use rialto_site::order;
 
-use super::{PATIENCE, nanos_since};
+use super::{TIMEOUT, nanos_since};
 
 /// Enters an order with this number. Returns the nanoseconds until its acceptance.
 pub(crate) fn enter(session: &mut SessionClient, number: u32, order: Enter) -> io::Result<u64> {
@@ -34,7 +34,7 @@ pub(crate) fn bid(
 pub(crate) fn await_message(session: &mut SessionClient, kind: u8) -> io::Result<()> {
     session.flush().map_err(io::Error::other)?;
     loop {
-        match session.receive(PATIENCE).map_err(io::Error::other)? {
+        match session.receive(TIMEOUT).map_err(io::Error::other)? {
             Some(Incoming::Message { message, .. }) if message[0] == kind => return Ok(()),
             Some(Incoming::Message { message, .. }) if message[0] != b'J' => {}
             other => return Err(io::Error::other(format!("unexpected answer {other:?}"))),

@@ -88,7 +88,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     };
     let Args { rounds, shorten, cores, .. } = *args;
     let memory = scratch("/dev/shm", "store")?;
-    let mut report = Report::new(Host::look(&[cores.writer, cores.reader])?, rounds);
+    let mut report = Report::new(Host::probe(&[cores.writer, cores.reader])?, rounds);
     eprintln!("bench: disk");
     {
         let disk = scratch(&args.disk, "store-disk")?;

@@ -26,7 +26,7 @@ use crate::harness::programs::beside;
 const COMMANDS: usize = 50_000;
 const INTERVAL: Nanos = Nanos::from_micros(20);
 /// The longest time to wait for the first snapshot.
-const PATIENCE: Duration = Duration::from_mins(1);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Where the shadow engine runs in a phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -163,8 +163,8 @@ impl Shadow {
     fn await_snapshot(&self) -> Result<(), BenchError> {
         let begun = Instant::now();
         while self.snapshots() == 0 {
-            if begun.elapsed() > PATIENCE {
-                let seconds = PATIENCE.as_secs();
+            if begun.elapsed() > SNAPSHOT_TIMEOUT {
+                let seconds = SNAPSHOT_TIMEOUT.as_secs();
                 return Err(BenchError::Silence { what: "snapshot", seconds });
             }
             thread::sleep(Duration::from_millis(1));

@@ -18,7 +18,7 @@ const FRAMES: u32 = 50_000;
 const INTERVAL: Nanos = Nanos::from_micros(20);
 const SEGMENT_BYTES: u64 = 64 << 20;
 /// How long the reader waits for a frame before it gives up.
-const PATIENCE: Nanos = Nanos::from_secs(30);
+const FRAME_TIMEOUT: Nanos = Nanos::from_secs(30);
 
 /// Arguments of the reader's process.
 #[derive(Clone, Debug, clap::Args)]
@@ -84,13 +84,13 @@ pub(crate) fn run_reader(args: &ReaderArgs) -> Result<(), BenchError> {
     let mut out = std::io::stdout().lock();
     writeln!(out, "ready").and_then(|()| out.flush()).map_err(BenchError::Connection)?;
     let mut seen = Vec::with_capacity(args.frames as usize);
-    let mut deadline = real_time().after(PATIENCE);
+    let mut deadline = real_time().after(FRAME_TIMEOUT);
     while seen.len() < args.frames as usize {
         if reader.next_frame()?.is_some() {
             seen.push(real_time());
-            deadline = seen[seen.len() - 1].after(PATIENCE);
+            deadline = seen[seen.len() - 1].after(FRAME_TIMEOUT);
         } else if real_time() > deadline {
-            return Err(BenchError::Silence { what: "frame", seconds: PATIENCE.second() });
+            return Err(BenchError::Silence { what: "frame", seconds: FRAME_TIMEOUT.second() });
         }
     }
     let bytes: Vec<u8> = seen.iter().flat_map(|at| at.0.to_le_bytes()).collect();

@@ -116,7 +116,7 @@ impl Percentiles {
 /// doubles its time to the next attempt each time.
 pub(super) const ANSWER_MAX: Duration = Duration::from_secs(20);
 /// After this time the first echo over UDP counts as dropped.
-const ARP_PATIENCE: Duration = Duration::from_secs(3);
+const ARP_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time between two login attempts while the day is not open.
 const PAUSE_OPENING: Duration = Duration::from_millis(10);
 /// The heartbeat timeout that the client requests: the longest possible, because a session waits
@@ -211,7 +211,7 @@ fn measure<W: Wire>(
     }
     if let Some(wire) = &mut datagrams {
         // The node drops its first answer if it must ask for this host's MAC address.
-        echoed_within(wire, ARP_PATIENCE).or_else(|_| echoed(wire))?;
+        echoed_within(wire, ARP_TIMEOUT).or_else(|_| echoed(wire))?;
         datagram_sampler.warm_up(args.samples, || echoed(wire))?;
     }
     let mut order = || sessions[next(count)].accepted(args.keep);
@@ -326,7 +326,7 @@ fn echoed(wire: &mut impl Wire) -> Result<Duration, BenchError> {
     echoed_within(wire, ANSWER_MAX)
 }
 
-fn echoed_within(wire: &mut impl Wire, patience: Duration) -> Result<Duration, BenchError> {
+fn echoed_within(wire: &mut impl Wire, timeout: Duration) -> Result<Duration, BenchError> {
     let sent = [b'e'; PACKET_BYTES];
     let mut answer = [0; PACKET_BYTES];
     // Like a session, first reads what arrived during the turns of others.
@@ -339,7 +339,7 @@ fn echoed_within(wire: &mut impl Wire, patience: Duration) -> Result<Duration, B
         if have == answer.len() {
             return Ok(elapsed);
         }
-        if elapsed > patience {
+        if elapsed > timeout {
             return Err(silence("echo"));
         }
     }

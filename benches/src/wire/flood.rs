@@ -104,7 +104,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
         ..args.clone()
     };
     let Args { rounds, cores, .. } = *args;
-    let host = Host::look(&[cores.node, cores.client])?;
+    let host = Host::probe(&[cores.node, cores.client])?;
     let place = Place::in_lab(&args.device, cores);
     let mut run = Run::new(&place, Link::Dpdk, 2 * rounds, scratch, "flood")?;
     eprintln!("bench: frames through a ring");

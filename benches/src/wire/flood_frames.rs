@@ -55,7 +55,7 @@ pub(super) struct Target {
 const SENDER: MacAddress = MacAddress([2, 0x66, 0, 0, 0, 1]);
 /// The first source address in the node's network, and in another network.
 const FIRST_HOST: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 100);
-const FIRST_STRANGER: Ipv4Addr = Ipv4Addr::new(172, 16, 0, 1);
+const FIRST_DENIED_HOST: Ipv4Addr = Ipv4Addr::new(172, 16, 0, 1);
 const MORE_FRAGMENTS: u8 = 0x20;
 const SYN: u8 = 2;
 
@@ -67,7 +67,7 @@ impl Target {
         let from_port = u16::from_be_bytes([high | 0x40, low]);
         match kind {
             Kind::Syn => self.syn(host(FIRST_HOST), from_port),
-            Kind::SynDenied => self.syn(host(FIRST_STRANGER), from_port),
+            Kind::SynDenied => self.syn(host(FIRST_DENIED_HOST), from_port),
             Kind::Udp => self.datagram(host(FIRST_HOST), self.port ^ 0x1000, &[high, low, 0, 0]),
             Kind::Fragment => {
                 let mut frame = self.datagram(host(FIRST_HOST), self.port, &[0; 64]);

@@ -71,7 +71,7 @@ impl Hosts {
             )));
         }
         let backend = backend(self.card.as_deref())?;
-        let card = Card::look(node, self.card.as_deref())?;
+        let card = Card::probe(node, self.card.as_deref())?;
         let cores = Cores { client: self.remote_core.unwrap_or(place.cores.client), ..place.cores };
         let made = directories()?;
         let there = self.describe_remote(remote, (brokers, cores.client), made[1].path())?;
@@ -131,8 +131,8 @@ struct Description {
 /// Prints the description of this host as a line of JSON.
 pub(crate) fn describe(args: &DescribeArgs) -> Result<(), BenchError> {
     backend(args.card.as_deref())?;
-    let card = Card::look(args.address, args.card.as_deref())?;
-    let host = Host::look(&[args.core])?;
+    let card = Card::probe(args.address, args.card.as_deref())?;
+    let host = Host::probe(&[args.core])?;
     let mut json = json!(host);
     json["card"] = json!(card);
     print(&Description { json, text: format!("{}\n{}", host.lines().join("\n"), card.line()) })
@@ -149,8 +149,8 @@ struct Card {
 }
 
 impl Card {
-    /// Looks at the DPDK device `card`, or else at the interface that has `address`.
-    fn look(address: Ipv4Addr, card: Option<&str>) -> Result<Self, BenchError> {
+    /// Describes the DPDK device `card`, or else the interface that has `address`.
+    fn probe(address: Ipv4Addr, card: Option<&str>) -> Result<Self, BenchError> {
         let (device, backend) = match (card, interface_with(address)?) {
             (Some(card), None) => (card.to_owned(), "dpdk"),
             (None, Some(interface)) => (interface, "kernel"),

@@ -37,7 +37,7 @@ impl Place {
     /// Describes this host, with the cores that the bench uses on it.
     pub(super) fn host(&self) -> Result<Host, BenchError> {
         let cores = [self.cores.node, self.cores.client];
-        Host::look(if self.remote.is_some() { &cores[..1] } else { &cores })
+        Host::probe(if self.remote.is_some() { &cores[..1] } else { &cores })
     }
 
     pub(super) const fn listen(&self) -> SocketAddrV4 {

@@ -81,7 +81,7 @@ pub(crate) struct Args {
 const RATES: [u64; 8] = [10_000, 25_000, 50_000, 100_000, 150_000, 200_000, 250_000, 300_000];
 /// Rounds of the echo, and samples in each.
 const ECHOES: (u32, u32) = (3, 200);
-const PATIENCE: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The way from the brokers to the node, with its floor: an echo, and single orders beside it.
 struct Route<'a> {
@@ -189,7 +189,7 @@ fn measure(args: &Args, run: &mut Run<'_>, rate: u64, seconds: u64) -> Result<St
         ("--batch", args.batch.into()),
     ];
     let options = numbers.iter().flat_map(|(name, value)| [(*name).to_owned(), value.to_string()]);
-    let limit = PATIENCE + Duration::from_secs(3 * seconds);
+    let limit = TIMEOUT + Duration::from_secs(3 * seconds);
     let outcome = run.client("rate-client", options.collect(), limit)?;
     let feed = feed.map(|feed| run.heard(feed)).transpose()?;
     run.stop(node)?;

@@ -36,7 +36,7 @@ pub(super) enum Job {
 }
 
 /// Interval between two checks whether the job has ended.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const SIGTERM: i32 = 15;
 
 impl Remote {
@@ -98,7 +98,7 @@ fn supervise(command: &mut Command) -> io::Result<Option<String>> {
     let mut child = command.spawn()?;
     let input = thread::spawn(|| io::copy(&mut io::stdin(), &mut io::sink()));
     while child.try_wait()?.is_none() && !input.is_finished() {
-        thread::sleep(LOOK);
+        thread::sleep(POLL_INTERVAL);
     }
     terminate(&mut child)?;
     let status = child.wait()?;

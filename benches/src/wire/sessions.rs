@@ -74,7 +74,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let Args { options, sessions, rounds, samples, backend, device, cores } = args.clone();
     let each = (options.at_most(rounds, 3), options.at_most(samples, 300));
     let most = options.at_most(u32::MAX, 1_000);
-    let host = Host::look(&[cores.node, cores.client])?;
+    let host = Host::probe(&[cores.node, cores.client])?;
     let place = Place::in_lab(&device, cores);
     let kernel = backend == Link::Kernel;
     if kernel {

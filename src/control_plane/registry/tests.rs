@@ -58,8 +58,8 @@ fn a_sealed_row_is_read_only_with_the_key_of_its_table_and_only_in_its_place() {
     assert_eq!(get(&log, desk.clone(), Table::STAFF, "ann").unwrap().unwrap().value, "open sesame");
     assert_eq!(get(&log, Grant::none(), Table::FACTS, "motto").unwrap().unwrap().value, "public");
     let no_key = Err(RegistryError::NoKey { table: Table::STAFF, key: Some(KEY.id()) });
-    let stranger = Grant::of(&ClusterKey::new([2; 32]), Role::Desk);
-    for grant in [Grant::none(), Grant::of(&KEY, Role::Api), stranger] {
+    let of_another_cluster = Grant::of(&ClusterKey::new([2; 32]), Role::Desk);
+    for grant in [Grant::none(), Grant::of(&KEY, Role::Api), of_another_cluster] {
         assert_eq!(get(&log, grant, Table::STAFF, "ann"), no_key);
     }
 

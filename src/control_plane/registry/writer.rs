@@ -17,7 +17,7 @@ use zerocopy::IntoBytes as _;
 use super::grant::random;
 use super::{Grant, RegistryError, Write};
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Writes that are under way at once; far fewer than the engine remembers.
 const WINDOW: usize = 128;
 /// An idle session sends no heartbeats. One that is older than this is replaced, long before the
@@ -30,7 +30,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 pub struct Writer {
     admin: SocketAddr,
     grant: Grant,
-    pub(crate) patience: Duration,
+    pub(crate) timeout: Duration,
     /// The session, and when it was last used.
     session: Option<(SessionClient, Instant)>,
 }
@@ -46,13 +46,13 @@ impl Writer {
     /// A writer to this administrative address.
     #[must_use]
     pub const fn new(admin: SocketAddr, grant: Grant) -> Self {
-        Self { admin, grant, patience: PATIENCE, session: None }
+        Self { admin, grant, timeout: DEFAULT_TIMEOUT, session: None }
     }
 
     /// Sets how long a write waits for a leader and its answer; by default 10 s.
     #[must_use]
-    pub const fn patience(mut self, patience: Duration) -> Self {
-        self.patience = patience;
+    pub const fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
         self
     }
 
@@ -82,7 +82,7 @@ impl Writer {
 
     /// Gets every write its outcome. After an error, those without one were not sent.
     fn deliver(&mut self, pending: &mut [Pending<'_>]) -> Result<(), RegistryError> {
-        let (deadline, mut was_sent) = (Instant::now() + self.patience, false);
+        let (deadline, mut was_sent) = (Instant::now() + self.timeout, false);
         while pending.iter().any(Pending::is_open) {
             let error = match self.connect(deadline) {
                 Err(error) => error,
@@ -117,7 +117,7 @@ impl Writer {
         }
         // A login that is cut short would hide why the ones before it were refused.
         let left = deadline.saturating_duration_since(Instant::now());
-        self.grant.login(self.admin, left.max(self.patience / 4))
+        self.grant.login(self.admin, left.max(self.timeout / 4))
     }
 }
 

@@ -32,7 +32,7 @@ const CONNECTIONS_MAX: usize = 64;
 const IO_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause while no further connection can be served.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(20);
-/// Interval between two looks for the request file of an earlier client.
+/// Interval between two checks for the request file of an earlier client.
 const FILE_INTERVAL: Duration = Duration::from_millis(50);
 /// Interval between two checks that the socket and the cookie still exist.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

@@ -13,9 +13,9 @@ use std::{fs, io, thread};
 use rialto_runtime::log::warn;
 use rialto_runtime::sys::file::{create_directory, mount_id};
 
-const PATIENCE: Duration = Duration::from_secs(5);
+const STORAGE_TIMEOUT: Duration = Duration::from_secs(5);
 /// No companion needs the copies to start.
-const COPIES_PATIENCE: Duration = Duration::from_secs(1);
+const COPIES_TIMEOUT: Duration = Duration::from_secs(1);
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Creates `folder` if it can, and returns whether its storage has answered in time, even with an
@@ -23,7 +23,7 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) fn answers(folder: &Path, is_back: &Arc<AtomicBool>) -> io::Result<bool> {
     let path = folder.to_owned();
     let touch = move || drop(create_directory(&path).and_then(|()| fs::read_dir(&path)));
-    let answers = ends_within(PATIENCE, touch, Arc::clone(is_back))?;
+    let answers = ends_within(STORAGE_TIMEOUT, touch, Arc::clone(is_back))?;
     if !answers {
         warn!(
             folder = %folder.display(),
@@ -58,11 +58,11 @@ pub(super) fn watch_copies(
             }
         }
     })?;
-    Ok(told.recv_timeout(COPIES_PATIENCE) == Ok(true))
+    Ok(told.recv_timeout(COPIES_TIMEOUT) == Ok(true))
 }
 
 fn ends_within(
-    patience: Duration,
+    timeout: Duration,
     job: impl FnOnce() + Send + 'static,
     ended_late: Arc<AtomicBool>,
 ) -> io::Result<bool> {
@@ -72,7 +72,7 @@ fn ends_within(
         job();
         ended_late.fetch_or(end.send(()).is_err(), Ordering::Relaxed);
     })?;
-    Ok(ended.recv_timeout(patience).is_ok())
+    Ok(ended.recv_timeout(timeout).is_ok())
 }
 
 #[cfg(test)]

@@ -209,7 +209,7 @@ fn watch(
     while !stop.is_set() && why.is_none() {
         if begun.elapsed() >= check_at {
             check_at = begun.elapsed() + Duration::from_secs(1);
-            activity.look(child.id());
+            activity.refresh(child.id());
             let paused = if signs.hangs.is_some() { 0 } else { activity.paused };
             if paused == COMPANION_SILENCE.seconds() {
                 warn!(companion = name, "a companion hangs, and is restarted if that lasts");
@@ -265,9 +265,9 @@ fn ends_in_time(child: &mut Child) -> io::Result<bool> {
 #[derive(Debug, Default)]
 struct Activity {
     switches: String,
-    /// Looks in a row since which a signal or a debugger has stopped it.
+    /// Consecutive checks that found the thread stopped by a signal or a debugger.
     paused: u64,
-    /// Looks in a row since which it has slept. Waiting for a core does not count.
+    /// Consecutive checks between which the thread has slept. Waiting for a core does not count.
     still: u64,
     /// Whether it computes or reads, as a server does that replays the log, or is being debugged.
     is_busy: bool,
@@ -276,7 +276,7 @@ struct Activity {
 }
 
 impl Activity {
-    fn look(&mut self, pid: u32) {
+    fn refresh(&mut self, pid: u32) {
         let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
         let field = |name| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
         let state = field("State:").unwrap_or("R");
@@ -338,10 +338,10 @@ mod tests {
         for _ in 0..2 {
             child.stdin.as_mut().unwrap().write_all(b"x").unwrap();
             child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
-            activity.look(child.id());
+            activity.refresh(child.id());
             assert_eq!((activity.still, activity.paused), (0, 0));
             while activity.still < 100 {
-                activity.look(child.id());
+                activity.refresh(child.id());
             }
         }
         child.wait().unwrap();

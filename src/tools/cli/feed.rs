@@ -24,7 +24,7 @@ use serde_json::json;
 use self::line::Line;
 use crate::feed_file::Recorder;
 
-/// How long to wait for a datagram before looking at the clock and at the signals.
+/// How long to wait for a datagram before checking the clock and the signals.
 const TURN: Duration = Duration::from_millis(50);
 /// After the subscriber is told to stop, it still takes what has arrived, for at most this long.
 const DRAIN_MAX: Duration = Duration::from_secs(2);

@@ -31,8 +31,8 @@ const PREFIX: &str = "rialto-";
 const LOCK: &str = ".lock";
 /// The directories that exist now.
 static MADE: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
-/// How often this process looks whether it is to end: seldom, because that disturbs a measurement.
-const LOOK: Duration = Duration::from_millis(200);
+/// How often this process checks whether it is to end: seldom, because that disturbs a measurement.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Attempts to remove a directory to which other processes still write until they end too.
 const ATTEMPTS: u32 = 10;
 /// The exit status after a signal is its number and this, as shells have it.
@@ -139,14 +139,14 @@ pub fn remove_on_signal() {
     }
     thread::spawn(move || {
         while signal.load(Ordering::Relaxed) == 0 {
-            thread::sleep(LOOK);
+            thread::sleep(POLL_INTERVAL);
         }
         for path in made().iter() {
             for _ in 0..ATTEMPTS {
                 if fs::remove_dir_all(path).is_ok() || !path.exists() {
                     break;
                 }
-                thread::sleep(LOOK);
+                thread::sleep(POLL_INTERVAL);
             }
         }
         exit(BY_SIGNAL + i32::try_from(signal.load(Ordering::Relaxed)).unwrap_or(0));

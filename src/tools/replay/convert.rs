@@ -21,8 +21,8 @@ use rialto_protocol::types::Symbol;
 use self::crossed::Phase;
 use self::queue::Queue;
 use crate::book::{Book, Order, rank};
-use crate::mending::{Mend, Mendings};
 use crate::record::{Action, Event, Format, Message, Place, Removal, Side, Terms, is_in_range};
+use crate::repairs::{Repair, Repairs};
 use crate::survey::Survey;
 use crate::users::Users;
 
@@ -85,7 +85,7 @@ pub(crate) struct Recorded {
     earlier: BTreeMap<u64, Terms>,
     /// Those of them that would have traded then. They wait for their first message.
     postponed: BTreeMap<u64, Terms>,
-    /// Orders that a mending entered behind a user's, although they may be older.
+    /// Orders that a repair entered behind a user's, although they may be older.
     overtaken: BTreeSet<u64>,
     /// Orders that the current snapshot has not restated yet.
     unconfirmed: BTreeSet<u64>,
@@ -127,9 +127,9 @@ pub(crate) struct Output {
     pub(crate) requests: Vec<Request>,
     /// Of the last message.
     pub(crate) expected: Expected,
-    /// The record's trades before any mending. The price is 0 where it is not known.
+    /// The record's trades before any repair. The price is 0 where it is not known.
     pub(crate) volume: Volume,
-    pub(crate) mendings: Mendings,
+    pub(crate) repairs: Repairs,
     /// The record's executions of displayed and of hidden orders.
     pub(crate) executions: [u64; 2],
     /// Whether the record lacks what happens beyond its levels, so that orders can be stale.
@@ -158,7 +158,7 @@ impl Converter {
     pub(crate) fn take(&mut self, event: &Event) {
         (self.out.place, self.out.expected) = (event.place, Expected::default());
         if event.went_back {
-            self.out.note(Mend::Backwards);
+            self.out.note(Repair::Backwards);
         }
         match event.message {
             Message::Book(index, action) | Message::Correction(index, action) => {
@@ -166,7 +166,7 @@ impl Converter {
                     let mut step = Step { index, book, out: &mut self.out, users: &mut self.users };
                     step.take(action);
                     if let Message::Correction(..) = event.message {
-                        step.out.note(Mend::Corrected);
+                        step.out.note(Repair::Corrected);
                     }
                     if let Message::Correction(_, Action::Add { id, terms }) = event.message {
                         step.note_late(id, terms);
@@ -176,9 +176,9 @@ impl Converter {
                     }
                 }
             }
-            Message::LeftOut(mend) => self.out.note(mend),
+            Message::LeftOut(repair) => self.out.note(repair),
             Message::Cross(shares) => {
-                self.out.note(Mend::Cross);
+                self.out.note(Repair::Cross);
                 self.out.traded(0, 0, u32::try_from(shares).unwrap_or(u32::MAX));
             }
             Message::Other => {}
@@ -194,9 +194,9 @@ impl Converter {
     /// Starts a replay after messages whose requests were not sent: enters all resting orders.
     pub(crate) fn start_here(&mut self) {
         // Orders that were inferred from later messages may still rest.
-        let mut mendings = std::mem::take(&mut self.out.mendings);
-        mendings.0.retain(|mend, _| *mend == Mend::Earlier);
-        self.out = Output { is_partial: self.out.is_partial, mendings, ..Output::default() };
+        let mut repairs = std::mem::take(&mut self.out.repairs);
+        repairs.0.retain(|repair, _| *repair == Repair::Earlier);
+        self.out = Output { is_partial: self.out.is_partial, repairs, ..Output::default() };
         for (index, book) in self.books.iter_mut().enumerate() {
             let resting = std::mem::take(&mut book.entered);
             book.overtaken.clear();
@@ -210,8 +210,8 @@ impl Converter {
 }
 
 impl Output {
-    fn note(&mut self, mend: Mend) {
-        self.mendings.note(mend, self.place);
+    fn note(&mut self, repair: Repair) {
+        self.repairs.note(repair, self.place);
     }
 
     fn traded(&mut self, book: usize, price: u32, shares: u32) {
@@ -250,7 +250,7 @@ impl Step<'_> {
                     self.release();
                     self.add(new_id, Terms { price, shares, ..order.terms });
                 }
-                None => self.out.note(Mend::UnknownOrder),
+                None => self.out.note(Repair::UnknownOrder),
             },
             Action::Modify { id, terms } => _ = self.modify(id, terms),
             Action::Snapshot => {
@@ -299,7 +299,7 @@ impl Step<'_> {
 
     fn end_snapshot(&mut self) {
         while let Some(id) = self.book.unconfirmed.pop_first() {
-            self.out.note(Mend::Corrected);
+            self.out.note(Repair::Corrected);
             self.cancel(id, u32::MAX);
         }
     }
@@ -372,17 +372,17 @@ impl Step<'_> {
     fn add(&mut self, id: u64, terms: Terms) {
         let Terms { side, price, shares } = terms;
         if self.find(id).is_some() {
-            self.out.note(Mend::Duplicate);
+            self.out.note(Repair::Duplicate);
             self.cancel(id, u32::MAX);
         }
         if !is_in_range(price, shares) {
-            return self.out.note(Mend::OutOfRange);
+            return self.out.note(Repair::OutOfRange);
         }
         self.cancel_stale(side.other(), |other| {
             rank(side.other(), other) <= rank(side.other(), price)
         });
         if self.book.phase == Phase::Call || self.book.entered.is_crossed_by(side, price) {
-            self.out.note(Mend::Held);
+            self.out.note(Repair::Held);
             self.users.catch_up();
             self.book.held.add_after(id, terms, 0, self.users.newest);
         } else {
@@ -396,7 +396,7 @@ impl Step<'_> {
             && let Some((id, order)) = self.first(side)
             && is_stale(order.terms.price)
         {
-            self.out.note(Mend::Stale);
+            self.out.note(Repair::Stale);
             self.cancel(id, u32::MAX);
         }
     }
@@ -410,7 +410,7 @@ impl Step<'_> {
             if self.book.entered.is_crossed_by(terms.side, terms.price) || self.find(id).is_some() {
                 self.book.postponed.insert(id, terms);
             } else {
-                self.out.note(Mend::Earlier);
+                self.out.note(Repair::Earlier);
                 self.add(id, terms);
                 self.note_late(id, terms);
             }
@@ -423,18 +423,18 @@ impl Step<'_> {
             && let Some(terms) =
                 self.book.earlier.remove(&id).or_else(|| self.book.postponed.remove(&id))
         {
-            self.out.note(Mend::Earlier);
+            self.out.note(Repair::Earlier);
             self.add(id, terms);
             self.note_late(id, terms);
         }
         let found = self.find(id).map(|order| order.terms);
         match found {
-            None => self.out.note(Mend::UnknownOrder),
+            None => self.out.note(Repair::UnknownOrder),
             // The fill of an iceberg can exceed what it displays.
             Some(terms)
                 if shares > terms.shares && !matches!(how, Removal::Delete | Removal::Fill) =>
             {
-                self.out.note(Mend::Excess);
+                self.out.note(Repair::Excess);
             }
             Some(_) => {}
         }
@@ -452,7 +452,7 @@ impl Step<'_> {
                 self.out.expected.exact = [0; 2];
             }
             (Removal::ExecuteElsewhere, Some(_)) => {
-                self.out.note(Mend::OtherPrice);
+                self.out.note(Repair::OtherPrice);
                 self.cancel(id, shares);
             }
             (Removal::ExecuteElsewhere, None) => {}

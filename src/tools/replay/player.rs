@@ -18,7 +18,7 @@ use crate::verify::Check;
 /// A longer silence before the first order is skipped.
 const IDLE_MAX: u64 = 60 * SECOND;
 const NOTICE_INTERVAL: Duration = Duration::from_millis(500);
-/// The longest wait before the stop flag is looked at.
+/// The longest wait before the stop flag is checked.
 const TURN: Duration = Duration::from_millis(50);
 /// Messages after which the session sends its heartbeat, even if none of them was for the node.
 const UNHEARD_MAX: u64 = 1 << 16;

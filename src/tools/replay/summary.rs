@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use serde_json::{Map, Value, json};
 
 use crate::cursor::Cursor;
-use crate::mending::Mend;
 use crate::record::Format;
+use crate::repairs::Repair;
 use crate::session::{Answers, SELF_MATCH};
 use crate::units::{clock, grouped};
 use crate::verify::{Tally, Verifier};
@@ -57,11 +57,11 @@ impl Summary {
             summary.line(count, &format!("orders {words}: {}", remedy(code)));
             summary.json["rejected"][key] = count.into();
         }
-        summary.text += if out.mendings.0.is_empty() { "repaired nothing\n" } else { "repaired\n" };
-        for (mend, &(count, first)) in &out.mendings.0 {
-            let (key, words) = mend.names();
+        summary.text += if out.repairs.0.is_empty() { "repaired nothing\n" } else { "repaired\n" };
+        for (repair, &(count, first)) in &out.repairs.0 {
+            let (key, words) = repair.names();
             let unit = cursor.record.format.unit();
-            let (favours, number) = (mend.favours(), first.number);
+            let (favours, number) = (repair.favours(), first.number);
             let bias = match favours {
                 "user" => "; in your favour",
                 "record" => "; against you",
@@ -71,7 +71,7 @@ impl Summary {
             summary.json["mended"][key] =
                 json!({"count": count, "first": cursor.record.describe(first), "favours": favours});
         }
-        if out.mendings.0.contains_key(&Mend::Earlier) {
+        if out.repairs.0.contains_key(&Repair::Earlier) {
             let remedy = match cursor.record.format {
                 Format::Lobster => "name LOBSTER's orderbook file of the same levels too",
                 _ => "use a record that begins with a snapshot or with the day, and --from",
@@ -81,9 +81,9 @@ impl Summary {
                 "look-ahead in your favour: of the older orders, the book shows just those that \
                  the record will touch later; {remedy}"
             );
-            summary.json["mended"][Mend::Earlier.names().0]["remedy"] = remedy.into();
+            summary.json["mended"][Repair::Earlier.names().0]["remedy"] = remedy.into();
         }
-        if out.mendings.0.contains_key(&Mend::Stale) {
+        if out.repairs.0.contains_key(&Repair::Stale) {
             summary.text += "these messages lack cancels: name LOBSTER's orderbook file of the \
                 same levels too\n";
         }

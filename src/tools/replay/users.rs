@@ -1,4 +1,4 @@
-//! The open orders of everybody but the replay, from the engine's events. A mending that could move
+//! The open orders of everybody but the replay, from the engine's events. A repair that could move
 //! one of them ahead in its queue is not made.
 
 use std::collections::{BTreeSet, HashMap, HashSet};

@@ -8,8 +8,8 @@ use rialto_protocol::types::Symbol;
 use crate::book::{Book, Top};
 use crate::convert::{Converter, Expected, Fill, Volume};
 use crate::error::{Error, Result};
-use crate::mending::Mend;
 use crate::record::{Depth, DepthFile, Place, Side, Symbols, Terms};
+use crate::repairs::Repair;
 use crate::survey::Survey;
 
 /// Changes of a book among which a comparison looks for its place after a difference.
@@ -57,7 +57,7 @@ pub(crate) struct Verifier {
     /// Executions of displayed and of hidden orders that were repeated exactly.
     pub(crate) executions: [u64; 2],
     traded: Volume,
-    /// The unmended record's shares, and those of them that the node traded at their price.
+    /// The unrepaired record's shares, and those of them that the node traded at their price.
     pub(crate) volume: Tally,
     /// Shares that the node traded at a price beyond those of the record.
     pub(crate) extra_volume: u64,
@@ -146,7 +146,7 @@ impl Verifier {
         }
         self.extra_volume = self.traded.values().sum::<u64>() - self.volume.equal;
         // A stale order was quoted after its cancel.
-        let stale = record.out.mendings.0.get(&Mend::Stale).map_or(0, |(count, _)| *count);
+        let stale = record.out.repairs.0.get(&Repair::Stale).map_or(0, |(count, _)| *count);
         self.surplus[1] = stale + record.users.open_orders();
         for ([node, hidden], recorded) in self.books.iter().zip(&record.books) {
             let wanted = Side::BOTH.map(|side| recorded.at_node(side));

@@ -1,4 +1,4 @@
-// A customer's story on a Korean venue of three hosts:   node live/customer.js URL WIDTH
+// A customer's scenario on a Korean venue of three hosts:   node live/customer.js URL WIDTH
 // `src/services/api/tests/api/page.rs` plays the exchange: each line that begins with `?` asks it
 // for an act, and it answers on standard input. With RIALTO_SHOTS, pictures go to that directory.
 

@@ -113,7 +113,7 @@ test('a bust or a correction is told alike live and after an absence, until it i
   /** @type {Order} */
   const canceled = { ...PART, status: 'CANCELED', cancelReason: 'USER' };
   /** @type {[Order, Order, RegExp][]} */
-  const stories = [
+  const cases = [
     [FILLED, busted, /^Buy 251 at 25.03. Busted by the exchange: 251, .* Bought nothing.$/],
     [canceled, { ...canceled, executedQuantity: '20', bustedQuantity: '30' }, /: 30, .* 20 of 251/],
     [
@@ -122,7 +122,7 @@ test('a bust or a correction is told alike live and after an absence, until it i
       /corrected a price. Bought 251 at 24.7667 /,
     ],
   ];
-  for (const [before, after, text] of stories) {
+  for (const [before, after, text] of cases) {
     let news = new News();
     news.takeOrder(before, false);
     news.passing.clear();

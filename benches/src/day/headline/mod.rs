@@ -46,7 +46,7 @@ pub(super) fn log_bytes(args: &Args) -> u64 {
 pub(super) fn run(args: &Args, folder: &Path) -> Result<Outcome, Failure> {
     let cores = SpinningCores::choose(|_| true)
         .ok_or("--headline needs two cores: one for the node, and one for the load generator")?;
-    let host = Host::look(&[cores.node, cores.clients]).map_err(failure)?;
+    let host = Host::probe(&[cores.node, cores.clients]).map_err(failure)?;
     // The venue's programs inherit these cores, and only its order thread leaves them.
     cores.move_to_others()?;
     match args.transport {

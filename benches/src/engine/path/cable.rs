@@ -17,7 +17,7 @@ pub(super) struct Cable(Arc<Mutex<Shared>>);
 #[derive(Debug, Default)]
 struct Shared {
     /// The connection of the broker who asked last.
-    asker: usize,
+    requester: usize,
     request: Vec<u8>,
     answer: Vec<u8>,
     /// When the first byte of the answer left the gateway.
@@ -33,8 +33,8 @@ pub(super) struct CableTransport {
     /// The request that the last poll has brought, and the time of that poll.
     arrival: Option<(Arrival, Nanos)>,
     /// The connection that was last read from.
-    asker: usize,
-    /// Queued bytes for the asker, and for all others, who do not read them.
+    requester: usize,
+    /// Queued bytes for the requester, and for all others, who do not read them.
     answer: Vec<u8>,
     others: Vec<u8>,
 }
@@ -55,7 +55,7 @@ impl Cable {
     /// order of their numbers, from 0.
     pub(super) fn ask(&self, connection: usize, request: &[u8]) {
         let mut shared = self.lock();
-        shared.asker = connection;
+        shared.requester = connection;
         shared.request.extend_from_slice(request);
         shared.answer.clear();
         shared.answered_at = None;
@@ -76,7 +76,7 @@ impl Cable {
             connections: Vec::new(),
             events: VecDeque::new(),
             arrival: None,
-            asker: 0,
+            requester: 0,
             answer: Vec::with_capacity(SEND_ROOM),
             others: Vec::with_capacity(SEND_ROOM),
         }
@@ -100,15 +100,15 @@ impl Transport for CableTransport {
         if shared.request.is_empty() {
             return 0;
         }
-        self.asker = shared.asker;
-        let id = Self::id(self.asker);
-        if self.asker == self.connections.len() {
+        self.requester = shared.requester;
+        let id = Self::id(self.requester);
+        if self.requester == self.connections.len() {
             self.connections.push(Connection::default());
-            let port = FIRST_PORT + u16::try_from(self.asker).expect("a few connections");
+            let port = FIRST_PORT + u16::try_from(self.requester).expect("a few connections");
             let peer = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
             self.events.push_back(NetEvent::Opened { connection: id, peer });
         }
-        let Connection { received, consumed } = &mut self.connections[self.asker];
+        let Connection { received, consumed } = &mut self.connections[self.requester];
         received.append(&mut shared.request);
         self.arrival = Some((Arrival::Bytes(id, received.len() - *consumed), now));
         self.events.push_back(NetEvent::Readable(id));
@@ -143,7 +143,7 @@ impl Transport for CableTransport {
     }
 
     fn send(&mut self, connection: ConnectionId, bytes: &[u8]) -> bool {
-        let is_answer = connection.slot as usize == self.asker;
+        let is_answer = connection.slot as usize == self.requester;
         let queue = if is_answer { &mut self.answer } else { &mut self.others };
         queue.extend_from_slice(bytes);
         true

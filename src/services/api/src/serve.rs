@@ -111,7 +111,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         applications,
         keys,
         sessions: Sessions::new(
-            plane.venue().map(|_| plane.local_writer().patience(ANSWER_MAX)),
+            plane.venue().map(|_| plane.local_writer().timeout(ANSWER_MAX)),
             args.sign_in,
         )?,
         sign_in: args.sign_in,

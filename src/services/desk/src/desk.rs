@@ -85,7 +85,7 @@ const REASON_MAX: usize = 1_000;
 const PROPOSAL_TTL_MS: u64 = 24 * 3_600_000;
 /// How long a proposal waits for stalled logs before it is refused.
 const STALL_WAIT: Duration = Duration::from_secs(2);
-/// Interval between two looks at the logs.
+/// Interval between two polls of the logs.
 pub(crate) const WATCH_INTERVAL: Duration = Duration::from_millis(100);
 /// The target of log lines about actions.
 pub(crate) const LOG_TARGET: &str = module_path!();

@@ -5,11 +5,11 @@ use std::mem;
 use std::time::{Duration, Instant};
 
 /// The name in the audit log of every caller without a valid secret. No person has it.
-pub(crate) const STRANGER: &str = "";
+pub(crate) const ANONYMOUS: &str = "";
 
 const PERIOD: Duration = Duration::from_hours(1);
-/// Rows in a period for all strangers together, and for each staff member.
-const STRANGER_ROWS_MAX: u64 = 60;
+/// Rows in a period for all anonymous callers together, and for each staff member.
+const ANONYMOUS_ROWS_MAX: u64 = 60;
 const PERSON_ROWS_MAX: u64 = 600;
 
 /// The refused requests of the current period, by caller.
@@ -43,7 +43,7 @@ impl Refusals {
 }
 
 const fn rows_max(name: &str) -> u64 {
-    if name.is_empty() { STRANGER_ROWS_MAX } else { PERSON_ROWS_MAX }
+    if name.is_empty() { ANONYMOUS_ROWS_MAX } else { PERSON_ROWS_MAX }
 }
 
 #[cfg(test)]
@@ -51,13 +51,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_flood_of_strangers_is_counted_and_hides_no_staff_member() {
+    fn a_flood_of_anonymous_callers_is_counted_and_hides_no_staff_member() {
         let start = Instant::now();
         let mut refusals = Refusals::new(start);
-        assert_eq!((0..1_000).filter(|_| refusals.count(STRANGER)).count(), 60);
+        assert_eq!((0..1_000).filter(|_| refusals.count(ANONYMOUS)).count(), 60);
         assert!(refusals.count("Ann"));
         assert_eq!(refusals.end_period(start + PERIOD / 2), []);
-        assert_eq!(refusals.end_period(start + PERIOD), [(STRANGER.to_owned(), 940)]);
-        assert!(refusals.count(STRANGER));
+        assert_eq!(refusals.end_period(start + PERIOD), [(ANONYMOUS.to_owned(), 940)]);
+        assert!(refusals.count(ANONYMOUS));
     }
 }

@@ -28,7 +28,7 @@ use crate::desk::{ActionRequest, ActionResponse, Desk};
 use crate::entry::Entry;
 use crate::error::DeskError;
 use crate::onboarding::Applicant;
-use crate::refusals::STRANGER;
+use crate::refusals::ANONYMOUS;
 use crate::staff::{self, Person};
 
 /// Arguments of `rialto desk serve`.
@@ -146,11 +146,11 @@ async fn serve<T: Serialize + Send + 'static>(
     let work = move || {
         let secret = head.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
         let secret = secret.and_then(|value| value.strip_prefix("Bearer "));
-        let person = secret.ok_or(DeskError::Stranger);
+        let person = secret.ok_or(DeskError::Unauthenticated);
         let person = person.and_then(|secret| staff::authenticate(desk.staff()?, secret));
         let (name, done) = match person {
             Ok(person) => (person.name.clone(), work(&desk, &person)),
-            Err(error) => (STRANGER.to_owned(), Err(error)),
+            Err(error) => (ANONYMOUS.to_owned(), Err(error)),
         };
         done.inspect_err(|error| record_refusal(&desk, &name, &head, error))
     };
@@ -163,7 +163,7 @@ fn record_refusal(desk: &Desk, name: &str, head: &Parts, error: &DeskError) {
     if !error.status().is_client_error() {
         return;
     }
-    let action = head.extensions.get::<Action>().filter(|_| name != STRANGER);
+    let action = head.extensions.get::<Action>().filter(|_| name != ANONYMOUS);
     let action = action.and_then(|action| serde_json::to_string(action).ok()).unwrap_or_default();
     let text = format!("{} {}: {error} {action}", head.method, head.uri.path());
     let mut audit_log = desk.audit_log();

@@ -92,8 +92,8 @@ pub(crate) fn run(Args { address, token, place }: &Args) -> Result<(), Failure> 
             return Err(format!("{address} refuses the join: {}", shown.collect::<String>()).into());
         }
     };
-    let stranger = format!("the answer of {address} is not from the token's maker");
-    let files = key.open(&token, &sealed).ok_or_else(|| cut_off(&stranger))?;
+    let unauthentic = format!("the answer of {address} is not from the token's maker");
+    let files = key.open(&token, &sealed).ok_or_else(|| cut_off(&unauthentic))?;
     let config = install(place, host, &files).map_err(|error| cut_off(&error))?;
     fs::remove_file(&unfinished).map_err(|error| about(&unfinished, &error))?;
     println!("This is host {host} of the venue. Start it:\n");

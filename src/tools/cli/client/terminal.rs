@@ -31,7 +31,7 @@ use super::{Args, ProtocolArg, invalid, show};
 /// Replay is taken as complete after this silence, if the exchange does not tell the length of the
 /// stream.
 const REPLAY_QUIET: Duration = Duration::from_millis(300);
-/// How long to wait for a message before looking at the keyboard again.
+/// How long to wait for a message before polling the keyboard again.
 const TURN: Duration = Duration::from_millis(20);
 /// Timeout of an account query.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);

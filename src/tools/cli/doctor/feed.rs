@@ -32,7 +32,7 @@ pub(super) fn other_senders(config: &Config) -> Option<Finding> {
         let before = port_counters(config);
         let socket = FeedSocket::join(group, source);
         let senders = socket.map(|socket| socket.senders(Instant::now())).unwrap_or_default();
-        if has_stranger(&senders, (leads && !source.is_unspecified()).then_some(&own)) {
+        if has_foreign_sender(&senders, (leads && !source.is_unspecified()).then_some(&own)) {
             return Some(senders);
         }
         if !has_port {
@@ -49,7 +49,7 @@ pub(super) fn other_senders(config: &Config) -> Option<Finding> {
             let address = feed.map_or(*service.order_entry.listen.ip(), |feed| feed.address);
             senders.insert(SocketAddrV4::new(address, group.port()));
         }
-        has_stranger(&senders, None).then_some(senders)
+        has_foreign_sender(&senders, None).then_some(senders)
     };
     // During a failover two hosts send within one second, so a second sample must agree.
     listen()?;
@@ -84,7 +84,7 @@ fn port_counters(config: &Config) -> Vec<FeedGroupCounters> {
 }
 
 /// `leader` has the addresses from which the leader may send, if they are known.
-fn has_stranger(senders: &BTreeSet<SocketAddrV4>, leader: Option<&[Ipv4Addr]>) -> bool {
+fn has_foreign_sender(senders: &BTreeSet<SocketAddrV4>, leader: Option<&[Ipv4Addr]>) -> bool {
     senders.len() > 1 || leader.is_some_and(|own| senders.iter().any(|it| !own.contains(it.ip())))
 }
 
@@ -93,13 +93,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lone_sender_is_a_stranger_only_to_a_leader_with_other_addresses() {
+    fn a_lone_sender_is_foreign_only_to_a_leader_with_other_addresses() {
         let [own, other] = [1, 2].map(|host| SocketAddrV4::new([10, 9, 0, host].into(), 9_100));
         let (leader, neighbor) = ([*own.ip()], SocketAddrV4::new(*own.ip(), 40_000));
-        assert!(!has_stranger(&[own].into(), Some(&leader)));
-        assert!(!has_stranger(&[other].into(), None));
-        assert!(has_stranger(&[other].into(), Some(&leader)));
-        assert!(has_stranger(&[own, other].into(), None));
-        assert!(has_stranger(&[own, neighbor].into(), Some(&leader)));
+        assert!(!has_foreign_sender(&[own].into(), Some(&leader)));
+        assert!(!has_foreign_sender(&[other].into(), None));
+        assert!(has_foreign_sender(&[other].into(), Some(&leader)));
+        assert!(has_foreign_sender(&[own, other].into(), None));
+        assert!(has_foreign_sender(&[own, neighbor].into(), Some(&leader)));
     }
 }

@@ -67,7 +67,7 @@ fn connect(address: SocketAddrV4) -> io::Result<()> {
     }
 }
 
-/// Looks at each learner, and crosses the link to each host. Only the node's user and root can.
+/// Checks each learner, and crosses the link to each host. Only the node's user and root can.
 pub(super) fn hosts(config: &Config, tries_link: bool) -> Vec<Finding> {
     let peers =
         config.cluster().and_then(|_| crate::cluster::peers(config).ok()).unwrap_or_default();

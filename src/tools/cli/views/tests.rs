@@ -31,7 +31,7 @@ fn market(lines: &[&str]) -> EventLog {
     log
 }
 
-const STORY: [&str; 10] = [
+const SCENARIO: [&str; 10] = [
     "A1 sell 1 100 ACME @10.10",
     "A1 sell 3 50 ACME @10.05",
     "B1 buy 1 30 ACME @10.05",
@@ -59,7 +59,7 @@ fn printed(write: impl FnOnce(&mut Vec<u8>) -> std::io::Result<()>) -> String {
 
 #[test]
 fn a_book_is_shown_in_eighty_columns_and_as_json() {
-    let log = market(&STORY);
+    let log = market(&SCENARIO);
     let follower = follow(&node(&log), only(named("ACME"), 0, Nanos::MAX), true).unwrap();
     let instrument = find(&follower, named("ACME")).unwrap();
     let last = follower.trades().unwrap().last(instrument.id()).unwrap().time;
@@ -125,7 +125,7 @@ fn a_book_in_an_auction_shows_its_current_outcome() {
 
 #[test]
 fn candles_and_trades_are_shown_in_eighty_columns_as_csv_and_as_json() {
-    let log = market(&STORY);
+    let log = market(&SCENARIO);
     let follower = follow(&node(&log), only(named("ACME"), 9, Nanos::MAX), false).unwrap();
     let id = find(&follower, named("ACME")).unwrap().id();
     let views = follower.trades().unwrap();

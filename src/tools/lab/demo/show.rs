@@ -36,7 +36,7 @@ const QUIET: Duration = Duration::from_millis(500);
 /// Brokers report each second; so long after it, all of them have been heard.
 const HEARING: Duration = Duration::from_millis(150);
 /// Interval at which the stop flag is polled.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Timeout for the subscriber to see the end of the feed.
 const FEED_MAX: Duration = Duration::from_secs(5);
 
@@ -172,7 +172,7 @@ impl<'a> Show<'a> {
         let mut stopping = false;
         let mut trading = self.brokers.clone();
         while !trading.is_empty() {
-            let wait = next_line.saturating_duration_since(Instant::now()).min(LOOK);
+            let wait = next_line.saturating_duration_since(Instant::now()).min(POLL_INTERVAL);
             match self.children.next_said(wait) {
                 Some((id, Said::End)) if trading.contains(&id) => {
                     self.children.join(id, END_MAX)?;

@@ -23,7 +23,7 @@ const CONNECT_MAX: Duration = Duration::from_millis(250);
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 /// Pause between two attempts to connect.
 const RETRY: Duration = Duration::from_millis(2);
-const LOOK: Duration = Duration::from_millis(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// A replay is complete after this much silence.
 const REPLAYED: Duration = Duration::from_secs(1);
 /// Time limit for the remaining acknowledgements when the drill ends.
@@ -140,7 +140,7 @@ impl Broker {
                 state.next_order += 1;
                 next_at = now.max(next_at + interval);
             }
-            let wait = next_at.saturating_duration_since(now).min(LOOK);
+            let wait = next_at.saturating_duration_since(now).min(POLL_INTERVAL);
             match client.receive(wait)? {
                 None => {}
                 Some(Incoming::EndOfSession) => return Ok(()),

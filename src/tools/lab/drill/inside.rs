@@ -27,7 +27,7 @@ use crate::network::{Said, site};
 pub(super) const NODES: u32 = 3;
 /// Undisturbed trading between two faults.
 const CALM: Duration = Duration::from_millis(500);
-const LOOK: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 pub(super) fn run(args: &Args, logs: &Path) -> Result<(), CliError> {
     let ended = network::stop_flag()?;
@@ -163,7 +163,9 @@ impl Drill {
     /// Starts a killed node for the `time`-th time.
     fn restart(&mut self, at: usize, time: u32) -> Result<(), CliError> {
         // Discards the message about the expected end of the process.
-        while !matches!(self.cluster.children.next_said(LOOK), Some((_, Said::End)) | None) {}
+        while !matches!(self.cluster.children.next_said(POLL_INTERVAL), Some((_, Said::End)) | None)
+        {
+        }
         self.cluster.running[at] = (self.cluster.start(at, time)?, time);
         Ok(())
     }

@@ -45,11 +45,11 @@ pub use self::site::{Addresses, SiteArgs, bind, reachable};
 use crate::network::{self, Children, ProcessId, Said};
 use crate::scratch::Scratch;
 
-/// Interval at which an idle command looks at its stop flag.
+/// Interval at which an idle command checks its stop flag.
 pub const TURN: Duration = Duration::from_millis(100);
 /// About as long as a cluster is without a leader.
 const ELECTION: Duration = Duration::from_millis(500);
-const PATIENCE: Duration = Duration::from_mins(2);
+const PROCESS_TIMEOUT: Duration = Duration::from_mins(2);
 /// The width of the labels in the list of addresses.
 const MARGIN: usize = 9;
 
@@ -126,7 +126,7 @@ impl Local {
     /// host would lack. Returns the new link to the page. The node ends with the calling thread.
     pub fn fail_over(&mut self) -> Result<Option<String>> {
         self.children.kill(self.node)?;
-        while let Some((process, said)) = self.children.next_said(PATIENCE) {
+        while let Some((process, said)) = self.children.next_said(PROCESS_TIMEOUT) {
             if process == self.node && matches!(said, Said::End) {
                 break;
             }
@@ -176,7 +176,7 @@ impl Local {
             if let Some(url) = lines.filter_map(|line| line.strip_prefix("ready ")).find(is_own) {
                 return Ok(Some(url.to_owned()));
             }
-            if has_ended || began.elapsed() > PATIENCE {
+            if has_ended || began.elapsed() > PROCESS_TIMEOUT {
                 let name = program.name();
                 return Err(format!("rialto-{name} did not start; the node's log:\n{log}").into());
             }
@@ -187,7 +187,7 @@ impl Local {
     /// Starts a broker of the demo, which ends with its standard input, and lets it trade.
     pub fn run_trader(&mut self, name: &str, command: Command) -> Result<()> {
         let process = self.children.start(name, command)?;
-        self.children.await_line(process, "ready", PATIENCE)?;
+        self.children.await_line(process, "ready", PROCESS_TIMEOUT)?;
         self.traders.push(process);
         Ok(self.children.tell(process, "go")?)
     }
@@ -290,12 +290,12 @@ impl Local {
     pub fn stop(mut self) -> Result<()> {
         self.traders.iter().for_each(|trader| self.children.close_input(*trader));
         for trader in &self.traders {
-            if let Err(error) = self.children.join(*trader, PATIENCE) {
+            if let Err(error) = self.children.join(*trader, PROCESS_TIMEOUT) {
                 warn(error);
             }
         }
         self.children.terminate(self.node)?;
-        Ok(self.children.join(self.node, PATIENCE)?)
+        Ok(self.children.join(self.node, PROCESS_TIMEOUT)?)
     }
 }
 
@@ -324,7 +324,7 @@ fn start_node(children: &mut Children, dir: &Path, is_kept: bool) -> Result<Proc
         command.arg("--books-out").arg(dir.join("node.books"));
     }
     let node = children.start("node", command)?;
-    children.await_line(node, "ready", PATIENCE)?;
+    children.await_line(node, "ready", PROCESS_TIMEOUT)?;
     Ok(node)
 }
 

@@ -12,7 +12,7 @@ use crate::rng::mix;
 
 const GROUP: Ipv4Addr = Ipv4Addr::new(239, 9, 9, 9);
 const PORTS: u16 = 10;
-/// Where `--port-base 0` looks: below the ports that Linux gives to outgoing connections.
+/// Where `--port-base 0` searches: below the ports that Linux gives to outgoing connections.
 const FREE_PORTS: Range<u16> = 10_000..20_000;
 
 /// Where a local exchange listens and keeps its files.

@@ -45,7 +45,7 @@ struct Process {
 }
 
 /// Interval between two checks whether a process has ended.
-const LOOK: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 const TAIL_LINES: usize = 15;
 
 impl Children {
@@ -196,7 +196,7 @@ impl Children {
             if status.is_some() || Instant::now() >= deadline {
                 return Ok(status);
             }
-            thread::sleep(LOOK);
+            thread::sleep(POLL_INTERVAL);
         }
     }
 

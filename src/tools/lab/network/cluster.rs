@@ -13,7 +13,7 @@ use super::{Children, ProcessId, rialto_program};
 
 /// Time limit for every event that a command waits for.
 pub(crate) const SOON: Duration = Duration::from_secs(30);
-const LOOK: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The program `rialto` that the nodes run.
 #[derive(Clone, Debug)]
@@ -128,7 +128,7 @@ impl Cluster {
             if Instant::now() > given_up {
                 return Err(slow(what));
             }
-            thread::sleep(LOOK);
+            thread::sleep(POLL_INTERVAL);
         }
         Ok(())
     }

@@ -52,7 +52,7 @@ const BROKERS: &str = "brokers";
 pub(super) const SERVICES_ADDRESS: &str = "10.9.1.1";
 pub(super) const SUBSCRIBERS_ADDRESS: &str = "10.9.1.2";
 /// Interval between two checks whether the inner process has ended.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The layout of a lab's network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,7 +111,7 @@ pub(crate) fn run_inner(mut command: Command) -> Result<ExitStatus, LabError> {
             // this process is killed.
             inside.stdin = None;
         }
-        thread::sleep(LOOK);
+        thread::sleep(POLL_INTERVAL);
     }
 }
 

@@ -96,8 +96,8 @@ const OPENING_LEVELS: u64 = 8;
 const QUOTE_PERCENT: u64 = 80;
 /// The first so many instruments have a market maker.
 const MADE_MAX: usize = 500;
-/// Instruments that a market maker looks at for one order.
-const LOOKS_MAX: usize = 4;
+/// Instruments that a market maker tries for one order.
+const INSTRUMENTS_TRIED_MAX: usize = 4;
 
 impl Trader {
     /// The broker with the number `broker`, counted from 0. It has no orders yet.
@@ -210,7 +210,7 @@ impl Trader {
 
     /// The missing quote that is nearest to the walk, in the next instrument that lacks one.
     fn missing_quote(&mut self, elapsed: Duration) -> Option<Quote> {
-        (0..self.made.len().min(LOOKS_MAX)).find_map(|_| {
+        (0..self.made.len().min(INSTRUMENTS_TRIED_MAX)).find_map(|_| {
             self.made.rotate_left(1);
             let (index, middle) = (self.made[0], self.middle(self.made[0], elapsed));
             ladder(index, middle, LEVELS).find(|quote| !self.quotes.contains_key(quote))

@@ -1,5 +1,5 @@
 //! Where each symbol's price is at each moment of the demo. All brokers must agree without talking,
-//! so it is a pure function of seed, symbol and time: it looks at no book and no clock.
+//! so it is a pure function of seed, symbol and time: it reads no book and no clock.
 
 use std::time::Duration;
 

@@ -5,8 +5,8 @@
 
 use super::{Request, Step};
 use crate::book::Order;
-use crate::mending::Mend;
 use crate::record::Side;
+use crate::repairs::Repair;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Phase {
@@ -25,7 +25,7 @@ impl Step<'_> {
         match book.phase {
             Phase::Continuous if !book.held.is_empty() && book.unconfirmed.is_empty() => {
                 book.phase = Phase::Call;
-                self.out.note(Mend::Withdrawn);
+                self.out.note(Repair::Withdrawn);
                 self.withdraw();
             }
             Phase::Call if !book.held.is_crossed() => {

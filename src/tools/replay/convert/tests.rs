@@ -1,9 +1,9 @@
-//! Stories of short records, and the requests that they become.
+//! Scenarios of short records, and the requests that they become.
 
 use super::*;
 use crate::record::tests::{MBO_HEADER, itch, itch_add, open};
 
-/// The requests for a file from the time `from` on, and the keys of what was mended.
+/// The requests for a file from the time `from` on, and the keys of what was repaired.
 fn convert(file: &[u8], from: u64) -> (Vec<String>, Vec<&'static str>) {
     convert_all(&[("ACME.csv", file)], from, Users::default())
 }
@@ -30,8 +30,8 @@ fn convert_all(
         }
         Request::Cancel { number, total } => format!("{number} to {total}"),
     };
-    let Output { requests, mendings, .. } = &converter.out;
-    (requests.iter().map(show).collect(), mendings.0.keys().map(|mend| mend.names().0).collect())
+    let Output { requests, repairs, .. } = &converter.out;
+    (requests.iter().map(show).collect(), repairs.0.keys().map(|repair| repair.names().0).collect())
 }
 
 /// Rows without their times, which are the seconds from 1 on.
@@ -42,7 +42,7 @@ fn lobster(rows: &[&str]) -> Vec<u8> {
 #[test]
 fn an_execution_is_an_immediate_order_and_a_cancel_counts_executed_shares() {
     let rows = ["1,7,100,500,1", "4,7,30,500,1", "2,7,20,500,1", "4,7,50,500,1"];
-    let (requests, mended) = convert(&lobster(&rows), 0);
+    let (requests, repaired) = convert(&lobster(&rows), 0);
     let expected = [
         "1: Buy 100 at 500",
         "2: Sell 30 at 500 Immediate",
@@ -50,44 +50,44 @@ fn an_execution_is_an_immediate_order_and_a_cancel_counts_executed_shares() {
         "3: Sell 50 at 500 Immediate",
         "1 to 0",
     ];
-    assert_eq!((requests, mended), (expected.map(String::from).to_vec(), vec![]));
+    assert_eq!((requests, repaired), (expected.map(String::from).to_vec(), vec![]));
 }
 
 #[test]
 fn an_order_that_is_never_added_enters_by_its_id_with_all_its_shares() {
     let rows = ["1,5,1,400,1", "1,9,100,500,1", "4,7,30,500,1", "3,7,20,500,1"];
-    let (requests, mended) = convert(&lobster(&rows), 0);
+    let (requests, repaired) = convert(&lobster(&rows), 0);
     assert_eq!(requests[..3], ["1: Buy 1 at 400", "2: Buy 50 at 500", "3: Buy 100 at 500"]);
-    assert_eq!(mended, ["earlier_orders"]);
+    assert_eq!(repaired, ["earlier_orders"]);
 }
 
 #[test]
 fn an_execution_out_of_turn_sends_the_others_of_its_level_to_the_back() {
     let rows = ["1,7,10,500,1", "1,8,20,500,1", "1,9,30,500,1", "4,8,5,500,1"];
-    let (requests, mended) = convert(&lobster(&rows), 0);
+    let (requests, repaired) = convert(&lobster(&rows), 0);
     let expected =
         ["1 to 0", "4: Buy 10 at 500", "3 to 0", "5: Buy 30 at 500", "6: Sell 5 at 500 Immediate"];
     assert_eq!(requests[3..], expected);
-    assert_eq!(mended, ["executions_requeued"]);
+    assert_eq!(repaired, ["executions_requeued"]);
 }
 
 #[test]
 fn lobster_lacks_deep_cancels_so_an_order_in_the_way_is_canceled() {
     let rows = ["1,7,10,500,1", "1,8,10,400,1", "1,9,10,300,1", "1,10,10,500,-1", "4,9,1,300,1"];
-    let (requests, mended) = convert(&lobster(&rows), 0);
+    let (requests, repaired) = convert(&lobster(&rows), 0);
     assert_eq!(
         requests[3..],
         ["1 to 0", "4: Sell 10 at 500", "2 to 0", "5: Sell 1 at 300 Immediate"]
     );
-    assert_eq!(mended, ["stale_orders"]);
+    assert_eq!(repaired, ["stale_orders"]);
 }
 
 #[test]
 fn a_hidden_execution_is_made_inside_the_spread_alone() {
     let rows = ["1,7,10,500,1", "5,0,3,550,-1", "5,0,3,500,1"];
-    let (requests, mended) = convert(&lobster(&rows), 0);
+    let (requests, repaired) = convert(&lobster(&rows), 0);
     assert_eq!(requests[1..], ["2: Sell 3 at 550 Hidden", "3: Buy 3 at 550 Immediate", "2 to 0"]);
-    assert_eq!(mended, ["hidden_left_out"]);
+    assert_eq!(repaired, ["hidden_left_out"]);
 }
 
 #[test]
@@ -105,9 +105,10 @@ fn orders_that_cross_before_an_auction_wait_until_it_is_over() {
         itch_add(1, 2, b'B', 30, 600),
         itch_add(1, 3, b'B', 5, 600),
     ];
-    let (requests, mended) = convert(&[orders.concat(), in_auction(2), in_auction(1)].concat(), 0);
+    let (requests, repaired) =
+        convert(&[orders.concat(), in_auction(2), in_auction(1)].concat(), 0);
     assert_eq!(requests, ["1: Sell 10 at 500", "1 to 0", "2: Buy 20 at 600", "3: Buy 5 at 600"]);
-    assert_eq!(mended, ["crossing_orders", "executions_with_price"]);
+    assert_eq!(repaired, ["crossing_orders", "executions_with_price"]);
 }
 
 #[test]
@@ -139,10 +140,10 @@ fn the_book_file_seeds_and_corrects_but_lets_no_user_ahead() {
     let messages = lobster(&["1,7,10,600,1", "1,8,10,700,1", "3,8,10,700,1", "4,2,30,500,1"]);
     let books = b"900,70,600,10\n900,70,700,10\n900,70,500,90\n900,70,500,60\n";
     let files = [("A_message_1.csv", &messages[..]), ("A_orderbook_1.csv", books)];
-    let (requests, mended) = convert_all(&files, 0, Users::default());
+    let (requests, repaired) = convert_all(&files, 0, Users::default());
     let expected = "1: Sell 70 at 900, 2: Buy 10 at 600, 3: Buy 10 at 700, 2 to 0, \
                     4: Buy 90 at 500, 3 to 0, 5: Sell 30 at 500 Immediate";
-    assert_eq!((&*requests.join(", "), mended), (expected, vec!["corrections"]));
+    assert_eq!((&*requests.join(", "), repaired), (expected, vec!["corrections"]));
     let (requests, _) = convert_all(&files, 0, Users::anywhere());
     assert_eq!(requests[6..], ["4 to 60", "5: Sell 30 at 600 Immediate"]);
 }
@@ -165,9 +166,9 @@ fn an_order_that_is_amended_into_the_market_makes_one_trade() {
         "C,B,1.0,2,1,0",
         "C,A,2.0,2,2,128",
     ];
-    let (requests, mended) = convert(&cme("2026-03-02T15", &rows), 0);
+    let (requests, repaired) = convert(&cme("2026-03-02T15", &rows), 0);
     assert_eq!(requests[2..], ["3: Buy 2 at 20000 Immediate", "2 to 0", "1 to 0"]);
-    assert!(mended.is_empty(), "{mended:?}");
+    assert!(repaired.is_empty(), "{repaired:?}");
 }
 
 #[test]
@@ -190,19 +191,19 @@ fn the_snapshot_of_the_next_file_keeps_the_queues() {
 #[test]
 fn where_a_user_waits_the_filled_order_stands_in_for_the_front_of_the_queue() {
     let rows = ["1,7,10,500,1", "1,8,20,500,1", "4,8,6,500,1", "3,8,14,500,1", "3,7,10,500,1"];
-    let (requests, mended) = convert_all(&[("A.csv", &lobster(&rows))], 0, Users::anywhere());
+    let (requests, repaired) = convert_all(&[("A.csv", &lobster(&rows))], 0, Users::anywhere());
     assert_eq!(requests[2..], ["3: Sell 6 at 500 Immediate", "2 to 6", "1 to 0", "2 to 0"]);
-    assert_eq!(mended, ["executions_shifted"]);
+    assert_eq!(repaired, ["executions_shifted"]);
 }
 
 #[test]
 fn a_trade_is_one_order_of_its_size_also_beyond_the_displayed_shares() {
     let rows =
         ["A,A,2.0,2,1,0", "A,A,2.0,3,2,0", "T,B,2.0,12,0,0", "F,A,2.0,9,1,0", "F,A,2.0,3,2,0"];
-    let (requests, mended) = convert(&cme("2026-03-02T15", &rows), 0);
+    let (requests, repaired) = convert(&cme("2026-03-02T15", &rows), 0);
     let expected =
         "3: Sell 7 at 20000 Hidden, 4: Buy 12 at 20000 Immediate, 1 to 0, 2 to 0, 3 to 0";
-    assert_eq!((&*requests[2..].join(", "), mended), (expected, vec![]));
+    assert_eq!((&*requests[2..].join(", "), repaired), (expected, vec![]));
 }
 
 #[test]
@@ -237,8 +238,8 @@ fn the_unfilled_cancels_of_an_event_come_before_its_trades() {
             let times = format!("2026-03-02T15:00:0{received}Z,2026-03-02T15:00:0{sent}Z");
             lines.extend(rows.split(' ').map(|row| format!("{times},ES,{row}")));
         }
-        let (requests, mended) = convert((lines.join("\n") + "\n").as_bytes(), 0);
-        (requests[3..].join(", "), mended)
+        let (requests, repaired) = convert((lines.join("\n") + "\n").as_bytes(), 0);
+        (requests[3..].join(", "), repaired)
     };
     let whole = "1 to 4, 2 to 0, 4: Buy 4 at 10000 Immediate, 1 to 0, 5: Buy 3 at 20000 Immediate";
     assert_eq!(sweep(2, 2), (whole.to_owned(), vec![]));

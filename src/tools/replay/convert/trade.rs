@@ -7,8 +7,8 @@ use super::crossed::Phase;
 use super::queue::Queue;
 use super::{Fill, Kind, Request, Step};
 use crate::book::{Order, rank};
-use crate::mending::Mend;
 use crate::record::{Side, Terms, is_in_range};
+use crate::repairs::Repair;
 
 /// The most orders that are entered again to bring one to the front of its level.
 const REQUEUED_MAX: usize = 256;
@@ -33,7 +33,7 @@ impl Step<'_> {
     ) {
         self.out.traded(self.index, price, shares);
         if !is_in_range(price, shares) {
-            self.out.note(Mend::OutOfRange);
+            self.out.note(Repair::OutOfRange);
             return fills.iter().for_each(|&(id, shares)| self.cancel(id, shares));
         }
         let filled = || fills.iter().filter_map(|(id, _)| self.find(*id)).map(|it| it.terms);
@@ -49,9 +49,9 @@ impl Step<'_> {
         if hits.is_empty()
             && Side::BOTH.iter().any(|it| self.book.entered.is_crossed_by(*it, price))
         {
-            // Displayed orders would trade first. Each fill is counted as a mending already.
+            // Displayed orders would trade first. Each fill is counted as a repair already.
             if fills.is_empty() {
-                self.out.note(Mend::HiddenLeftOut);
+                self.out.note(Repair::HiddenLeftOut);
             }
         } else if trade.shares > 0 {
             self.out.expected.exact[1] = fills.is_empty().into();
@@ -77,7 +77,7 @@ impl Step<'_> {
             let Some(Order { terms, .. }) = self.find(id) else { continue };
             if (terms.side, terms.price) != level || self.book.held.get(id).is_some() {
                 let is_blocked = terms.price == trade.price && self.book.phase == Phase::Damaged;
-                self.out.note(if is_blocked { Mend::OutOfTurn } else { Mend::OtherPrice });
+                self.out.note(if is_blocked { Repair::OutOfTurn } else { Repair::OtherPrice });
                 self.cancel(id, shares);
             } else if let Some((_, sum, rows)) = merged.iter_mut().find(|it| it.0 == id) {
                 (*sum, *rows) = (sum.saturating_add(shares), *rows + 1);
@@ -92,10 +92,10 @@ impl Step<'_> {
             let shares = filled.min(open).min(left);
             left -= shares;
             if !is_best {
-                self.out.note(Mend::OutOfTurn);
+                self.out.note(Repair::OutOfTurn);
                 self.cancel(id, filled);
             } else if self.book.overtaken.contains(&id) && self.has_user(*trade) {
-                self.out.note(Mend::Withheld);
+                self.out.note(Repair::Withheld);
                 self.cancel(id, filled);
                 trade.shares -= shares;
             } else {
@@ -117,7 +117,7 @@ impl Step<'_> {
         let shows_rest =
             rest.shares > 0 && best.is_some_and(|(at, all)| at == price && all > displayed.into());
         if shows_rest || !self.bring_to_front(trade, hits) {
-            self.out.note(Mend::Shifted);
+            self.out.note(Repair::Shifted);
             let level = self.book.entered.level(side, price);
             self.book.shifted.entry((side, price)).or_insert_with(|| Queue::of(level));
         }
@@ -169,7 +169,7 @@ impl Step<'_> {
         {
             return false;
         }
-        self.out.note(Mend::Requeued);
+        self.out.note(Repair::Requeued);
         for (id, order) in others {
             self.cancel(id, u32::MAX);
             self.enter(id, order.terms, order.after_user);

@@ -8,7 +8,7 @@ use zerocopy::FromBytes as _;
 
 use super::input::{Bytes, has_ended, read_exact};
 use super::{Action, Message, Parser, Removal, Side, Symbols, Terms};
-use crate::mending::Mend;
+use crate::repairs::Repair;
 
 /// What a file has next.
 pub(super) enum Framed<'a> {
@@ -84,7 +84,7 @@ impl<F: Framing> Parser for Itch<F> {
         self.number += 1;
         let bytes = match self.framing.next()? {
             Framed::Message(bytes) => bytes,
-            Framed::Gap => return Ok(Some((self.time, Message::LeftOut(Mend::Lost)))),
+            Framed::Gap => return Ok(Some((self.time, Message::LeftOut(Repair::Lost)))),
             Framed::End => return Ok(None),
         };
         let message = match itch::Message::parse(bytes) {
@@ -97,7 +97,7 @@ impl<F: Framing> Parser for Itch<F> {
             Err(ItchError::UnknownType(kind))
                 if kind.is_ascii_alphabetic() && bytes.len() <= UNKNOWN_BYTES_MAX =>
             {
-                Message::LeftOut(Mend::UnknownType)
+                Message::LeftOut(Repair::UnknownType)
             }
             Err(error) => return Err(damaged(error)),
         };
@@ -151,9 +151,9 @@ impl Locates {
                 (m.header, Some(m.symbol), Err(Message::Cross(m.shares.get())))
             }
             Itch::TradingAction(m) if m.state != b'T' => {
-                (m.header, Some(m.symbol), Err(Message::LeftOut(Mend::Halt)))
+                (m.header, Some(m.symbol), Err(Message::LeftOut(Repair::Halt)))
             }
-            Itch::BrokenTrade(m) => (m.header, None, Err(Message::LeftOut(Mend::Bust))),
+            Itch::BrokenTrade(m) => (m.header, None, Err(Message::LeftOut(Repair::Bust))),
             Itch::StockDirectory(m) => {
                 return self.name(m.header, m.symbol, symbols).map(|()| Message::Other);
             }
@@ -166,7 +166,7 @@ impl Locates {
             (Some((_, None)), _) => Message::Other,
             (_, Err(left_out)) => left_out,
             (Some((_, Some(book))), Ok(action)) => Message::Book(book, action),
-            (None, Ok(_)) => Message::LeftOut(Mend::UnknownOrder),
+            (None, Ok(_)) => Message::LeftOut(Repair::UnknownOrder),
         })
     }
 

@@ -7,7 +7,7 @@ use rialto_protocol::types::{Date, Symbol};
 
 use super::table::Table;
 use super::{Action, Message, Parser, Removal, Side, Symbols, Terms};
-use crate::mending::Mend;
+use crate::repairs::Repair;
 use crate::units::{DAY, fixed};
 
 pub(super) struct Lobster {
@@ -82,7 +82,7 @@ impl Parser for Lobster {
             5 => self.action(None, true)?,
             6 | 7 if self.book.1.is_none() => return Ok(Some((time, Message::Other))),
             6 => return Ok(Some((time, Message::Cross(row.whole(3, "size").unwrap_or(0))))),
-            7 => return Ok(Some((time, Message::LeftOut(Mend::Halt)))),
+            7 => return Ok(Some((time, Message::LeftOut(Repair::Halt)))),
             _ => return Err(row.wrong(1, "type", "1 to 7")),
         };
         Ok(Some((time, self.book.1.map_or(Message::Other, |book| Message::Book(book, action)))))

@@ -23,7 +23,7 @@ use rialto_protocol::types::{Date, Nanos, Price, Quantity, Symbol};
 pub(crate) use self::depth::{Depth, DepthFile};
 pub(crate) use self::input::{Content, Input, check_compressed};
 use crate::error::{Error, Result};
-use crate::mending::Mend;
+use crate::repairs::Repair;
 use crate::units::{DAY, SECOND, clock};
 
 /// Clocks of a feed's sources differ by less. A longer step back is another day or a wrong sort.
@@ -133,7 +133,7 @@ pub(crate) enum Message {
     /// An auction traded so many shares of orders that the record does not show.
     Cross(u64),
     /// It cannot be replayed.
-    LeftOut(Mend),
+    LeftOut(Repair),
     /// It changes none of the wanted books.
     Other,
 }

@@ -79,7 +79,7 @@ fn lobster_is_read_however_it_was_saved() {
             34_202 * SECOND,
             Message::Book(0, Action::Hidden { side: Some(Side::Sell), price: 250_050, shares: 7 }),
         ),
-        (34_203 * SECOND, Message::LeftOut(Mend::Halt)),
+        (34_203 * SECOND, Message::LeftOut(Repair::Halt)),
     ];
     let quoted = format!("\"{}", LOBSTER.replace(',', "\",\"").replace('\n', "\"\n\""));
     let utf16 = format!("\u{feff}{LOBSTER}").encode_utf16().flat_map(u16::to_le_bytes).collect();
@@ -219,7 +219,7 @@ fn itch_skips_a_new_type_and_refuses_damage() {
     let then = |next: &[u8]| [&first, next].concat();
     assert_eq!(
         messages(then(&itch(b'z', 1, 10, &[b"new"])))[1],
-        Message::LeftOut(Mend::UnknownType)
+        Message::LeftOut(Repair::UnknownType)
     );
     must_refuse(then(&first[..20]), "message 2: the file is cut off");
     must_refuse(
@@ -249,7 +249,7 @@ fn a_capture_is_read_once_and_its_gaps_are_counted() {
     let header = [0xA1B2_C3D4_u32, 0x0002_0004, 0, 0, 65_535, 1].map(u32::to_be_bytes);
     let capture = [header.as_flattened(), &frame(5), &frame(5), &frame(7)].concat();
     let bid = |id| add(id, Side::Buy, 1, 100);
-    assert_eq!(messages(&capture), [bid(5), Message::LeftOut(Mend::Lost), bid(7)]);
+    assert_eq!(messages(&capture), [bid(5), Message::LeftOut(Repair::Lost), bid(7)]);
     must_refuse(&capture[..capture.len() - 1], "message 2: the file is cut off");
 }
 

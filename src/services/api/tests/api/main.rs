@@ -1,4 +1,4 @@
-//! Stories of the public interface: a venue, and callers who know only what a caller may know.
+//! Scenarios of the public interface: a venue, and callers who know only what a caller may know.
 #![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 mod bad_input;

@@ -15,7 +15,7 @@ pub(crate) struct Site {
     pub(crate) separate: Option<Running>,
     /// Where the API serves.
     pub(crate) address: SocketAddr,
-    /// The first may trade, the second may look.
+    /// The first may trade, the second may only read.
     pub(crate) trader: Caller,
     pub(crate) reader: Caller,
     pub(crate) venue: Venue,

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parents[5]
-PATIENCE_S = 300
+TIMEOUT_S = 300
 SETTINGS = """
 node.host_checks = "off"
 logs = { command_segment_mib = 4, event_segment_mib = 4 }
@@ -22,7 +22,7 @@ venue.without = ["fix", "api"]
 
 
 def until(what: str, is_there: Callable[[], object]) -> None:
-    end = time.monotonic() + PATIENCE_S
+    end = time.monotonic() + TIMEOUT_S
     while not is_there():
         assert time.monotonic() < end, f"waited in vain for {what}"
         time.sleep(0.2)

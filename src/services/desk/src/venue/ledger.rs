@@ -11,7 +11,7 @@ use super::notes::Collector;
 use crate::error::DeskError;
 
 /// How long a committed write may take to appear in this host's log.
-const PATIENCE: Duration = Duration::from_secs(10);
+const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The registry and the audit as this host's log has them, and a writer.
 #[derive(Debug)]
@@ -50,7 +50,7 @@ impl Ledger {
         change: impl FnOnce(&Registry, &mut Writer) -> Result<u64, RegistryError>,
     ) -> Result<(), DeskError> {
         let version = change(self.events.rows(), &mut self.writer)?;
-        Ok(self.events.wait_for(version, PATIENCE)?)
+        Ok(self.events.wait_for(version, APPLY_TIMEOUT)?)
     }
 
     /// Waits until this host has every change that was committed before the call.

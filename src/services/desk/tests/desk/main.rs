@@ -1,4 +1,4 @@
-//! Stories of the desk: a venue, and people on the staff who use its commands.
+//! Scenarios of the desk: a venue, and people on the staff who use its commands.
 #![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 mod actions;

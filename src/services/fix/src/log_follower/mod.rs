@@ -42,7 +42,7 @@ const POLL_IDLE: Duration = Duration::from_millis(10);
 const POLL_STANDBY: Duration = Duration::from_millis(50);
 /// Polling interval while a request is pending.
 const POLL_PENDING: Duration = Duration::from_millis(1);
-/// Interval at which cancels look again for orders that the view has lacked.
+/// Interval at which cancels check again for orders that the view has lacked.
 const CANCEL_RETRY: Duration = Duration::from_millis(100);
 
 /// Why a request is rejected while the log does not show the present.

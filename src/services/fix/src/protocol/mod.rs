@@ -448,12 +448,12 @@ impl Protocol {
             self.advance(self.next_in, now);
         }
         // The allowance for transmission is a fifth of the interval, and at least a second.
-        let patience = self.heartbeat + (self.heartbeat / 5).max(Duration::from_secs(1));
+        let silence_limit = self.heartbeat + (self.heartbeat / 5).max(Duration::from_secs(1));
         if let Some(sent) = self.test_request {
-            if since(sent) >= patience {
+            if since(sent) >= silence_limit {
                 self.close("no answer to a TestRequest");
             }
-        } else if since(self.last_received) >= patience {
+        } else if since(self.last_received) >= silence_limit {
             let mut request = OutboundMessage::new(MsgType::TestRequest);
             self.send(request.push_uint(112, self.output.next), 0, now);
             self.test_request = Some(now.instant);

@@ -27,7 +27,7 @@ use crate::session::Session;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const STATUS_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a write waits for a leader and its answer.
-const PATIENCE: Duration = Duration::from_secs(2);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a gateway that stops waits for its last marks.
 const LAST_MARKS_MAX: Duration = Duration::from_secs(1);
 
@@ -83,7 +83,7 @@ impl Host {
 
     /// A writer that reaches the leader from any host.
     pub(super) fn writer(&self) -> Writer {
-        self.plane.writer().patience(PATIENCE)
+        self.plane.writer().timeout(WRITE_TIMEOUT)
     }
 
     /// Starts the threads, which run until the process ends.
@@ -118,7 +118,7 @@ impl Host {
     }
 
     fn keep(&self, gateway: &Gateway) -> ! {
-        let own = self.plane.local_writer().patience(PATIENCE);
+        let own = self.plane.local_writer().timeout(WRITE_TIMEOUT);
         let is_alone = self.plane.role() == Role::Alone;
         let (mut writers, mut last_error) = ([own, self.writer()], String::new());
         // The version and time of each session's last write, which the log may not show yet.
@@ -132,8 +132,9 @@ impl Host {
                     continue;
                 };
                 let version = lock(&seat.state).row.as_ref().map(|(version, _)| *version);
-                let is_shown =
-                    |(last, at): &(u64, Instant)| Some(*last) <= version || at.elapsed() > PATIENCE;
+                let is_shown = |(last, at): &(u64, Instant)| {
+                    Some(*last) <= version || at.elapsed() > WRITE_TIMEOUT
+                };
                 if written.get(key).is_none_or(is_shown)
                     && let Some((version, mark)) = session.due_mark(seat, is_hurried)
                 {

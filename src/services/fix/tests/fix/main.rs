@@ -1,4 +1,4 @@
-//! Stories of the FIX gateway: a venue, and brokers who speak FIX.
+//! Scenarios of the FIX gateway: a venue, and brokers who speak FIX.
 #![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 mod away;

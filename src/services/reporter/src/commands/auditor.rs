@@ -63,7 +63,7 @@ impl Auditor {
     }
 
     /// Returns a day whose logs are not needed any more, if there is one.
-    pub(crate) fn look(&mut self, progress: &Progress) -> Option<u64> {
+    pub(crate) fn poll(&mut self, progress: &Progress) -> Option<u64> {
         self.was_current |= progress.is_current();
         if progress.day > self.told.0 || self.was_current && progress.sequence > self.told.1 + STEP
         {

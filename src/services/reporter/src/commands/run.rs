@@ -246,7 +246,7 @@ fn store(
                 if super::says_all() {
                     speed.say(&progress);
                 }
-                let released = auditor.as_mut().and_then(|auditor| auditor.look(&progress));
+                let released = auditor.as_mut().and_then(|auditor| auditor.poll(&progress));
                 if let Some(day) = released {
                     reporter.release_day(day);
                 }

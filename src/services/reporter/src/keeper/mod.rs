@@ -17,7 +17,7 @@ use crate::question::Statement;
 use crate::store::Store;
 use crate::{Location, ReportError, Reports};
 
-/// Looks after the days of a database, beside its reporter.
+/// Maintains the days of a database, beside its reporter.
 #[derive(Debug)]
 pub struct Keeper {
     store: Store,
@@ -35,7 +35,7 @@ impl Keeper {
     /// # Errors
     /// Errors of the database. The next call goes on.
     pub fn close_days(&mut self) -> Result<(), ReportError> {
-        Reports::mend_lots(&mut self.store)?;
+        Reports::backfill_lots(&mut self.store)?;
         let days = Days::read(&mut self.store)?;
         let is_due = |day: &Day| day.number > days.closed && day.date < days.last().date;
         let mut due = days.all().filter(is_due).peekable();

@@ -113,7 +113,7 @@ impl Reports {
     }
 
     /// Stores the lots that an earlier release has left out, as far as their days are still there.
-    pub(crate) fn mend_lots(store: &mut Store) -> Result<(), ReportError> {
+    pub(crate) fn backfill_lots(store: &mut Store) -> Result<(), ReportError> {
         let days = Days::read(store)?;
         if store.numbers(&without_lots(days.closed))?.is_empty() {
             return Ok(());

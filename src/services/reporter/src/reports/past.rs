@@ -311,7 +311,7 @@ impl Reports {
         Ok(columns)
     }
 
-    /// Looks at the `days` of the page, and at all earlier ones if those lack some of the shares
+    /// Reads the `days` of the page, and all earlier ones if those lack some of the shares
     /// that were executed `before` the order.
     fn fills(
         &mut self,

@@ -205,7 +205,7 @@ pub(crate) fn select<R: Row>(which: &str) -> Statement {
 
 /// Computes the candle of a busted or corrected trade again from all trades of its minute, because
 /// the trade may have had the highest or the lowest price. The parameter is the match number.
-const MEND_CANDLE: [&str; 2] = [
+const RECOMPUTE_CANDLE: [&str; 2] = [
     "DELETE FROM candles WHERE (instrument, time, day) = (SELECT w.instrument, w.time - w.time % \
      60000000000, w.day FROM trades w WHERE w.match_number = $1)",
     "INSERT INTO candles (instrument, time, day, open, high, low, close, volume, notional, trades) \

@@ -6,7 +6,7 @@ use std::time::Duration;
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, OpenFlags, Statement, Transaction, TransactionBehavior};
 
-use super::{MEND_CANDLE, SET_VERSION, See, check_current, is_due, known_version, migrating};
+use super::{RECOMPUTE_CANDLE, SET_VERSION, See, check_current, is_due, known_version, migrating};
 use crate::answer::{Columns, Value};
 use crate::batch::{Batch, Tables};
 use crate::cell::{Cells, Row};
@@ -153,7 +153,7 @@ impl Sqlite {
         batch.write(&mut writer).map_err(&failed)?;
         writer.rows([to].into_iter()).map_err(&failed)?;
         for amendment in &batch.amendments {
-            for sql in MEND_CANDLE {
+            for sql in RECOMPUTE_CANDLE {
                 let number = amendment.match_number.0.cast_signed();
                 transaction.execute(sql, [number]).map_err(&failed)?;
             }

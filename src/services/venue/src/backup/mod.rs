@@ -41,7 +41,7 @@ use crate::copies::Copies;
 const AGE_MAX: Nanos = Nanos::from_secs(10);
 const MISSING_DAYS: &str = "days before the logs that this host's archive still lacks";
 /// How long the leader has to record the backup.
-const RECORD_PATIENCE: Duration = Duration::from_secs(5);
+const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Arguments of `rialto backup`.
 #[derive(Debug, clap::Args)]
@@ -465,7 +465,7 @@ impl Filling<'_> {
 /// Tells all hosts how far the newest backup reaches.
 fn record(config: &Config, manifest: &Manifest) -> Result<(), Failure> {
     let row = Write::store(Table::FACTS, LAST_BACKUP, Expect::Any, &manifest.last_command_ns);
-    ControlPlane::operator(config)?.writer().patience(RECORD_PATIENCE).write(&row)?;
+    ControlPlane::operator(config)?.writer().timeout(RECORD_TIMEOUT).write(&row)?;
     Ok(())
 }
 

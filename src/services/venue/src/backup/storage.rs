@@ -9,7 +9,7 @@ use rialto_control_plane::copies::{State, Verified};
 use rialto_control_plane::registry::{Expect, RegistryError};
 use rialto_runtime::sys::owner::as_root;
 
-use super::RECORD_PATIENCE;
+use super::RECORD_TIMEOUT;
 use crate::Failure;
 use crate::copies::{Copies, Trouble};
 
@@ -61,7 +61,7 @@ pub(super) fn record(config: &Config, copies: Copies<'_>, anew: bool) -> Result<
     };
     let verified = copies.verify(&mut record);
     if let Some(record) = record.filter(|record| Some(record) != logged.as_ref()) {
-        match plane.writer().patience(RECORD_PATIENCE).write(&record.write(expect)) {
+        match plane.writer().timeout(RECORD_TIMEOUT).write(&record.write(expect)) {
             // A host has verified them meanwhile.
             Ok(_) | Err(RegistryError::Conflict { .. }) => {}
             Err(error) => return Err(error.into()),

@@ -170,7 +170,7 @@ impl Copies<'_> {
         for name in stored.union(own).filter(|name| **name > after && Some(*name) <= last) {
             let day = if own.contains(name) { self.check_day(name) } else { self.sizes(name) };
             if is_first && day.is_err() && !own.contains(name) {
-                // This host has nothing with which to mend it, so it counts as a gap.
+                // This host has nothing with which to repair it, so it counts as a gap.
                 next.days += usize::from(next.days > 0);
                 continue;
             }

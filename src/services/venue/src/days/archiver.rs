@@ -90,7 +90,7 @@ fn work((logs, directory): &(PathBuf, PathBuf), shared: &Shared) {
             thread::sleep(POLL_INTERVAL);
             lock(&shared.seen).openings == seen.openings
         };
-        let patience =
+        let pause =
             match archive_next(logs, directory, PART_EVENTS, seen.leads.then_some(&mut follow)) {
                 Ok(archived) => {
                     shared.failing_since.store(0, Ordering::Relaxed);
@@ -114,7 +114,7 @@ fn work((logs, directory): &(PathBuf, PathBuf), shared: &Shared) {
                     wait
                 }
             };
-        shared.sleep_while(patience, |now| now == seen);
+        shared.sleep_while(pause, |now| now == seen);
         let events = shared.sequence.load(Ordering::Relaxed).saturating_sub(first);
         let turn = LEADERS_TURN + Duration::from_micros(events * EVENT_MICROS);
         shared.sleep_while(turn, |now| !now.leads && now.days_ended > seen.days_ended);

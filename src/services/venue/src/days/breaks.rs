@@ -70,7 +70,7 @@ mod tests {
         let (own, market) = (1 << HaltCause::Instrument as u8, 1 << HaltCause::Market as u8);
         let (lunch, news) = ((120, market, TradingCalendar::BREAK), *b"T1  ");
         let (halt, resume) = (Some(Step::Halt(Nanos(120))), |at| Some(Step::Resume(Nanos(at))));
-        for (story, actions, now, step) in [
+        for (case, actions, now, step) in [
             ("the morning", vec![], 100, halt),
             ("down over its start", vec![], 125, halt),
             ("down over all of it", vec![], 130, None),
@@ -98,7 +98,7 @@ mod tests {
                 state.learn(&action.with_halts(causes), Nanos(time));
             }
             let breaks = std::iter::once(Nanos(120)..Nanos(130));
-            assert_eq!(state.next(breaks, Nanos(now)), step, "{story}");
+            assert_eq!(state.next(breaks, Nanos(now)), step, "{case}");
         }
     }
 }

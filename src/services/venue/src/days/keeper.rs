@@ -191,7 +191,7 @@ mod tests {
 
     fn record(archive: &Path, directory: &Path) -> Option<Verified> {
         let mut findings = Findings::default();
-        findings.look(Copies { directory, archive, host: 1 }, &Task::default());
+        findings.refresh(Copies { directory, archive, host: 1 }, &Task::default());
         findings.verified.1
     }
 
@@ -199,7 +199,7 @@ mod tests {
     fn round(archive: &Path, directory: &Path, record: Option<Verified>) -> (usize, String) {
         let task = Task { version: Some(1), record, due: due(archive, 2, false).unwrap() };
         let mut findings = Findings::default();
-        findings.look(Copies { directory, archive, host: 1 }, &task);
+        findings.refresh(Copies { directory, archive, host: 1 }, &task);
         prune(archive, &task, &findings).unwrap();
         (sessions(archive).unwrap().len(), findings.state.unwrap().to_string())
     }

@@ -124,7 +124,7 @@ mod tests {
 
     #[test]
     fn the_calendar_respects_operators_and_catches_up_after_an_outage() {
-        for (story, last, now, (what, due)) in [
+        for (case, last, now, (what, due)) in [
             ("a usual day", ("mon 07:00", "open"), "mon 12:00", ("end", "mon 17:00")),
             ("a usual night", ("mon 07:00", "mon 17:00"), "mon 17:00", ("start", "tue 07:00")),
             ("a holiday", ("wed 07:00", "wed 17:00"), "wed 18:00", ("start", "fri 07:00")),
@@ -139,7 +139,7 @@ mod tests {
             ("and after it", ("mon 07:00", "tue 09:00"), "tue 09:00", ("start", "tue 07:00")),
             ("an empty day", ("tue 09:00", "tue 09:00"), "tue 09:00", ("start", "tue 07:00")),
         ] {
-            assert_eq!(step("'07:00:00-17:00:00'", last, now), (what, at(due)), "{story}");
+            assert_eq!(step("'07:00:00-17:00:00'", last, now), (what, at(due)), "{case}");
         }
     }
 

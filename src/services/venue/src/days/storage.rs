@@ -1,4 +1,4 @@
-//! Looks at the copies in threads of its own, so that nothing else waits for their storage.
+//! Checks the copies in threads of its own, so that nothing else waits for their storage.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
@@ -16,7 +16,7 @@ use crate::copies::{Copies, Trouble};
 const ROUND: Duration = Duration::from_millis(500);
 /// Storage may be silent for this long. It may also refuse this program for this long: a new mount
 /// does, until the node has noticed it and started the program anew.
-const PATIENCE: Duration = Duration::from_secs(10);
+const STORAGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// A copy that stays damaged is read for at most one part in so many of the time.
 const DUTY: u32 = 20;
 const PAUSE_MAX: Duration = Duration::from_hours(1);
@@ -32,7 +32,7 @@ pub(super) struct Task {
 /// The results of the checks of the storage on this host.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Findings {
-    /// `None` before the first look.
+    /// `None` before the first check.
     pub(super) state: Option<Trouble>,
     /// The version of the record in the log, and that record with what was verified since.
     pub(super) verified: (Option<u64>, Option<Verified>),
@@ -53,7 +53,7 @@ impl Findings {
         self.is_out_of_sight() && !self.doubts
     }
 
-    pub(super) fn look(&mut self, copies: Copies<'_>, task: &Task) {
+    pub(super) fn refresh(&mut self, copies: Copies<'_>, task: &Task) {
         if self.verified.0 != task.version {
             self.verified = (task.version, task.record.clone());
         }
@@ -121,12 +121,12 @@ impl Storage {
         Ok(Self { directory: directory.to_owned(), shared })
     }
 
-    /// Sets the task of the next look, and returns the findings so far.
+    /// Sets the task of the next check, and returns the findings so far.
     pub(super) fn exchange(&self, task: Task) -> Findings {
         let mut shared = lock(&self.shared);
         shared.task = Some(task);
         let mut findings = shared.findings.clone();
-        if shared.asked.is_some_and(|at| at.elapsed() > PATIENCE) {
+        if shared.asked.is_some_and(|at| at.elapsed() > STORAGE_TIMEOUT) {
             findings.state = Some(Trouble::at(State::Hung, &self.directory));
         }
         findings
@@ -149,16 +149,16 @@ fn work(copies: Copies<'_>, shared: &Mutex<Shared>, mut scrub: Option<DayScrub>,
     let _ = give_way();
     let (mut findings, mut changed, mut due) =
         (Findings::default(), Instant::now(), Instant::now());
-    let mut look = || {
+    let mut check = || {
         let start = Instant::now();
         let Some(task) = lock(shared).task.take_if(|_| start >= due) else { return };
         let before = findings.state.clone();
-        findings.look(copies, &task);
+        findings.refresh(copies, &task);
         if findings.state != before {
             changed = Instant::now();
         }
         let is = |state| findings.state.as_ref().is_some_and(|it| it.state == state);
-        if !is(State::Unreadable) || changed.elapsed() > PATIENCE {
+        if !is(State::Unreadable) || changed.elapsed() > STORAGE_TIMEOUT {
             lock(shared).findings = findings.clone();
         }
         let pause = if is(State::Damaged) { start.elapsed() * DUTY } else { ROUND };
@@ -171,9 +171,9 @@ fn work(copies: Copies<'_>, shared: &Mutex<Shared>, mut scrub: Option<DayScrub>,
         record.is_some_and(|it| first(it).is_none_or(|first| first == copies.host))
     };
     loop {
-        if !scrub.as_mut().is_some_and(|scrub| is_scrubber() && scrub.step(&mut look)) {
+        if !scrub.as_mut().is_some_and(|scrub| is_scrubber() && scrub.step(&mut check)) {
             thread::sleep(ROUND);
         }
-        look();
+        check();
     }
 }

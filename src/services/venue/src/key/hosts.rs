@@ -33,11 +33,11 @@ pub(super) struct Hosts<'a> {
     plane: ControlPlane,
     events: Events,
     writer: Writer,
-    patience: Duration,
+    timeout: Duration,
 }
 
 impl<'a> Hosts<'a> {
-    pub(super) fn open(config: &'a Config, patience: Duration) -> Result<Self, Failure> {
+    pub(super) fn open(config: &'a Config, timeout: Duration) -> Result<Self, Failure> {
         let no_venue = "the cluster key can be rotated only in a venue: the node's configuration \
                         has no [venue]; see `rialto migrate`";
         config.venue().ok_or(no_venue)?;
@@ -47,8 +47,8 @@ impl<'a> Hosts<'a> {
         if !events.rows().is_active() {
             return Err("a key ring needs version 3 of the rules: rialto cluster activate 3".into());
         }
-        let writer = plane.writer().patience(patience);
-        Ok(Self { config, plane, events, writer, patience })
+        let writer = plane.writer().timeout(timeout);
+        Ok(Self { config, plane, events, writer, timeout })
     }
 
     pub(super) const fn registry(&self) -> &Registry {
@@ -133,7 +133,7 @@ impl<'a> Hosts<'a> {
         required: Required,
         right: impl Fn(&Holding) -> bool,
     ) -> Result<Vec<u32>, Failure> {
-        let (deadline, mut grace_end) = (Instant::now() + self.patience, None);
+        let (deadline, mut grace_end) = (Instant::now() + self.timeout, None);
         loop {
             self.events.poll()?;
             let lacking = self.lacking(&right);
@@ -155,7 +155,7 @@ impl<'a> Hosts<'a> {
                     "{} did not confirm {step} within {} s; see `rialto cluster status` and the \
                      node's log there, and repeat this command",
                     listed(&lacking),
-                    self.patience.as_secs()
+                    self.timeout.as_secs()
                 )
                 .into());
             }

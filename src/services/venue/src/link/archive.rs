@@ -108,7 +108,7 @@ pub(super) async fn answer_query(
 
 /// Fetches missing days, oldest first, for as long as the link runs.
 pub(super) async fn keep_complete(link: Arc<Link>) {
-    // When a host's copy of a day is looked at next.
+    // When a host's copy of a day is checked next.
     let mut due: BTreeMap<(u32, Name), Instant> = BTreeMap::new();
     loop {
         sleep(ROUND).await;

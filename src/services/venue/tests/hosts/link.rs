@@ -113,7 +113,7 @@ fn rest_of(mut stream: TcpStream) -> String {
 }
 
 #[test]
-fn relays_follow_the_leader_and_serve_no_stranger() {
+fn relays_follow_the_leader_and_serve_no_unknown_peer() {
     let mut venue = Venue::start(&VenuePlan::new(3).only(&[]));
     for host in 1..=3_u8 {
         stand_in(venue.address(host.into(), Endpoint::Desk), [b'd', host]);

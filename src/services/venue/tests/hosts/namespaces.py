@@ -40,7 +40,7 @@ ethtool -K trading tx off tso off gso off
 # The programs and the hosts' files may lie below a directory that the hosts cover.
 PROGRAMS, HOSTS = Path("/run/programs"), Path("/run/hosts")
 SIXTEEN_CORES = "src/services/hw/tests/fixtures/hosts/e810-fresh.txt"
-PATIENCE_S = 120
+TIMEOUT_S = 120
 nodes: dict[int, subprocess.Popen[bytes]] = {}
 
 
@@ -53,7 +53,7 @@ def on(host: int, words: list[str]) -> list[str]:
 
 
 def run(words: list[str]) -> str:
-    done = subprocess.run(words, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+    done = subprocess.run(words, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
     if done.returncode != 0:
         raise OSError(f"{shlex.join(words)}: {done.stdout}{done.stderr}")
     return done.stdout
@@ -61,7 +61,7 @@ def run(words: list[str]) -> str:
 
 def eventually(what: str, attempt: Callable[[], object]) -> str:
     """Repeats an attempt until it has a result: an election may come at any time."""
-    deadline, last = time.monotonic() + PATIENCE_S, None
+    deadline, last = time.monotonic() + TIMEOUT_S, None
     while time.monotonic() < deadline:
         try:
             if result := attempt():
@@ -209,7 +209,7 @@ def holder() -> int | None:
 
 def warns_of_another_exchange(host: int) -> bool:
     doctor = on(host, ["rialto", "doctor"])
-    done = subprocess.run(doctor, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+    done = subprocess.run(doctor, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
     return "another exchange sends to 239.9.9.9:9100" in done.stdout
 
 

@@ -53,11 +53,11 @@ mod long {
         open("back", output(Command::new(script).arg("0.1.4")).unwrap().trim());
     }
 
-    fn open(story: &str, files: &str) {
+    fn open(scenario: &str, files: &str) {
         let folder = Scratch::on_disk();
         let mut lab = rialto_site::command("sh");
         lab.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../.."));
-        lab.args(["hwconfig/lab.sh", "tests/released/venue.sh", story]);
+        lab.args(["hwconfig/lab.sh", "tests/released/venue.sh", scenario]);
         lab.arg(rialto().get_program()).arg(files);
         succeeds(lab.arg(&*folder));
     }

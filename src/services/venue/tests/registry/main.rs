@@ -21,7 +21,7 @@ fn operator(venue: &Venue, host: u32) -> Grant {
 
 /// A writer on a host, which reaches whichever node leads.
 fn writer(venue: &Venue, host: u32, grant: Grant) -> Writer {
-    ControlPlane::with_grant(&venue.config(host), grant).writer().patience(SOON)
+    ControlPlane::with_grant(&venue.config(host), grant).writer().timeout(SOON)
 }
 
 /// The writes that a test has not seen yet.

@@ -16,14 +16,14 @@ use rialto_site::{SOON, Venue, must_say, wait_for};
 
 use super::{done, follower, operator, refused, start, writer};
 
-/// Plays a story on three hosts. It is played again if it fails after an election, because on a
+/// Runs a scenario on three hosts. It is run again if it fails after an election, because on a
 /// busy machine one can end any session.
-fn without_election(story: fn(&mut Venue)) {
+fn without_election(scenario: fn(&mut Venue)) {
     for attempts_left in (0..3).rev() {
         let mut venue = start(3);
         let term = |venue: &Venue| (1..=3).map(|host| venue.counter(host, "replica.term")).max();
         let before = term(&venue);
-        match catch_unwind(AssertUnwindSafe(|| story(&mut venue))) {
+        match catch_unwind(AssertUnwindSafe(|| scenario(&mut venue))) {
             Ok(()) => return,
             Err(_) if attempts_left > 0 && term(&venue) > before => {}
             Err(failure) => resume_unwind(failure),

@@ -12,7 +12,7 @@ use super::POLL_INTERVAL;
 /// Marks a failed sync for the next process, in the directory of the snapshots. Linux reports the
 /// failure only once.
 const FAILED_FILE: &str = "sync-failed";
-/// How often a shadow engine that is ahead of the trading engine looks for its events.
+/// How often a shadow engine that is ahead of the trading engine polls for its events.
 const POLLS_MAX: u32 = 100;
 
 pub(super) struct DurableSnapshots {

@@ -17,7 +17,7 @@ use crate::script::Random;
 use crate::witness::Witness;
 use crate::{Arguments, Failure, heavy, upkeep, views};
 
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// After so many crashes of nodes the run has failed, and no wait goes on.
 const CRASHES_MAX: usize = 30;
 /// The hosts' addresses in their own network, which `lab.sh` gives them.
@@ -29,20 +29,20 @@ pub(crate) struct Venue {
     pub(crate) hosts: Hosts,
     pub(crate) witness: Witness,
     /// Bounds every wait. It only ends a run that has failed.
-    pub(crate) patience: Duration,
+    pub(crate) timeout: Duration,
     crashes: Vec<String>,
 }
 
 impl Venue {
     /// Three empty hosts.
     pub(crate) fn new(arguments: &Arguments, site: Site) -> Result<Self, Failure> {
-        let (hosts, patience) =
-            (Hosts::new(site, arguments)?, Duration::from_secs(arguments.patience));
-        Ok(Self { hosts, witness: Witness::new(), patience, crashes: Vec::new() })
+        let hosts = Hosts::new(site, arguments)?;
+        let timeout = Duration::from_secs(arguments.patience);
+        Ok(Self { hosts, witness: Witness::new(), timeout, crashes: Vec::new() })
     }
 
     /// Reads the new events of all hosts, and notices nodes that have ended.
-    pub(crate) fn look(&mut self) -> Result<(), Failure> {
+    pub(crate) fn poll(&mut self) -> Result<(), Failure> {
         self.crashes.extend(self.hosts.restart_ended()?);
         for host in HOSTS.into_iter().filter(|host| self.hosts.hung != Some(*host)) {
             self.hosts.share_boot_id(host)?;
@@ -59,17 +59,19 @@ impl Venue {
     ) -> Result<T, Failure> {
         let began = Instant::now();
         loop {
-            self.look()?;
+            self.poll()?;
             let tried = Instant::now();
             match attempt(self) {
                 Ok(result) => return Ok(result),
                 Err(error)
-                    if began.elapsed() > self.patience || self.crashes.len() > CRASHES_MAX =>
+                    if began.elapsed() > self.timeout || self.crashes.len() > CRASHES_MAX =>
                 {
                     return Err(format!("waited in vain until {what}: {error}").into());
                 }
                 // Dear attempts get longer pauses, so that they leave time to the venue.
-                Err(_) => thread::sleep((2 * tried.elapsed()).clamp(LOOK, 20 * LOOK)),
+                Err(_) => {
+                    thread::sleep((2 * tried.elapsed()).clamp(POLL_INTERVAL, 20 * POLL_INTERVAL))
+                }
             }
         }
     }
@@ -86,8 +88,8 @@ impl Venue {
     pub(crate) fn pass(&mut self, ms: Time) -> Result<(), Failure> {
         let end = now() + ms;
         while now() < end {
-            thread::sleep(LOOK);
-            self.look()?;
+            thread::sleep(POLL_INTERVAL);
+            self.poll()?;
         }
         Ok(())
     }
@@ -131,7 +133,7 @@ impl Venue {
 
     /// Waits until all hosts vote and have caught up.
     pub(crate) fn await_whole(&mut self) -> Result<(), Failure> {
-        self.look()?;
+        self.poll()?;
         let end = self.witness.log().end;
         self.until("all hosts vote and have caught up", |venue| {
             let leader = venue.hosts.leader().ok_or("no host leads")?;
@@ -330,7 +332,7 @@ impl Run {
 /// The records are taken first, so that the log has everything that was heard.
 fn evidence(shared: &Shared, venue: &mut Venue) -> Result<Evidence, Failure> {
     let mut records = shared.records().clone();
-    venue.look()?;
+    venue.poll()?;
     records.crashes.extend_from_slice(&venue.crashes);
     Ok(Evidence { logs: venue.witness.logs.clone(), records })
 }

@@ -25,14 +25,14 @@ impl Broker {
         format!("35={kind}|34={}|{body}", self.sent.len())
     }
 
-    fn log_on(&mut self, story: &mut Story, has_next_expected: bool) {
+    fn log_on(&mut self, scenario: &mut Scenario, has_next_expected: bool) {
         let expected = has_next_expected.then(|| format!("|789={}", self.last_in + 1));
-        story.connect(&self.next("A", &format!("98=0|108=30{}", expected.unwrap_or_default())));
+        scenario.connect(&self.next("A", &format!("98=0|108=30{}", expected.unwrap_or_default())));
     }
 
-    fn resend(&self, story: &mut Story, first: u64) {
+    fn resend(&self, scenario: &mut Scenario, first: u64) {
         for (number, order) in (1..).zip(&self.sent).filter(|(number, _)| *number >= first) {
-            story.send(&match order {
+            scenario.send(&match order {
                 Some(id) => format!("35=D|34={number}|43=Y|122=NOW|11={id}"),
                 None => format!("35=4|34={number}|43=Y|123=Y|36={}", number + 1),
             });
@@ -40,15 +40,15 @@ impl Broker {
     }
 
     /// Takes the gateway's output. Returns whether there was any.
-    fn hear(&mut self, story: &mut Story) -> bool {
-        let (output, mut highest) = (story.output(), 0);
+    fn hear(&mut self, scenario: &mut Scenario) -> bool {
+        let (output, mut highest) = (scenario.output(), 0);
         for frame in &output {
             let number = |tag| value_of(frame, tag).and_then(number_of);
             let given = number(34).unwrap();
             assert!(!matches!(value_of(frame, 35), Some(b"3" | b"5")), "{}", frame.escape_ascii());
             assert!(given > self.last_in || value_of(frame, 43) == Some(b"Y"));
             if let Some(first) = number(7).or(number(789)) {
-                self.resend(story, first);
+                self.resend(scenario, first);
             }
             highest = highest.max(given);
             if given == self.last_in + 1 {
@@ -57,7 +57,7 @@ impl Broker {
             }
         }
         if highest > self.last_in {
-            story.send(&self.next("2", &format!("7={}|16=0", self.last_in + 1)));
+            scenario.send(&self.next("2", &format!("7={}|16=0", self.last_in + 1)));
         }
         !output.is_empty()
     }
@@ -69,27 +69,27 @@ proptest! {
         steps in vec(0..8, 0..60),
         version in prop_oneof![Just(Version::Fix44), Just(Version::Fix50Sp2)],
     ) {
-        let (mut story, mut broker) = (Story::new(version), Broker::default());
-        broker.log_on(&mut story, false);
+        let (mut scenario, mut broker) = (Scenario::new(version), Broker::default());
+        broker.log_on(&mut scenario, false);
         for step in steps {
             let order = format!("11={}", broker.orders);
             match step {
-                0 | 1 => _ = story.send(&broker.next("D", &order)),
+                0 | 1 => _ = scenario.send(&broker.next("D", &order)),
                 2 => _ = broker.next("D", &order),
-                3 => _ = story.send(&broker.next("1", "112=t")),
-                4 => _ = story.output(),
-                5 => _ = broker.hear(&mut story),
+                3 => _ = scenario.send(&broker.next("1", "112=t")),
+                4 => _ = scenario.output(),
+                5 => _ = broker.hear(&mut scenario),
                 _ => {
-                    story.output();
-                    broker.log_on(&mut story, step == 6);
+                    scenario.output();
+                    broker.log_on(&mut scenario, step == 6);
                 }
             }
         }
         // The line is sound from here on. A request for a gap may be lost, and is repeated.
-        story.wait(RESEND_TIMEOUT.as_secs(), true);
+        scenario.wait(RESEND_TIMEOUT.as_secs(), true);
         for _ in 0..2 {
-            story.send(&broker.next("1", "112=t"));
-            prop_assert!((0..10).any(|_| !broker.hear(&mut story)));
+            scenario.send(&broker.next("1", "112=t"));
+            prop_assert!((0..10).any(|_| !broker.hear(&mut scenario)));
         }
         prop_assert_eq!(broker.reports, (0..broker.orders).collect::<Vec<_>>());
     }

@@ -1,7 +1,7 @@
-//! Stories of the session protocol in both versions, with a simulated journal and clock.
+//! Scenarios of the session protocol in both versions, with a simulated journal and clock.
 
 mod lossy;
-mod stories;
+mod scenarios;
 
 use std::cell::{Cell, RefCell};
 
@@ -50,7 +50,7 @@ impl Store for Memory {
 }
 
 /// A session whose application answers each message with a report that has its `ClOrdID`.
-struct Story {
+struct Scenario {
     version: Version,
     store: Memory,
     protocol: Option<Protocol>,
@@ -61,13 +61,13 @@ struct Story {
 /// 2026-01-01, 00:00 UTC.
 const BEGINNING: Nanos = Nanos::from_secs(1_767_225_600);
 
-fn in_both_versions(story: impl Fn(&mut Story)) {
+fn in_both_versions(scenario: impl Fn(&mut Scenario)) {
     for version in [Version::Fix44, Version::Fix50Sp2] {
-        story(&mut Story::new(version));
+        scenario(&mut Scenario::new(version));
     }
 }
 
-impl Story {
+impl Scenario {
     fn new(version: Version) -> Self {
         let now = Now { instant: Instant::now(), time: BEGINNING };
         Self { version, store: Memory::default(), protocol: None, next_in: 1, now }

@@ -18,7 +18,7 @@ use postgres::{Config, Transaction};
 
 use self::connection::Connection;
 pub(super) use self::days::{dropped, within};
-use super::{MEND_CANDLE, SET_VERSION, See, check_current, is_due, known_version, migrating};
+use super::{RECOMPUTE_CANDLE, SET_VERSION, See, check_current, is_due, known_version, migrating};
 use crate::answer::{Columns, Value};
 use crate::batch::Batch;
 use crate::cell::Row as _;
@@ -164,7 +164,7 @@ impl Postgres {
             }
             copy::copy_row(transaction, to).map_err(&failed)?;
             for amendment in &batch.amendments {
-                for sql in MEND_CANDLE {
+                for sql in RECOMPUTE_CANDLE {
                     let number = amendment.match_number.0.cast_signed();
                     transaction.execute(sql, &[&number]).map_err(&failed)?;
                 }

@@ -52,7 +52,7 @@ impl Run {
         hosts.iter().try_for_each(|host| self.venue.hosts.stop(*host, "KILL"))?;
         // The old page cache has every event that a client has heard. After the boot each log is
         // compared with these from its beginning.
-        self.venue.look()?;
+        self.venue.poll()?;
         for &host in hosts {
             site.power_on(host, kind)?;
             self.venue.witness.forget(host);

@@ -48,7 +48,7 @@ impl Run {
 
     /// Puts an empty host in the place of one that is switched off.
     pub(super) fn replace(&mut self, host: u32) -> Result<(), Failure> {
-        self.venue.look()?;
+        self.venue.poll()?;
         self.venue.hosts.wipe(host)?;
         self.venue.witness.forget(host);
         Hosts::plug(host, Network::Brokers, true)?;
@@ -246,7 +246,7 @@ impl Run {
     }
 
     pub(super) fn restore(&mut self) -> Result<(), Failure> {
-        self.venue.look()?;
+        self.venue.poll()?;
         let (kept, host) = (self.venue.witness.log().end, self.random.pick(&HOSTS));
         let backup = format!("backup{}", self.venue.witness.logs.len());
         self.venue.await_whole()?;

@@ -110,7 +110,7 @@ impl Run {
 
     pub(super) fn suspend(&mut self) -> Result<(), Failure> {
         let account = self.random.pick(&[OUCH, FIX]).account;
-        self.venue.look()?;
+        self.venue.poll()?;
         let asked = self.venue.witness.log().end;
         self.act(&format!("suspend {account}"))?;
         // Neither of these owns the suspension.
@@ -129,7 +129,7 @@ impl Run {
                 heard.take_while(|heard| heard.at > since).any(|heard| heard.get(150) == "8")
             }
         })?;
-        self.venue.look()?;
+        self.venue.poll()?;
         let between = (asked, self.venue.witness.log().end);
         self.shared.records().holds.push(Hold { at: now(), account, between });
         self.act(&format!("reinstate {account}"))

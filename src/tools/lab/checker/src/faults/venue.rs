@@ -48,10 +48,10 @@ impl Run {
         let site = self.shared.site.clone();
         HOSTS.into_iter().try_for_each(|host| self.venue.hosts.start(host))?;
         let knows = |host| site.counter(host, "replica.quorum_lost") == 1;
-        // Without a look at the logs: after a boot, a reader would keep the node from opening them.
+        // The logs are not read here: after a boot, a reader would keep the node from opening them.
         let began = Instant::now();
         while !HOSTS.into_iter().all(knows) || self.lasts(HOSTS[0], 0)? {
-            if began.elapsed() > self.venue.patience {
+            if began.elapsed() > self.venue.timeout {
                 return Err("a host does not know that the quorum is lost".into());
             }
             thread::sleep(Duration::from_millis(100));

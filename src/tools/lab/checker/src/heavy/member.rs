@@ -27,7 +27,7 @@ pub(super) const COPY: &str = "HEVYCC";
 /// Requests that are sent without waiting for an answer.
 const BATCH: usize = 1_000;
 const ACCOUNT_QUERY: &[u8] = b"Q\0\0";
-const PATIENCE: Duration = Duration::from_mins(1);
+const ANSWER_TIMEOUT: Duration = Duration::from_mins(1);
 
 pub(super) fn symbol(share: u32) -> Symbol {
     Symbol::new(&format!("H{}", share % SHARES)).expect("four characters")
@@ -156,7 +156,7 @@ pub(super) fn log_in(shared: &Shared, port: &str, sequence: u64) -> Result<SoupC
 
 /// The type of the next message. A reject is an error.
 pub(super) fn next_kind(session: &mut SoupClient) -> Result<u8, Failure> {
-    match session.receive(PATIENCE)? {
+    match session.receive(ANSWER_TIMEOUT)? {
         Some(Packet::SequencedData(reject @ [b'J', ..])) => {
             Err(format!("an order was rejected with {:x?}", reject.get(13..15)).into())
         }

@@ -129,7 +129,7 @@ impl Trials<'_> {
         self.run("a host catches up from a cold log", || {
             venue.hosts.start(follower)?;
             while committed(follower) < end {
-                if began.elapsed() > venue.patience {
+                if began.elapsed() > venue.timeout {
                     return Err("it stays behind".into());
                 }
                 thread::sleep(50 * PAUSE);

@@ -144,7 +144,7 @@ impl Soak {
             companions.map(|(name, host, word)| (name.to_owned(), hosts.companion(host, word)));
         for (name, process) in nodes.into_iter().chain(companions) {
             let Some(process) = process else { continue };
-            report.watch.look(&name, process);
+            report.watch.sample(&name, process);
             if running.insert(name.clone(), process).is_some_and(|before| before != process) {
                 report.broken.push(format!("{name} has ended by itself"));
             }
@@ -168,7 +168,7 @@ impl Soak {
                 break;
             }
         }
-        self.run.venue.patience = CATCH_UP_MAX;
+        self.run.venue.timeout = CATCH_UP_MAX;
         self.run.end()
     }
 }

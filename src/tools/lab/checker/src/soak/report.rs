@@ -92,10 +92,10 @@ impl Report {
             let [p50, max] = quantiles(times, [500, 1_000]);
             (*fault, json!({ "times": times.len(), "p50_ms": p50, "max_ms": max }))
         });
-        let processes = self.watch.lives().map(|(name, halves, looks)| {
+        let processes = self.watch.lives().map(|(name, halves, samples)| {
             let [memory, files] =
                 [halves.map(|half| half.memory_kib / 1024), halves.map(|half| half.files)];
-            let taken = json!({ "memory_mib": memory, "files": files, "looks": looks });
+            let taken = json!({ "memory_mib": memory, "files": files, "looks": samples });
             (name.to_owned(), taken)
         });
         let repeated = records.rest.iter().flat_map(|call| call.answers.iter().skip(1));

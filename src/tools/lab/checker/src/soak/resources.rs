@@ -11,14 +11,14 @@ const FILES_SPARE: u64 = 16;
 /// Parts with a cache that fills slowly, and what such a process takes once it is full: the pages
 /// of the reporter's database, 128 MiB, and the rows of a transaction.
 const CACHES_KIB: [(&str, u64); 1] = [("reporter", 224 * 1024)];
-/// A process must have been looked at so often before its growth says something.
-const LOOKS_MIN: usize = 20;
+/// A process needs this many samples before its growth is judged.
+const SAMPLES_MIN: usize = 20;
 
 /// What the running processes took since their start, by the name of their part.
 #[derive(Debug, Default)]
 pub(super) struct Watch(BTreeMap<String, Life>);
 
-/// What a process took, each time that it was looked at.
+/// The samples of one process.
 #[derive(Debug, Default)]
 struct Life {
     pid: u32,
@@ -35,7 +35,7 @@ pub(super) struct Taken {
 
 impl Watch {
     /// Notes what process `pid` takes now. One that has just ended takes nothing.
-    pub(super) fn look(&mut self, name: &str, pid: u32) {
+    pub(super) fn sample(&mut self, name: &str, pid: u32) {
         let Some(taken) = Taken::now(pid) else { return };
         let life = self.0.entry(name.to_owned()).or_default();
         if life.pid != pid {
@@ -47,7 +47,7 @@ impl Watch {
     /// What grew in the second half of a life, in sentences.
     pub(super) fn findings(&self) -> Vec<String> {
         let mut findings = Vec::new();
-        let lives = self.0.iter().filter(|(_, life)| life.taken.len() >= LOOKS_MIN);
+        let lives = self.0.iter().filter(|(_, life)| life.taken.len() >= SAMPLES_MIN);
         for (name, life) in lives {
             let [first, second] = halves(&life.taken);
             let cache = CACHES_KIB.iter().find(|(part, _)| part == name).map_or(0, |(_, kib)| *kib);
@@ -63,8 +63,7 @@ impl Watch {
         findings
     }
 
-    /// The most that each process took in each half of its life, and the times that it was looked
-    /// at.
+    /// The most that each process took in each half of its life, and its number of samples.
     pub(super) fn lives(&self) -> impl Iterator<Item = (&str, [Taken; 2], usize)> {
         self.0.iter().map(|(name, life)| (name.as_str(), halves(&life.taken), life.taken.len()))
     }
@@ -89,7 +88,7 @@ fn halves(taken: &[Taken]) -> [Taken; 2] {
     })
 }
 
-/// The bytes of all files below a directory. Files that vanish meanwhile count nothing.
+/// The bytes of all files below a directory. Files that are removed meanwhile do not count.
 pub(super) fn disk_bytes(directory: &Path) -> u64 {
     let Ok(entries) = fs::read_dir(directory) else { return 0 };
     let size = |entry: fs::DirEntry| match entry.file_type() {
@@ -109,7 +108,7 @@ mod tests {
 
     fn watched_as(name: &str, taken: [(u64, u64); 4]) -> Watch {
         let taken = taken.map(|(mib, files)| Taken { memory_kib: mib * 1024, files });
-        let taken = taken.iter().flat_map(|taken| [*taken; LOOKS_MIN]).collect();
+        let taken = taken.iter().flat_map(|taken| [*taken; SAMPLES_MIN]).collect();
         Watch(BTreeMap::from([(name.to_owned(), Life { pid: 1, taken })]))
     }
 
@@ -134,10 +133,10 @@ mod tests {
     #[test]
     fn a_process_takes_memory_and_files_and_its_successor_begins_anew() {
         let mut watch = watched([(1, 1); 4]);
-        watch.look("node1", std::process::id());
-        watch.look("none", u32::MAX);
-        let [(name, [_, taken], looks)] = watch.lives().collect::<Vec<_>>()[..] else { panic!() };
+        watch.sample("node1", std::process::id());
+        watch.sample("none", u32::MAX);
+        let [(name, [_, taken], samples)] = watch.lives().collect::<Vec<_>>()[..] else { panic!() };
         assert!(taken.memory_kib > 0 && taken.files > 2, "{taken:?}");
-        assert_eq!((name, looks), ("node1", 1));
+        assert_eq!((name, samples), ("node1", 1));
     }
 }

@@ -1,6 +1,6 @@
 """Runs the Debian package on emulated PCI cards. Changes nothing outside the guests.
 
-usage: hwconfig/lab.sh python3 -B tests/guests/stories.py PACKAGE [one_card|new_server|cluster]..
+usage: hwconfig/lab.sh python3 -B tests/guests/scenarios.py PACKAGE [one_card|new_server|cluster]..
 """
 
 import re
@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from brokers import NODE, Brokers, Feed
-from guest import PATIENCE_S, SOURCE, Guest, eventually, output
+from guest import TIMEOUT_S, SOURCE, Guest, eventually, output
 from switch import Cable, Switch, brokers_switch
 
 MARKET = "/usr/share/doc/rialto/examples/market-small.toml"
@@ -27,7 +27,7 @@ capacity = { orders = 1024, ports = 16, accounts = 16, instruments = 16 }
 
 @dataclass
 class Lab:
-    """What a story gets: the unpacked package, an empty directory, and the brokers' network."""
+    """What a scenario gets: the unpacked package, an empty directory, and the brokers' network."""
 
     package: Path
     home: Path
@@ -106,7 +106,7 @@ def fill_transmit_ring(guest: Guest, brokers: Brokers) -> None:
     assert brokers.feed.executions() == [1] * sent + [5000 - sent], brokers.feed.executions()
 
 
-# Where the page does not say otherwise, the stories run `rialto-hw`: `rialto` first loads DPDK.
+# Where the page does not say otherwise, the scenarios run `rialto-hw`: `rialto` first loads DPDK.
 def one_card(lab: Lab) -> None:
     """A bare node on one card: each obstacle to its start, TCP, UDP, and a full transmit ring."""
     with Guest(lab.package, lab.home, [Cable(lab.switch)]) as guest:
@@ -271,19 +271,19 @@ cluster.dpdk.device = "{second}"
 
 
 def main(deb: str, *names: str) -> None:
-    stories = {story.__name__: story for story in (one_card, new_server, cluster)}
-    chosen = [stories[name] for name in names or stories]
+    scenarios = {scenario.__name__: scenario for scenario in (one_card, new_server, cluster)}
+    chosen = [scenarios[name] for name in names or scenarios]
     switch, feed = brokers_switch(), Feed()
     with tempfile.TemporaryDirectory(prefix="rialto-guests-", dir="/var/tmp") as directory:
         package = Path(directory, "package")
-        subprocess.run(["dpkg-deb", "--raw-extract", deb, package], check=True, timeout=PATIENCE_S)
-        for story in chosen:
-            say(f"== {story.__name__}")
-            home = Path(directory, story.__name__)
+        subprocess.run(["dpkg-deb", "--raw-extract", deb, package], check=True, timeout=TIMEOUT_S)
+        for scenario in chosen:
+            say(f"== {scenario.__name__}")
+            home = Path(directory, scenario.__name__)
             home.mkdir()
             feed.messages.clear()
-            story(Lab(package, home, switch, feed))
-    say("all stories passed")
+            scenario(Lab(package, home, switch, feed))
+    say("all scenarios passed")
 
 
 if __name__ == "__main__":

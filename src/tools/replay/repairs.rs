@@ -6,7 +6,7 @@ use crate::record::Place;
 
 /// A kind of difference between the record and the orders that are sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Mend {
+pub(crate) enum Repair {
     /// An order that is never added enters with all shares that the record takes from it, at the
     /// time that its number suggests. Old orders that nothing touches stay unknown, so the book
     /// shows where the market will go.
@@ -15,7 +15,7 @@ pub(crate) enum Mend {
     Requeued,
     /// An execution out of turn went to the front of its queue.
     Shifted,
-    /// The execution of an order that a mending entered behind a user's, although it may be older.
+    /// The execution of an order that a repair entered behind a user's, although it may be older.
     Withheld,
     /// An execution beyond the best price.
     OutOfTurn,
@@ -38,8 +38,8 @@ pub(crate) enum Mend {
     Bust,
 }
 
-impl Mend {
-    /// The side that this mending can favour: `user`, `record` or `neither`.
+impl Repair {
+    /// The side that this repair can favour: `user`, `record` or `neither`.
     pub(crate) const fn favours(self) -> &'static str {
         match self {
             // A user may have traded with an order that was not to be had, or seen the future.
@@ -124,10 +124,10 @@ impl Mend {
 
 /// How often each kind occurred, and where first.
 #[derive(Debug, Default)]
-pub(crate) struct Mendings(pub(crate) BTreeMap<Mend, (u64, Place)>);
+pub(crate) struct Repairs(pub(crate) BTreeMap<Repair, (u64, Place)>);
 
-impl Mendings {
-    pub(crate) fn note(&mut self, mend: Mend, place: Place) {
-        self.0.entry(mend).or_insert((0, place)).0 += 1;
+impl Repairs {
+    pub(crate) fn note(&mut self, repair: Repair, place: Place) {
+        self.0.entry(repair).or_insert((0, place)).0 += 1;
     }
 }
