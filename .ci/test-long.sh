@@ -23,7 +23,7 @@ CLUSTERS='package(=rialto-venue) & kind(test) - test(/^(namespaces|released|conf
 CLUSTERS+=' - test(another_program_answers_at_its_address) - test(a_wiped_founder_joins)'
 CLUSTERS+=' | binary(=fix) & test(/^(failover|night)::/) | binary(=desk) & test(/^cluster::/)'
 
-# check_disks FILE_SYSTEM THREADS DURABILITY CUTS FAULTS: one run of the checker, with so many power
+# check_disks FILE_SYSTEM THREADS DURABILITY CUTS FAULTS: one run of the checker, with CUTS power
 # cuts before these faults. Two of three cuts hit all hosts. A run that fails stays in target/disks.
 check_disks() {
     local cuts=(blackout-all blackout-one blackout-all) faults='' at

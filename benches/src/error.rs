@@ -67,7 +67,7 @@ pub(crate) enum BenchError {
     /// A page asks for a figure that the result does not have.
     #[error("the result has no figure {key:?}; measure with the command that the page names")]
     NoFigure {
-        /// What the page has in the column `key`.
+        /// The page's text in the column `key`.
         key: String,
     },
     /// A connection of the bench failed.
@@ -79,7 +79,7 @@ pub(crate) enum BenchError {
     /// Something that the bench waited for did not arrive.
     #[error("no {what} within {seconds} s; this can happen if other work takes the cores")]
     Silence {
-        /// What it waited for.
+        /// The awaited event.
         what: &'static str,
         /// How long it waited, in seconds.
         seconds: u64,
@@ -154,7 +154,7 @@ pub(crate) enum BenchError {
     Program {
         /// The command line.
         program: String,
-        /// What it said.
+        /// The program's output.
         said: String,
     },
     /// The two hosts of a bench, or their addresses, are not as it needs them.

@@ -23,9 +23,10 @@ pub(crate) struct Other {
     command: &'static [&'static str],
     /// Arguments of a quick run.
     quick: &'static [&'static str],
-    /// Whether it prints a table for people. Of other programs, the figures are shown.
+    /// Whether the program prints a human-readable table. For other programs, the figures are
+    /// shown.
     has_table: bool,
-    /// Its figures: the name, the place in its JSON, and what is better.
+    /// The program's figures: the name, the place in its JSON, and which values are better.
     figures: &'static [(&'static str, &'static str, Better)],
 }
 
@@ -105,7 +106,7 @@ impl Other {
         if is_alone {
             command.current_dir(scratch.path());
         }
-        // It reports its progress there.
+        // The program reports its progress on standard error.
         let text = said(command.stderr(Stdio::inherit()))?;
         let line = text.lines().last().unwrap_or_default().to_owned();
         serde_json::from_str(&line).map_err(|source| BenchError::Speech { line, source })

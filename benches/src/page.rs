@@ -38,7 +38,7 @@ pub(crate) struct Args {
     run: Option<String>,
 }
 
-/// What a cell says if the bench was skipped or has failed.
+/// The text of a cell whose bench was skipped or has failed.
 const NOT_MEASURED: &str = "not measured";
 
 /// Writes the figures into the page.
@@ -135,7 +135,7 @@ fn figure_of<'a>(
     }
 }
 
-/// What a number counts, which the end of its name says.
+/// The unit of a number, which the end of its name gives.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Unit {
     /// A time, with the nanoseconds of one.
@@ -153,7 +153,7 @@ impl Unit {
     /// The unit of a name such as `order_ns.p50`: of the last part that has one.
     fn of(name: &str) -> Self {
         let units = name.rsplit('.').filter_map(|part| {
-            // What is counted for an order has the unit of the count.
+            // A figure "per order" has the unit of the part before `per_`.
             let (counted, each) = part.rsplit_once("per_").unwrap_or((part, ""));
             let is_rate = each == "s" || each == "second";
             Some(match counted.trim_end_matches('_').rsplit('_').next()? {

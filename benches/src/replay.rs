@@ -28,7 +28,7 @@ use crate::harness::{Common, scratch};
 /// Symbols of the played files, and the orders that rest on each side of each.
 const SYMBOLS: u16 = 500;
 const RESTING: usize = 40;
-/// Orders rest up to so many cents from a symbol's middle price.
+/// Orders rest up to this many cents from a symbol's middle price.
 const DEPTH: usize = 20;
 const CENT: u32 = 100;
 
@@ -249,7 +249,7 @@ fn write_day(path: &Path, symbols: u16, (messages, gap_ns): (u64, u64)) -> io::R
     out.flush()
 }
 
-/// Writes a message, so many nanoseconds after the open.
+/// Writes a message, this many nanoseconds after the open.
 fn write_message(
     out: &mut impl Write,
     (kind, locate, nanos): (u8, u16, u64),

@@ -106,7 +106,7 @@ impl AeronFeed {
                     return Ok(());
                 }
                 Err(ClientFailure::SubscriptionNotReady(_)) => thread::sleep(PAUSE_MIN),
-                // Its own text has only the error's number.
+                // The failure's own text has only the error's number.
                 Err(ClientFailure::RegistrationException(_, why)) => return Err(failed(&why)),
                 Err(error) => return Err(failed(&error)),
             }

@@ -17,7 +17,7 @@ const STEADY: Duration = Duration::from_secs(2);
 const BACKLOG_MAX: usize = 100_000;
 /// How long a timer waits for the feed. A strategy that is slower than the feed never catches up.
 const HOLD_MAX: Duration = Duration::from_secs(5);
-/// A program that takes so long from one timer to the next has paused.
+/// A program that takes this long from one timer to the next has paused.
 const PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]

@@ -7,7 +7,8 @@ use std::collections::{HashMap, VecDeque};
 
 use rialto_protocol::wire::ouch::{Inbound, Options, Outbound};
 
-/// So many numbers that an order has lost still name it. A quote may be replaced all day.
+/// An order can still be named by this many of its former numbers. There is a limit because a quote
+/// may be replaced all day.
 const FORMER_MAX: usize = 64;
 
 /// A channel and a user reference number.
@@ -25,7 +26,7 @@ struct Chain {
     /// The numbers that it may have, oldest first.
     possible: Vec<u32>,
     former: VecDeque<u32>,
-    /// Its open shares at most, once a replace was accepted.
+    /// An upper bound for the order's open shares, once a replace was accepted.
     open: Option<u32>,
 }
 

@@ -41,7 +41,7 @@ pub enum ClientError {
     /// An expected packet or event did not come in time.
     #[error("no {what} within {after:?}")]
     Timeout {
-        /// What the client waited for, in words that follow "no".
+        /// The awaited thing, in words that follow "no".
         what: &'static str,
         /// How long the client waited.
         after: Duration,

@@ -249,7 +249,7 @@ impl Live {
         if self.has_ended { self.finish() } else { Ok(()) }
     }
 
-    /// Waits so long for a first message, and appends all that have arrived.
+    /// Waits this long for a first message, and appends all that have arrived.
     fn read_session(&mut self, mut wait: Duration, items: &mut Vec<u8>) -> Result<(), ClientError> {
         self.read = (self.now(), false);
         while let Some(incoming) = self.session.receive(std::mem::take(&mut wait))? {

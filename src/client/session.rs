@@ -41,7 +41,7 @@ pub enum Protocol {
     Ufo,
 }
 
-/// What the exchange sends.
+/// A message from the exchange.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Incoming<'a> {
     /// The stream's next message.
@@ -55,7 +55,7 @@ pub enum Incoming<'a> {
     EndOfSession,
 }
 
-/// What the exchange sends, including answers to questions.
+/// A message from the exchange, including answers to queries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Heard<'a> {

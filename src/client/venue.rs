@@ -106,8 +106,8 @@ impl Venue {
         }
     }
 
-    /// Asks for an [`Update::Timer`] after so much of the venue's time. Live, it fires only
-    /// after the answers to all earlier requests, and the next counts from then.
+    /// Asks for an [`Update::Timer`] after this much of the venue's time. Live, it fires only after
+    /// the answers to all earlier requests, and the next counts from then.
     pub fn wake_after(&mut self, time: Duration) {
         let nanos = u64::try_from(time.as_nanos()).unwrap_or(u64::MAX).max(1);
         self.timers.push(Reverse(self.now.saturating_add(nanos)));

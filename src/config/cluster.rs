@@ -43,8 +43,8 @@ pub struct Peer {
     pub host: u32,
     /// The address at which it receives messages of other nodes.
     pub address: SocketAddrV4,
-    /// Whether it votes. A node that does not vote (a learner) receives all entries, but counts
-    /// neither for commits nor for elections.
+    /// Whether the node votes. A node that does not vote (a learner) receives all entries, but
+    /// counts neither for commits nor for elections.
     pub votes: bool,
 }
 

@@ -12,8 +12,8 @@ pub struct Companions {
 /// How `rialto report run` is started.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reporter {
-    /// Its database.
+    /// The reporter's database.
     pub database: String,
-    /// Whether it reconciles each day that has ended.
+    /// Whether the reporter reconciles each day that has ended.
     pub reconciles: bool,
 }

@@ -115,7 +115,7 @@ pub struct Node {
 /// Whether the host is checked when the node starts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum HostChecks {
-    /// It is not checked.
+    /// The host is not checked.
     Off,
     /// The node logs the checks that fail.
     #[default]
@@ -192,7 +192,7 @@ pub struct Kept {
     pub disk_percent: u8,
     /// Trading days that have no archive in this directory yet.
     pub archive: Option<PathBuf>,
-    /// What the reporter has not brought into its database.
+    /// Records that the reporter has not stored in its database yet.
     pub reporter: bool,
 }
 

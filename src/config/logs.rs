@@ -54,7 +54,7 @@ pub struct ScrubPace {
 }
 
 impl ScrubPace {
-    /// The time to spend on so many bytes.
+    /// The time to spend on this many bytes.
     #[must_use]
     pub const fn time_for(self, bytes: u64) -> Duration {
         Duration::from_micros(bytes * 1_000_000 / self.bytes_per_second)

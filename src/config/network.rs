@@ -49,11 +49,11 @@ pub struct Network {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct FeedNetwork {
-    /// Its own port; `None` = that of order entry.
+    /// The feed's own DPDK port; `None` if it shares that of order entry.
     pub port: Option<PortSettings>,
     /// The source address of its datagrams.
     pub address: Ipv4Addr,
-    /// Its VLAN and marks.
+    /// The feed's VLAN and priority marks.
     pub marking: Marking,
 }
 

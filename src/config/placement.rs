@@ -71,7 +71,7 @@ pub(super) fn stages(service: Option<&Service>) -> Vec<Stage> {
 pub struct Placement {
     /// The threads.
     pub threads: Vec<ThreadPlacement>,
-    /// What a thread does when it has no work.
+    /// The idle strategy of threads that have no work.
     pub idle: Idle,
 }
 

@@ -83,7 +83,7 @@ pub(super) struct ClusterPortTable {
     tx_descriptors: Option<u16>,
 }
 
-/// What the keys must agree with.
+/// The other settings with which these keys must agree.
 #[derive(Clone, Copy)]
 pub(super) struct Surroundings<'a> {
     pub(super) host: u32,

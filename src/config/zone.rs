@@ -83,7 +83,7 @@ impl Zone {
         noon.map_or_else(|| date.midnight(), |noon| noon.since(HALF_DAY))
     }
 
-    /// When local clocks first show so many seconds after 00:00 of `date`, or more. A time that a
+    /// When local clocks first show this many seconds after 00:00 of `date`, or more. A time that a
     /// change of the clocks skips is the moment of that change.
     #[doc(hidden)]
     #[must_use]

@@ -26,11 +26,11 @@ const PROPOSAL_BYTES_MAX: u64 = 4_096;
 /// The days that the storage is known to have.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Verified {
-    /// The session id of the oldest.
+    /// The session id of the oldest day.
     pub first_day: String,
-    /// That of the newest.
+    /// The session id of the newest day.
     pub last_day: String,
-    /// Their number.
+    /// The number of days.
     pub days: usize,
     /// From this event on they have the logs, without a gap.
     pub first_event: u64,

@@ -13,8 +13,8 @@ use crate::wait::within;
 
 /// State that a program derives from the events. It is made anew whenever the log is opened.
 pub trait Projection: Default {
-    /// Whether it needs all events that the log has. Otherwise they begin with the last start of a
-    /// day, which repeats all definitions and rows.
+    /// Whether the projection needs all events that the log has. Otherwise it begins with the last
+    /// start of a day, which repeats all definitions and rows.
     const NEEDS_WHOLE_LOG: bool = false;
 
     /// Applies the next event, which has this log time. The order flow is left out.

@@ -8,21 +8,21 @@ const COUNTERS: [&str; 3] = ["replica.host", "replica.leads", "replica.leader"];
 /// The role of a host's node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// It is in no cluster, so no other host can lead.
+    /// The node is in no cluster, so no other host can lead.
     Alone,
-    /// It is elected, and serves.
+    /// The node is elected, and serves.
     Leader {
         /// Its host.
         host: u32,
         /// The term that it leads.
         term: u32,
     },
-    /// It does not lead.
+    /// The node does not lead.
     Follower {
         /// The leader's host, if the node hears one.
         leader: Option<u32>,
     },
-    /// It does not run.
+    /// The node does not run.
     Down,
 }
 
@@ -35,7 +35,7 @@ impl Role {
     /// The role of a node that is in a cluster.
     pub(crate) fn in_cluster(counters: &NodeCounters) -> Self {
         match counters.read(COUNTERS).map_or(Self::Down, Self::of_values) {
-            // It is starting, and has no replica yet.
+            // The node is starting, and has no replica yet.
             Self::Alone => Self::Follower { leader: None },
             role => role,
         }

@@ -15,13 +15,13 @@ pub const MINUTES_MAX: u16 = 1_440;
 pub struct Token {
     /// The id of its key.
     pub key: String,
-    /// When it was made. This also tells the links of a key apart.
+    /// When the token was issued. This also tells the links of one key apart.
     pub issued: Nanos,
     minutes: u16,
     signature: [u8; 32],
 }
 
-/// The path of a new link that works for so many minutes.
+/// The path of a new link that works for this many minutes.
 #[must_use]
 pub fn path(key: &str, secret: &str, minutes: u16) -> String {
     let token = Token { key: key.to_owned(), issued: real_time(), minutes, signature: [0; 32] };
@@ -60,7 +60,7 @@ impl Token {
         is_current.then_some(Self { key, issued, minutes, signature })
     }
 
-    /// Whether it was made with this secret.
+    /// Whether the token was signed with this secret.
     #[must_use]
     pub fn is_signed_by(&self, secret: &str) -> bool {
         hmac::verify(

@@ -198,7 +198,8 @@ mod long {
             let cluster = Self { nodes, switches, shared };
             let founder = &cluster.nodes[0].site;
             let is_set = |name| counter(&founder.logs, name).is_some_and(|value| value > 0);
-            // Its own first election would take long. A request before the start would be lost.
+            // The founder's own first election would take long. A request before its start would be
+            // lost.
             eventually("the founder runs", || is_set("replica.host"));
             eventually("the founder is elected", || {
                 let _refused = Request::Promote.ask(&founder.disk.join("control"));

@@ -163,7 +163,7 @@ impl Files {
         self.start_with(&[])
     }
 
-    /// The same, with these variables in its environment.
+    /// Starts the node with these variables in its environment.
     pub(crate) fn start_with(&self, variables: &[&str]) -> Running {
         let prefix = ["nsenter", "--target", "1", "--net", "env"];
         let mut command = self.command(&[&prefix, variables].concat());

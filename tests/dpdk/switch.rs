@@ -9,7 +9,7 @@ use rialto::net::{Device as _, DpdkDevice, PortSettings, Ports};
 
 use crate::lab::eal;
 
-/// What the switches do besides forwarding.
+/// The behaviour of the switches besides forwarding.
 #[derive(Debug, Default)]
 pub(crate) struct Controls {
     /// Frames to IPv4 multicast groups are dropped in the nodes' network.

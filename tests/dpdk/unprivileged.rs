@@ -30,7 +30,7 @@ const SCRIPT: &str = r#"
     wait $node
 "#;
 
-/// What a node with the capabilities says.
+/// The output of a node that has these capabilities.
 fn run(order_entry: &str, capabilities: &str) -> String {
     // The other user may not reach `target`, and the control file is refused on a tmpfs like /tmp.
     let directory = Scratch::within("/var/tmp".as_ref()).unwrap();

@@ -1,5 +1,5 @@
-//! What a program beside a node learns about its logs: whether they move, and whether they are
-//! still those that it has read.
+//! The view that a program beside a node has of the logs: whether they advance, and whether they
+//! are still those that it has read.
 
 use std::fs;
 use std::path::Path;

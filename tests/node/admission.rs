@@ -1,5 +1,5 @@
-//! Who may connect: limits on guessed secrets, and the access file, which operators change while
-//! the node runs.
+//! Admission of connections: limits on guessed secrets, and the access file, which operators change
+//! while the node runs.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -77,7 +77,7 @@ pub(crate) fn summary(output: &str) -> Value {
 pub(crate) struct Started {
     pub(crate) process: Child,
     lines: Lines<BufReader<ChildStdout>>,
-    /// What it printed before `ready`.
+    /// The lines that the program printed before `ready`.
     said: Vec<String>,
 }
 

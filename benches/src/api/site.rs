@@ -20,7 +20,7 @@ pub(super) const OTHER: &str = "GLOBX";
 pub(super) struct Site {
     /// The process of the API server.
     pub(super) api: u32,
-    /// It may trade.
+    /// A caller whose API key may trade.
     pub(super) caller: Caller,
     /// The broker's next `UserRefNum`.
     number: AtomicU32,

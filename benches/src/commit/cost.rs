@@ -1,4 +1,4 @@
-//! What orders cost the processes of nodes: CPU time and system calls. On a host with too few
+//! The cost of orders for the processes of nodes: CPU time and system calls. On a host with too few
 //! cores these figures are disturbed least.
 
 use std::fs;
@@ -59,7 +59,7 @@ impl Calls {
             let file = dir.join(format!("calls-{process}"));
             let mut perf = Command::new("perf");
             perf.args(["stat", "--field-separator", ",", "--event", EVENT, "--output"]).arg(&file);
-            // It counts while its command runs.
+            // `perf` counts while its command runs.
             perf.args([option, &process.to_string(), "--", "sh", "-c", "echo counting; exec cat"]);
             let id = children.start(&format!("perf-{process}"), perf)?;
             children.await_line(id, "counting", TIMEOUT)?;

@@ -80,7 +80,7 @@ pub(super) struct Measured {
     pub(super) in_flight: u32,
     /// The setup and the steps of the search for the highest sustained rate.
     pub(super) search: Option<(Setup, Vec<Held>)>,
-    /// What was not measured, and why.
+    /// The measurements that were skipped, with their reasons.
     pub(super) skipped: BTreeMap<String, String>,
 }
 

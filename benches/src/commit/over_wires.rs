@@ -27,7 +27,7 @@ const RATE_ORDERS: u32 = 200_000;
 const TIME: Duration = Duration::from_secs(1);
 const RESULTS: &str = "results";
 
-/// What a turn measures.
+/// The measurement of one turn.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Task {
     /// The times of echoes through three hosts.

@@ -116,7 +116,7 @@ fn reason(said: &str) -> &str {
     line.split_once(", expected").map_or(line, |(reason, _)| reason)
 }
 
-/// Its name in results, such as `kernel.udp`.
+/// The setup's name in results, such as `kernel.udp`.
 impl fmt::Display for Setup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let transport = match self.transport {

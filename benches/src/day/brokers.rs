@@ -26,7 +26,7 @@ use crate::wire::ways::{KernelWire, Wire};
 pub(super) const IN_FLIGHT_MAX: usize = 256;
 /// The pause between two rounds of the OUCH sessions, which is part of their times.
 const ROUND: Duration = Duration::from_micros(250);
-/// One order in so many comes over FIX, and over REST.
+/// One order in this many comes over FIX, and over REST.
 pub(super) const FIX_SHARE: u64 = 200;
 pub(super) const REST_SHARE: u64 = 2_000;
 

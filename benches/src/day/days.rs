@@ -24,7 +24,7 @@ use crate::harness::scratch;
 /// The figures of a day, by names that end in their units.
 type Costs = BTreeMap<String, f64>;
 
-/// A query counts with the median of so many runs.
+/// A query counts with the median of this many runs.
 const RUNS: usize = 9;
 
 /// A venue that goes from date to date.

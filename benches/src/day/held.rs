@@ -45,7 +45,7 @@ const RATE_MIN: u64 = 100;
 #[derive(Default)]
 struct Report {
     prefix: String,
-    /// Of the present backend.
+    /// The results of the current backend.
     json: Value,
     text: String,
     figures: Figures,
@@ -180,7 +180,7 @@ impl Market<'_> {
         // The first orders map the pages of the tables.
         self.step(Load::Full, 1)?;
         let mut full = self.step(Load::Full, seconds.min(TRIAL_SECONDS))?;
-        // They would only tell the length of the queue.
+        // At full load, latencies would only measure the length of the queue.
         full.held.times.clear();
         let (rate_full, mut tried) = (full.held.per_second.unwrap_or(0), Vec::new());
         report.add("full_load", Load::Full, full)?;
@@ -205,7 +205,7 @@ impl Market<'_> {
     }
 }
 
-/// The highest rate for which `hold` has a result after so many `seconds`. Short trials double it
+/// The highest rate for which `hold` has a result after `seconds` seconds. Short trials double it
 /// from a quarter of the `full` load, and bisect. It then descends until a rate holds all the time.
 pub(super) fn search<T>(
     full: u64,

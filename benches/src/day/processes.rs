@@ -17,7 +17,7 @@ use crate::harness::nanos;
 
 /// The interval at which waiting loops poll.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// A process is idle once it has taken less than `BUSY_NS` of each `POLL_INTERVAL` for so long.
+/// A process is idle once it has taken less than `BUSY_NS` of each `POLL_INTERVAL` for this long.
 const QUIET: Duration = Duration::from_millis(1_500);
 const BUSY_NS: u64 = 30_000_000;
 /// The size of segments that `init` sets.

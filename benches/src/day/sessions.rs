@@ -27,10 +27,10 @@ use crate::wire::ways::{KernelDatagrams, KernelWire, Wire};
 const SENDS_PER_SECOND_MAX: u64 = 2_000;
 /// With one request in flight, the node gets this time to finish its work on the last one.
 const PAUSE: Duration = Duration::from_micros(20);
-/// A DPDK port wakes nobody. Brokers that share their core poll it for so long after they have
+/// A DPDK port wakes nobody. Brokers that share their core poll it for this long after they have
 /// sent, and then at this interval until they have their answers.
 const NAP: Duration = Duration::from_micros(50);
-/// Their interval while they await nothing.
+/// The brokers' poll interval while they await no answer.
 const IDLE_NAP: Duration = Duration::from_millis(1);
 /// Each connection has a bit in a mask, which is also its token. The sessions have the first ones.
 const ECHO: u64 = 1 << OUCH_FIRMS;

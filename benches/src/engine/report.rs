@@ -226,7 +226,7 @@ impl Figures {
 }
 
 impl Figures {
-    /// What each rule adds to the time of a command.
+    /// The time that each rule adds to a command.
     fn limits(&self) -> impl Iterator<Item = (&str, f64)> {
         self.limits.iter().map(|cost| {
             let [with, without] =

@@ -16,7 +16,7 @@ use rialto::wire::itch;
 
 use crate::error::BenchError;
 
-/// What the publisher made from a log.
+/// The publisher's output for a log.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Published {
     /// Messages of the feed.

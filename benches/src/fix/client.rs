@@ -23,7 +23,7 @@ impl Client {
         client.await_message("\x0135=A\x01").map(|()| client)
     }
 
-    /// The `ClOrdID` of the request that comes so many messages after the next one.
+    /// The `ClOrdID` of the request that comes this many messages after the next one.
     fn id(&self, later: u32) -> String {
         format!("{}-{}", self.0.comp_id, self.0.next + u64::from(later))
     }

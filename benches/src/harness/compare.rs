@@ -50,7 +50,7 @@ struct Row {
     verdict: Verdict,
 }
 
-/// What the comparison of a figure says.
+/// The result of comparing one figure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Verdict {
     Better,
@@ -120,7 +120,7 @@ impl Comparison {
         rows.map(|row| row.name.as_str()).collect()
     }
 
-    /// What to remember when reading the ratios.
+    /// Caveats for the reader of the ratios.
     fn warnings(&self) -> Vec<&'static str> {
         let is_floor = |row: &Row| row.name.contains(FLOOR) && row.verdict != Verdict::Same;
         let warnings = [
@@ -184,7 +184,7 @@ fn change(before: &Figure, now: &Figure) -> f64 {
     (now.value / before.value).ln().abs()
 }
 
-/// What a comparison needs of a result.
+/// The parts of a result that a comparison needs.
 #[derive(Default)]
 struct Found {
     host: Option<String>,

@@ -31,7 +31,8 @@ pub(crate) struct Host {
     rialto: &'static str,
     /// The load average of the last minute.
     load: String,
-    /// What takes the timestamps: always the measuring program, because no device here does.
+    /// The source of the timestamps: always the measuring program, because no device here takes
+    /// any.
     stamps: &'static str,
     jitter: Vec<Jitter>,
     /// Whether other work took so much time that high percentiles say little.

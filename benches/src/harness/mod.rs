@@ -1,5 +1,5 @@
-//! What all benches share: their options, the description of the host, the schedule of samples, and
-//! what becomes of a result.
+//! The parts that all benches share: their options, the description of the host, the schedule of
+//! samples, and the output of a result.
 
 pub(crate) mod compare;
 pub(crate) mod distribution;

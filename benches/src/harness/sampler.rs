@@ -21,7 +21,7 @@ pub(crate) struct Sampler {
     pub(crate) from_due: Distribution,
 }
 
-/// The interval is so many times the median sample, so that a late one is soon caught up.
+/// The interval is this many times the median sample, so that a late one is soon caught up.
 const ROOM: u32 = 3;
 /// The shortest pause between two samples in time. The node uses it to finish its work on the last
 /// sample, and then waits.

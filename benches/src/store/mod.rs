@@ -150,7 +150,7 @@ fn replayed(directory: &Path, rounds: u32, shorten: u32) -> Result<(Timed, u64),
     Ok((timed, event_bytes))
 }
 
-/// What `rialto log replay` reports.
+/// The result of `rialto log replay`.
 #[derive(Debug, Deserialize)]
 struct Replayed {
     commands: u64,

@@ -183,7 +183,7 @@ impl Report {
     }
 }
 
-/// What a day with a billion commands like the replayed ones needs: space, time for a replay, and
+/// The needs of a day with a billion commands like the replayed ones: space, time for a replay, and
 /// reading speed of the disk.
 struct Day {
     command_gb: u64,

@@ -183,7 +183,7 @@ fn interface_with(address: Ipv4Addr) -> Result<Option<String>, BenchError> {
     Ok(listed.split_whitespace().nth(1).map(str::to_owned))
 }
 
-/// What `sysfs` says of an interface, a PCI device, or a virtual device on an interface.
+/// The attributes in `sysfs` of an interface, a PCI device, or a virtual device on an interface.
 fn facts(sysfs: &Path, device: &str) -> serde_json::Map<String, Value> {
     let mut parts = device.split(',');
     let name = parts.next().unwrap_or_default();

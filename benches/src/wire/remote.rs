@@ -24,14 +24,14 @@ use crate::harness::scratch;
 #[derive(Clone, Debug)]
 pub(super) struct Remote(Vec<String>);
 
-/// What the other host runs.
+/// A job that the other host runs.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Job {
     /// `rialto` with these arguments.
     Rialto { arguments: Vec<String> },
     /// This program with these arguments.
     Bench { arguments: Vec<String> },
-    /// The same with `--secrets` and a file of this text.
+    /// As `Bench`, with `--secrets` and a file of this text.
     Client { arguments: Vec<String>, secrets: String },
 }
 

@@ -33,7 +33,7 @@ pub(crate) struct Step {
     pub(crate) feed: Option<Feed>,
 }
 
-/// What the subscriber received of the feed.
+/// The subscriber's counts of the feed.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Feed {
     pub(crate) gaps: u64,

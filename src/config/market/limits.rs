@@ -128,7 +128,7 @@ impl Market {
             ),
             ("collar_bp", RiskKey::Collar, count(table.collar_bp)),
             ("shares_per_day_max", RiskKey::SharesPerDay, count(table.shares_per_day_max)),
-            // It has the scopes and the range of that key.
+            // This limit has the scopes and the range of `SharesPerDay`.
             (SHORT_SHARES, RiskKey::SharesPerDay, count(table.short_shares_max)),
             ("open_orders_max", RiskKey::OpenOrders, count(table.open_orders_max)),
             (

@@ -34,7 +34,7 @@ pub(super) struct NamedTicks {
     steps: Vec<TickStep>,
 }
 
-/// What the definition of an instrument has no room for.
+/// The attributes of an instrument that do not fit into its definition.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Listing {
     /// Its tick table, whose number only a log knows.

@@ -37,7 +37,7 @@ pub struct Token {
     pub maker: u32,
     /// The host that may join.
     pub host: u32,
-    /// That host's address in the cluster.
+    /// The cluster address of that host.
     pub address: SocketAddrV4,
     pub(super) secret: [u8; 32],
 }

@@ -19,7 +19,7 @@ pub struct ApiKey {
     pub id: String,
     /// The account that the key belongs to.
     pub account: u32,
-    /// Whether it may trade, and not only read.
+    /// Whether the key may trade, and not only read.
     pub may_trade: bool,
     /// The networks from which it may be used, in CIDR notation; empty means any address.
     pub networks: Vec<String>,

@@ -28,7 +28,7 @@ pub struct Change {
     pub key: String,
     /// The sequence of the command.
     pub version: u64,
-    /// What was done.
+    /// The kind of the change.
     pub kind: ChangeKind,
     stored: Vec<u8>,
 }

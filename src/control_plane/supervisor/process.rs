@@ -242,7 +242,8 @@ fn watch(
     if !ends_in_time(&mut child)? {
         child.kill()?;
         if !ends_in_time(&mut child)? {
-            // It runs no more code, but a thread that waits for hung storage may never end.
+            // The killed process runs no more code, but a thread that waits for hung storage may
+            // never end.
             warn!(companion = name, "a killed companion still waits for its storage");
             thread::Builder::new().name("reaper".to_owned()).spawn(move || child.wait())?;
         }
@@ -269,7 +270,8 @@ struct Activity {
     paused: u64,
     /// Consecutive checks between which the thread has slept. Waiting for a core does not count.
     still: u64,
-    /// Whether it computes or reads, as a server does that replays the log, or is being debugged.
+    /// Whether the process computes or reads, as a server does that replays the log, or is being
+    /// debugged.
     is_busy: bool,
     /// Other threads may outlast it, while they wait for hung storage.
     has_ended: bool,
@@ -313,7 +315,7 @@ pub fn output_to_log() -> io::Result<Stdio> {
 }
 
 pub(super) fn spawn(command: &mut Command) -> io::Result<Child> {
-    // Its output, the line `ready`, goes to the node's log.
+    // The companion's output, the line `ready`, goes to the node's log.
     let out = if super::is_watched() {
         command.env("RUST_LOG", "warn");
         Stdio::null()

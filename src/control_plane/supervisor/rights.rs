@@ -100,7 +100,7 @@ impl Rights {
         rights.read.push(super::copies::folder(config, program));
         rights.folder(&control.hosts_file().with_file_name(""), false)?;
         rights.folder(logs, false)?;
-        // These two never read the archive.
+        // The FIX gateway and the metrics server never read the archive.
         if !matches!(program, Program::Fix | Program::Metrics) && answers(&venue.archive, is_back)?
         {
             rights.folder(&venue.archive, matches!(program, Program::Days | Program::Link))?;

@@ -17,7 +17,7 @@ pub(super) struct Program {
     arguments: Vec<String>,
     /// A variable for its environment, which other users of the machine cannot read.
     secret: Option<(&'static str, String)>,
-    /// Whether it runs at the lowest priority.
+    /// Whether the program runs at the lowest priority.
     gives_way: bool,
 }
 

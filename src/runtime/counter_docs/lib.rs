@@ -1,5 +1,5 @@
-//! What each counter means. The page of the documentation that lists them is read here too, so the
-//! page, `rialto stat --describe` and the metrics for Prometheus say the same.
+//! The meaning of each counter. The page of the documentation that lists them is read here too, so
+//! the page, `rialto stat --describe` and the metrics for Prometheus say the same.
 //!
 //! A crate of its own, so that an edit of that page compiles no stage again.
 
@@ -8,9 +8,9 @@ const PAGE: &str = include_str!("../../../docs/reference/counters.md");
 /// How a value changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// It counts from 0 since the start of the node.
+    /// A counter: it rises from 0 since the start of the node.
     Rises,
-    /// It is a current value, which may fall.
+    /// A gauge: a current value, which may fall.
     Now,
 }
 
@@ -21,7 +21,7 @@ pub struct Meaning {
     pub name: &'static str,
     /// How the value changes.
     pub kind: Kind,
-    /// What the value says.
+    /// The description of the value.
     pub text: String,
 }
 

@@ -38,7 +38,8 @@ pub fn parse_secret<T: DeserializeOwned>(text: &str) -> Result<T, String> {
 
 fn redacted(text: &str, error: &Error) -> String {
     let message = error.message();
-    // What is expected comes from the grammar or the schema; the cause quotes what was found.
+    // The part from "expected" on comes from the grammar or the schema; the cause before it quotes
+    // the input.
     let (cause, expected) = message.split_at(message.rfind(", expected ").unwrap_or(message.len()));
     let is_key = |name: &str| {
         name.len() <= KEY_BYTES_MAX && name.bytes().all(|b| matches!(b, b'a'..=b'z' | b'_' | b'`'))

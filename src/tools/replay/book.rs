@@ -62,7 +62,7 @@ impl Book {
         );
     }
 
-    /// Takes up to so many shares from an order, and returns what is left of it.
+    /// Takes up to this many shares from an order, and returns what is left of it.
     pub(crate) fn reduce(&mut self, id: u64, shares: u32, is_executed: bool) -> Option<Order> {
         let order = self.orders.get_mut(&id)?;
         let shares = shares.min(order.terms.shares);

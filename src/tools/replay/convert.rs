@@ -83,7 +83,7 @@ pub(crate) struct Recorded {
     fills: Vec<(u64, u32)>,
     /// Orders that the record never adds. Each is entered before the first with a higher id.
     earlier: BTreeMap<u64, Terms>,
-    /// Those of them that would have traded then. They wait for their first message.
+    /// The `earlier` orders that would have traded on entry. They wait for their first message.
     postponed: BTreeMap<u64, Terms>,
     /// Orders that a repair entered behind a user's, although they may be older.
     overtaken: BTreeSet<u64>,
@@ -120,12 +120,12 @@ pub(crate) struct Converter {
     crossed: BTreeSet<usize>,
 }
 
-/// What messages have led to.
+/// The requests and counts that the converted messages have produced.
 #[derive(Debug, Default)]
 pub(crate) struct Output {
     /// The caller takes these after each message.
     pub(crate) requests: Vec<Request>,
-    /// Of the last message.
+    /// The expected effect of the last message.
     pub(crate) expected: Expected,
     /// The record's trades before any repair. The price is 0 where it is not known.
     pub(crate) volume: Volume,
@@ -333,7 +333,7 @@ impl Step<'_> {
         }
     }
 
-    /// Cancels up to so many shares of an order, if it rests.
+    /// Cancels up to this many shares of an order, if it rests.
     fn cancel(&mut self, id: u64, shares: u32) {
         if shares == 0 {
             return;
@@ -448,7 +448,7 @@ impl Step<'_> {
             (Removal::Execute, None) => self.out.traded(self.index, 0, shares),
             (Removal::ExecuteAt(price), _) => {
                 self.trade(None, price, shares, &[(id, shares)]);
-                // It is not among the executions that `--verify` counts.
+                // This trade is not among the executions that `--verify` counts.
                 self.out.expected.exact = [0; 2];
             }
             (Removal::ExecuteElsewhere, Some(_)) => {

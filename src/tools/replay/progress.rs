@@ -10,7 +10,7 @@ const CLEAR_LINE: &str = "\x1b[K";
 /// The bar, which is erased when this is dropped.
 #[derive(Debug)]
 pub(crate) struct Progress {
-    /// When it is drawn next; never without a terminal.
+    /// When the progress is drawn next; never without a terminal.
     next: Option<Instant>,
 }
 

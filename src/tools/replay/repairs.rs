@@ -1,4 +1,5 @@
-//! What a replay changed or left out, because a matching engine cannot reproduce it.
+//! The parts of a record that a replay changes or leaves out, because a matching engine cannot
+//! reproduce them.
 
 use std::collections::BTreeMap;
 
@@ -68,7 +69,7 @@ impl Repair {
         }
     }
 
-    /// Its key in JSON, and its words after a count.
+    /// The repair's key in JSON, and its words after a count.
     pub(crate) const fn names(self) -> (&'static str, &'static str) {
         match self {
             Self::Earlier => {

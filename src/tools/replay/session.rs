@@ -216,7 +216,7 @@ impl Session {
         Ok(())
     }
 
-    /// Writes what is queued, and takes answers for so long. This also sends the heartbeats.
+    /// Writes what is queued, and takes answers for this long. This also sends the heartbeats.
     pub(crate) fn listen(&mut self, time: Duration) -> Result<()> {
         let end = Instant::now() + time;
         while self.hear(end.saturating_duration_since(Instant::now()))? {}

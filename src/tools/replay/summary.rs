@@ -161,7 +161,7 @@ impl Summary {
     }
 }
 
-/// What a market must have for a replay, by the reject code that shows its lack.
+/// The setting that a market needs for a replay, by the reject code that shows its lack.
 const fn remedy(code: u16) -> &'static str {
     match code {
         SELF_MATCH => "the replay's firm needs self_match = \"none\"",

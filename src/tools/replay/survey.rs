@@ -59,7 +59,7 @@ pub(crate) struct Listing {
     pub(crate) symbol: Symbol,
     /// The tick of all recorded prices.
     pub(crate) tick: u32,
-    /// That of displayed orders, which users get, and the price from which it holds.
+    /// The tick of displayed orders, which users get, and the price from which it holds.
     pub(crate) displayed: (u32, u32),
     pub(crate) reference: u32,
 }

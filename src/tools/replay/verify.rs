@@ -17,7 +17,7 @@ const WINDOW: usize = 256;
 /// Equal changes in a row that show this place. One is not enough, because quotes flicker.
 const RUN: usize = 3;
 
-/// What the record says after one message.
+/// The state of the record after one message.
 #[derive(Clone, Debug)]
 pub(crate) struct Check {
     pub(crate) book: usize,
@@ -212,7 +212,7 @@ impl Comparison {
         self.align(WINDOW)
     }
 
-    /// Consumes our changes while there are at least so many.
+    /// Consumes our changes while there are at least this many.
     fn align(&mut self, at_least: usize) -> Result<()> {
         while self.ours.len() >= at_least {
             while self.theirs.len() < WINDOW
@@ -236,7 +236,7 @@ impl Comparison {
         Ok(())
     }
 
-    /// The length of the longest common subsequence of so many next changes of each side.
+    /// The length of the longest common subsequence of this many next changes of each side.
     fn common(&self, ours: usize, theirs: usize) -> u64 {
         let mut row = vec![0; theirs + 1];
         for our in self.ours.range(..ours) {

@@ -43,7 +43,7 @@ impl Beside {
         self
     }
 
-    /// The numbers in the log, once it has so many.
+    /// The numbers in the log, once it has this many.
     fn logged(&mut self, count: usize) -> Vec<u32> {
         eventually("all is sequenced", || self.steps(50).world.logged().len() >= count);
         self.world.logged().into_iter().map(|(number, _)| number).collect()

@@ -66,7 +66,7 @@ pub(super) struct World {
     frames: usize,
     pub(super) tap: Tap,
     pub(super) random: Random,
-    /// Of 1,000 frames so many are lost, and as many are late.
+    /// Of 1,000 frames, this many are lost, and as many are late.
     pub(super) trouble: usize,
     /// In how many of 100 steps gateway, sequencer, engine and publisher have a duty cycle.
     pub(super) speeds: [usize; 4],
@@ -154,7 +154,7 @@ impl World {
         panic!("never: {:?}", self.pipeline.gateway.counters());
     }
 
-    /// Runs a broker's host, which sends up to so many bytes over TCP, or all in datagrams.
+    /// Runs a broker's host, which sends up to this many bytes over TCP, or all in datagrams.
     pub(super) fn sends(&mut self, at: usize, most: usize) {
         let broker = &mut self.brokers[at];
         broker.host.poll(self.pipeline.core.now);
@@ -256,7 +256,7 @@ impl World {
         }
     }
 
-    /// Delivers up to so many frames to a gateway's device.
+    /// Delivers up to this many frames to a gateway's device.
     pub(super) fn reach_port(&mut self, at: usize, most: usize) {
         for _ in 0..most {
             let Some(frame) = self.due(1 + at) else { return };

@@ -37,7 +37,7 @@ pub(super) struct Pass {
     /// From when it was due until it was sent.
     pub(super) lateness: Distribution,
     pub(super) feed_missing: u64,
-    /// Whether it was ended early, because a request had waited too long.
+    /// Whether the pass was ended early, because a request had waited too long.
     pub(super) is_given_up: bool,
 }
 
@@ -117,7 +117,7 @@ struct Generator<'a> {
 }
 
 struct Scheduled {
-    /// When it is due, from the start.
+    /// When the request is due, from the start.
     offset: Nanos,
     request: Prepared,
 }

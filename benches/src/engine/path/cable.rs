@@ -13,7 +13,7 @@ use rialto::types::Nanos;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cable(Arc<Mutex<Shared>>);
 
-/// What is on its way. Both ends hold the lock only to move it, so nobody ever waits.
+/// The bytes in transit. Both ends hold the lock only to move them, so neither ever waits.
 #[derive(Debug, Default)]
 struct Shared {
     /// The connection of the broker who asked last.

@@ -43,8 +43,8 @@ const ORDERS_PER_BOOK: usize = 200;
 const SEED: u64 = 0xD;
 /// With fewer rounds, nobody could say which of two different times is the usual one.
 const ROUNDS_MIN: u32 = 3;
-/// A request was interrupted if it took so much longer than in most rounds. The timer of the kernel
-/// alone takes longer.
+/// A request was interrupted if it took this much longer than in most rounds. The timer of the
+/// kernel alone takes longer.
 const INTERRUPTION_NS: u64 = 2_000;
 /// An answer takes one duty cycle, and a login a few.
 const CYCLES_MAX: u32 = 1_000;
@@ -61,7 +61,7 @@ pub(super) struct PathTimes {
     kernel: Kernel,
 }
 
-/// What the kernel did for the node's thread, or to it, while requests were timed.
+/// The kernel's activity on the node's thread while requests were timed.
 #[derive(Clone, Copy, Default)]
 struct Kernel {
     page_faults: u64,
@@ -110,7 +110,7 @@ fn run(
     for request in before {
         ask(node, cable, request, &mut answer)?;
     }
-    // Its pages are there, so that page faults are those of the node.
+    // The buffer is prefaulted, so that all page faults are those of the node.
     let mut times = prefaulted_room(0, measured.len());
     let begun = Kernel::so_far();
     for request in measured {

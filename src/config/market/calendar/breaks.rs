@@ -51,7 +51,7 @@ impl TradingCalendar {
         })
     }
 
-    /// Whether it names any break.
+    /// Whether the calendar names any break.
     #[must_use]
     pub const fn has_breaks(&self) -> bool {
         !self.breaks.is_empty()

@@ -16,11 +16,11 @@ pub enum DemoError {
     /// A file or directory cannot be had.
     #[error("{action} {path}: {source}", path = .path.display())]
     File {
-        /// What was tried.
+        /// The failed action.
         action: &'static str,
         /// On which path.
         path: PathBuf,
-        /// What the operating system says.
+        /// The error of the operating system.
         source: io::Error,
     },
     /// The private network, or a process in it.
@@ -48,14 +48,14 @@ pub enum DemoError {
         /// The directory.
         path: PathBuf,
     },
-    /// A process speaks another language.
+    /// A process printed a line that cannot be parsed.
     #[error("{name} said {line:?}: {source}")]
     Speech {
-        /// Which.
+        /// The name of the process.
         name: &'static str,
-        /// What it said.
+        /// The line that it printed.
         line: String,
-        /// Why that is nothing.
+        /// The parser's error.
         source: serde_json::Error,
     },
     /// The demo inside the lab failed, and has said why.
@@ -88,7 +88,7 @@ pub enum BrokerError {
         /// The broker's port.
         port: PortName,
     },
-    /// What came is not OUCH.
+    /// The received bytes are not OUCH.
     #[error("the exchange sent {0}")]
     Ouch(#[from] OuchError),
     /// The exchange has ended its day.

@@ -39,7 +39,7 @@ pub enum LabError {
     Slow {
         /// Name of the process.
         name: String,
-        /// What it should have done.
+        /// The action that the process did not complete.
         what: &'static str,
         /// The time limit, in seconds.
         seconds: u64,

@@ -31,7 +31,7 @@ pub enum LogError {
         position: Position,
         /// Sequence of the frame's first record.
         sequence: u64,
-        /// What is wrong.
+        /// The defect of the frame.
         why: FrameError,
     },
     /// A frame has the right checksum, but a record in it is malformed.
@@ -46,7 +46,7 @@ pub enum LogError {
         position: Position,
         /// Sequence of the frame's first record.
         sequence: u64,
-        /// What is wrong.
+        /// The defect of the record.
         why: RecordError,
     },
     /// No record passed the filters.

@@ -208,7 +208,7 @@ fn warn_of_fractions(operator: &Operator, defined: Option<&Defined>, split: &Cor
 pub const FRACTIONS_REMEDY: &str =
     "give the instrument an issuer_account with cash, or revoke the split";
 
-/// What the holders lose by a split for whose fractions nobody pays.
+/// The holders' loss from a split whose fractional shares are not paid in cash.
 fn loss(manager: &OrderManager, row: &Instrument, split: &ActionTerms) -> Option<String> {
     let fractions = manager.unpaid_fractions(row, split);
     let cash = manager.currencies.get(row.currency.0.into())?;
@@ -280,7 +280,7 @@ pub struct Waiting {
     pub text: String,
     /// Why it would fail today.
     pub problem: Option<&'static str>,
-    /// What holders would lose by it today.
+    /// The loss that holders would have if the action applied today.
     pub loss: Option<String>,
 }
 

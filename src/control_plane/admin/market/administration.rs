@@ -44,7 +44,7 @@ pub enum Outcome {
 /// A command, with its effect in words.
 #[derive(Clone, Debug)]
 pub struct Prepared {
-    /// What the command does.
+    /// A description of the command.
     pub text: String,
     /// The command. Its request number is zero.
     pub command: Vec<Line>,

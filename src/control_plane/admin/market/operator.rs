@@ -26,7 +26,7 @@ const ADMIN_DEFAULT: SocketAddr = SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::LOC
 
 /// How long a node may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
-/// The same for the question after the version of the rules, which released nodes do not answer.
+/// The time limit for the query of the rules' version, which released nodes do not answer.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The operator's credentials, and the node that receives the command.
@@ -92,7 +92,8 @@ impl Operator {
         Ok(config)
     }
 
-    /// Whether it logs in with the cluster key, on any free port of the venue's operators.
+    /// Whether the operator logs in with the cluster key, on any free port of the venue's
+    /// operators.
     pub(super) const fn uses_cluster_key(&self) -> bool {
         self.port.is_none()
     }

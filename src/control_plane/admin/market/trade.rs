@@ -23,7 +23,7 @@ use super::operator::{Answer, Operator};
 use crate::CliError;
 use crate::units::show_price;
 
-/// A log is read forward, so a search goes back by so many events at a time.
+/// A log is read forward, so a search goes back by this many events at a time.
 const STEP_BACK: u64 = 1 << 16;
 
 /// The trade to change, and the reason.

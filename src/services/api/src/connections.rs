@@ -17,7 +17,7 @@ const RESERVE: usize = 16;
 /// Files that the server needs besides connections.
 const OTHER_FILES: u64 = 192;
 
-/// The highest total limit that so many open files allow.
+/// The highest total limit that this many open files allow.
 pub(crate) fn total_for(files: u64) -> usize {
     let free = files - OTHER_FILES.min(files / 2);
     usize::try_from(free).unwrap_or(usize::MAX) / (RESERVE + 1) * RESERVE

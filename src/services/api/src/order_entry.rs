@@ -196,7 +196,7 @@ impl Port {
         let Self { mut jobs, is_up, market } = self;
         loop {
             let Some(credentials) = wanted() else {
-                // Their callers learn at once that they were not sent.
+                // Drops the queued jobs, so that their callers learn at once that nothing was sent.
                 while jobs.try_recv().is_ok() {}
                 sleep(HOLD_POLL).await;
                 continue;

@@ -42,18 +42,18 @@ pub(crate) enum Meant {
     Replacing(OrderRef),
 }
 
-/// What became of a request.
+/// The outcome of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     /// The new order or the replacement was accepted.
     Accepted(OrderRef),
-    /// It was rejected with this OUCH reason.
+    /// The request was rejected with this OUCH reason.
     Rejected(u16),
     /// The order ended, and no earlier request for it was under way.
     Closed,
     /// The request has had no effect, and the order's state says why.
     Ignored,
-    /// Its term ended without an answer.
+    /// The leader's term ended without an answer.
     Unknown,
 }
 
@@ -198,7 +198,7 @@ impl Pending {
                     self.resolve(ticket, Outcome::Ignored);
                 }
             }
-            // What earlier sessions delivered is answered by now. Cancels of this one follow.
+            // The requests of earlier sessions are answered by now. Cancels of this session follow.
             Answer::Ready { .. } => {
                 while let Some((&ticket, _)) = self.waiting.range(..self.session_start).next() {
                     self.remove(ticket);

@@ -49,7 +49,7 @@ pub(crate) struct RateLimiter {
 struct Buckets {
     /// The time at which each bucket is full again, since `epoch`.
     full_at: HashMap<IpAddr, Nanos>,
-    /// The same for accounts, whose number the API keys bound.
+    /// The buckets of accounts, whose number the API keys bound.
     of_accounts: HashMap<AccountId, Nanos>,
     /// Requests of new clients that found no room.
     misses: usize,

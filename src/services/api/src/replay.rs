@@ -29,7 +29,7 @@ struct Used {
     horizon: u64,
 }
 
-/// What the cache knows about a signature.
+/// The state of a signature in the cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Use {
     First,

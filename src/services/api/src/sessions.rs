@@ -61,7 +61,7 @@ struct Session {
     link: u64,
     /// Unix seconds.
     began: u64,
-    /// Of the cookie; empty after the sign-out.
+    /// The hash of the cookie; empty after the sign-out.
     hash: String,
 }
 

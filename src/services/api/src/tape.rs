@@ -129,7 +129,7 @@ impl Tape {
         self.between(id, after, (Nanos::ZERO, Nanos::MAX))
     }
 
-    /// Those of them from the time `start` on and before `end`.
+    /// The trades from the time `start` on and before `end`.
     pub(crate) fn between(
         &self,
         id: InstrumentId,

@@ -18,7 +18,7 @@ pub(crate) const TICK: Duration = Duration::from_millis(100);
 const SECOND: Duration = Duration::from_secs(1);
 const SLOW_SHARE: u32 = 4;
 
-/// It leaves a core to the orders.
+/// The runtime of the streams. It has one thread fewer than cores, which leaves a core for orders.
 pub(crate) fn runtime() -> io::Result<Runtime> {
     let threads = thread::available_parallelism().map_or(1, |cores| cores.get().max(2) - 1);
     Builder::new_multi_thread().worker_threads(threads).thread_name("streams").enable_time().build()

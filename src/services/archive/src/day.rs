@@ -27,7 +27,7 @@ use crate::tables::Tables;
 use crate::verify::{Checks, Verified, joined};
 use crate::{ArchiveError, LogPart, Manifest};
 
-/// The copies follow the tables in steps of so many events.
+/// The copies follow the tables in steps of this many events.
 const STEP: u64 = 1 << 16;
 /// Some ten seconds of work, and 900 parts for a billion orders.
 pub const PART_EVENTS: u64 = 4 << 20;

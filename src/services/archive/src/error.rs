@@ -75,7 +75,7 @@ pub enum ArchiveError {
         path: PathBuf,
         /// Index of the event frame.
         index: u64,
-        /// What the command log has instead.
+        /// A description of what the command log has instead.
         found: String,
     },
     /// A log is damaged or inconsistent.

@@ -138,7 +138,7 @@ mod tests {
         ledger.flow(ONE, USD, Flow::Trade, -50).unwrap();
         let error = ledger.state(ONE, USD, 5, 86).unwrap_err();
         assert!(error.contains("had 81") && error.contains("add up to 80"), "{error}");
-        // So is a balance that was not stated when the day began.
+        // A balance that was not stated when the day began is an error, too.
         assert!(ledger.state(AccountId(2), USD, 5, 6).is_err());
     }
 }

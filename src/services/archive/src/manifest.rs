@@ -52,7 +52,7 @@ pub struct LogPart {
 }
 
 impl LogPart {
-    /// What was walked over, up to `last_sequence` in the last frame.
+    /// The part of the log that `walk` has read, up to `last_sequence` in the last frame.
     pub(crate) fn of(walk: &LogWalk, last_sequence: u64) -> Self {
         let ((first_frame, hash_before), (sealed_below, hash_after)) = (walk.first(), walk.last());
         let text = |hash: u64| format!("{hash:016x}");

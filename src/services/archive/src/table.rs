@@ -72,7 +72,8 @@ impl Eq for Text {}
 static ASCII: LazyLock<Vec<u8>> = LazyLock::new(|| (0..=127).collect());
 
 impl Text {
-    /// Its clones count no references, and most values of a row are empty or one character.
+    /// A static text, whose clones need no reference count. Most values of a row are empty or one
+    /// character.
     fn constant(bytes: &'static [u8]) -> Self {
         Self(Bytes::from_static(bytes).into())
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// Longer than the time between two requests that have queued up.
 const PAUSE: Duration = Duration::from_micros(100);
-/// The reader goes on after so many, so that a flood of requests cannot stop it.
+/// The reader goes on after this many pauses, so that a flood of requests cannot stop it.
 const PAUSES_MAX: usize = 16;
 /// A batch takes milliseconds. One that takes this long shows a process that is starved of CPU
 /// time, where a short pause would end before any request has run.
@@ -26,7 +26,8 @@ impl Priority {
         self.0.store(true, Ordering::Relaxed);
     }
 
-    /// Waits between two batches while requests keep coming. The last one `took` so long.
+    /// Waits between two batches while requests keep coming. `took` is the duration of the last
+    /// one.
     pub fn give_way(&self, took: Duration) {
         if took > STARVED && self.0.load(Ordering::Relaxed) {
             thread::sleep(took.min(STARVED_PAUSE_MAX));

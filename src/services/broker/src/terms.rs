@@ -129,7 +129,7 @@ impl Terms {
         asked == Self { time_in_force: self.wire_time(), ..*self }
     }
 
-    /// Whether they differ from `original` only in a lower quantity.
+    /// Whether these terms differ from `original` only in a lower quantity.
     #[must_use]
     pub fn reduce(&self, original: &Self) -> bool {
         self.quantity < original.quantity && *self == Self { quantity: self.quantity, ..*original }

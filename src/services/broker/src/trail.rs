@@ -110,8 +110,11 @@ impl Trail {
         lock(&self.failure).get_or_insert(error);
     }
 
+    /// Takes the recorded failure, if there is one.
+    ///
     /// # Errors
-    /// That of [`Trail::fail`]. The order side decides, because a replaced log can look damaged.
+    /// The error that was given to [`Trail::fail`]. The order side decides what it means, because
+    /// a replaced log can look damaged.
     pub fn check(&self) -> Result<(), ViewError> {
         lock(&self.failure).take().map_or(Ok(()), Err)
     }

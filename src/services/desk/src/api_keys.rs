@@ -169,7 +169,7 @@ fn keys<'a>(file: &'a mut DocumentMut, path: &Path) -> Result<&'a mut ArrayOfTab
     let keys = keys.as_array_of_tables_mut().ok_or_else(|| {
         invalid("write each key as a table [[key]], as `rialto api key` does".to_owned())
     })?;
-    // Such a key may be the one that is to be revoked.
+    // A key without an account may be the one that is to be revoked.
     let ownerless = keys.iter().position(|key| !key.get("account").is_some_and(Item::is_integer));
     if let Some(index) = ownerless {
         let number = index + 1;

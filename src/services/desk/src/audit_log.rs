@@ -368,7 +368,7 @@ impl AuditLog {
         Ok(self.suspension(account)?.is_some())
     }
 
-    /// That `suspend`, if so.
+    /// The `suspend` action that is in force for an account, if there is one.
     pub(crate) fn suspension(&self, account: u32) -> Result<Option<Case>, DeskError> {
         let numbers = self.numbers(&format!(
             "SELECT action FROM audit WHERE event = 'carried out' AND action IN (SELECT action \

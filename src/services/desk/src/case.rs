@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::action::Action;
 
-/// What a row records.
+/// The event that a row of the audit log records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Event {
     /// A staff member proposed an action.
@@ -124,7 +124,7 @@ pub(crate) struct Proposal {
 pub(crate) struct Case {
     /// The action's number.
     pub(crate) number: u64,
-    /// When it was proposed, in milliseconds since 1970.
+    /// When the action was proposed, in milliseconds since 1970.
     pub(crate) time: u64,
     /// `proposed`, `approved`, `declined`, `done` or `failed`.
     pub(crate) state: String,

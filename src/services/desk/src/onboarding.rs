@@ -36,7 +36,7 @@ type Opened = Result<Option<Map<String, Value>>, ReportError>;
 pub(crate) struct Applicant {
     /// The application's number.
     pub(crate) application: u64,
-    /// When it was submitted, in milliseconds since 1970.
+    /// When the application was submitted, in milliseconds since 1970.
     pub(crate) time: u64,
     /// `pending`, or the outcome of the action that decides it.
     pub(crate) state: String,

@@ -1,4 +1,4 @@
-//! What the desk reads at its start, and again on SIGHUP.
+//! The settings that the desk reads at its start, and again on SIGHUP.
 
 use std::path::Path;
 

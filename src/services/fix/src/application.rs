@@ -41,13 +41,13 @@ struct Handler<'a, 'm> {
     message: &'a RawMessage<'m>,
     state: &'a mut State,
     seq_num: u64,
-    /// Whether it has `PossDupFlag` or `PossResend`.
+    /// Whether the message has `PossDupFlag` or `PossResend`.
     is_resend: bool,
     /// Whether another gateway may have answered it.
     is_doubted: bool,
-    /// Whether it arrived while the firm was stopped.
+    /// Whether the message arrived while the firm was stopped.
     has_met_stop: bool,
-    /// That of its placeholder, if it was deferred.
+    /// The key of the message's placeholder, if it was deferred.
     key: Cell<Option<RequestKey>>,
 }
 
@@ -76,7 +76,8 @@ impl Session {
             }
         };
         if self.access.is_drop_copy() {
-            // Its firm's other sessions may have been told of more.
+            // A drop copy's answer must not be older than the reports that its firm's other
+            // sessions have got.
             self.log_follower().catch_up().await;
         }
         let is_handled = loop {
@@ -293,7 +294,8 @@ impl Handler<'_, '_> {
             }
             return Ok(());
         }
-        // It was carried out then. One that was not is rejected below, for its unknown order.
+        // A resend of a replace that was carried out on the previous day is ignored. One that was
+        // not carried out is rejected below, for its unknown order.
         if self.is_of_previous_day(original) && self.may_be_of_previous_day(id) {
             return Ok(());
         }
@@ -336,8 +338,8 @@ impl Handler<'_, '_> {
                             orders were entered since; send a new mass cancel if needed";
                 return rejected(reject::OTHER, text);
             }
-            // One that fills a gap is in its place, unless a lost gateway has answered it in the
-            // night: the later messages are still to come.
+            // A resend that fills a gap is still in sequence, because the later messages are yet to
+            // come. The exception is one that a lost gateway may have answered between two days.
             if (flag(self.message, 97) && self.has_later_orders()) || self.has_later_day() {
                 let text = "this resend is not executed, because orders may have been entered \
                             since its TransactTime(60); send a new mass cancel if needed";
@@ -474,7 +476,7 @@ impl Handler<'_, '_> {
         if self.is_resend {
             let requests = &self.session.session_state().requests;
             if !requests.has_synced() {
-                // It may be in the log after all, so it waits until the view is complete.
+                // The request may be in the log after all, so it waits until the view is complete.
                 return Ok(());
             }
             requests.refusals.check_resend(id, self.is_doubted)?;

@@ -114,7 +114,7 @@ impl Connection {
     }
 }
 
-/// What a logon was accepted for.
+/// The address and the secret with which a logon was accepted.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Grant {
     pub(crate) address: IpAddr,
@@ -135,15 +135,15 @@ pub(crate) struct Driver<'a> {
     stopped_through: AtomicU64,
 }
 
-/// What becomes of an inbound message under the limit of a stopped firm.
+/// The treatment of an inbound message under the rate limit of a stopped firm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Admission {
     /// The firm is not stopped.
     Unlimited,
     Charged,
-    /// It takes its `MsgSeqNum`, and the application does not get it.
+    /// The message uses up its `MsgSeqNum`, and the application does not get it.
     Unanswered,
-    /// It ends the session.
+    /// The message ends the session.
     Refused,
 }
 

@@ -32,7 +32,7 @@ use crate::session_state::SessionState;
 use crate::settings::{self, Policy, Settings};
 use crate::takeover::{Host, Seat};
 
-/// What the command line and the node's configuration say.
+/// The options from the command line and the node's configuration.
 #[derive(Debug)]
 pub(crate) struct Options {
     pub(crate) comp_id: String,

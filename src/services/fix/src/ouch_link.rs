@@ -40,7 +40,7 @@ const LATE: Rejection = Rejection::new(
     "the request has waited in the gateway for more than 1 s, and was not forwarded",
 );
 
-/// What a session keeps for its requests.
+/// The state that a session keeps for its requests.
 #[derive(Debug)]
 pub(crate) struct LinkState {
     requests: mpsc::Sender<RequestKey>,

@@ -51,7 +51,7 @@ pub(crate) struct CursorFile {
     covered: AtomicU64,
 }
 
-/// What the cursor file says at startup.
+/// The contents of the cursor file at startup.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Stored {
     cursor: Option<Cursor>,

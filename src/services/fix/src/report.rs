@@ -121,7 +121,7 @@ pub(crate) struct OrderReject {
     /// An `OrdRejReason`.
     pub(crate) reason: u32,
     pub(crate) text: Cow<'static, str>,
-    /// Whether it answers an `OrderStatusRequest`.
+    /// Whether the reject answers an `OrderStatusRequest`.
     pub(crate) is_status: bool,
 }
 
@@ -160,7 +160,7 @@ pub(crate) struct MassCancelReport {
     pub(crate) kind: u8,
     /// `TotalAffectedOrders`; `None` if the request was rejected.
     pub(crate) affected: Option<u32>,
-    /// Whether it answers a resend, and so does not report the event in its turn.
+    /// Whether the report answers a resend, and so is not in the order of the log.
     pub(crate) is_repeated: bool,
     pub(crate) text: Cow<'static, str>,
 }
@@ -240,7 +240,7 @@ impl Report {
         }
     }
 
-    /// Whether it has `PossResend` by itself.
+    /// Whether the report has `PossResend` by itself.
     pub(crate) fn is_repeated(&self) -> bool {
         match self {
             Self::OrderReject(reject) => reject.echo.first().is_some_and(|(tag, _)| *tag == 97),

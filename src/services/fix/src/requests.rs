@@ -38,7 +38,7 @@ pub(crate) enum Request {
 }
 
 impl Request {
-    /// Whether it makes an order if it is accepted.
+    /// Whether the request makes an order if it is accepted.
     pub(crate) const fn makes_order(&self) -> bool {
         matches!(self, Self::Enter(..) | Self::Replace(..))
     }

@@ -15,7 +15,7 @@ use serde::Deserialize;
 
 use crate::Failure;
 
-/// What a session is. A reload cannot change it.
+/// The fixed settings of a session, which a reload cannot change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Settings {
     /// The broker's `SenderCompID`.

@@ -53,8 +53,8 @@ impl Place {
         }
     }
 
-    /// What uses the setting, so that it must not go back to `original`: a card that a process has
-    /// opened, or huge pages beyond the original number.
+    /// The user of the setting, which keeps it from going back to `original`: a card that a process
+    /// has opened, or huge pages beyond the original number.
     pub(crate) fn user(&self, host: &Host, original: &str) -> Option<String> {
         match self {
             Self::Driver(address) => users::of_card(host, address),

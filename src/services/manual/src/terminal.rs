@@ -49,7 +49,7 @@ pub fn width(text: &str) -> usize {
     visible(text).count()
 }
 
-/// The beginning of a text that fits into so many columns.
+/// The beginning of a text that fits into this many columns.
 #[must_use]
 pub fn cut(text: &str, columns: usize) -> &str {
     visible(text).nth(columns).map_or(text, |end| &text[..end])

@@ -16,7 +16,7 @@ pub(crate) struct Day {
     pub(crate) date: u32,
     /// The last event and the last command before the day.
     pub(crate) before: (u64, u64),
-    /// Its own last ones; zero while it is open.
+    /// The day's own last event and last command; zero while it is open.
     pub(crate) end: (u64, u64),
 }
 

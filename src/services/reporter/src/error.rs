@@ -31,7 +31,7 @@ pub enum ReportError {
         path: PathBuf,
         /// The event.
         sequence: u64,
-        /// What is wrong.
+        /// A description of the problem.
         what: String,
     },
     /// The log is still empty.
@@ -88,7 +88,7 @@ pub enum ReportError {
     Archive {
         /// The archive of a day, or its manifest.
         path: PathBuf,
-        /// What is wrong.
+        /// A description of the problem.
         what: String,
     },
     /// No database is named.
@@ -157,7 +157,7 @@ pub enum ReportError {
         database: Location,
         /// The first order with a gap.
         order: u64,
-        /// What is wrong.
+        /// A description of the problem.
         what: String,
         /// The number of gaps, of all orders.
         gaps: u64,
@@ -174,7 +174,7 @@ pub enum ReportError {
         database: Location,
         /// The date of the first such day, YYYY-MM-DD.
         date: String,
-        /// That of the last.
+        /// The date of the last such day.
         last: String,
         /// A table that lacks it, or `rows` for all.
         table: String,
@@ -201,7 +201,7 @@ pub enum ReportError {
     NotArchived {
         /// The archive.
         path: PathBuf,
-        /// What is missing.
+        /// The missing part.
         what: String,
     },
     /// An old day stays in the database, because it has no sound copy.
@@ -212,7 +212,7 @@ pub enum ReportError {
     NoCopy {
         /// The place of the copy.
         path: PathBuf,
-        /// What is wrong.
+        /// A description of the problem.
         what: String,
     },
     /// Days are loaded only into an empty database.

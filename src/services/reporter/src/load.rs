@@ -80,7 +80,7 @@ impl Load<'_> {
         let until = source.until;
         let intake = Intake::new(source, places, at.as_ref());
         let mut reporter = Reporter::with(store, intake, at, archive)?;
-        // So it tells no node.
+        // A load must not report its days to a node as stored.
         reporter.hold_days();
         if let Some(firms) = firms {
             reporter.choose_firms(firms)?;

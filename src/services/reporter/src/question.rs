@@ -76,7 +76,7 @@ impl Span {
         format!("day IN ({})", days.join(", "))
     }
 
-    /// Its days and the next, which cancels or carries their orders.
+    /// The span's days and the next one, which cancels or carries their orders.
     pub(crate) const fn with_next_day(self) -> (i64, i64) {
         (self.days.0, self.days.1.saturating_add(1))
     }
@@ -100,7 +100,7 @@ impl Statement {
 pub(crate) enum Search {
     InFile,
     OnServer,
-    /// Its firm has no executions.
+    /// The account's firm has no rows of executions, so the search must scan.
     Scan,
 }
 
@@ -176,12 +176,12 @@ impl Question {
         }
     }
 
-    /// Whether it reads the rows that only chosen firms have.
+    /// Whether the query reads the rows that only chosen firms have.
     pub(crate) const fn is_of_orders(self) -> bool {
         self.is_of_events() && !matches!(self, Self::Trades | Self::Audit)
     }
 
-    /// Whether it asks for the present balances.
+    /// Whether the query asks for the current balances.
     pub(crate) fn is_of_now(self, filter: &Filter) -> bool {
         matches!(self, Self::Positions | Self::Cash) && filter.from.or(filter.to).is_none()
     }

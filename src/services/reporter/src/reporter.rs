@@ -31,7 +31,7 @@ pub struct Reporter {
     written: Option<PositionRow>,
     /// The position up to which the event log is in the database.
     stored: Position,
-    /// Whether it was the end of the log at some time.
+    /// Whether the reporter has ever reached the end of the log.
     has_caught_up: bool,
     /// The next transactions: one that is not known to be committed, and one that was prepared
     /// meanwhile, or the reason why it could not be.

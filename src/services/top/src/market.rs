@@ -62,7 +62,7 @@ pub struct Session {
     pub firm: FirmCode,
     /// The kind of port.
     pub kind: Option<PortKind>,
-    /// Whether it is logged in.
+    /// Whether the session is logged in.
     pub is_up: bool,
     /// Log time of the last login or of the end of the session; zero if there was none.
     pub since: Nanos,

@@ -87,7 +87,7 @@ pub(crate) fn run(Args { address, token, place }: &Args) -> Result<(), Failure> 
                     let _ = fs::remove_dir(folder);
                 }
             }
-            // Its sender is not authenticated.
+            // The sender of the refusal is not authenticated, so its text is sanitized.
             let shown = refusal.chars().filter(|c| !c.is_control()).take(REFUSAL_CHARS_MAX);
             return Err(format!("{address} refuses the join: {}", shown.collect::<String>()).into());
         }

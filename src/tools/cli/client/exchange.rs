@@ -32,7 +32,7 @@ pub(super) enum Item {
     Failed(ClientError),
 }
 
-/// What the exchange does with open orders after the session ends.
+/// The exchange's treatment of open orders after the session ends.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Disconnect {
     pub(super) orders: DisconnectPolicy,

@@ -25,7 +25,7 @@ pub(super) struct Order {
     pub(super) open: Quantity,
     /// Whether its last change was a cancel or a replace, not an execution.
     pub(super) is_canceled: bool,
-    /// When it was accepted, in nanoseconds since midnight.
+    /// When the order was accepted, in nanoseconds since midnight.
     timestamp: u64,
     time_in_force: u8,
     display: u8,

@@ -11,7 +11,7 @@ use super::Args;
 
 /// A source of MoldUDP64 packets.
 pub(super) trait Line {
-    /// What was joined, in words that follow "joined".
+    /// Describes the line, in words that follow "joined".
     fn describe(&self) -> String;
 
     /// Waits up to `timeout` for the next packet.

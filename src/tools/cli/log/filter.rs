@@ -81,7 +81,7 @@ struct Filter<'a> {
     about: Option<About>,
 }
 
-/// What identifies the records about an instrument.
+/// The keys that identify the records about an instrument.
 #[derive(Debug)]
 struct About {
     symbol: Symbol,

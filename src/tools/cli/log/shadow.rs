@@ -99,7 +99,8 @@ pub(crate) fn start_shadow(config: &Config) -> Option<StartShadow> {
     let start = move || {
         let mut command = Command::new("/proc/self/exe");
         command.arg0("rialto").args(["log", "replay"]).arg(&commands);
-        // It does not end when the log does: the node's thread that watches over it stops it.
+        // The shadow engine does not end when the log does: the node's thread that supervises it
+        // stops it.
         command.args(["--follow", "--wait"]);
         command.arg("--snapshot").arg(&snapshots.directory);
         command.args(["--every", &snapshots.every_commands.to_string()]);

@@ -83,7 +83,7 @@ impl Trading {
 
 /// The line that tells a broker to begin.
 pub(super) const GO: &str = "go";
-/// What a broker prints when it may be told to begin.
+/// The line that a broker prints when it may be told to begin.
 pub(super) const READY: &str = "ready";
 
 const LOGIN_MAX: Duration = Duration::from_secs(10);
@@ -159,7 +159,7 @@ fn credentials(args: &Args) -> Result<Credentials, BrokerError> {
 struct Broker {
     session: SessionClient,
     desk: Desk,
-    /// What has happened since the last report.
+    /// The counts since the last report.
     tally: Tally,
     start: Instant,
     last_heard: Duration,

@@ -24,7 +24,7 @@ pub(super) fn subscriber(args: &Args, files: &Files) -> Result<Command, LabError
     command.args(["feed", "--group", &FEED.to_string(), "--interface", BROKERS_ADDRESS]);
     command.args(["--quiet", "--from-start", "--json", "--books-out"]).arg(&files.feed_books);
     match args.drop {
-        // What a gap does is shown by a subscriber that does not recover.
+        // A subscriber that does not recover shows the effect of a gap.
         Some(datagram) => command.args(["--drop", &datagram.to_string()]),
         None => command.args(["--recover", FEED_REQUESTS]),
     };

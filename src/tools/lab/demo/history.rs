@@ -26,7 +26,7 @@ use crate::rng::Rng;
 
 /// Symbols with a past: those that the page can list.
 const SYMBOLS_MAX: usize = 100;
-/// Each has a trade so often.
+/// Each symbol has a trade at this interval.
 const INTERVAL: Duration = Duration::from_secs(12);
 /// The first broker's port, in a channel that the broker does not use.
 const PORT: PortId = PortId(1);

@@ -1,4 +1,4 @@
-//! The demo's market: so many symbols, a firm with an account and a port for each broker, for
+//! The demo's market: some symbols, a firm with an account and a port for each broker, for
 //! whoever trades along and for whoever opens the web page, and an operator. All but the page's
 //! visitor are so rich that no order is ever refused for want of money.
 
@@ -13,7 +13,7 @@ use rialto_traders::{Instrument, ROUND_LOT, company};
 use crate::local::custom::{listed, number, rows, word};
 use crate::network::files::MarketFile;
 
-/// What of the demo's market is variable.
+/// The variable parts of the demo's market.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct DemoMarket {
     pub(super) symbols: u64,
@@ -23,7 +23,7 @@ pub(super) struct DemoMarket {
 /// A million million: above 20,000 live orders of 500 shares at the highest price.
 const CASH: &str = "1000000000000.00";
 const SHARES: u64 = 1_000_000_000_000;
-/// What a visitor has: enough to try everything, and little enough to look at.
+/// A visitor's cash: enough to try everything, and a number that is easy to read.
 const VISITOR_CASH: &str = "1000000.00";
 const VISITOR_SHARES: u64 = 1_000;
 /// Open orders of all brokers, and of the guest, within a node's usual room.

@@ -93,7 +93,8 @@ pub struct Args {
 
 /// Seconds and rate of a demo that shows what the exchange can do and ends.
 const SHORT: (u32, u32) = (60, 20_000);
-/// Of one that goes on while somebody looks at it: whatever is traded stays in the logs.
+/// Seconds and rate of a demo that runs while somebody watches. The rate is lower, because all that
+/// is traded stays in the logs.
 const LONG: (u32, u32) = (86_400, 2_000);
 /// Minutes that fill a chart.
 const HISTORY: u64 = 120;
@@ -110,7 +111,7 @@ impl Args {
         self.history.unwrap_or(if self.is_endless() && self.drop.is_none() { HISTORY } else { 0 })
     }
 
-    /// Whether it goes on until somebody ends it.
+    /// Whether the demo goes on until somebody ends it.
     fn is_endless(&self) -> bool {
         self.duration.is_none() && io::stdout().is_terminal()
     }
@@ -118,8 +119,8 @@ impl Args {
 
 const BACKEND: Backend = if cfg!(feature = "dpdk") { Backend::Dpdk } else { Backend::Kernel };
 
-/// For `rialto sandbox`: the market in which so many of the demo's brokers trade, its symbols, and
-/// the orders that the brokers may have open.
+/// For `rialto sandbox`: the market in which this many of the demo's brokers trade, its symbols,
+/// and the orders that the brokers may have open.
 #[doc(hidden)]
 #[must_use]
 pub fn brokers_market(symbols: u64, brokers: u64) -> (MarketFile, Vec<String>, u64) {

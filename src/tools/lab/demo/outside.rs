@@ -20,7 +20,7 @@ use crate::scratch::{Scratch, remove_abandoned};
 
 /// Log bytes for each Enter message, cancels and fills included, and generously.
 const BYTES_PER_ORDER: u64 = 768;
-/// What the two logs hold in reserve, in segments of 64 MiB: what is written and what comes next.
+/// The space that the two logs reserve: each has two segments of 64 MiB, the current and the next.
 const RESERVE_BYTES: u64 = 4 << 26;
 /// The most that an endless demo writes to a disk.
 const ENDLESS_DISK_BYTES: u64 = 4 << 30;
@@ -45,7 +45,7 @@ pub(super) fn run(args: &Args) -> Result<(), DemoError> {
     };
     if !status.success() {
         if status.code().is_none() {
-            // It had no time to say so itself.
+            // The inner process had no time to say so itself.
             eprintln!("demo: its inner process was ended by {status}");
         }
         return Err(DemoError::Inside);

@@ -1,4 +1,4 @@
-//! What the demo counts: a broker's second as one line of JSON, the sum of all, and the result.
+//! The demo's figures: a broker's second as one line of JSON, the sum of all, and the result.
 //! Histograms travel as their buckets, so the sum is exact: percentiles are never averaged.
 
 use std::fmt;
@@ -28,7 +28,7 @@ pub(super) fn line(tally: &Tally) -> String {
 /// The sum of what brokers printed, over the whole run and over the current second.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Totals {
-    /// Of the seconds that have ended.
+    /// The sum of the seconds that have ended.
     pub(super) run: Tally,
     pub(super) second: Tally,
 }
@@ -92,7 +92,7 @@ pub(super) struct NodeTime {
 }
 
 impl NodeTime {
-    /// Of the last second.
+    /// The node's times in the last second.
     pub(super) fn recent(counters: &CounterReader) -> Self {
         Self::read(counters, "latency.recent.")
     }
@@ -115,7 +115,7 @@ impl NodeTime {
     }
 }
 
-/// What the feed's subscriber found.
+/// The result of the feed's subscriber.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct FeedResult {
     /// The last message that is in its books.

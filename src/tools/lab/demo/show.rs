@@ -23,7 +23,8 @@ use super::{Args, DemoError, broker, clients, commands, page, say};
 use crate::local::write_notice;
 use crate::network::{self, Children, LabError, ProcessId, Said};
 
-/// What node and brokers say when they may be used, and what the subscriber's line begins with.
+/// The line that node and brokers print when they are ready, and the prefix of the subscriber's
+/// line.
 const READY: &str = broker::READY;
 const FEED_READY: &str = "joined ";
 
@@ -33,7 +34,7 @@ const START_MAX: Duration = Duration::from_mins(1);
 const END_MAX: Duration = Duration::from_mins(1);
 /// Until the last events have left the node.
 const QUIET: Duration = Duration::from_millis(500);
-/// Brokers report each second; so long after it, all of them have been heard.
+/// Brokers report each second; this long after it, all of them have been heard.
 const HEARING: Duration = Duration::from_millis(150);
 /// Interval at which the stop flag is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -89,13 +90,13 @@ struct Show<'a> {
     /// The node's.
     counters: CounterReader,
     subscriber: ProcessId,
-    /// What serves the web page, if it is there.
+    /// The server of the web page, if it is installed.
     page: Option<Companion>,
     /// Over memif there is one, which is also the subscriber.
     brokers: Vec<ProcessId>,
     duration: Duration,
     totals: Totals,
-    /// What the subscriber said last.
+    /// The subscriber's last report.
     feed: FeedResult,
     screen: Screen,
 }
@@ -205,7 +206,7 @@ impl<'a> Show<'a> {
                 return Err(self.children.slow(trading[0], "end", END_MAX).into());
             }
         }
-        // What came after the last whole second.
+        // Reports the rest after the last whole second.
         self.say_second(start);
         Ok(())
     }
@@ -277,7 +278,7 @@ impl<'a> Show<'a> {
         self.await_end(self.subscriber)
     }
 
-    /// Reads the output of the processes for so long, or until `enough`.
+    /// Reads the output of the processes for this long, or until `enough`.
     fn listen(&mut self, limit: Duration, enough: impl Fn(&Self) -> bool) -> Result<(), DemoError> {
         let deadline = Instant::now() + limit;
         while !enough(self) {

@@ -26,15 +26,15 @@ pub(super) struct Status {
     setting: String,
     /// Whether threads spin, as a sentence.
     spinning: Option<String>,
-    /// Whether they should, and cannot.
+    /// Whether threads should spin, but lack the cores.
     lacks_cores: bool,
     elapsed: Duration,
-    /// Of each second; latencies are in nanoseconds.
+    /// One value for each second; latencies are in nanoseconds.
     orders: Series,
     trades: Series,
     median: Series,
     p99: Series,
-    /// Of the last second.
+    /// The node's times in the last second.
     node: NodeTime,
     /// In the order of [`TOTALS`].
     totals: [u64; 5],
@@ -50,7 +50,7 @@ pub(super) enum Phase {
 /// A row of the terminal.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) enum Row {
-    /// It is cut at the edge.
+    /// A line, which is cut at the edge of the screen.
     Line(String),
     /// The terminal wraps it, so that it can be clicked or copied as one.
     Whole(String),
@@ -113,7 +113,7 @@ impl Status {
         self.elapsed = elapsed;
     }
 
-    /// What is measured, for output that is no display.
+    /// Describes the measured setting, for output that is no display.
     pub(super) fn setting_lines(&self) -> Vec<String> {
         let network = format!("{}. {}", self.setting, self.backend.caveat());
         [network].into_iter().chain(self.spinning.clone()).collect()
@@ -160,7 +160,7 @@ impl Status {
             warning.map(|line| style.paint("1", Some(ORANGE), &format!("! {}", message(line))));
         let notice = warning.map_or_else(|| rule.clone(), Row::Line);
         let mut free = height;
-        // Takes room for these rows, if so many more are left for the figures.
+        // Takes room for these rows, if this many more are left for the figures.
         let mut take = |rows: Vec<Row>, more: usize| {
             let rows = if rows.len() + more <= free { rows } else { Vec::new() };
             free -= rows.len();

@@ -35,7 +35,7 @@ pub(super) struct AeronSubscriber {
     books: PathBuf,
 }
 
-/// What the subscriber has received and built.
+/// The messages that the subscriber has received, and the books that it has built.
 pub(super) struct Subscribed {
     /// The last line of `rialto feed --json`.
     pub(super) summary: Value,

@@ -29,8 +29,9 @@ const REPLAYED: Duration = Duration::from_secs(1);
 /// Time limit for the remaining acknowledgements when the drill ends.
 const END_MAX: Duration = Duration::from_secs(30);
 
-/// A broker places every so many-th order away from the market, up to this order number
-/// and at one of so many prices, so that the books that are compared are not empty.
+/// A broker places one order in `QUOTE_EVERY` away from the market, up to order number
+/// `QUOTES_UNTIL` and at one of `QUOTE_LEVELS` prices, so that the books that are compared are not
+/// empty.
 const QUOTE_EVERY: u32 = 25;
 const QUOTES_UNTIL: u32 = 25_000;
 const QUOTE_LEVELS: u32 = 20;

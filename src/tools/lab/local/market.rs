@@ -44,7 +44,7 @@ pub struct Market {
 }
 
 impl Market {
-    /// Adds users to a market that has so many accounts and open orders.
+    /// Adds users to a market that has this many accounts and open orders.
     pub fn with_users(
         mut file: MarketFile,
         symbols: &[String],
@@ -101,7 +101,7 @@ impl Market {
 }
 
 impl Participant {
-    /// Adds it to a market, with `cash`, so many `shares` of each symbol, and room for `orders`.
+    /// Adds it to a market, with `cash`, `shares` shares of each symbol, and room for `orders`.
     pub fn add_to(
         self,
         file: &mut MarketFile,

@@ -273,7 +273,8 @@ impl Local {
         self.children.pid(self.node)
     }
 
-    /// Waits so long. Fails if the node has ended. The exchange goes on without a trader that has.
+    /// Waits this long. Fails if the node has ended. The exchange goes on without a trader that
+    /// has.
     pub fn watch(&mut self, time: Duration) -> Result<()> {
         match self.children.next_said(time) {
             Some((process, Said::End)) if self.traders.contains(&process) => {

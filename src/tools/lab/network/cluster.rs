@@ -43,7 +43,7 @@ impl Cluster {
         Self::begin_with(setup, dir, logs, |text| text)
     }
 
-    /// The same with configurations that `adapt` changes.
+    /// Begins a cluster with configurations that `adapt` changes.
     pub(crate) fn begin_with(
         setup: &Setup,
         dir: &Path,
@@ -54,7 +54,7 @@ impl Cluster {
         Self::begin_running(program, setup, dir, logs, adapt)
     }
 
-    /// The same with nodes that run `program`.
+    /// Begins a cluster whose nodes run `program`.
     pub fn begin_running(
         program: Program,
         setup: &Setup,

@@ -1,4 +1,4 @@
-//! What brokers count: the outcomes of their orders, and the times until they were accepted.
+//! The brokers' statistics: the outcomes of their orders, and the times until they were accepted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
 
-/// What has happened to the orders of some brokers in some time.
+/// The outcomes of some brokers' orders in a period.
 #[derive(Clone, Debug, Default)]
 pub struct Tally {
     /// The outcomes.
@@ -29,7 +29,7 @@ impl Tally {
     }
 }
 
-/// What happened to one broker since its last line, or to all brokers since the start.
+/// The counts of one broker since its last line, or of all brokers since the start.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Counts {

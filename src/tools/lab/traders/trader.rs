@@ -21,7 +21,7 @@ pub struct Instrument {
     pub tick_size: u64,
     /// Where its price begins, in ticks.
     pub reference_ticks: u64,
-    /// Its orders have a multiple of so many shares.
+    /// Its orders have a multiple of this many shares.
     pub lot: u64,
 }
 
@@ -76,25 +76,25 @@ struct OwnOrder {
 /// A broker's orders resting in one instrument; the oldest beyond that are canceled. It bounds
 /// the exchange's book and the broker's own tables.
 const RESTING_MAX: usize = 12;
-/// Of a hundred orders, those that cross the spread.
+/// The percentage of orders that cross the spread.
 const CROSSING_PERCENT: u64 = 15;
-/// Of a hundred crossing orders, those that are immediate or cancel.
+/// The percentage of crossing orders that are immediate or cancel.
 const IMMEDIATE_PERCENT: u64 = 50;
-/// Of a hundred orders, those with which another is canceled.
+/// The percentage of orders with which another one is canceled.
 const CANCEL_PERCENT: u64 = 50;
-/// Passive orders lie within so many ticks behind the touch.
+/// Passive orders lie within this many ticks behind the touch.
 const DEPTH_TICKS: u64 = 8;
-/// Crossing orders reach so many ticks beyond the price.
+/// Crossing orders reach this many ticks beyond the price.
 const REACH_TICKS: u64 = 4;
 /// The usual lot, in shares.
 pub const ROUND_LOT: u64 = 100;
-/// A market maker quotes so many prices on each side: twenty, and some for those that trade away.
+/// A market maker quotes this many prices on each side: twenty, and some for those that trade away.
 const LEVELS: u64 = 24;
 /// The prices on each side that a sandbox has before it is ready.
 const OPENING_LEVELS: u64 = 8;
-/// Of a hundred passive orders, those that may be quotes.
+/// The percentage of passive orders that may be quotes.
 const QUOTE_PERCENT: u64 = 80;
-/// The first so many instruments have a market maker.
+/// This many instruments, from the first, have a market maker.
 const MADE_MAX: usize = 500;
 /// Instruments that a market maker tries for one order.
 const INSTRUMENTS_TRIED_MAX: usize = 4;
@@ -275,7 +275,7 @@ impl Trader {
     }
 }
 
-/// So many bids and offers around a price, the nearest first.
+/// This many bids and offers around a price, the nearest first.
 fn ladder(index: usize, middle: u64, levels: u64) -> impl Iterator<Item = Quote> {
     (0..levels).flat_map(move |away| {
         [(index, true, middle.saturating_sub(away).max(1)), (index, false, middle + 1 + away)]

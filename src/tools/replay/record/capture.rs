@@ -19,7 +19,7 @@ const UDP: u8 = 17;
 #[derive(Clone, Copy)]
 enum Link {
     Ethernet,
-    /// IPv4 follows a header of so many bytes.
+    /// IPv4 follows a header of this many bytes.
     Fixed(usize),
 }
 
@@ -84,7 +84,7 @@ impl Capture {
     }
 }
 
-/// What a frame has of a UDP payload, and the payload's whole length.
+/// The captured part of a frame's UDP payload, and the payload's whole length.
 fn udp_payload(link: Link, frame: &[u8]) -> Option<(&[u8], usize)> {
     let packet = match link {
         Link::Fixed(header) => frame.get(header..)?,

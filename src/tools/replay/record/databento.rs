@@ -18,7 +18,7 @@ use super::table::Table;
 use super::{Action, Message, Parser, Removal, Side, Symbols, Terms};
 use crate::units::{DECIMALS, fixed, parse_clock};
 
-/// Raw prices have nine decimals: so many of their units make one of ours.
+/// Raw prices have nine decimals: this many of their units make one of ours.
 const RAW_UNITS: u64 = 100_000;
 /// The most rows that are read ahead to find the end of an event.
 const EVENT_ROWS_MAX: usize = 16_384;
@@ -256,7 +256,7 @@ impl Databento {
         Ok(EVENT_ROWS_MAX)
     }
 
-    /// Takes from the cancels among so many rows the unfilled shares that a trade has reached.
+    /// Takes from the cancels among this many rows the unfilled shares that a trade has reached.
     fn take_unfilled(&mut self, book: usize, count: usize) -> Vec<Row> {
         let (mut cancels, mut staying) = (Vec::new(), HashMap::<u64, u32>::new());
         let (mut lowest_sale, mut highest_buy) = (u32::MAX, 0);
@@ -336,7 +336,7 @@ impl Parser for Databento {
         }
         if let Some((Row { number, time, book, side, price, shares, .. }, has_fills)) = self.trade {
             if let Some(fill) = row.as_mut().filter(|row| row.action == b'F' && row.book == book) {
-                // So `--from` and `--to` never part a trade from its fills.
+                // A fill gets its trade's time, so that `--from` and `--to` never separate the two.
                 fill.time = time;
             } else {
                 (self.trade, self.number) = (None, number);

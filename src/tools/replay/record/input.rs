@@ -34,7 +34,7 @@ const UNKNOWN: &str = "is not LOBSTER (6 columns of numbers), Databento MBO (DBN
     or ITCH 5.0 (binary file or pcap)";
 /// Rows before the header or the first message, such as a title.
 const PREAMBLE_MAX: usize = 10;
-/// A row with so many numbers is neither.
+/// A row with this many numbers is neither.
 const NUMBERS_MIN: usize = 3;
 /// Six, and in newer files the firm.
 const LOBSTER_COLUMNS_MAX: usize = 7;
@@ -63,7 +63,7 @@ impl Input {
         Self::of(path, metadata.len(), File::open(path).map_err(failed)?)
     }
 
-    /// Reads `stream`, which has so many bytes, as the file at `path`.
+    /// Reads `stream`, which has this many bytes, as the file at `path`.
     pub(crate) fn of(
         path: &Path,
         bytes: u64,

@@ -10,7 +10,7 @@ use super::input::{Bytes, has_ended, read_exact};
 use super::{Action, Message, Parser, Removal, Side, Symbols, Terms};
 use crate::repairs::Repair;
 
-/// What a file has next.
+/// The next item of a file.
 pub(super) enum Framed<'a> {
     Message(&'a [u8]),
     /// Messages are missing.
@@ -142,7 +142,7 @@ impl Locates {
                 let (price, shares) = (m.price.get(), m.shares.get());
                 (m.header, None, Ok(Action::Replace { id, new_id, price, shares }))
             }
-            // Its side is always B.
+            // The side of this message is always B.
             Itch::Trade(m) => {
                 let (price, shares) = (m.price.get(), m.shares.get());
                 (m.header, Some(m.symbol), Ok(Action::Hidden { side: None, price, shares }))

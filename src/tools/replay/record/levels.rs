@@ -11,7 +11,7 @@ use crate::book::{Book, rank};
 
 /// Ids from here on stand for shares that only the book file has.
 const ANONYMOUS: u64 = 1 << 63;
-/// So many rows show whether the two files belong together.
+/// This many rows show whether the two files belong together.
 const SAMPLE: u64 = 100;
 
 pub(super) struct WithLevels {

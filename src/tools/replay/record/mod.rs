@@ -75,7 +75,7 @@ pub(crate) enum Removal {
     Fill,
 }
 
-/// What a message does to a book.
+/// The effect of a message on a book.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
     Add {
@@ -130,11 +130,11 @@ pub(crate) enum Message {
     Book(usize, Action),
     /// An action that the vendor's books imply. It belongs to the next message.
     Correction(usize, Action),
-    /// An auction traded so many shares of orders that the record does not show.
+    /// An auction traded this many shares of orders that the record does not show.
     Cross(u64),
-    /// It cannot be replayed.
+    /// The message cannot be replayed.
     LeftOut(Repair),
-    /// It changes none of the wanted books.
+    /// The message changes none of the wanted books.
     Other,
 }
 
@@ -173,7 +173,7 @@ impl Format {
         }
     }
 
-    /// What a [`Place`] counts.
+    /// The unit that a [`Place`] counts.
     pub(crate) const fn unit(self) -> &'static str {
         match self {
             Self::Itch => "message",
@@ -254,7 +254,7 @@ pub(crate) struct Record {
     ready: BinaryHeap<Reverse<(u64, usize)>>,
     /// Messages from this time on are not read.
     to: u64,
-    /// That time, once a message was found that it cuts off.
+    /// The time `to`, once a message was found that it cuts off.
     pub(crate) cut_at: Option<u64>,
     /// Whether the command has the option `--to`, which errors then advise.
     has_to: bool,

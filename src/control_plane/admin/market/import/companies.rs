@@ -33,7 +33,7 @@ pub(super) struct Import {
     pub(super) ticks: Vec<(u64, u64)>,
     pub(super) price_decimals: u8,
     pub(super) companies: Vec<Company>,
-    /// What was changed or left out.
+    /// Notes on the values that were changed or left out.
     pub(super) notes: Vec<String>,
 }
 
@@ -50,7 +50,7 @@ pub(super) struct Company {
     pub(super) is_test: bool,
 }
 
-/// What is the same for all rows of a table.
+/// The settings that apply to all rows of a table.
 struct Reading<'a> {
     /// The decimal mark; `None` if the table does not show it.
     mark: Option<char>,
@@ -273,7 +273,8 @@ fn shares(text: &str, lot: u32) -> Result<u32, String> {
     if text.is_empty() {
         return Ok(lot);
     }
-    // Of 1,000 and 1.000 the reading with a thousands separator is the larger.
+    // 1,000 and 1.000 are ambiguous. Reading the mark as a thousands separator gives the larger
+    // number.
     let units = ['.', ','].into_iter().filter_map(|mark| numbers::parse(text, mark).ok()).max();
     let whole = units.filter(|units| units.is_multiple_of(ONE * u64::from(lot)));
     let shares = whole.and_then(|units| u32::try_from(units / ONE).ok());
@@ -297,7 +298,7 @@ fn flag(text: &str) -> Result<bool, String> {
     }
 }
 
-/// The highest reference price with so many decimals: half of the highest price of an order.
+/// The highest reference price with this many decimals: half of the highest price of an order.
 const fn highest(decimals: u8) -> u64 {
     Price::MAX.0 / 2 * 10_u64.pow((DECIMALS_MAX - decimals) as u32)
 }

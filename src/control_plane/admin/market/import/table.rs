@@ -14,7 +14,7 @@ const TITLE_LINES_MAX: usize = 50;
 /// The last line of Nasdaq's directory begins with this.
 const NASDAQ_FOOTER: &str = "File Creation Time";
 
-/// What a column means.
+/// The meaning of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
 pub(super) enum Column {
     Symbol,

@@ -22,7 +22,7 @@ const ROW_BYTES: (usize, usize) = (450, 220);
 /// Maximum number of fills in a snapshot.
 const SNAPSHOT_FILLS: usize = 200;
 
-/// What a batch of events changed in one account.
+/// The changes that a batch of events made to one account.
 #[derive(Debug, Default)]
 struct News {
     orders: BTreeSet<OrderRef>,

@@ -278,7 +278,8 @@ pub(crate) async fn cancel(
         check_port(&state, &order)?;
         order.reference
     };
-    // Its owner cannot learn the id of a replacement in time.
+    // While the log is stalled, the owner cannot learn the id of an order's replacement. So this
+    // cancel also applies to a replacement.
     let has_replacement = !app.market.is_live()
         && order_entry.cancel_unread(account, Meant::Replacing(order)).await?;
     order_entry.submit(OrderRequest::Cancel { order }).await?;

@@ -126,7 +126,8 @@ async fn redeem(
     };
     let token = Token::parse(token, real_time()).ok_or_else(used)?;
     if app.sessions.issuer(&token, &app.keys).is_none() {
-        // Its key may be a moment old.
+        // The API key that issued the link may be so new that this server has not read it from the
+        // log yet.
         rows::catch_up().await;
     }
     let Some(issuer) = app.sessions.issuer(&token, &app.keys) else {

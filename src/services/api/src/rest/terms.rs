@@ -216,7 +216,7 @@ pub(super) fn refusal(
     }
 }
 
-/// What a replace asks for.
+/// The new terms that a replace asks for.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Amendment {
     stop: Option<Price>,

@@ -52,7 +52,8 @@ pub(crate) async fn open(
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     Extension(permit): Extension<Arc<Permit>>,
     upgrade: Option<Extension<OnUpgrade>>,
-    // It checks the handshake. Its own socket would run on the threads of the requests.
+    // This extractor only checks the handshake. Its own WebSocket is not used, because it would run
+    // on the threads that serve requests.
     _: WebSocketUpgrade,
     Parts { headers, extensions, .. }: Parts,
 ) -> Result<impl IntoResponse, ApiError> {

@@ -1,4 +1,4 @@
-//! What is wrong with a request is said with its status and its code, and nobody else notices.
+//! A bad request gets its status and error code, and does not affect other callers.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;

@@ -1,5 +1,5 @@
-//! What is written down is so: the examples of `docs/connecting` run, and the committed
-//! `OpenAPI` document is that of the program.
+//! The documentation is true: the examples of `docs/connecting` run, and the committed `OpenAPI`
+//! document is that of the program.
 
 use std::collections::HashSet;
 use std::fs;

@@ -85,7 +85,8 @@ pub(crate) fn with_history(scratch: &Scratch) -> (Site, impl Fn() + use<>) {
     let site = Site::with(&format!("api.arguments = ['--history', '{location}']"));
     let (logs, open) = (site.venue.logs(1), RefCell::new(None));
     let report = move || {
-        // It stays open, as in a venue: the confined server cannot create SQLite's shared memory.
+        // The database stays open, as in a venue: the confined server cannot create SQLite's shared
+        // memory.
         let mut open = open.borrow_mut();
         let reporter = open.get_or_insert_with(|| Reporter::open(&logs, &location).unwrap());
         while !reporter.step().unwrap().is_current() {}

@@ -1,4 +1,4 @@
-//! What a WebSocket tells.
+//! The messages of a WebSocket.
 
 use rialto_config::venue::Program;
 use rialto_site::process::memory;

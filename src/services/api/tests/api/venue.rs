@@ -28,7 +28,7 @@ pub(crate) fn at(venue: &Venue, host: u32, key: Option<&(String, String)>) -> Ca
     Caller::new(venue.address(host, Endpoint::Api), key.cloned())
 }
 
-/// What `rialto api key` with these words prints on this host.
+/// The output of `rialto api key` with these arguments on this host.
 #[track_caller]
 pub(crate) fn key_command(venue: &Venue, host: u32, words: &str) -> String {
     let words: Vec<_> = ["api", "key"].into_iter().chain(words.split(' ')).collect();

@@ -39,7 +39,7 @@ REPORTS = {
 
 
 def reported(venue: Venue, sessions: int) -> dict[str, Rows]:
-    """The rows of each view, once the reporter has so many whole sessions."""
+    """The rows of each view, once the reporter has this many whole sessions."""
     with closing(sqlite3.connect("file:venue/reporter/report.db?mode=ro", uri=True)) as database:
         database.row_factory = sqlite3.Row
         count = "SELECT count(DISTINCT day) FROM reconciliations"

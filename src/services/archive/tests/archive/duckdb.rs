@@ -9,7 +9,7 @@ use rialto_archive::rows::TradeRow;
 use crate::scratch::ended_day;
 use crate::{rows_of, said};
 
-/// What `hwconfig/setup.sh test` installs.
+/// The interpreter that `hwconfig/setup.sh test` installs.
 const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/bin/python3");
 
 #[test]

@@ -556,7 +556,8 @@ impl Ledger {
             if !self.orders.contains_key(&next)
                 && let Some(spilled) = self.spill.order(next)
             {
-                // It stays in memory: a checkpoint relies on the stored row as it is.
+                // The changed order stays in memory, because a checkpoint relies on the stored row
+                // as it is.
                 self.orders.insert(next, Box::new(spilled));
             }
             let Some(order) = self.orders.get_mut(&next).map(|it| &mut it.order) else { break };

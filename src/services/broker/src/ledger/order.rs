@@ -26,7 +26,7 @@ pub struct Order {
     pub instrument: InstrumentId,
     /// Log time of its acceptance.
     pub time: Nanos,
-    /// Whether it buys.
+    /// Whether the order buys.
     pub is_buy: bool,
     /// A [`Side`].
     pub side: u8,
@@ -66,7 +66,7 @@ pub struct Details {
     pub predecessor: OrderRef,
     /// Why its last open shares were canceled.
     pub cancel_reason: Option<CancelReason>,
-    /// Whether it is canceled if it would take liquidity.
+    /// Whether the order is canceled if it would take liquidity.
     pub is_post_only: bool,
     /// Its OUCH display; `N` = hidden.
     pub display: u8,
@@ -81,7 +81,7 @@ pub struct Details {
     pub busted_before: u32,
     /// Its stop price and its end, as entered.
     pub conditions: Conditions,
-    /// Whether it is a stop order that was not triggered.
+    /// Whether this is a stop order that was not triggered.
     pub is_waiting: bool,
     /// The limit before a band changed it. Only known for an order with an id or with conditions.
     pub asked_price: Price,

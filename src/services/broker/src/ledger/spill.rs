@@ -21,7 +21,7 @@ const BATCH_MAX: usize = if cfg!(test) { 4 } else { 8_192 };
 /// that a firm may have by default stays below.
 const BACKLOG_MAX: usize = 1 << 18;
 
-/// Whose orders a gateway is asked for, and within what a client order id names an order.
+/// The owner by which a gateway looks up orders, and within which a client order id is unique.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Scope {

@@ -36,7 +36,7 @@ const SHORTER_MAX: Duration = Duration::from_secs(5);
 /// While no batch comes, the cursor is stored this often.
 const STORE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// What an audit log in a venue has besides its table.
+/// The state that an audit log in a venue has besides its table.
 #[derive(Debug)]
 pub(crate) struct Index {
     pub(crate) ledger: Ledger,
@@ -54,7 +54,8 @@ pub(crate) struct Index {
 impl AuditLog {
     /// Makes this audit log an index of a venue's log.
     pub(crate) fn indexing(mut self, ledger: Ledger) -> Result<Self, DeskError> {
-        // Its commits stay durable: retention and pruning remove the events that it is made from.
+        // Commits of this database stay durable, because retention and pruning remove the events
+        // that it is made from.
         self.connection.execute_batch(TABLES).map_err(self.failed())?;
         self.index = Some(Index {
             ledger,

@@ -345,7 +345,7 @@ impl Migration {
     }
 }
 
-/// What the event log says of requests: `None` = carried out, else the refusal.
+/// The results of requests in the event log: `None` = carried out, else the refusal.
 struct Results {
     /// The log time before which this host has no events.
     begins: u64,

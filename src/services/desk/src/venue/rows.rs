@@ -20,7 +20,7 @@ const OPEN_KEY: &str = "applications-key ";
 /// The key in the table `FACTS` from which the API takes the public key of applications.
 const SEAL_KEY: &str = "applications-key";
 
-/// What a host must know of the audit even if it lacks the notes.
+/// The audit data that a host must know even if it lacks the notes.
 #[derive(Debug, Serialize, Deserialize)]
 struct Audit {
     /// No note is before this event.

@@ -1,4 +1,4 @@
-//! What operations and supervision do, and its effect on the exchange.
+//! The actions of operations and supervision, and their effect on the exchange.
 
 use std::fs;
 

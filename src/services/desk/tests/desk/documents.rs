@@ -1,4 +1,4 @@
-//! What the manual shows is so.
+//! The manual's examples work as shown.
 
 use std::fs;
 use std::path::Path;

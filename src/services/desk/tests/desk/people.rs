@@ -1,4 +1,4 @@
-//! Who may do what, and what happens to texts of others.
+//! The rights of the staff, and the handling of texts that others have written.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -18,7 +18,7 @@ pub(crate) fn people(site: &Site) -> People {
     People::open(&database.unwrap_or(site.path("applications.db")).parse().unwrap()).unwrap()
 }
 
-/// Somebody applies, as through the API.
+/// Submits an application, as the API does.
 pub(crate) fn apply(site: &Site, name: &str) -> String {
     let key = if site.venue.config(1).venue().is_some() {
         let row = || site.registry(1).get::<String>(Table::FACTS, "applications-key").unwrap();

@@ -123,7 +123,7 @@ impl Site {
         self.separate = None;
     }
 
-    /// What another desk with the same files says.
+    /// The output of a second desk that is started with the same files.
     pub(crate) fn second_desk(&self) -> String {
         outcome(&mut self.desk_command()).unwrap_err()
     }

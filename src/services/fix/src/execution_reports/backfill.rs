@@ -19,7 +19,7 @@ use super::{LOG_TARGET, Port, ReportBuilder, Role};
 use crate::log_follower::LogFollower;
 use crate::session::Session;
 
-/// Whose orders are kept. Sessions are named by their indexes.
+/// The sessions whose orders are kept, by their indexes.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Attendance {
     /// The sessions that lack orders or reports of this date.

@@ -55,8 +55,8 @@ use crate::takeover::{Rows, Seat};
 /// The released name, which `RUST_LOG` filters match.
 const LOG_TARGET: &str = "rialto_fix::scribe";
 
-/// The resend of an order of an earlier day is ignored if it is among so many last ones, and
-/// otherwise rejected as stale.
+/// The resend of an order of an earlier day is ignored if it is among this many most recent orders,
+/// and otherwise rejected as stale.
 const LAST_IDS_MAX: usize = 16_384;
 
 /// The port of one of this gateway's sessions.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{LOG_TARGET, Port, ReportBuilder};
 use crate::session::Session;
 
-/// Whose reports a builder makes.
+/// The sessions for which a builder makes reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Role {
     /// All sessions but the drop copies.

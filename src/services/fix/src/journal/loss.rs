@@ -1,4 +1,4 @@
-//! What a broker must learn after the gateway has lost track of its reports.
+//! The notice that a broker must get after the gateway has lost track of its reports.
 //!
 //! It is kept in a file beside the journal, because the broker may log on only after further
 //! restarts. The first line is a number, and the rest is the notice.

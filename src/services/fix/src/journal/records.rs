@@ -47,7 +47,7 @@ pub(super) struct Recovered {
     pub(super) day: Day,
 }
 
-/// What opening found after the last valid record.
+/// The state of the file after its last valid record, when it was opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Condition {
     /// Nothing.

@@ -125,7 +125,7 @@ impl State {
                 break;
             }
         }
-        // What was retired before the start is for `recovery` to tell.
+        // Events that were retired before the start are no gap here: `recovery` reports them.
         self.reports.has_gap = false;
         self.defers_resends = self.is_replaying();
         Ok(())

@@ -61,7 +61,7 @@ impl Subscriptions {
         lock(&self.by_id).drain().for_each(|(_, (subscription, _))| subscription.abort());
     }
 
-    /// Why a subscription to so many books cannot be added, with the `MDReqRejReason`.
+    /// Why a subscription to this many books cannot be added, with the `MDReqRejReason`.
     fn obstacle(&self, id: &str, books: usize) -> Option<(char, &'static str)> {
         let mut known = lock(&self.by_id);
         known.retain(|_, (subscription, _)| !subscription.is_finished());

@@ -54,7 +54,7 @@ pub(crate) struct Now {
     pub(crate) time: Nanos,
 }
 
-/// Who speaks with whom, and in which version.
+/// The two parties of a session, and its version of FIX.
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
     pub(crate) version: Version,
@@ -143,7 +143,7 @@ struct Gap {
     /// The messages above the gap; `None` for one that was handled on arrival.
     held: BTreeMap<u64, Option<Vec<u8>>>,
     held_bytes: usize,
-    /// When it was last requested, or got smaller.
+    /// When the gap was last requested, or got smaller.
     since: Instant,
     attempts: u32,
 }

@@ -17,7 +17,7 @@ use crate::wire::{OutboundMessage, SOH, TRAILER_BYTES, find, push_field, push_fr
 pub(crate) struct Numbered {
     pub(crate) number: u64,
     pub(crate) kind: MsgType,
-    /// Where it is among the output's bytes.
+    /// The message's place among the output's bytes.
     pub(crate) place: Range<usize>,
     /// The event that it reports, or 0.
     pub(crate) event: u64,

@@ -46,7 +46,7 @@ pub(super) struct Tenure {
     after_notice: Option<u64>,
 }
 
-/// What a gateway knows when it claims a mark.
+/// The facts that a gateway knows when it claims a mark.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Claim {
     /// A number that no earlier owner had.

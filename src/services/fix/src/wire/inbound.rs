@@ -17,13 +17,13 @@ const HEAD_BYTES: usize = 1_024;
 const PREFIX_BYTES_MAX: usize = 40;
 const BEGIN: &[u8] = b"8=FIX";
 
-/// What a byte stream begins with.
+/// The item at the beginning of a byte stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Framed {
     /// A message of this size with correct length and checksum, or the head of a message that is
     /// too long. The rest of such a message then counts as garbled.
     Message(usize),
-    /// So many bytes that are no message.
+    /// This many bytes that are no message.
     Garbled(usize),
     /// More bytes are needed.
     Incomplete,

@@ -1,4 +1,5 @@
-//! What is wrong gets what the rules of FIX say, and nobody else notices.
+//! A bad message gets the answer that the rules of FIX prescribe, and does not affect other
+//! sessions.
 
 use std::io::Write as _;
 use std::net::TcpStream;

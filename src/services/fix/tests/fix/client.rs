@@ -62,7 +62,7 @@ impl Client {
         Self::quickfix_with("BeginString=FIX.4.4", login, address, directory)
     }
 
-    /// The same with other settings for the session's `version`.
+    /// `QuickFIX` with other settings for the session's `version`.
     pub(crate) fn quickfix_with(
         version: &str,
         (comp_id, password): (&str, &str),
@@ -93,7 +93,7 @@ impl Client {
         self.orders = None;
     }
 
-    /// Reads until so many reports have come, or the client has done its work.
+    /// Reads until this many reports have come, or the client has done its work.
     pub(crate) fn read(&mut self, count: usize) {
         let mut line = String::new();
         while self.reports.len() < count {

@@ -1,4 +1,4 @@
-//! What operators see of the gateway: its counters, its errors, and its log as JSON.
+//! The operators' view of the gateway: its counters, its errors, and its log as JSON.
 
 use std::collections::HashMap;
 

@@ -28,7 +28,7 @@ fn read(path: &str) -> Dictionary {
     Dictionary::from_quickfix_xml(&text).unwrap_or_else(|error| panic!("{path}: {error}"))
 }
 
-/// What the two dictionaries find wrong with a whole message.
+/// The faults that the two dictionaries find in a whole message.
 fn faults(message: &Message) -> Vec<String> {
     let fields = message.0.iter().filter(|(tag, _)| *tag != 10);
     let fields: Vec<_> = fields.map(|(tag, value)| FieldRef::new(*tag, value.as_bytes())).collect();

@@ -1,4 +1,4 @@
-//! What is written down is so: the tables of the manual are those of the program, its example
+//! The documentation is true: the tables of the manual are those of the program, its example
 //! trades, and the dictionary files are those that the program prints.
 
 use std::process::Command;

@@ -17,7 +17,7 @@ pub(crate) struct Fact {
     pub(crate) price: u64,
 }
 
-/// What a port's broker must have been told, in the order of the log.
+/// The facts that a port's broker must have been told, in the order of the log.
 pub(crate) fn facts(events: &Path, port: u32) -> Vec<Fact> {
     let mut reader = Reader::open(events).unwrap();
     let mut facts = Vec::new();

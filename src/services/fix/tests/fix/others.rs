@@ -27,7 +27,7 @@ fn compare(reports: &[Vec<String>], facts: &[Fact], orders: usize) {
     assert_eq!((ids.len(), reports.len()), (orders, orders));
 }
 
-/// `QuickFIX`, with so many orders to enter one after the other.
+/// `QuickFIX`, with this many orders to enter one after the other.
 fn quickfix(site: &Site, orders: usize) -> Client {
     let mut client = Client::quickfix(site);
     for number in 0..orders {

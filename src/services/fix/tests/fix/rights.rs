@@ -1,4 +1,4 @@
-//! Who may be logged on: secrets that are replaced, reloads, and the operator's command.
+//! The right to be logged on: secrets that are replaced, reloads, and the operator's command.
 
 use std::fs;
 

@@ -182,14 +182,14 @@ impl Site {
         self.venue.secret(port)
     }
 
-    /// What the gateway has counted.
+    /// The gateway's counters.
     pub(crate) fn counters(&self) -> HashMap<String, u64> {
         let reader = CounterReader::open(&self.venue.directory(1).join("fix")).unwrap();
         assert!(reader.is_running());
         reader.counters().collect()
     }
 
-    /// What the gateway has logged.
+    /// The gateway's log.
     pub(crate) fn log(&self) -> String {
         self.separate.as_ref().map_or_else(|| self.venue.log_text(1), Running::log_text)
     }

@@ -58,7 +58,7 @@ pub(crate) enum Status {
     Fail,
 }
 
-/// What a check found.
+/// The result of a check.
 #[derive(Debug, Default)]
 pub(crate) struct Finding {
     /// Present values.

@@ -18,7 +18,7 @@ use super::{now, say};
 
 /// Differences of a day that are logged.
 const SAID_MAX: u64 = 20;
-/// The rows of the open day are compared after so many events.
+/// The rows of the open day are compared after this many events.
 const STEP: u64 = 1 << 18;
 /// The first pause after an error, such as damage that the node then repairs. Each further one is
 /// twice as long, because an attempt may read a whole day.

@@ -51,7 +51,7 @@ const PACE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_se
 /// Each event adds this to the pace, so above 20,000 a second it grows to its limit: a commit
 /// writes nearly the same pages of the indexes, however few rows it has.
 const PACE_US: u64 = 50;
-/// After a transaction of so many events the next begins at once.
+/// After a transaction of this many events the next begins at once.
 const LARGE: u64 = 250_000;
 /// The time between two messages about the progress.
 const SAY_EVERY: Duration = Duration::from_secs(5);

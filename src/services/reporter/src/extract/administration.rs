@@ -192,7 +192,7 @@ pub(crate) fn as_released(details: &str) -> Option<String> {
     details.rsplit_once(NOTE).map(|(fields, _)| format!("{fields}}}"))
 }
 
-/// What an event and its command say in reserved bytes, in words of ASCII.
+/// The contents of the reserved bytes of an event and its command, as ASCII words.
 fn note(event: &LogEvent<'_>, cause: &Command<'_>) -> Vec<String> {
     let set = |keys: &[(&str, u32)]| {
         keys.iter().filter(|it| it.1 != 0).map(|(key, value)| format!("{key} {value}")).collect()

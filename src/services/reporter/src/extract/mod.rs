@@ -130,7 +130,7 @@ impl Extractor {
                 self.action(event, origin);
             }
             LogEvent::RowPut(row) => self.row_put(row, origin),
-            // These only state the market.
+            // These events only restate the market.
             events! {
                 StateConfirmed SystemMessage AccountAnswered Indication CrossTraded
                 Reprinted TimePassed

@@ -29,7 +29,7 @@ pub struct Decision<'a> {
     pub decision: &'a str,
     /// The account of the applicant from then on; 0 = none.
     pub account: u32,
-    /// Who decided.
+    /// The staff member who decided.
     pub decided_by: &'a str,
     /// Why.
     pub reason: &'a str,

@@ -64,7 +64,7 @@ pub(super) struct Lines {
     kind: usize,
     /// The text of [`NAMES`] by id, and the decimals of an instrument's prices.
     names: [BTreeMap<i64, (Vec<u8>, u8)>; 3],
-    /// Those of the line's instrument.
+    /// The price decimals of the line's instrument.
     decimals: u8,
     date: u32,
     /// Nanoseconds by which local time is ahead of UTC.
@@ -139,7 +139,7 @@ impl Lines {
         self.key(name).raw("\"").json(number).raw("\"")
     }
 
-    /// That of a market order is left out.
+    /// Adds a price. That of a market order is left out.
     pub(super) fn price(&mut self, name: &str, price: Price) -> &mut Self {
         let decimals = self.decimals;
         if price == Price::MARKET {

@@ -92,7 +92,7 @@ fn write(
     (all, days): (&Days, &[Day]),
     paths: &[PathBuf],
 ) -> Result<Vec<u64>, ReportError> {
-    // They have the orders of all firms.
+    // The files have the orders of all firms.
     let mut options = File::options();
     options.write(true).create(true).truncate(true).mode(0o640);
     let create = |path| Ok((options.open(path).map_err(ReportError::io("write", path))?, path, 0));

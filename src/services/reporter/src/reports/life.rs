@@ -65,7 +65,8 @@ impl Reports {
             self.database.require_orders(None, (day, day))?;
             return Err(ReportError::NoOrder { number });
         };
-        // So that one load suffices for an order that was carried through many days.
+        // All days are required at once, so that one load suffices for an order that was carried
+        // through many days.
         self.database.require("", (days.with_event(first), day))?;
         self.database.require_orders(account.try_into().ok(), (day, day + 1))?;
         Ok(Link { number, span, replaces, successor })

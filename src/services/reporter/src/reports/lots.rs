@@ -50,7 +50,7 @@ impl Lots {
         self.open.front().map_or(0, |lot| lot.shares.signum())
     }
 
-    /// Whether they have at least so many shares.
+    /// Whether the lots have at least this many shares.
     pub(crate) fn cover(&self, mut shares: i64) -> bool {
         self.open.iter().any(|lot| {
             shares -= lot.shares.abs();

@@ -158,7 +158,7 @@ impl Store {
         Ok(rows)
     }
 
-    /// The same statement, for one that needs only rows of these days.
+    /// Restricts a statement that needs only rows of these days.
     pub(crate) fn within(&self, statement: Statement, days: (i64, i64)) -> Statement {
         match self {
             Self::Sqlite(_) => statement,

@@ -192,7 +192,7 @@ impl History {
         }
     }
 
-    /// Prunes a database, and loads every so many dates again.
+    /// Prunes a database, and loads one date in `every` again.
     fn prune_and_load(&self, every: usize, new: impl Fn(&str) -> Location) {
         let (pruned, whole) = (new("pruned"), self.scratch.file());
         catch_up(&self.scratch, &pruned);

@@ -130,7 +130,7 @@ fn continues(
             assert_eq!(migrated, right);
         }
         assert_eq!(reconciled(&scratch, &old).days, ended_days);
-        // What no log has is still there.
+        // Data that is in no log is still there.
         assert_eq!(texts(&old, "SELECT * FROM own", "SELECT * FROM own").len(), 4);
         assert_has_listed_views(&old);
         after(&old);

@@ -139,7 +139,7 @@ fn stack<const N: usize>(area: Rect, heights: [Constraint; N]) -> [Rect; N] {
     Layout::vertical(heights).spacing(1).areas(area)
 }
 
-/// Equal areas for so many panels; only one on a narrow terminal.
+/// Equal areas for this many panels; only one on a narrow terminal.
 fn side_by_side(area: Rect, panels: usize) -> Vec<Rect> {
     let panels = if area.width < TWO_PANELS { 1 } else { panels };
     Layout::horizontal(vec![Fill(1); panels]).spacing(GAP).split(area).to_vec()

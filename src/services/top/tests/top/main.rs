@@ -1,4 +1,4 @@
-//! What operators see of a real node: in a terminal, over HTTP, and in Prometheus.
+//! The operators' view of a real node: in a terminal, over HTTP, and in Prometheus.
 #![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 mod dashboard;

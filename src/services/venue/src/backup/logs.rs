@@ -22,7 +22,7 @@ pub(super) struct Image {
     pub(super) events: OpenRange,
     /// The snapshot, with its file's name.
     pub(super) snapshot: Option<(PathBuf, File)>,
-    /// Of the commands and the events.
+    /// Readers of the command log and the event log.
     readers: [Reader; 2],
 }
 

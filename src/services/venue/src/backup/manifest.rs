@@ -61,7 +61,7 @@ pub(crate) struct Manifest {
     pub(crate) events: LogRange,
     /// The checksum of the file of keys.
     pub(crate) keys_sha256: String,
-    /// What the operator must back up by other means.
+    /// The items that the operator must back up by other means.
     pub(crate) left_out: Vec<String>,
     /// By their paths in the backup.
     pub(crate) files: BTreeMap<PathBuf, Sum>,

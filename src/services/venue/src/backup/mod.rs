@@ -143,7 +143,7 @@ fn make(args: &Args, (config, file): (&Config, &Path), keys_file: &Path) -> Resu
             "warning: this host's last command is {seconds} s old; others may have later ones"
         );
     }
-    // It is kept, because it is better than none.
+    // If this check fails, the backup is still kept, because it is better than none.
     check_archive(&args.backup, &manifest)?;
     if let Some(Err(error)) = config.venue().map(|_| record(config, &manifest)) {
         eprintln!("warning: the backup is complete, but `rialto doctor` does not know it: {error}");

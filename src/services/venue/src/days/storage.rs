@@ -17,7 +17,7 @@ const ROUND: Duration = Duration::from_millis(500);
 /// Storage may be silent for this long. It may also refuse this program for this long: a new mount
 /// does, until the node has noticed it and started the program anew.
 const STORAGE_TIMEOUT: Duration = Duration::from_secs(10);
-/// A copy that stays damaged is read for at most one part in so many of the time.
+/// A copy that stays damaged is read for at most one part in this many of the time.
 const DUTY: u32 = 20;
 const PAUSE_MAX: Duration = Duration::from_hours(1);
 

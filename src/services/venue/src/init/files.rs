@@ -58,7 +58,7 @@ impl MarketFile {
 
     /// Reads and checks the file. Unless it has the API's port, adds one for `firm`.
     pub(super) fn read(path: &Path, firm: Option<&str>) -> Result<Self, Failure> {
-        // It needs no administrative port: a venue has its own.
+        // The file needs no administrative port: a venue has its own.
         Market::load(path)?.defines_something()?;
         let mut whole = rialto_text::file::read(path).map_err(named(path))?;
         let mut document: DocumentMut = whole.parse()?;

@@ -111,7 +111,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What the venue's durability loses.
+/// Describes the data that the venue's durability setting can lose.
 fn durability(config: &Config) -> &'static str {
     match (config.logs().durability, config.cluster()) {
         (Durability::Disk, _) => "Durability is \"disk\": a power cut loses no acknowledged order.",

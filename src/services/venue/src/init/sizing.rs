@@ -8,7 +8,7 @@ use rialto_runtime::agent::Idle;
 
 /// Physical cores for each busy thread: a node keeps at most half of them free for those threads.
 const CORES_PER_THREAD: usize = 2;
-/// From so many cores on order entry has its own thread: one thread for all misses the peak.
+/// From this many cores on order entry has its own thread: one thread for all misses the peak.
 const SPREAD_CORES: usize = 6;
 /// The other agents on one, two or three threads, as `rialto hw topo` has them.
 const SPREADS: [&[&[&str]]; 3] = [
@@ -19,7 +19,7 @@ const SPREADS: [&[&[&str]]; 3] = [
 const SPIN: &str = "idle = \"spin\"    # a DPDK port wakes no thread that sleeps\n";
 const JUMBO_MTU: usize = 9_000;
 
-/// A `[placement]` for so many physical cores, unless the `settings` have one. A trial keeps one
+/// A `[placement]` for this many physical cores, unless the `settings` have one. A trial keeps one
 /// thread. No thread is pinned, because all hosts share the file.
 pub(super) fn placement(cores: usize, is_trial: bool, settings: &toml::Table) -> String {
     let get = |table: &str, key: &str| settings.get(table)?.get(key);
@@ -27,7 +27,7 @@ pub(super) fn placement(cores: usize, is_trial: bool, settings: &toml::Table) ->
     let backend = get("order_entry", "backend").and_then(toml::Value::as_str);
     let polls = backend == Some("dpdk") || has("cluster", "dpdk");
     let has_tls = has("order_entry", "tls");
-    // These have threads of their own, which spin with the others.
+    // TLS and the Aeron feed have threads of their own, which spin with the others.
     let beside = usize::from(has_tls) + usize::from(polls && has("recovery", "aeron"));
     let fits = |threads| CORES_PER_THREAD * (threads + beside) <= cores;
     let spins = polls && fits(1);

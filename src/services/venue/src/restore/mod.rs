@@ -238,7 +238,7 @@ fn tokens(config: &Config) -> impl Iterator<Item = (u32, Ipv4Addr, PathBuf)> {
 
 fn make_tokens(config: &Config) -> Result<(), Failure> {
     for (host, _, file) in tokens(config) {
-        // That of the lost host with this number.
+        // Removes an earlier token for the lost host with this number.
         drop(fs::remove_file(&file));
         token::make(config, host, token::VALID_FOR, &file)?;
     }

@@ -12,7 +12,7 @@ use rialto_protocol::types::HaltCause;
 
 use crate::Failure;
 
-/// What a restore has closed.
+/// A part of the venue that a restore has closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Part {
     /// API keys work again.

@@ -1,4 +1,4 @@
-//! What a venue does about a wrong clock, a wide umask and settings that shut it out.
+//! A venue's safeguards against a wrong clock, a wide umask and settings that shut it out.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};

@@ -75,7 +75,7 @@ impl Site {
         self.boot(host, kind)
     }
 
-    /// Makes each write to a host's disk take up to so many seconds, or hang with `None`.
+    /// Makes each write to a host's disk take up to this many seconds, or hang with `None`.
     pub(crate) fn stall(&self, host: u32, write_s: Option<u32>) -> Result<Stall, Failure> {
         let mut script = self.script(host, STALL);
         script.arg(write_s.unwrap_or(0).to_string()).stdin(Stdio::piped()).stdout(Stdio::piped());

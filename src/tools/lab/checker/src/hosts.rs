@@ -164,7 +164,7 @@ impl Site {
         HOSTS.into_iter().chain(SPARES).try_for_each(|host| self.set_clock(host, 0))
     }
 
-    /// Sets a host's clock so many seconds ahead of the checker's, also for running programs.
+    /// Sets a host's clock this many seconds ahead of the checker's, also for running programs.
     pub(crate) fn set_clock(&self, host: u32, seconds: i64) -> Result<(), Failure> {
         let path = self.directory.join(format!("clocks/host{host}"));
         let file = File::options().create(true).write(true).truncate(false).open(path)?;

@@ -61,22 +61,25 @@ pub(crate) const QUICKFIX: Party =
     Party { name: "QuickFIX", port: "ALFA03", firm: "ALFA", account: 1003 };
 pub(crate) const COPY: Party =
     Party { name: "drop copy", port: "ALFACC", firm: "ALFA", account: 0 };
-/// It does not trade. Its keys and secrets are revoked.
+/// This party does not trade. Its keys and secrets are revoked.
 pub(crate) const SPARE: Party =
     Party { name: "spare", port: "ALFA04", firm: "ALFA", account: 1004 };
 
-/// It has stop orders, and orders that are good till canceled.
+/// This party has stop orders, and orders that are good till canceled.
 pub(crate) const PARKER: Party =
     Party { name: "parker", port: "BETA02", firm: "BETA", account: 2002 };
 
-/// It sends bursts. Its firm is that of the API and the drop copy, which cannot skip its orders.
+/// This party sends bursts. Its firm is that of the API and the drop copy, which cannot skip its
+/// orders.
 pub(crate) const BURSTER: Party =
     Party { name: "burster", port: "ALFA05", firm: "ALFA", account: 1005 };
 
-/// It sends orders only while its firm is stopped, and uses up that firm's limit at the node.
+/// This party sends orders only while its firm is stopped, and uses up that firm's limit at the
+/// node.
 pub(crate) const OUCH_RUNAWAY: Party =
     Party { name: "OUCH runaway", port: "ALFA06", firm: "ALFA", account: 1006 };
-/// The same over FIX. It has its own firm, so that no other session is logged out for its flood.
+/// As `OUCH_RUNAWAY`, over FIX. It has its own firm, so that no other session is logged out for its
+/// flood.
 pub(crate) const FIX_RUNAWAY: Party =
     Party { name: "FIX runaway", port: "GAMA01", firm: "GAMA", account: 4001 };
 

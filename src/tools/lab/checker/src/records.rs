@@ -252,7 +252,7 @@ pub(crate) struct Transfer {
 pub(crate) enum Payment {
     Confirmed,
     Unknown,
-    /// It was proposed, and nobody approved it.
+    /// The payment was proposed, and nobody approved it.
     NotApproved,
 }
 
@@ -323,7 +323,7 @@ impl Loss {
 pub(crate) struct Views {
     /// Index of the first day that the orders and fills are of. Earlier days may be pruned.
     pub(crate) first_day: usize,
-    /// Of the REST client's account.
+    /// The orders of the REST client's account.
     pub(crate) orders: Vec<OrderRow>,
     pub(crate) fills: Vec<FillRow>,
     /// The reporter's number, leaves and executed shares of each order, and whether it is open.

@@ -18,7 +18,7 @@ use crate::witness::Witness;
 use crate::{Arguments, Failure, heavy, upkeep, views};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// After so many crashes of nodes the run has failed, and no wait goes on.
+/// After this many crashes of nodes the run has failed, and no wait goes on.
 const CRASHES_MAX: usize = 30;
 /// The hosts' addresses in their own network, which `lab.sh` gives them.
 pub(crate) const MEMBERS: &str = "10.9.1.1,10.9.1.2,10.9.1.3";
@@ -301,7 +301,7 @@ impl Run {
         is_timed: bool,
     ) -> Result<(Evidence, Vec<Finding>), Failure> {
         if !is_complete {
-            // So that requests under way are not reported as unanswered.
+            // Sending stops first, so that requests under way are not reported as unanswered.
             self.shared.let_send(false);
             self.venue.pass(3_000)?;
         }

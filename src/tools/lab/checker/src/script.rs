@@ -49,7 +49,7 @@ pub(crate) enum Action {
 pub(crate) const RESTING: Action = Action::Enter { shares: 10, cents: 2_400, is_immediate: false };
 
 impl Step {
-    /// Whether it makes an order if it is accepted.
+    /// Whether the step makes an order if it is accepted.
     pub(crate) const fn makes_order(&self) -> bool {
         matches!(self.action, Action::Enter { .. } | Action::Replace { .. })
     }

@@ -129,7 +129,8 @@ fn trade(clients: &mut PollLoop, input: &Receiver<String>, schedule: Schedule) -
 
 fn run_until_quiet(clients: &mut PollLoop) -> Result<()> {
     let start = steady_time();
-    // What was sent just before may still be on its way, however long the silence has been.
+    // A request that was sent just before may still be on its way, however long the silence has
+    // been.
     clients.run_for(QUIET)?;
     while !clients.is_quiet(QUIET) && steady_time().since(start) < QUIET_TIMEOUT {
         clients.run_for(SLICE)?;

@@ -21,7 +21,7 @@ pub struct Running {
     log: PathBuf,
     /// Lines of the standard output. The lock lets the threads of a test share the process.
     lines: Mutex<Receiver<String>>,
-    /// What follows the word `ready` in the line that has it.
+    /// The rest of the line that has the word `ready`.
     ready: Option<String>,
 }
 
@@ -130,7 +130,7 @@ impl Running {
         assert!(status.success(), "{}: {status}", self.program);
     }
 
-    /// What the program said when it was ready, such as where it listens.
+    /// The text that the program printed when it was ready, such as where it listens.
     #[must_use]
     pub fn ready(&self) -> &str {
         self.ready.as_deref().unwrap_or_default()

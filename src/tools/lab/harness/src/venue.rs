@@ -45,7 +45,7 @@ pub struct Venue {
     first: Option<Config>,
     /// Contains the hosts' directories and logs. Tests may add files.
     pub folder: Scratch,
-    /// Its number makes the addresses unique.
+    /// A claimed port, whose number makes the venue's addresses unique.
     claim: Port,
     /// Contains the files of Aeron's media drivers.
     drivers: Option<Scratch>,
@@ -157,7 +157,7 @@ impl Venue {
             init.args([&self.ip(SERVICE).to_string(), "--hosts", &hosts.join(",")]);
         }
         output(init.args(&plan.init_arguments).current_dir(&self.folder))?;
-        // They outlive host 1.
+        // The secrets must outlive host 1.
         fs::copy(self.directory(1).join("secrets.txt"), self.secrets())?;
         for file in fs::read_dir(self.directory(1).join("staff"))?.flatten() {
             fs::copy(file.path(), self.folder.join(file.file_name()))?;

@@ -51,7 +51,7 @@ impl Session {
         self.is_logged_in
     }
 
-    /// Whether it may enter another order.
+    /// Whether the session may enter another order.
     pub(super) const fn has_room(&self) -> bool {
         self.unsent.is_empty() && self.desk.room() > 0
     }

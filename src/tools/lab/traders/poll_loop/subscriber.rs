@@ -68,7 +68,7 @@ impl Subscriber {
         self.group
     }
 
-    /// Whether it has heard the feed, and awaits no retransmission.
+    /// Whether the subscriber has heard the feed, and awaits no retransmission.
     pub(super) fn has_caught_up(&self) -> bool {
         self.source.session().is_some() && !self.source.is_recovering()
     }

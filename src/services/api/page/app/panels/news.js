@@ -10,7 +10,7 @@ import { store, stored } from '../storage.js';
 const SHOWN_MS = 8_000;
 /** Of each kind of notice. More would cover a phone's screen. */
 const LINES_MAX = 3;
-/** Up to so many lasting notices are shown in turns. More are better read in the lists. */
+/** Up to this many lasting notices are shown in turns. More are better read in the lists. */
 const PAGED_MAX = 5 * LINES_MAX;
 
 /** @type {import('./panel').Mount} */

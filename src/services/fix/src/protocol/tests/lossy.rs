@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::fields::number_of;
 
-/// What the broker has sent and received.
+/// The messages that the broker has sent and received.
 #[derive(Default)]
 struct Broker {
     /// By `MsgSeqNum` from 1: the `ClOrdID` of an order, or `None` for a session message.

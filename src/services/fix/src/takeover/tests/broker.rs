@@ -13,7 +13,7 @@ pub(super) struct Broker {
     /// Messages on their way to the gateway, without the rest of their header.
     pub(super) wire: VecDeque<String>,
     pub(super) is_logged_on: bool,
-    /// It has begun at 1, and no gateway has confirmed that.
+    /// The broker has reset its sequence numbers to 1, and no gateway has confirmed that.
     is_resetting: bool,
     /// The highest number seen above a gap that is requested.
     requested: u64,

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::tape::{Finding, MINUTE_NS, Move, Party, Side, Trade};
 
 const RUN_UP_NS: i64 = 20 * MINUTE_NS;
-/// The orders of an auction share its change of price, in so many parts of the price's unit.
+/// The orders of an auction share its change of price, in this many parts of the price's unit.
 const PARTS: i128 = 1 << 20;
 
 #[derive(Debug, Default)]

@@ -30,7 +30,7 @@ struct Minute {
 #[derive(Debug, Default)]
 struct Push {
     day: i64,
-    /// That of the first.
+    /// The time of the first trade.
     time: i64,
     /// The highest that it paid, or the lowest that it accepted.
     price: i64,

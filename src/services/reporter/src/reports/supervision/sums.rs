@@ -20,7 +20,7 @@ const OMITTED: &str =
     "SELECT instrument, account, firm, day, orders FROM omitted_orders WHERE day BETWEEN $1 AND $2";
 const AMENDED: &str =
     "SELECT DISTINCT instrument FROM trade_amendments WHERE sequence BETWEEN $1 AND $2";
-/// The trades of so many events are in memory.
+/// The trades of this many events are in memory.
 const PIECE: i64 = 1 << 18;
 
 /// The sums of a date's trades and orders, up to the last event that was read.

@@ -75,7 +75,7 @@ pub(super) fn run(shared: &Shared) -> ! {
 pub(super) fn ask_doctors(shared: &Shared) -> Result<(), Failure> {
     for host in HOSTS.into_iter().cycle() {
         thread::sleep(INTERVAL * shared.throttle());
-        // Its exit status is also 1 if only a failover would fail.
+        // The doctor's exit status is also 1 if only a failover would fail.
         let asked = now();
         let said = shared.site.command(host, "doctor --json").output()?.stdout;
         let can_trade = serde_json::from_slice(&said).is_ok_and(|v: Value| v["can_trade"] == true);

@@ -119,7 +119,7 @@ pub(crate) enum Fault {
 }
 
 impl Fault {
-    /// Whether it can happen to hosts that have block devices, or to hosts that have none.
+    /// Whether the fault applies to hosts that have block devices, or to hosts that have none.
     pub(crate) const fn applies(self, has_disks: bool) -> bool {
         match self {
             Self::KillLeader | Self::KillFollower | Self::KillCompanion | Self::HandOver => true,

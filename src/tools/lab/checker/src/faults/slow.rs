@@ -14,7 +14,7 @@ use crate::records::{Starved, Time, now};
 use crate::run::Run;
 use crate::script::{Action, RESTING, Step};
 
-/// A starved companion gets one of so many parts of a core.
+/// A starved companion gets one of this many parts of a core.
 const PARTS: u32 = 100;
 /// On a busy machine signals are late. The CPU time gained so is repaid only up to this pause.
 const PAUSE_MAX: Duration = Duration::from_millis(500);

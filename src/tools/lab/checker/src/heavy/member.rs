@@ -21,7 +21,8 @@ use crate::market::{self, Party};
 pub(super) const ORDERS: u32 = 99_990;
 pub(super) const SHARES: u32 = 1_000;
 const BUSY: Party = Party { name: "heavy", port: "HEVY01", firm: "HEVY", account: 5001 };
-/// It has one message after each batch of the busy port, so its stream is spread over the log.
+/// This port has one message after each batch of the busy port, so its stream is spread over the
+/// log.
 pub(super) const QUIET: Party = Party { port: "HEVY02", ..BUSY };
 pub(super) const COPY: &str = "HEVYCC";
 /// Requests that are sent without waiting for an answer.
@@ -65,7 +66,7 @@ pub(super) enum Request {
     Dip(Side),
     /// A bid that the trade of [`Request::Take`] triggers.
     Stop,
-    /// These name the order that is so many requests back.
+    /// These requests name the order that is this many requests back.
     Replace(u32),
     Modify(u32),
     Cancel(u32),
@@ -144,7 +145,7 @@ pub(super) fn send(
     Ok(heard)
 }
 
-/// Logs in with sequence 1, and reads so many messages.
+/// Logs in with sequence 1, and reads this many messages.
 pub(super) fn replay(shared: &Shared, port: &str, count: u32) -> Result<u32, Failure> {
     let mut session = log_in(shared, port, 1)?;
     (0..count).try_for_each(|_| next_kind(&mut session).map(drop)).map(|()| count)

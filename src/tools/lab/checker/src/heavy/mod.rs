@@ -68,7 +68,7 @@ struct Trials<'a> {
     shared: &'a Shared,
     /// The number of the bystander's last order on OUCH.
     number: u32,
-    /// That of the member's last request.
+    /// The number of the heavy member's last request.
     member: u32,
     findings: usize,
 }

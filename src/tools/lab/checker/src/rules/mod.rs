@@ -24,7 +24,7 @@ const SLACK_MS: Time = 1_000;
 pub(crate) enum Rule {
     /// Each event reaches each client that is owed it.
     Delivery,
-    /// It does so once and in order, or marked as repeated.
+    /// Each event reaches a client once and in order, or else is marked as repeated.
     Once,
     /// Each answer and each message is true of the log.
     Truth,

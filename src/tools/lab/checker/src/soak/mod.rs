@@ -39,8 +39,8 @@ const FAULTS: [(Fault, Option<&str>); 9] = [
     (Fault::KillCompanion, None),
     (Fault::KillCompanion, None),
 ];
-/// So many faults at the head of the list end no process. The second half of a run has only these,
-/// so that leaks show.
+/// The first faults of the list, this many, end no process. The second half of a run has only
+/// these, so that leaks show.
 const SURVIVED: usize = 3;
 /// Findings of the rules in the report; the file `findings.log` has all.
 const FINDINGS_MAX: usize = 50;

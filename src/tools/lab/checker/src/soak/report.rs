@@ -29,7 +29,7 @@ pub(super) struct Report {
     pub(super) disk: Vec<(u64, u64)>,
 }
 
-/// Files may take so many bytes more than in proportion to the events: segments are made before
+/// Files may take this many bytes more than in proportion to the events: segments are made before
 /// they are needed.
 const DISK_SPARE: u64 = 512 << 20;
 /// The longest time for which the service address may have no web server.

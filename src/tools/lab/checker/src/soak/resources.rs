@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// What a process may have more in the second half than in the first: a quarter and this much.
+/// From the first half of its life to the second, a process may grow by a quarter plus this much.
 const MEMORY_KIB_SPARE: u64 = 24 * 1024;
 const FILES_SPARE: u64 = 16;
 /// Parts with a cache that fills slowly, and what such a process takes once it is full: the pages
@@ -14,7 +14,7 @@ const CACHES_KIB: [(&str, u64); 1] = [("reporter", 224 * 1024)];
 /// A process needs this many samples before its growth is judged.
 const SAMPLES_MIN: usize = 20;
 
-/// What the running processes took since their start, by the name of their part.
+/// The resource use of the running processes since their start, by the name of their part.
 #[derive(Debug, Default)]
 pub(super) struct Watch(BTreeMap<String, Life>);
 
@@ -44,7 +44,7 @@ impl Watch {
         life.taken.push(taken);
     }
 
-    /// What grew in the second half of a life, in sentences.
+    /// Describes each resource that grew in the second half of a process's life.
     pub(super) fn findings(&self) -> Vec<String> {
         let mut findings = Vec::new();
         let lives = self.0.iter().filter(|(_, life)| life.taken.len() >= SAMPLES_MIN);

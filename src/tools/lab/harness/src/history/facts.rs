@@ -58,7 +58,7 @@ pub struct Order {
     pub waits: bool,
     pub leaves: u32,
     pub shown: u32,
-    /// Of its last cancel.
+    /// The reason of the order's last cancel.
     pub reason: u8,
     /// Sequence, day, action and the shares left, of its entry and of every later change.
     pub steps: Vec<(u64, usize, &'static str, u32)>,
@@ -368,7 +368,7 @@ impl Facts {
         if is_buy { levels.into_iter().rev().collect() } else { levels.into_iter().collect() }
     }
 
-    /// An instrument's [`candles`] by their start: of so many nanoseconds, or else of dates.
+    /// An instrument's [`candles`] by their start: of this many nanoseconds, or else of dates.
     pub fn candles(&self, instrument: u16, span: Option<u64>) -> BTreeMap<u64, [u64; 6]> {
         let midnight = |it: &Fill| self.sessions[it.day].started.midnight.0;
         let start = |it: &Fill| span.map_or(midnight(it), |span| it.time / span * span);
