@@ -6,10 +6,8 @@
 
 mod account;
 mod continued;
-mod foreign;
 mod holds;
 mod lookups;
-mod open;
 mod order;
 mod spill;
 mod store;
@@ -17,12 +15,15 @@ mod store;
 mod tests;
 
 use std::collections::BTreeSet;
+use std::ops::Bound;
 
 pub use account::{Account, Fill};
 use continued::Carried;
 use foldhash::HashMap;
 use holds::{Hold, Tariff};
 pub use order::{Details, Order, Status};
+use rialto_event_store::LogRecord;
+use rialto_market_data::views::OrderSide;
 use rialto_protocol::events;
 use rialto_protocol::types::event::{
     Accepted, BalanceChanged, Event, EventHeader, Executed, LogEvent, Replaced,
@@ -584,5 +585,67 @@ impl Ledger {
         known.amendments.push(fill.sequence);
         self.amended.insert(fill.sequence, fill);
         self.changes.push(Change::Amended(account));
+    }
+}
+
+// Each list of open orders costs only the orders that it has.
+impl Ledger {
+    /// An account's open orders, oldest first.
+    pub fn open_orders(&self, account: AccountId) -> impl Iterator<Item = &Order> {
+        let open = self.account(account).into_iter().flat_map(|account| &account.open);
+        open.filter_map(|order| self.order(*order))
+    }
+
+    /// A port's open orders with a higher reference than `after`, oldest first. Only a ledger with
+    /// [`Scope::Port`] lists them.
+    #[doc(hidden)]
+    pub fn open_orders_of_port(
+        &self,
+        port: PortId,
+        after: OrderRef,
+    ) -> impl Iterator<Item = &Order> {
+        let range = (Bound::Excluded((port, after)), Bound::Included((port, OrderRef(u64::MAX))));
+        self.open_by_port.range(range).filter_map(|(_, order)| self.open_order(*order))
+    }
+
+    /// The open orders of all tracked accounts, in no particular order.
+    pub fn all_open_orders(&self) -> impl Iterator<Item = &Order> {
+        // The scope decides which of the two lists has them.
+        let by_account = self.accounts.keys().flat_map(|account| self.open_orders(*account));
+        by_account.chain(self.open_by_port.iter().filter_map(|(_, order)| self.open_order(*order)))
+    }
+
+    fn open_order(&self, order: OrderRef) -> Option<&Order> {
+        self.order(order).filter(|order| order.end.is_none())
+    }
+}
+
+#[doc(hidden)]
+impl Ledger {
+    /// Ends an event, or passes one that is not applied: it may be the last of its command.
+    #[inline]
+    pub fn end_event(&mut self, header: &EventHeader) {
+        self.is_within_command = header.flags & EventHeader::LAST == 0;
+        if !self.is_within_command && !self.held_back.is_empty() {
+            self.answers.append(&mut self.held_back);
+        }
+    }
+}
+
+/// Skips the orders of the firms that the ledger does not track. Its totals then lack them.
+#[doc(hidden)]
+impl OrderSide for Ledger {
+    #[inline]
+    fn skips(&mut self, header: &EventHeader, _: &LogRecord<'_>) -> bool {
+        let firm = self.port_firms.get(&header.port).filter(|_| !self.is_own_port(header.port));
+        let is_foreign = firm.is_some_and(|firm| !self.tracks_accounts_of(*firm));
+        if is_foreign {
+            self.end_event(header);
+        }
+        is_foreign
+    }
+
+    fn apply(&mut self, event: &LogEvent<'_>, header: &EventHeader, record: &LogRecord<'_>) {
+        self.apply_logged(event, header, record.sequence, record.header.time);
     }
 }
