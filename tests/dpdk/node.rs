@@ -134,7 +134,7 @@ fn trade_over_two_shards(device: &str, interface: &str) {
     assert_eq!(files.of_shards("stack.rst_sent"), [0, 0], "a segment reached the wrong shard");
 }
 
-/// Runs `scenario` at `place` in a new lab, whose first process stays at the node's end of the wire.
+/// Runs `scenario` at `place` in a new lab. Its first process stays at the node's end of the wire.
 pub(crate) fn as_brokers(place: &[&str], scenario: impl FnOnce()) {
     both_ends(place, |mut brokers| assert!(brokers.status().unwrap().success()), scenario);
 }

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from brokers import NODE, Brokers, Feed
-from guest import TIMEOUT_S, SOURCE, Guest, eventually, output
+from guest import SOURCE, TIMEOUT_S, Guest, eventually, output
 from switch import Cable, Switch, brokers_switch
 
 MARKET = "/usr/share/doc/rialto/examples/market-small.toml"

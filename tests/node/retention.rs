@@ -332,7 +332,7 @@ fn segments_are_kept_until_the_reporter_has_read_them() {
         flood.burst();
     }
     eventually("two snapshots", || snapshots_of(&node.site).len() == 2);
-    // With its next check of the logs the node counts the events of this burst, and removes nothing.
+    // At its next check of the logs the node counts this burst's events, and removes nothing.
     let behind = || node.stat("reporter.behind_bytes");
     let before = Reader::open(&node.site.events()).unwrap().committed();
     flood.burst();

@@ -70,7 +70,7 @@ impl Venue {
                 }
                 // Dear attempts get longer pauses, so that they leave time to the venue.
                 Err(_) => {
-                    thread::sleep((2 * tried.elapsed()).clamp(POLL_INTERVAL, 20 * POLL_INTERVAL))
+                    thread::sleep((2 * tried.elapsed()).clamp(POLL_INTERVAL, 20 * POLL_INTERVAL));
                 }
             }
         }
