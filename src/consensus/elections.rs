@@ -76,22 +76,57 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// voter sends none.
     pub(super) fn may_campaign(&self, now: Moment) -> bool {
         let is_alone = self.electorate().all(|voter| *voter == self.settings.id);
-        self.has_vote() && (self.unpersisted.is_empty() || !is_alone) && !self.refuses_jump(now)
+        self.has_vote()
+            && (self.unpersisted.is_empty() || !is_alone)
+            && !self.refuses_jump(now)
+            && !self.has_unapplied_retired_entries()
+    }
+
+    /// Whether the log has retired frames that Raft has not applied. That happens after a leader
+    /// has committed ahead of its disk. Raft reads all unapplied entries when it campaigns, and
+    /// would panic.
+    fn has_unapplied_retired_entries(&self) -> bool {
+        let (base, _) = self.log().base();
+        self.raft.status().applied < base
+    }
+
+    /// Marks retired entries as applied. Raft would pass them only with a later commit, which may
+    /// need this node as the leader.
+    fn skip_retired_entries(&mut self) {
+        let (base, _) = self.log().base();
+        let is_applicable = base <= self.committed.min(self.raft.persisted_index());
+        if is_applicable && self.raft.status().applied < base {
+            self.raft.advance_apply_to(base);
+        }
     }
 
     /// Gives Raft a tick, unless that would start an election which must wait.
     pub(super) fn tick(&mut self, now: Moment) {
-        let ticks = self.settings.timing.election_ticks;
         self.draw_election_timeout();
-        // The only voter needs no operator, because it takes the lead from no other node.
-        let asks = !self.settings.campaigns && self.saved.members.voters != [self.settings.id];
-        if self.is_follower() && (asks || !self.may_campaign(now)) {
-            if self.raft.silent_ticks() >= ticks {
-                return;
+        if !self.is_leader() {
+            self.skip_retired_entries();
+            if self.must_delay_election(now) {
+                // Raft gets the ticks that end the leader's lease, so that this node can vote, but
+                // none that reaches the election timeout.
+                let ticks = self.settings.timing.election_ticks;
+                if self.raft.silent_ticks() >= ticks {
+                    return;
+                }
+                self.raft.set_election_timeout(2 * ticks - 1);
             }
-            self.raft.set_election_timeout(2 * ticks - 1);
         }
         self.raft.tick();
+    }
+
+    /// Whether the election timeout of this follower or candidate must not start an election.
+    fn must_delay_election(&self, now: Moment) -> bool {
+        if !self.is_follower() {
+            return self.has_unapplied_retired_entries();
+        }
+        // The only voter needs no operator, because it takes the lead from no other node.
+        let is_only_voter = self.saved.members.voters == [self.settings.id];
+        let needs_operator = !self.settings.campaigns && !is_only_voter;
+        needs_operator || !self.may_campaign(now)
     }
 
     /// Replaces Raft's random election timeout, before it is used, by a function of the seed.

@@ -16,6 +16,10 @@ pub(super) trait RaftExt<T> {
     /// ticks; but only once the leader's lease is over, or it would never vote.
     fn silent_ticks(&self) -> usize;
 
+    /// The last entry that Raft counts as persisted. It panics if a later one is reported as
+    /// applied, and `Status` does not tell.
+    fn persisted_index(&self) -> u64;
+
     /// Raft draws the timeout from the thread's random numbers, which a simulation cannot repeat.
     fn set_election_timeout(&mut self, ticks: usize);
 
@@ -45,6 +49,10 @@ impl<T: Storage> RaftExt<T> for RawNode<T> {
 
     fn silent_ticks(&self) -> usize {
         self.raft.election_elapsed
+    }
+
+    fn persisted_index(&self) -> u64 {
+        self.raft.raft_log.persisted
     }
 
     fn set_election_timeout(&mut self, ticks: usize) {

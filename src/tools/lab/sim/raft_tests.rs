@@ -210,6 +210,27 @@ fn a_former_leader_campaigns_while_its_disk_lacks_frames_that_it_committed() {
 }
 
 #[test]
+fn a_former_leader_is_elected_again_after_its_log_retired_frames_that_raft_had_not_applied() {
+    let mut world = three();
+    world.host_mut(1).stalled_until = Nanos::from_secs(5);
+    pass(&mut world, 1_000);
+    world.stop(2);
+    world.stop(3);
+    pass(&mut world, 1_000);
+    let former = node(&mut world, 1);
+    let committed = former.committed();
+    assert!(!former.is_leader() && committed > former.log().synced());
+
+    // The frames become durable and are retired between two duty cycles.
+    former.log_mut().retire(committed);
+    pass(&mut world, 3_000);
+    // Only host 1 can win, because its log also has frames that were never committed.
+    world.start(2);
+    pass(&mut world, 1_000);
+    assert!(node(&mut world, 1).is_serving());
+}
+
+#[test]
 fn a_jump_beyond_the_limit_waits_for_a_confirmation_of_that_time() {
     let (mut node, mut out) = (node_of(1, &[1], Durability::Memory), SimLink::default());
     let day = |days: u64| Nanos::from_secs(days * 86_400);
