@@ -1,6 +1,6 @@
 //! Reasons for which a node of a cluster must stop.
 
-use super::{NodeId, StoreFailure};
+use crate::{NodeId, StoreFailure};
 
 /// Why a node must stop.
 #[derive(Debug, thiserror::Error)]

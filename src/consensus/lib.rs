@@ -21,78 +21,51 @@ macro_rules! sabotage {
 
 #[cfg(feature = "aeron")]
 pub mod aeron;
-mod catch_up;
-mod channel;
-mod clocks;
 mod codec;
-mod command_log;
 #[cfg(test)]
 mod commit_tests;
-mod elections;
 mod failure;
-mod fitness;
-mod flow;
 mod health;
-mod hold_back;
-mod id;
-mod image_transfer;
 mod images;
-mod lag;
-mod leading;
-mod log;
-mod log_blocks;
-mod members;
+mod membership;
 mod node;
-mod operating;
-mod pacer;
-mod path_mtu;
-mod raft_ext;
-mod read_ahead;
-mod ready;
-mod receiving;
-mod repair;
+mod replication;
 #[cfg(feature = "sabotage")]
 #[doc(hidden)]
 pub mod sabotage;
-mod samples;
-mod sending;
 mod settings;
-mod staging;
-mod status;
 mod storage;
-mod strangers;
 mod transport;
 pub mod udp;
-mod window;
 
 #[doc(hidden)]
-pub use channel::Dropped;
-#[doc(hidden)]
-pub use clocks::JumpLimit;
+pub use codec::channel::Dropped;
 #[doc(hidden)]
 pub use codec::is_periodic;
 pub use codec::{Body, Codec, CodecError, Fetch, Packet};
-pub use command_log::{CommandLog, UNSYNCED_BYTES_MAX};
 pub use failure::NodeFailure;
 #[doc(hidden)]
-pub use fitness::{Fitness, SettingHashes, Troubles, host_bit};
+pub use health::clocks::JumpLimit;
+#[doc(hidden)]
+pub use health::fitness::{Fitness, SettingHashes, Troubles, host_bit};
+pub use health::samples::Sample;
 #[doc(hidden)]
 pub use health::{NotHandedOver, Overview};
-pub use id::NodeId;
+#[doc(hidden)]
+pub use images::log_blocks::LogBlock;
 pub use images::{IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, Images, Offer};
-pub use leading::{NotProposed, UNCOMMITTED_FRAMES_MAX};
-pub use log::{Control, ControlState, FrameLog, StoreFailure};
 #[doc(hidden)]
-pub use log_blocks::LogBlock;
-pub use members::{Change, Members, Place};
+pub use membership::history::Stranger;
+pub use membership::id::NodeId;
+pub use membership::members::{Change, Members, Place};
+#[doc(hidden)]
+pub use membership::operating::PeerState;
+pub use membership::operating::Refused;
+pub use membership::status::{NotGivenUp, Stand};
+pub use node::leading::{NotProposed, UNCOMMITTED_FRAMES_MAX};
 pub use node::{Node, NodeCounters};
-#[doc(hidden)]
-pub use operating::PeerState;
-pub use operating::Refused;
-pub use repair::Patience;
-pub use samples::Sample;
+pub use replication::repair::Patience;
 pub use settings::{Moment, STAGING_BYTES_MAX, Settings, Timing};
-pub use status::{NotGivenUp, Stand};
-#[doc(hidden)]
-pub use strangers::Stranger;
+pub use storage::command_log::{CommandLog, UNSYNCED_BYTES_MAX};
+pub use storage::{Control, ControlState, FrameLog, StoreFailure};
 pub use transport::{MESSAGE_BYTES_MAX, PayloadMode, Transport};

@@ -3,8 +3,8 @@
 use rialto_event_store::Durability;
 use rialto_protocol::types::{ClusterKey, Nanos};
 
-use super::repair::Patience;
-use super::{NodeId, PayloadMode};
+use crate::replication::repair::Patience;
+use crate::{NodeId, PayloadMode};
 
 /// Default maximum size of received payloads that are not in the log yet.
 pub const STAGING_BYTES_MAX: usize = 64 << 20;

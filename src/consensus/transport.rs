@@ -2,7 +2,7 @@
 
 use rialto_protocol::types::{FRAME_HEADER_BYTES, FRAME_PAYLOAD_BYTES_MAX};
 
-use super::codec::ENVELOPE_BYTES;
+use crate::codec::ENVELOPE_BYTES;
 
 /// Maximum size of a message: the one with the largest frame. An append of 64 entries is much
 /// smaller.

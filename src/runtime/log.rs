@@ -54,6 +54,7 @@ pub struct PublicPath {
 /// Beginnings of modules' paths, and of their targets. The first that matches counts. A module that
 /// has moved keeps its released target.
 const PREFIXES: &[(&str, &str)] = &[
+    ("rialto_consensus::health::", "rialto::consensus::"),
     ("rialto_control_plane::membership::admission", "rialto::admin::venue::steward"),
     ("rialto_control_plane::registry", "rialto::registry"),
     ("rialto_control_plane::requests::handler", "rialto::admin::venue::steward"),

@@ -6,8 +6,8 @@ use rialto_protocol::types::Nanos;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use super::{Body, Codec, Envelope, Packet, Seal};
-use crate::fitness::Report;
-use crate::strangers::{History, Stranger};
+use crate::health::fitness::Report;
+use crate::membership::history::{History, Stranger};
 use crate::{Fitness, NodeId, SettingHashes, Troubles};
 
 pub(super) const REPORT: u8 = 42;

@@ -1,0 +1,458 @@
+//! The members ask each other for their health, and an unfit leader hands over to a voter that is
+//! better off. Health only chooses the time and the target of Raft's leadership transfer, so a
+//! wrong or lost report cannot harm the log.
+//!
+//! A status request that names its receiver also asks for a report. Earlier releases send no such
+//! request and answer it with their status alone, so they never get a message that they do not
+//! know.
+
+pub(crate) mod clocks;
+pub(crate) mod fitness;
+pub(crate) mod path_mtu;
+pub(crate) mod samples;
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use rialto_protocol::types::Nanos;
+use twox_hash::XxHash3_64;
+
+use crate::codec::Body;
+use crate::health::fitness::{Report, host_bit};
+use crate::health::path_mtu::{IS_PROBE, Paths};
+use crate::membership::history::{History, Stranger};
+use crate::node::Node;
+use crate::storage::{Control, FrameLog};
+use crate::{Fitness, MESSAGE_BYTES_MAX, Moment, NodeId, SettingHashes, Transport, Troubles};
+
+/// Interval between two requests to each member.
+const SURVEY_INTERVAL: Nanos = Nanos::from_millis(250);
+/// A node that has not answered for this long is not counted on.
+pub(crate) const ANSWER_AGE_MAX: Nanos = Nanos::from_secs(3);
+/// The same for a successor. It is shorter, because a transfer to a dead node stops trading for an
+/// election timeout.
+const SUCCESSOR_AGE_MAX: Nanos = Nanos::SECOND;
+/// Least time between two hand-overs of unfit leaders, in the whole cluster. It does not hold back
+/// a leader that serves nobody, if its successor would.
+const HAND_OVER_PAUSE: Nanos = Nanos::from_secs(60);
+
+/// How long a host that was handed the lead against the verdict of the probes waits for a broker.
+const OVERRULED_TIME: Nanos = Nanos::from_secs(15);
+
+/// A successor counts as lagging for this long after it last did. When all disks are slow, each
+/// node is fit for a moment after each sync.
+const LAG_HOLD_DOWN: Nanos = Nanos::from_secs(10);
+
+/// A node's own health, and the latest reports of its peers.
+#[derive(Debug, Default)]
+pub(crate) struct Health {
+    /// `None` until the node is told its fitness. Until then it neither asks nor reports.
+    pub(crate) own: Option<Report>,
+    /// The last report of each other host, and when it arrived.
+    reports: BTreeMap<u32, (NodeId, Nanos, Report)>,
+    /// For each host that has reported lag, the end of its hold-down.
+    held_down: BTreeMap<u32, Nanos>,
+    next_survey: Nanos,
+    /// While this node leads and is unfit: the patience with its troubles, and when it began.
+    unfit: Option<(Nanos, Nanos)>,
+    /// Time and term of this node's last attempt to hand over because it was unfit.
+    attempt: Option<(Nanos, u64)>,
+    /// End of the pause after the last hand-over of another node.
+    others_pause: Nanos,
+    /// Until then the verdict of the probes is no reason to hand over.
+    overruled_until: Nanos,
+    reconciled: u64,
+    probes: [u64; 2],
+    hand_overs: u64,
+}
+
+impl Health {
+    /// End of the pause after this node's last attempt to hand over.
+    fn pause_end(&self) -> Nanos {
+        self.attempt.map_or(Nanos::ZERO, |(at, _)| at.after(HAND_OVER_PAUSE))
+    }
+
+    /// Notes that the leader hands over to this node.
+    pub(crate) const fn note_transfer(&mut self, now: Nanos) {
+        self.overruled_until = now.after(OVERRULED_TIME);
+    }
+
+    /// The times that operators have confirmed on the other hosts.
+    pub(crate) fn confirmations(&self) -> impl Iterator<Item = Nanos> {
+        self.reports.values().map(|(.., report)| report.confirmed)
+    }
+}
+
+/// The health of a cluster, as one node sees it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct Overview {
+    /// Voters that answer, this node included.
+    pub reachable_voters: u64,
+    /// Voters other than the leader that answer, are fit and have caught up.
+    pub fit_voters: u64,
+    /// Voters other than the leader that answer without a report: they run an earlier release.
+    pub unknown_voters: u64,
+    /// The troubles that the leader has reported.
+    pub leader_troubles: Troubles,
+    /// Bit `i` is set if setting `i` differs on any member.
+    pub differing_settings: u32,
+    /// The lowest host whose settings differ; 0 = none.
+    pub differing_host: u32,
+    /// How often this node began to hand over because it was unfit.
+    pub hand_overs: u64,
+    /// A host that gets this node's small packets, but not those of full size; 0 = none.
+    pub narrow_host: u32,
+    /// Whether so many voters have returned in a new incarnation that no election can succeed.
+    pub is_quorum_lost: bool,
+}
+
+/// Why a leader does not hand over to the host that an operator named.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub enum NotHandedOver {
+    /// This node does not lead.
+    #[error("this node does not lead, or is handing over already: ask the leader")]
+    NotLeading,
+    /// The host is a learner, or no member.
+    #[error("host {0} does not vote, so it cannot lead: `rialto cluster status` lists the voters")]
+    NoVoter(u32),
+    /// The host does not answer.
+    #[error("host {0} does not answer: start its node, or name another host")]
+    Silent(u32),
+    /// The host lacks much of the log.
+    #[error("host {0} is still catching up: try again when it has the committed frames")]
+    Behind(u32),
+    /// The host would serve brokers worse than the leader.
+    #[error("host {0} is worse off than the leader ({1}): run `rialto doctor` there")]
+    Unfit(u32, Troubles),
+}
+
+impl<L: FrameLog, C: Control> Node<L, C> {
+    /// Sets what this node reports about itself.
+    #[doc(hidden)]
+    pub fn set_health(&mut self, mut fitness: Fitness, mut settings: SettingHashes) {
+        fitness.troubles = fitness.troubles.with(Troubles::CLOCK, self.has_wrong_clock());
+        // These lists follow `expect` and `dismiss`, unlike the file that the node started with.
+        let hash = |seed, hosts: &[u32]| {
+            let each = |host: &u32| XxHash3_64::oneshot_with_seed(seed, &host.to_le_bytes());
+            hosts.iter().map(each).fold(0, u64::wrapping_add)
+        };
+        let hosts = hash(1, &self.settings.voters) ^ hash(2, &self.settings.learners);
+        settings[0] = u32::try_from(hosts >> 32).expect("32 bits") | 1;
+        let Health { reconciled, probes, .. } = self.health;
+        let report = Report { fitness, settings, reconciled, probes, ..Report::default() };
+        self.health.own = Some(report).filter(|_| !self.channels.is_earlier_release);
+    }
+
+    /// The health of the cluster, from the last answers of the members.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn overview(&self, now: Nanos) -> Overview {
+        let leader = self.stand(now).hears;
+        let troubles = |node| self.report_of(now, node).map(|report| report.fitness.troubles);
+        let mut overview = Overview {
+            leader_troubles: leader.and_then(troubles).unwrap_or_default(),
+            hand_overs: self.health.hand_overs,
+            is_quorum_lost: leader.is_none() && self.is_quorum_lost(now),
+            ..Overview::default()
+        };
+        let voters = self.saved.members.voters.iter().copied();
+        for voter in voters.filter(|voter| self.takes_part(now, *voter)) {
+            overview.reachable_voters += 1;
+            if Some(voter) != leader {
+                let is_ready = !self.is_leader() || self.has_caught_up(voter);
+                let is_fit = troubles(voter) == Some(Troubles::NONE) && is_ready;
+                overview.fit_voters += u64::from(is_fit);
+                overview.unknown_voters += u64::from(troubles(voter).is_none());
+            }
+        }
+        for member in self.saved.members.all() {
+            if self.report_of(now, member).is_some_and(|report| Paths::is_narrow(report.path)) {
+                overview.narrow_host = member.host;
+            }
+            let differences = self.differences(now, member);
+            overview.differing_settings |= differences;
+            if differences != 0 && !(1..member.host).contains(&overview.differing_host) {
+                overview.differing_host = member.host;
+            }
+        }
+        overview
+    }
+
+    /// Each member's host, whether it votes, and whether it answers.
+    #[doc(hidden)]
+    pub fn roll_call(&self, now: Nanos) -> impl Iterator<Item = (u32, bool, bool)> {
+        let members = &self.saved.members;
+        members
+            .all()
+            .map(move |it| (it.host, members.voters.contains(&it), self.takes_part(now, it)))
+    }
+
+    /// A host of another history answers too, but neither votes nor takes frames.
+    fn takes_part(&self, now: Nanos, member: NodeId) -> bool {
+        self.has_answered(now, member, ANSWER_AGE_MAX) && self.strangers.finding(member).is_none()
+    }
+
+    fn is_quorum_lost(&self, now: Nanos) -> bool {
+        let answers = |node: &NodeId| self.has_answered(now, *node, ANSWER_AGE_MAX);
+        let is_led =
+            self.statuses.values().any(|(node, stand)| answers(node) && stand.hears.is_some());
+        let nodes = self.heard_of.keys().copied().chain([self.settings.id]).filter(answers);
+        let returned = nodes.filter(|node| {
+            self.settings.voters.contains(&node.host) && !self.saved.members.voters.contains(node)
+        });
+        let voters = &self.saved.members.voters;
+        let can_elect = voters.iter().copied().filter(answers).count() > voters.len() / 2;
+        !is_led
+            && !can_elect
+            && self.log().chain().index > 0
+            && returned.count() >= self.voters_needed()
+    }
+
+    /// Reports the last event of the newest day that this host has reconciled. Returns the highest
+    /// that another host reports.
+    #[doc(hidden)]
+    pub fn share_reconciled(&mut self, sequence: u64) -> u64 {
+        self.health.reconciled = sequence;
+        self.health.reports.values().map(|(.., report)| report.reconciled).max().unwrap_or(0)
+    }
+
+    /// Reports the tag of this host's trading network, and the hosts whose probes it hears there.
+    /// Returns whether two other hosts of that network hear each other.
+    #[doc(hidden)]
+    pub fn share_probes(&mut self, now: Nanos, probes @ [network, _]: [u64; 2]) -> bool {
+        self.health.probes = probes;
+        let others = || {
+            let peers = self.peer_reports(now).filter(|(_, report)| report.probes[0] == network);
+            peers.map(|(node, report)| (host_bit(node.host), report.probes[1]))
+        };
+        others().any(|(a, of_a)| others().any(|(b, of_b)| of_a & b != 0 && of_b & a != 0))
+    }
+
+    /// Another voter that reports no link.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unlinked_host(&self, now: Nanos) -> Option<u32> {
+        let mut voters = self.peer_reports(now).filter(|it| self.members().voters.contains(&it.0));
+        Some(voters.find(|(_, report)| report.fitness.troubles.has(Troubles::NO_LINK))?.0.host)
+    }
+
+    fn peer_reports(&self, now: Nanos) -> impl Iterator<Item = (NodeId, &Report)> {
+        let others = self.saved.members.all().filter(|node| *node != self.settings.id);
+        others.filter_map(move |node| Some((node, self.report_of(now, node)?)))
+    }
+
+    /// The leader's commit index of a moment ago, once this node has committed a frame of its term.
+    /// Heartbeats do not tell it: they name only what their receiver has.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn leaders_commit(&self, now: Nanos) -> Option<u64> {
+        self.log().header(self.committed()).filter(|it| u64::from(it.term) == self.term())?;
+        if self.is_leader() {
+            return Some(self.committed());
+        }
+        let (_, status) = self.statuses.get(&self.stand(now).hears?.host)?;
+        Some(status.committed.max(self.told_committed()))
+    }
+
+    /// Makes this node test its paths with packets of this size.
+    #[doc(hidden)]
+    pub fn probe_paths(&mut self, mtu: usize) {
+        self.paths.probe_bytes = mtu.min(MESSAGE_BYTES_MAX / 2);
+    }
+
+    /// Begins to hand leadership to the voter on `host`. The verdict of its probes is no obstacle,
+    /// because only the operator knows on which side of a split network the brokers are.
+    ///
+    /// # Errors
+    /// [`NotHandedOver`]; this node then leads on.
+    #[doc(hidden)]
+    pub fn hand_over_to(&mut self, now: Nanos, host: u32) -> Result<(), NotHandedOver> {
+        if !self.is_serving() {
+            return Err(NotHandedOver::NotLeading);
+        }
+        let voter = self.saved.members.voters.iter().find(|voter| voter.host == host);
+        let to = *voter.ok_or(NotHandedOver::NoVoter(host))?;
+        if !self.has_answered(now, to, SUCCESSOR_AGE_MAX) {
+            return Err(NotHandedOver::Silent(host));
+        }
+        if !self.has_caught_up(to) {
+            return Err(NotHandedOver::Behind(host));
+        }
+        let own = self.health.own.unwrap_or_default().fitness.troubles;
+        let theirs = self.report_of(now, to).map(|report| report.fitness.overruled().troubles);
+        if let Some(worse) = theirs.filter(|theirs| *theirs > own) {
+            return Err(NotHandedOver::Unfit(host, worse));
+        }
+        self.transfer(to);
+        Ok(())
+    }
+
+    /// The best of the other voters: one that can take over at once, then the fittest, then the one
+    /// with the longest log. A voter without a report counts as free of troubles.
+    pub(crate) fn successor(&self, now: Nanos) -> Option<NodeId> {
+        let others = self.saved.members.voters.iter().filter(|id| **id != self.settings.id);
+        others.copied().max_by_key(|id| {
+            let fitness = self.fitness_of(now, *id);
+            let matched = self.progress(*id).map(|other| other.matched);
+            (self.can_take_over(now, *id), Reverse(fitness.unwrap_or_default().rank()), matched)
+        })
+    }
+
+    /// The fitness of another node as a successor.
+    fn fitness_of(&self, now: Nanos, node: NodeId) -> Option<Fitness> {
+        let fitness = self.report_of(now, node)?.fitness;
+        let has_lagged = self.health.held_down.get(&node.host).is_some_and(|end| now < *end);
+        Some(Fitness { troubles: fitness.troubles.with(Troubles::LAG, has_lagged), ..fitness })
+    }
+
+    /// Asks the members for their health when that is due, and hands over if this node should not
+    /// lead.
+    pub(crate) fn care_for_health(&mut self, moment: Moment, transport: &mut impl Transport) {
+        let now = moment.monotonic;
+        let Some(own) = self.health.own.filter(|_| now >= self.health.next_survey) else { return };
+        self.health.next_survey = now.after(SURVEY_INTERVAL);
+        self.compare_clocks(moment);
+        // Without a leader, hosts that have returned in a new incarnation stay outside.
+        let is_stuck = self.log().chain().index > 0 && self.stand(now).hears.is_none();
+        let outside = self.heard_of.keys().copied().filter(|_| is_stuck);
+        for node in self.saved.members.all().chain(outside).collect::<BTreeSet<_>>() {
+            self.ask_for_report(node, transport);
+        }
+        let is_overruled = now < self.health.overruled_until;
+        self.leave_if_unfit(now, if is_overruled { own.fitness.overruled() } else { own.fitness });
+    }
+
+    pub(crate) fn ask_for_report(&mut self, node: NodeId, transport: &mut impl Transport) {
+        if self.health.own.is_some() && node.host != self.settings.id.host {
+            self.send(node, Body::Survey, transport);
+        }
+    }
+
+    fn leave_if_unfit(&mut self, now: Nanos, own: Fitness) {
+        // A founder counts as lagging while it waits for the others, which is no fault of its own.
+        let has_others = self.saved.members.voters.len() > 1;
+        let patience = own.troubles.patience().filter(|_| self.is_leader() && has_others);
+        let borne = self.health.unfit.filter(|(earlier, _)| Some(*earlier) == patience);
+        self.health.unfit = borne.or(patience.map(|patience| (patience, now)));
+        let Some((patience, since)) = self.health.unfit else { return };
+        let failed = self.health.attempt.filter(|(_, term)| *term == self.term());
+        let retry = failed.map_or(Nanos::ZERO, |(at, _)| at.after(patience));
+        if now < since.after(patience).max(retry) || !self.is_serving() {
+            return;
+        }
+        let Some(to) = self.successor(now).filter(|to| self.can_take_over(now, *to)) else {
+            return;
+        };
+        let theirs = self.fitness_of(now, to);
+        // Nothing is known of an earlier release, but it cannot be worse than no link.
+        let is_better = theirs.map_or(own.troubles.has(Troubles::NO_LINK), |theirs| {
+            // On a slow disk companions fail in turns, so their number decides nothing.
+            let lags = theirs.troubles.has(Troubles::LAG);
+            if lags { theirs.rank().0 < own.rank().0 } else { theirs.rank() < own.rank() }
+        });
+        let serves = |fitness: Fitness| !fitness.troubles.has(Troubles::SERVES_NOBODY);
+        let is_urgent = !serves(own) && theirs.is_some_and(serves);
+        let own_pause = if failed.is_some() { Nanos::ZERO } else { self.health.pause_end() };
+        if is_better && (is_urgent || now >= own_pause.max(self.health.others_pause)) {
+            self.health.attempt = Some((now, self.term()));
+            self.health.hand_overs += 1;
+            self.transfer(to);
+        }
+    }
+
+    /// Answers a status request, with a report too if the request named this node.
+    pub(crate) fn answer_survey(
+        &mut self,
+        now: Moment,
+        (from, wants_report): (NodeId, bool),
+        transport: &mut impl Transport,
+    ) {
+        let stand = self.stand(now.monotonic);
+        self.send(from, Body::Stand(stand), transport);
+        if wants_report {
+            self.report(now, from, self.strangers.refusal(from, self.leader()), transport);
+        }
+    }
+
+    /// Sends this node's report, with the reason if it refuses the receiver.
+    fn report(
+        &mut self,
+        now: Moment,
+        to: NodeId,
+        refusal: Option<Stranger>,
+        transport: &mut impl Transport,
+    ) {
+        let Some(own) = self.health.own else { return };
+        let history = History { refusal, ..self.history() };
+        let (pause, path) =
+            (self.health.pause_end().since(now.monotonic), self.paths.flags(to.host));
+        let (clock, confirmed) = (now.wall, self.clocks.limit.confirmed);
+        let probe = Some((path | IS_PROBE, self.paths.probe_bytes)).filter(|(_, bytes)| *bytes > 0);
+        for (path, padding) in [(path, 0)].into_iter().chain(probe) {
+            let report = Report { pause, history, clock, confirmed, path, ..own };
+            let (ends, seal) = ((self.settings.id, to), self.channels.seal_for(to.host));
+            self.codec.encode_report(ends, (&report, padding), seal, &mut self.buffer);
+            transport.send(to.host, &self.buffer);
+        }
+    }
+
+    pub(crate) fn note_report(
+        &mut self,
+        now: Moment,
+        from: NodeId,
+        report: &Report,
+        transport: &mut impl Transport,
+    ) {
+        self.paths.note(from.host, report.path);
+        // A probe may have waited behind payloads.
+        if report.path & IS_PROBE != 0 {
+            return;
+        }
+        if let Some(refusal) = self.note_history(from, &report.history) {
+            self.report(now, from, Some(refusal), transport);
+        }
+        // A report that has waited while this node stood still shows a past time.
+        let is_prompt = now.monotonic.since(self.next_tick) < SURVEY_INTERVAL;
+        if report.clock != Nanos::ZERO && is_prompt {
+            self.note_clock(now, from.host, report.clock);
+        }
+        let now = now.monotonic;
+        let ends = now.after(report.pause.min(HAND_OVER_PAUSE));
+        self.health.others_pause = self.health.others_pause.max(ends);
+        if report.fitness.troubles.has(Troubles::LAG) {
+            self.health.held_down.insert(from.host, now.after(LAG_HOLD_DOWN));
+        }
+        self.health.reports.insert(from.host, (from, now, *report));
+    }
+
+    /// The current report of a node, which may be this one.
+    pub(crate) fn report_of(&self, now: Nanos, node: NodeId) -> Option<&Report> {
+        if node == self.settings.id {
+            return self.health.own.as_ref();
+        }
+        let (sender, at, report) = self.health.reports.get(&node.host)?;
+        // Measured up to its last message, so that a node that falls silent does not pass for one
+        // of an earlier release.
+        let is_current = self.heard_of.get(&node)?.since(*at) < ANSWER_AGE_MAX;
+        let answers = self.has_answered(now, node, ANSWER_AGE_MAX);
+        (*sender == node && is_current && answers).then_some(report)
+    }
+
+    /// Bit `i` is set if setting `i` of `node` differs from this node's.
+    pub(crate) fn differences(&self, now: Nanos, node: NodeId) -> u32 {
+        let both = self.health.own.as_ref().zip(self.report_of(now, node));
+        both.map_or(0, |(own, theirs)| own.differences(theirs))
+    }
+
+    pub(crate) fn has_answered(&self, now: Nanos, node: NodeId, within: Nanos) -> bool {
+        node == self.settings.id
+            || self.heard_of.get(&node).is_some_and(|heard| now.since(*heard) < within)
+    }
+
+    fn can_take_over(&self, now: Nanos, voter: NodeId) -> bool {
+        self.has_answered(now, voter, SUCCESSOR_AGE_MAX) && self.has_caught_up(voter)
+    }
+}

@@ -1,0 +1,132 @@
+//! Compares the state hashes of all voters. The leader does this before it writes its own hash into
+//! the log: if the leader's state were the wrong one, all other nodes would otherwise stop.
+//!
+//! A node whose state differs from that of most voters stops: a follower when it applies the
+//! leader's hash, the leader when it receives the hashes of the others. This module does not
+//! compute the hashes.
+
+use std::collections::BTreeMap;
+
+use crate::NodeId;
+
+/// Maximum number of samples that are compared at the same time.
+const SAMPLES_MAX: usize = 16;
+
+/// The hash of a node's state at one place in the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Sample {
+    /// The place, as the sequence number of a command.
+    pub at: u64,
+    /// Hash of the state.
+    pub hash: u64,
+}
+
+/// The state of most voters compared with the state of this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    /// The states are equal.
+    Agrees(Sample),
+    /// The states differ. `theirs` is the hash of most voters.
+    Differs { ours: Sample, theirs: u64 },
+}
+
+/// State hashes reported by the nodes, by place.
+#[derive(Debug, Default)]
+pub(crate) struct Samples {
+    said: BTreeMap<u64, BTreeMap<NodeId, u64>>,
+    /// Place of the last comparison that has a result.
+    decided: u64,
+}
+
+impl Samples {
+    /// Records the state hash of a node. The first report for a place counts.
+    pub(crate) fn note(&mut self, node: NodeId, sample: Sample) {
+        if sample.at <= self.decided {
+            return;
+        }
+        self.said.entry(sample.at).or_default().entry(node).or_insert(sample.hash);
+        if self.said.len() > SAMPLES_MAX {
+            self.said.pop_first();
+        }
+    }
+
+    /// Returns the result at the first place where most of `voters` agree and this node has a hash.
+    /// Each place gives at most one result.
+    pub(crate) fn decide(&mut self, own: NodeId, voters: &[NodeId]) -> Option<Verdict> {
+        let most = voters.len() / 2 + 1;
+        let decided = self.said.iter().find_map(|(&at, said)| {
+            let ours = Sample { at, hash: *said.get(&own)? };
+            let theirs =
+                voters.iter().filter_map(|voter| said.get(voter)).copied().find(|hash| {
+                    let same = voters.iter().filter(|voter| said.get(voter) == Some(hash));
+                    same.count() >= most
+                })?;
+            let agrees = theirs == ours.hash;
+            Some(if agrees { Verdict::Agrees(ours) } else { Verdict::Differs { ours, theirs } })
+        })?;
+        let (Verdict::Agrees(ours) | Verdict::Differs { ours, .. }) = decided;
+        self.decided = ours.at;
+        self.said = self.said.split_off(&(ours.at + 1));
+        Some(decided)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const VOTERS: [NodeId; 3] = [NodeId::first(1), NodeId::first(2), NodeId::first(3)];
+
+    fn said(what: &[(u32, u64, u64)]) -> Samples {
+        let mut samples = Samples::default();
+        for &(host, at, hash) in what {
+            samples.note(NodeId::first(host), Sample { at, hash });
+        }
+        samples
+    }
+
+    fn decide(samples: &mut Samples) -> Option<Verdict> {
+        samples.decide(VOTERS[0], &VOTERS)
+    }
+
+    #[test]
+    fn a_sample_is_decided_once_and_needs_this_nodes_hash() {
+        let mut samples = said(&[(2, 10, 7), (3, 10, 7)]);
+        assert_eq!(decide(&mut samples), None);
+        let ours = Sample { at: 10, hash: 7 };
+        samples.note(VOTERS[0], ours);
+        assert_eq!(decide(&mut samples), Some(Verdict::Agrees(ours)));
+        assert_eq!(decide(&mut samples), None);
+        samples.note(VOTERS[1], ours);
+        samples.note(VOTERS[0], ours);
+        assert_eq!(decide(&mut samples), None, "it is already decided");
+    }
+
+    #[test]
+    fn agreement_needs_a_majority_of_voters() {
+        assert_eq!(decide(&mut said(&[(1, 10, 7)])), None);
+        assert_eq!(decide(&mut said(&[(1, 10, 7), (2, 10, 8)])), None);
+        let ours = Sample { at: 10, hash: 7 };
+        let agrees = Some(Verdict::Agrees(ours));
+        assert_eq!(decide(&mut said(&[(1, 10, 7), (2, 10, 8), (3, 10, 7)])), agrees);
+        // Hashes of nodes that do not vote are ignored.
+        assert_eq!(decide(&mut said(&[(1, 10, 7), (4, 10, 7)])), None);
+    }
+
+    #[test]
+    fn a_node_that_differs_from_the_majority_is_found() {
+        let ours = Sample { at: 10, hash: 8 };
+        let differs = Some(Verdict::Differs { ours, theirs: 7 });
+        assert_eq!(decide(&mut said(&[(1, 10, 8), (2, 10, 7), (3, 10, 7)])), differs);
+    }
+
+    #[test]
+    fn the_first_report_counts_and_old_samples_are_dropped() {
+        let mut samples = said(&[(1, 10, 7), (2, 10, 8), (2, 10, 7)]);
+        assert_eq!(decide(&mut samples), None);
+        for at in 11..100 {
+            samples.note(VOTERS[0], Sample { at, hash: 1 });
+        }
+        assert_eq!(samples.said.len(), SAMPLES_MAX);
+    }
+}

@@ -1,0 +1,79 @@
+//! Blocks of a member's logs, from which another member repairs its own.
+//!
+//! They travel as the parts of two images with reserved names, so an earlier release only sees a
+//! request for an image that it lacks. The receiver checks the frames in them.
+
+use rialto_event_store::LogKind;
+
+use crate::codec::{Body, Codec, Packet, Seal};
+use crate::node::Node;
+use crate::storage::{Control, FrameLog};
+use crate::{NodeId, Transport};
+
+/// The committed ones of [`IMAGE_PART_BYTES_MAX`](crate::IMAGE_PART_BYTES_MAX) bytes of a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LogBlock {
+    /// The log.
+    pub kind: LogKind,
+    /// Its position, divided by that size.
+    pub number: u64,
+}
+
+impl LogBlock {
+    /// The block that this part of an image stands for, if any.
+    #[must_use]
+    pub fn of(image: u64, number: u64) -> Option<Self> {
+        LogKind::BOTH.into_iter().map(|kind| Self { kind, number }).find(|it| it.image() == image)
+    }
+
+    const fn image(self) -> u64 {
+        u64::MAX - self.kind as u64
+    }
+
+    /// The answer with these `bytes`, or else the request.
+    const fn body(self, bytes: Option<&[u8]>) -> Body<'_> {
+        let (image, part) = (self.image(), self.number);
+        match bytes {
+            Some(bytes) => Body::Part { image, part, bytes },
+            None => Body::Get { image, part, wanted: 1 },
+        }
+    }
+
+    /// The answer with these `bytes`, or else the request, of a host whose node cannot start.
+    /// `serial` must rise with each message.
+    #[must_use]
+    pub fn encode(
+        self,
+        bytes: Option<&[u8]>,
+        codec: &Codec,
+        (from, to): (NodeId, NodeId),
+        serial: u64,
+    ) -> Vec<u8> {
+        let packet = Packet { from, to: Some(to), body: self.body(bytes) };
+        let mut message = Vec::new();
+        codec.encode_as(&packet, Seal::Version2 { serial }, &mut message);
+        message
+    }
+}
+
+impl<L: FrameLog, C: Control> Node<L, C> {
+    pub(crate) fn ask_for_block(&mut self, transport: &mut impl Transport) {
+        let Some((host, block)) = self.images().wanted_block() else { return };
+        let member = self.saved.members.all().filter(|member| member.host == host).max();
+        if let Some(member) = member {
+            self.send(member, block.body(None), transport);
+        }
+    }
+
+    /// Only a member gets bytes, because only its history is known to be the same.
+    pub(crate) fn serve_block(
+        &mut self,
+        to: NodeId,
+        block: LogBlock,
+        transport: &mut impl Transport,
+    ) {
+        let is_member = self.saved.members.all().any(|member| member == to);
+        let bytes = if is_member { self.images().read_block(block) } else { Vec::new() };
+        self.send(to, block.body(Some(&bytes)), transport);
+    }
+}

@@ -1,0 +1,234 @@
+//! Keeps nodes with another history out of the cluster.
+//!
+//! Raft takes two frames with the same index and term to be equal, which holds only within one
+//! history. Nodes of another exchange with the same key, and nodes that survived a restore, are
+//! never members in their incarnation, so they can only come in by asking to join. The leader
+//! compares their last committed frame with its own before it admits them. A leader of an earlier
+//! release does not, so a follower also checks that appended frames continue its log.
+
+use std::collections::BTreeMap;
+
+use raft::eraftpb::Message;
+use rialto_event_store::Identity;
+use rialto_protocol::types::{FrameHeader, Nanos};
+use serde::{Deserialize, Serialize};
+use twox_hash::XxHash3_64;
+use zerocopy::IntoBytes as _;
+
+use crate::codec::Body;
+use crate::node::{Node, has};
+use crate::storage::{Control, FrameLog};
+use crate::{NodeId, Transport};
+
+/// The first version of the rules with identities. Its programs report their history.
+const IDENTITY_VERSION: u32 = 3;
+
+/// Why two nodes cannot be in one cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub enum Stranger {
+    /// Their exchange ids differ.
+    #[error("belongs to another exchange")]
+    OtherExchange = 1,
+    /// Their committed frames differ, or cannot be compared across a loss of history.
+    #[error("has another history: one of the two logs was restored or begun anew")]
+    OtherHistory = 2,
+    /// The program of the other node does not know the active version of the rules.
+    #[error("runs a release that does not know the active version of the rules")]
+    EarlierRelease = 3,
+}
+
+/// The part of a node's report that tells which history it has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct History {
+    pub(crate) identity: Option<Identity>,
+    /// Index of its last committed frame.
+    pub(crate) committed: u64,
+    /// Hash of that frame's header, which has the chain hash; 0 if the frame was retired.
+    pub(crate) mark: u64,
+    /// Why the sender does not admit the receiver.
+    pub(crate) refusal: Option<Stranger>,
+}
+
+/// This node's identity, and the nodes that do not share it.
+#[derive(Debug, Default)]
+pub(crate) struct Strangers {
+    /// Whether histories are compared: once the node was told what is known of its identity.
+    are_checked: bool,
+    identity: Option<Identity>,
+    /// The last finding about each host.
+    found: BTreeMap<u32, (NodeId, Stranger)>,
+    /// Nodes whose Raft messages are dropped. A refusal alone is no proof, because a leader that
+    /// was deposed a moment ago also lacks committed frames.
+    proven: BTreeMap<u32, NodeId>,
+    /// Findings that were not taken yet.
+    news: Vec<(u32, Stranger)>,
+}
+
+impl Strangers {
+    pub(crate) fn is_proven(&self, node: NodeId) -> bool {
+        self.proven.get(&node.host) == Some(&node)
+    }
+
+    pub(crate) fn finding(&self, node: NodeId) -> Option<Stranger> {
+        self.found.get(&node.host).filter(|found| found.0 == node).map(|found| found.1)
+    }
+
+    /// Why this node is of no use to `node`. Once it has refused a leader, that holds for all hosts
+    /// until it follows another.
+    pub(crate) fn refusal(&self, node: NodeId, leader: Option<NodeId>) -> Option<Stranger> {
+        let has_none = leader.is_none_or(|leader| self.is_proven(leader));
+        let refused = self.proven.values().filter(|it| **it == node || has_none);
+        refused.filter_map(|it| self.finding(*it)).find(|why| *why == Stranger::OtherHistory)
+    }
+
+    /// Whether a frame of this time was written before the current generation began.
+    pub(crate) fn is_of_lost_history(&self, time: Nanos) -> bool {
+        self.identity.is_some_and(|identity| time.second() < identity.generation)
+    }
+
+    fn note(&mut self, node: NodeId, why: Stranger) {
+        if self.found.insert(node.host, (node, why)) != Some((node, why)) {
+            self.news.push((node.host, why));
+        }
+    }
+}
+
+impl<L: FrameLog, C: Control> Node<L, C> {
+    /// Sets this node's identity, as far as it is known. From then on it refuses strangers.
+    #[doc(hidden)]
+    pub fn set_identity(&mut self, identity: Option<Identity>) {
+        self.strangers.are_checked = !self.channels.is_earlier_release;
+        self.strangers.identity = identity;
+    }
+
+    /// Returns the hosts that were found to be strangers since the last call.
+    #[doc(hidden)]
+    pub fn new_strangers(&mut self) -> Vec<(u32, Stranger)> {
+        std::mem::take(&mut self.strangers.news)
+    }
+
+    /// The highest version of the rules that this node and all hosts that have answered support.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn version_of_all(&self) -> u32 {
+        let others = self.statuses.values().filter(|said| self.may_be_member(said.0));
+        others.map(|said| said.1.supports).fold(self.settings.supports, u32::min)
+    }
+
+    fn may_be_member(&self, node: NodeId) -> bool {
+        self.strangers.finding(node).is_none() && self.others().contains(&node.host)
+    }
+
+    pub(crate) fn history(&self) -> History {
+        let (identity, committed) = (self.strangers.identity, self.committed);
+        History { identity, committed, mark: self.mark(committed), refusal: None }
+    }
+
+    fn mark(&self, index: u64) -> u64 {
+        self.log().header(index).map_or(0, |header| XxHash3_64::oneshot(header.as_bytes()) | 1)
+    }
+
+    /// Handles a request to join. The leader asks for the node's history first.
+    pub(crate) fn note_join(&mut self, from: NodeId, transport: &mut impl Transport) {
+        if !self.strangers.are_checked {
+            self.joining.insert(from.host, from);
+        } else if self.is_serving() {
+            self.examined.insert(from.host, from);
+            self.send(from, Body::Survey, transport);
+        }
+    }
+
+    /// Decides on a node that asked to join and runs an earlier release, which sends no history.
+    pub(crate) fn note_version(&mut self, from: NodeId, supports: u32) {
+        if supports < IDENTITY_VERSION && self.take_examined(from) {
+            self.decide(from, self.strangers.identity.map(|_| Stranger::EarlierRelease));
+        }
+    }
+
+    /// Handles the history in a report. Returns a refusal that the sender must be told.
+    pub(crate) fn note_history(&mut self, from: NodeId, theirs: &History) -> Option<Stranger> {
+        let both = self.strangers.identity.zip(theirs.identity);
+        let is_foreign = both.is_some_and(|(ours, theirs)| ours.exchange != theirs.exchange);
+        if is_foreign {
+            self.strangers.proven.insert(from.host, from);
+            self.strangers.note(from, Stranger::OtherExchange);
+        } else if let Some(why) = theirs.refusal {
+            self.strangers.note(from, why);
+        } else if self.saved.members.all().any(|member| member == from)
+            && !self.strangers.is_proven(from)
+        {
+            self.strangers.found.remove(&from.host);
+        }
+        // A node repeats its request to join.
+        if theirs.refusal.is_some()
+            || !self.take_examined(from)
+            || !self.log().prefetch(theirs.committed..=theirs.committed)
+        {
+            return None;
+        }
+        let refusal = if is_foreign {
+            Some(Stranger::OtherExchange)
+        } else {
+            (!self.continues(theirs)).then_some(Stranger::OtherHistory)
+        };
+        self.decide(from, refusal);
+        refusal
+    }
+
+    fn take_examined(&mut self, node: NodeId) -> bool {
+        self.examined.get(&node.host) == Some(&node) && self.examined.remove(&node.host).is_some()
+    }
+
+    fn decide(&mut self, node: NodeId, refusal: Option<Stranger>) {
+        if let Some(why) = refusal {
+            self.strangers.note(node, why);
+        } else {
+            self.strangers.found.remove(&node.host);
+            self.joining.insert(node.host, node);
+        }
+    }
+
+    /// Whether this node's log continues the committed frames of another node.
+    fn continues(&self, theirs: &History) -> bool {
+        if theirs.committed > self.log().chain().index {
+            return false;
+        }
+        match (self.mark(theirs.committed), theirs.mark) {
+            _ if theirs.committed == 0 => true,
+            // An image would replace its log, which may be the only one of a lost history.
+            (0, _) | (_, 0) => theirs.identity == self.strangers.identity,
+            (ours, theirs) => ours == theirs,
+        }
+    }
+
+    /// Checks that an append of the current leader, with these entries, fits this node's log. If it
+    /// does not, the sender is a stranger.
+    pub(crate) fn fits(&mut self, append: &Message, entries: &[FrameHeader]) -> bool {
+        if !self.strangers.are_checked {
+            return true;
+        }
+        let log = self.log();
+        let is_damaged =
+            |index| index <= self.committed && log.header(index).is_none() && index > log.base().0;
+        let follows = if is_damaged(append.index) || is_damaged(append.index + 1) {
+            true
+        } else if has(log, append.index, append.log_term) {
+            let next = log.header(append.index + 1);
+            let hash = next.map_or(log.chain().hash, |next| next.previous_hash);
+            entries.first().is_none_or(|first| first.previous_hash == hash)
+        } else {
+            append.index > self.committed || append.index < log.base().0
+        };
+        let mut committed = entries.iter().take_while(|entry| entry.index <= self.committed);
+        let fits =
+            follows && committed.all(|entry| log.header(entry.index).is_none_or(|h| h == *entry));
+        if !fits {
+            let from = NodeId::from_raft(append.from);
+            self.strangers.proven.insert(from.host, from);
+            self.strangers.note(from, Stranger::OtherHistory);
+        }
+        fits
+    }
+}

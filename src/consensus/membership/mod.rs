@@ -1,0 +1,8 @@
+//! The members of the cluster: their identities, how hosts join and leave, and the commands with
+//! which operators change them.
+
+pub(crate) mod history;
+pub(crate) mod id;
+pub(crate) mod members;
+pub(crate) mod operating;
+pub(crate) mod status;
