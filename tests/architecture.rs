@@ -241,7 +241,9 @@ fn inner_crates_log_under_their_public_paths() {
 #[test]
 fn only_one_file_looks_inside_raw_node() {
     let files = production_files(&["src/consensus"]).filter(|file| file.code.contains("raft.raft"));
-    assert_none(&files.map(|file| format!("{}: use node/raft_ext.rs", file.path)).collect::<Vec<_>>());
+    assert_none(
+        &files.map(|file| format!("{}: use node/raft_ext.rs", file.path)).collect::<Vec<_>>(),
+    );
 }
 
 #[test]

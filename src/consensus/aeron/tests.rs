@@ -12,7 +12,7 @@ use super::*;
 use crate::MESSAGE_BYTES_MAX;
 
 /// Timeout of events that must happen.
-const PATIENCE: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 const NEVER: Silence = Silence { stream: Duration::from_hours(1), voter: Duration::from_hours(1) };
 
 fn config(host: u8, hosts: u8, port: u16, payload: PayloadStream) -> AeronConfig {
@@ -107,7 +107,7 @@ impl Cluster {
         while !is_so(self) {
             self.step();
             let counters: Vec<_> = self.hosts.iter().map(AeronTransport::counters).collect();
-            assert!(since.elapsed() < PATIENCE, "{what}: {counters:?}");
+            assert!(since.elapsed() < TIMEOUT, "{what}: {counters:?}");
         }
     }
 
@@ -273,7 +273,7 @@ fn a_host_that_is_silent_for_long_is_dropped_and_found_again() {
             number += 1;
             cluster.hosts[0].publish(&message(FRAME, number, PAYLOAD_BYTES));
             (0..20).for_each(|_| cluster.step());
-            assert!(since.elapsed() < PATIENCE, "{:?}", cluster.hosts[0].counters());
+            assert!(since.elapsed() < TIMEOUT, "{:?}", cluster.hosts[0].counters());
         }
     };
     cluster.stopped = vec![2];
@@ -317,7 +317,7 @@ fn a_restarted_host_is_received_again() {
     while !cluster.heard[..2].iter().all(|heard| heard.iter().any(|(from, _)| *from == 3)) {
         cluster.hosts[2].publish(&message(FRAME, 1, PAYLOAD_BYTES));
         cluster.step();
-        assert!(since.elapsed() < PATIENCE, "{:?}", cluster.hosts[2].counters());
+        assert!(since.elapsed() < TIMEOUT, "{:?}", cluster.hosts[2].counters());
     }
 }
 

@@ -1,4 +1,4 @@
-//! What a node knows of each other host's messages: their version, and which have arrived before.
+//! Tracks the messages of each other host: their version, and which have arrived before.
 //!
 //! A host gets version 1 until it has sent version 2. Nodes find that out by a *hello*: a request
 //! for no frames, which earlier releases ignore. A host that sends version 1 again after a pause
@@ -15,11 +15,11 @@ use crate::codec::{Body, Contents, Fetch, Seal};
 
 /// The interval between hellos, and the shortest [`Channels::pause`].
 const PAUSE_MIN: Nanos = Nanos::from_millis(100);
-/// The longest pause: a host whose upgrade was taken back is not heard for so long.
+/// The longest pause: a host whose upgrade was taken back is not heard for this long.
 const PAUSE_MAX: Nanos = Nanos::from_secs(2);
-/// A host of an earlier release counts as gone after this silence; a running one is never so quiet.
+/// A host of an earlier release counts as gone after this silence; a running one sends more often.
 const EARLIER_SILENCE: Nanos = Nanos::from_secs(3);
-/// A host that ignores so many hellos is of an earlier release. Fewer may have been lost.
+/// A host that ignores this many hellos is of an earlier release. Fewer may have been lost.
 const HELLOS_MAX: u8 = 8;
 /// Silence after which a host is probed: longer than the interval of the health surveys.
 const PROBE_DELAY: Nanos = Nanos::from_millis(400);
@@ -72,13 +72,13 @@ struct Channel {
     /// When the host was first sent version 2 after its last message.
     unanswered: Option<Nanos>,
     /// The highest commit index that was sent to the host.
-    told: u64,
+    announced_commit: u64,
     window: Window,
 }
 
-/// What to do with an authentic message.
+/// Whether an authentic message is new or a replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Admission {
+pub(crate) struct Freshness {
     pub(crate) is_fresh: bool,
     /// The hello to send back.
     pub(crate) hello: Option<(Seal, Fetch)>,
@@ -106,7 +106,7 @@ impl Channels {
         host: u32,
         seal: Seal,
         contents: &Contents<'_>,
-    ) -> Admission {
+    ) -> Freshness {
         if self.refuses_version_1 && seal == Seal::Version1 {
             // A host that is starting only asks, and needs the answer so as not to found a cluster.
             let is_fresh = matches!(contents, Contents::Body(Body::Survey));
@@ -114,13 +114,13 @@ impl Channels {
             let channel = self.hosts.entry(host).or_default();
             let hello = Fetch { index: channel.window.highest, wanted: 0 };
             let hello = is_due(&mut channel.next_hello, now).then(|| (self.seal(true), hello));
-            return Admission { is_fresh, hello };
+            return Freshness { is_fresh, hello };
         }
         // A frame of version 1 tells nothing of its sender: it may be a multicast that earlier
         // releases must read too. Its copies are harmless.
         let is_frame = matches!(contents, Contents::Body(Body::Frame { .. }));
         if self.is_earlier_release || (is_frame && seal == Seal::Version1) {
-            return Admission { is_fresh: true, hello: None };
+            return Freshness { is_fresh: true, hello: None };
         }
         let is_hello = if let Contents::Body(Body::Fetch(Fetch { index, wanted: 0 })) = contents {
             self.serial = self.serial.max(*index);
@@ -149,7 +149,7 @@ impl Channels {
             Err(Replay::Outdated) => self.dropped.outdated += 1,
         }
         let hello = answer.map(|version| (self.seal(version == Version::Two), hello));
-        Admission { is_fresh: verdict.is_ok(), hello }
+        Freshness { is_fresh: verdict.is_ok(), hello }
     }
 
     /// Whether `host` gets version 2.
@@ -202,14 +202,14 @@ impl Channels {
     }
 
     /// The highest commit index that was sent to `host`.
-    pub(crate) fn told(&self, host: u32) -> u64 {
-        self.hosts.get(&host).map_or(0, |channel| channel.told)
+    pub(crate) fn announced_commit(&self, host: u32) -> u64 {
+        self.hosts.get(&host).map_or(0, |channel| channel.announced_commit)
     }
 
     /// Records that this commit index was sent to `host`.
-    pub(crate) fn note_told(&mut self, host: u32, commit: u64) {
-        let told = &mut self.hosts.entry(host).or_default().told;
-        *told = commit.max(*told);
+    pub(crate) fn note_announced_commit(&mut self, host: u32, commit: u64) {
+        let channel = self.hosts.entry(host).or_default();
+        channel.announced_commit = channel.announced_commit.max(commit);
     }
 }
 

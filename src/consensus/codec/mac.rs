@@ -26,7 +26,7 @@ pub(crate) enum Seal {
     Version2 { serial: u64 },
 }
 
-/// What both versions derive from one key of the ring.
+/// The keys of both versions, derived from one key of the ring.
 #[derive(Clone)]
 pub(super) struct Keys {
     hmac: Hmac<Sha256>,

@@ -7,7 +7,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use super::{Body, Codec, Envelope, Packet, Seal};
 use crate::health::fitness::Report;
-use crate::membership::history::{History, Stranger};
+use crate::membership::history::{History, Mismatch};
 use crate::{Fitness, NodeId, SettingHashes, Troubles};
 
 pub(super) const REPORT: u8 = 42;
@@ -22,7 +22,7 @@ struct Payload {
     generation: u64,
     committed: u64,
     mark: u64,
-    /// A [`Stranger`]; 0 = none.
+    /// A [`Mismatch`]; 0 = none.
     refusal: u64,
 }
 
@@ -30,8 +30,10 @@ impl Codec {
     /// Encodes a report and `padding` zero bytes into `out`, replacing its contents.
     pub(crate) fn encode_report(
         &self,
-        (from, to): (NodeId, NodeId),
-        (report, padding): (&Report, usize),
+        from: NodeId,
+        to: NodeId,
+        report: &Report,
+        padding: usize,
         seal: Seal,
         out: &mut Vec<u8>,
     ) {
@@ -72,7 +74,7 @@ pub(super) fn read(envelope: &Envelope, payload: &[u8]) -> Option<Report> {
         Payload::read_from_prefix(payload).ok()?;
     let identity = Identity { exchange: ExchangeId(exchange), generation };
     let identity = (exchange != [0; 16]).then_some(identity);
-    let refusals = [Stranger::OtherExchange, Stranger::OtherHistory, Stranger::EarlierRelease];
+    let refusals = [Mismatch::OtherExchange, Mismatch::OtherHistory, Mismatch::EarlierRelease];
     let refusal = refusals.into_iter().find(|why| *why as u64 == refusal);
     let (reconciled, more) = u64::read_from_prefix(more).unwrap_or_default();
     let (probes, more) = <[u64; 2]>::read_from_prefix(more).unwrap_or_default();
@@ -112,14 +114,14 @@ mod tests {
             let fitness = Fitness { troubles: Troubles(troubles), companions, is_isolated };
             let exchange = ExchangeId((id | 1).to_le_bytes());
             let identity = Some(Identity { exchange, generation });
-            let refusal = (mark % 2 == 0).then_some(Stranger::OtherHistory);
+            let refusal = (mark % 2 == 0).then_some(Mismatch::OtherHistory);
             let history = History { identity, committed, mark, refusal };
             let [pause, clock, confirmed] = [pause, clock, confirmed].map(Nanos);
             let report = Report {
                 fitness, pause, settings, history, clock, confirmed, path, reconciled, probes
             };
             let (from, to, mut bytes) = (NodeId::first(1), NodeId::first(2), Vec::new());
-            codec.encode_report((from, to), (&report, 0), Seal::Version1, &mut bytes);
+            codec.encode_report(from, to, &report, 0, Seal::Version1, &mut bytes);
             let contents = Contents::Report(report);
             let sent = Ok(Incoming { from, to: Some(to), seal: Seal::Version1, contents });
             prop_assert_eq!(&codec.receive(&bytes), &sent);

@@ -32,7 +32,7 @@ impl Sent {
     }
 }
 
-/// What one node sends in one call.
+/// The messages that one node sends in one call.
 #[derive(Debug, Default)]
 pub(super) struct Outbox(Vec<(Option<u32>, Vec<u8>)>);
 

@@ -1,4 +1,4 @@
-//! What a commit costs in messages, how releases mix, and what happens to replays.
+//! Tests the number of messages for a commit, clusters of mixed releases, and replayed messages.
 
 mod cluster;
 
@@ -11,7 +11,7 @@ use super::{Dropped, FrameLog as _};
 const MOMENT: Nanos = Nanos::from_millis(50);
 
 /// Each message as "kind from>to".
-fn told(sent: &[Sent]) -> Vec<String> {
+fn describe(sent: &[Sent]) -> Vec<String> {
     let tell = |message: &Sent| {
         let kind = match message.kind() {
             1 => "append",
@@ -42,9 +42,9 @@ fn a_frame_takes_four_messages_three_by_multicast_and_ten_in_the_earlier_release
     let mut earlier = Cluster::new(Unicast, &HOSTS);
     for lines in 1..=100 {
         let sent = unicast.commit(lines);
-        assert_eq!(told(&sent), FOUR);
+        assert_eq!(describe(&sent), FOUR);
         assert_eq!(sent[0].bytes, sent[1].bytes, "one encoding and one MAC for both");
-        assert_eq!(told(&multicast.commit(lines)), THREE);
+        assert_eq!(describe(&multicast.commit(lines)), THREE);
         assert_eq!(earlier.commit(lines).len(), 10);
     }
     assert_nothing_dropped(&unicast);
@@ -58,15 +58,15 @@ fn the_quorum_causes_no_message_and_followers_learn_the_commit_by_a_frame_or_a_n
     cluster.propose(1);
     cluster.cycle(2);
     assert_eq!(cluster.committed(), [first; 3], "a frame in two logs is not visible yet");
-    assert_eq!(told(&cluster.record(|cluster| cluster.cycle(1))), [""; 0]);
+    assert_eq!(describe(&cluster.record(|cluster| cluster.cycle(1))), [""; 0]);
     assert_eq!(cluster.node(1).log().committed(), first + 1);
 
     cluster.settle();
-    assert_eq!(told(&cluster.commit(1)), FOUR);
+    assert_eq!(describe(&cluster.commit(1)), FOUR);
     assert_eq!(cluster.committed(), [first + 2, first + 1, first + 1]);
     assert_eq!(cluster.node(1).due().since(cluster.now.monotonic), Nanos::from_micros(200));
     let sent = cluster.record(|cluster| cluster.pass(Nanos::from_millis(1)));
-    let mut notices = told(&sent);
+    let mut notices = describe(&sent);
     notices.sort();
     assert_eq!(notices, ["notice 1>2", "notice 1>3"]);
     assert_eq!(cluster.committed(), [first + 2; 3]);
@@ -77,7 +77,7 @@ fn a_burst_of_frames_gets_one_response() {
     let mut cluster = Cluster::new(Unicast, &[]);
     let [first, ..] = cluster.committed();
     (0..20).for_each(|_| cluster.propose(3));
-    assert_eq!(told(&cluster.record(Cluster::settle)), FOUR[2..]);
+    assert_eq!(describe(&cluster.record(Cluster::settle)), FOUR[2..]);
     assert_eq!(cluster.node(1).committed(), first + 20);
 }
 
@@ -85,7 +85,7 @@ fn a_burst_of_frames_gets_one_response() {
 fn the_largest_frame_travels_apart_from_its_append() {
     let mut cluster = Cluster::new(Unicast, &[]);
     let lines = FRAME_PAYLOAD_BYTES_MAX / LINE_BYTES;
-    assert_eq!(told(&cluster.commit(lines - 1)), FOUR);
+    assert_eq!(describe(&cluster.commit(lines - 1)), FOUR);
     let sent = cluster.commit(lines);
     assert_eq!(sent.len(), 6);
     assert!(sent.iter().all(|message| message.bytes.len() <= super::MESSAGE_BYTES_MAX));
@@ -97,14 +97,18 @@ fn a_follower_without_the_multicast_gets_its_own_frames_until_it_passes_a_test()
     cluster.deaf = Some(3);
     cluster.commit(1);
     cluster.pass(MOMENT);
-    assert!(told(&cluster.commit(1)).contains(&"append 1>3".to_owned()));
+    assert!(describe(&cluster.commit(1)).contains(&"append 1>3".to_owned()));
     cluster.pass(Nanos::from_millis(1));
     assert_eq!(cluster.node(3).committed(), cluster.node(1).committed());
-    assert!(told(&cluster.commit(1)).contains(&"frame 1>3".to_owned()));
+    assert!(describe(&cluster.commit(1)).contains(&"frame 1>3".to_owned()));
     cluster.deaf = None;
     cluster.pass(Nanos::SECOND);
-    assert_eq!(told(&cluster.commit(1))[..2], [THREE[0], "append 1>3"], "the multicast is tested");
-    assert_eq!(told(&cluster.commit(1)), THREE);
+    assert_eq!(
+        describe(&cluster.commit(1))[..2],
+        [THREE[0], "append 1>3"],
+        "the multicast is tested"
+    );
+    assert_eq!(describe(&cluster.commit(1)), THREE);
 }
 
 #[test]
@@ -136,7 +140,7 @@ fn a_host_is_upgraded_taken_back_and_upgraded_again() {
             cluster.pass(Nanos::SECOND);
             cluster.commit(1);
             let sent = cluster.commit(1);
-            assert_eq!(told(&sent) == expected, !is_earlier, "{:?}", told(&sent));
+            assert_eq!(describe(&sent) == expected, !is_earlier, "{:?}", describe(&sent));
             let earlier_hosts = cluster.node(1).earlier_hosts(cluster.now.monotonic);
             assert_eq!(earlier_hosts, usize::from(is_earlier));
         }
@@ -153,7 +157,7 @@ fn a_host_that_is_taken_back_follows_within_seconds_whatever_the_election_timeou
     }
     cluster.act(1, |node, now, out| node.campaign(now, out).unwrap().unwrap());
     cluster.pass(MOMENT);
-    assert_eq!(told(&cluster.commit(1)), FOUR);
+    assert_eq!(describe(&cluster.commit(1)), FOUR);
     let disk = cluster.stop(3);
     cluster.commit(1);
     cluster.start(3, disk, true);
@@ -204,7 +208,7 @@ fn slow_hosts_with_a_long_election_timeout_stay_with_version_2() {
     let sent = cluster.record(|cluster| starve(cluster, 90));
     let is_no_probe = |message: &&Sent| message.kind() != 40;
     assert_eq!(sent.iter().filter(is_no_probe).map(Sent::version).min(), Some(2));
-    assert_eq!(told(&cluster.record(|cluster| cluster.propose(1))), FOUR[..2]);
+    assert_eq!(describe(&cluster.record(|cluster| cluster.propose(1))), FOUR[..2]);
 }
 
 /// A container's CPU quota stops a node at the same moment of every 100 ms.
@@ -236,7 +240,7 @@ fn forged_repeated_and_old_messages_are_dropped_and_counted() {
     let counts_after = |cluster: &mut Cluster, message: &[u8]| {
         cluster.post(2, message);
         let sent = cluster.record(|cluster| cluster.cycle(2));
-        assert!(sent.iter().all(|hello| hello.kind() == 33), "{:?}", told(&sent));
+        assert!(sent.iter().all(|hello| hello.kind() == 33), "{:?}", describe(&sent));
         let node = cluster.node(2);
         (node.counters().unreadable, node.dropped().repeated, node.dropped().outdated)
     };
@@ -292,7 +296,7 @@ fn the_key_is_rotated_host_by_host_and_the_old_one_is_then_refused() {
         for at in 0..3 {
             cluster.keys[at].adopt(&ClusterKey::ring(in_use, others));
             cluster.pass(MOMENT);
-            assert_eq!(told(&cluster.commit(1)), FOUR);
+            assert_eq!(describe(&cluster.commit(1)), FOUR);
         }
     }
     assert_nothing_dropped(&cluster);

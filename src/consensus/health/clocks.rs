@@ -60,7 +60,9 @@ pub(crate) struct Clocks {
 impl Clocks {
     fn watch(&mut self, host: u32, reading: Moment) {
         let (last, settled) = self.settled.entry(host).or_insert((reading, Nanos::ZERO));
-        if !agree(shown(std::mem::replace(last, reading), reading.monotonic), reading.wall) {
+        let expected = shown(*last, reading.monotonic);
+        *last = reading;
+        if !agree(expected, reading.wall) {
             *settled = reading.monotonic.after(SETTLING);
         }
     }
@@ -70,7 +72,7 @@ const fn agree(a: Nanos, b: Nanos) -> bool {
     a.0.abs_diff(b.0) <= OFFSET_MAX.0
 }
 
-/// What the clock of `reading` shows at the monotonic time `now`.
+/// The time that the clock of `reading` shows at the monotonic time `now`.
 fn shown(reading: Moment, now: Nanos) -> Nanos {
     reading.wall.after(now.since(reading.monotonic))
 }

@@ -37,10 +37,10 @@ impl Troubles {
     pub(crate) const SERVES_NOBODY: Self =
         Self(Self::DISK_LOW.0 | Self::DISK_FULL.0 | Self::NO_LINK.0 | Self::CLOCK.0);
 
-    /// These troubles, and `other` if `is_so`.
+    /// These troubles, and `other` if it `applies`.
     #[must_use]
-    pub const fn with(self, other: Self, is_so: bool) -> Self {
-        if is_so { Self(self.0 | other.0) } else { self }
+    pub const fn with(self, other: Self, applies: bool) -> Self {
+        if applies { Self(self.0 | other.0) } else { self }
     }
 
     /// Whether any of `other` is among these troubles.
@@ -49,10 +49,10 @@ impl Troubles {
         self.0 & other.0 != 0
     }
 
-    /// How long a leader bears these troubles before it hands over; `None` if they are no reason. A
+    /// How long a leader tolerates these troubles before it hands over; `None` if they are no reason. A
     /// hand-over disconnects all brokers, so it waits longer for troubles with which they can
     /// trade.
-    pub(crate) const fn patience(self) -> Option<Nanos> {
+    pub(crate) const fn grace_period(self) -> Option<Nanos> {
         if self.has(Self::SERVES_NOBODY) {
             Some(Nanos::from_secs(2))
         } else if self.has(Self::LAG) || self.has(Self::COMPANION) || self.has(Self::DAMAGE) {

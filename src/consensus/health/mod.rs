@@ -20,7 +20,7 @@ use twox_hash::XxHash3_64;
 use crate::codec::Body;
 use crate::health::fitness::{Report, host_bit};
 use crate::health::path_mtu::{IS_PROBE, Paths};
-use crate::membership::history::{History, Stranger};
+use crate::membership::history::{History, Mismatch};
 use crate::node::Node;
 use crate::storage::{Control, FrameLog};
 use crate::{Fitness, MESSAGE_BYTES_MAX, Moment, NodeId, SettingHashes, Transport, Troubles};
@@ -29,8 +29,8 @@ use crate::{Fitness, MESSAGE_BYTES_MAX, Moment, NodeId, SettingHashes, Transport
 const SURVEY_INTERVAL: Nanos = Nanos::from_millis(250);
 /// A node that has not answered for this long is not counted on.
 pub(crate) const ANSWER_AGE_MAX: Nanos = Nanos::from_secs(3);
-/// The same for a successor. It is shorter, because a transfer to a dead node stops trading for an
-/// election timeout.
+/// A successor must have answered within this time. It is shorter, because a transfer to a dead
+/// node stops trading for an election timeout.
 const SUCCESSOR_AGE_MAX: Nanos = Nanos::SECOND;
 /// Least time between two hand-overs of unfit leaders, in the whole cluster. It does not hold back
 /// a leader that serves nobody, if its successor would.
@@ -53,8 +53,8 @@ pub(crate) struct Health {
     /// For each host that has reported lag, the end of its hold-down.
     held_down: BTreeMap<u32, Nanos>,
     next_survey: Nanos,
-    /// While this node leads and is unfit: the patience with its troubles, and when it began.
-    unfit: Option<(Nanos, Nanos)>,
+    /// Set while this node leads and is unfit.
+    unfit: Option<Unfit>,
     /// Time and term of this node's last attempt to hand over because it was unfit.
     attempt: Option<(Nanos, u64)>,
     /// End of the pause after the last hand-over of another node.
@@ -64,6 +64,14 @@ pub(crate) struct Health {
     reconciled: u64,
     probes: [u64; 2],
     hand_overs: u64,
+}
+
+/// The time for which a leader has been unfit.
+#[derive(Clone, Copy, Debug)]
+struct Unfit {
+    since: Nanos,
+    /// How long it tolerates its troubles. Troubles with another grace period restart the time.
+    grace_period: Nanos,
 }
 
 impl Health {
@@ -103,7 +111,7 @@ pub struct Overview {
     pub hand_overs: u64,
     /// A host that gets this node's small packets, but not those of full size; 0 = none.
     pub narrow_host: u32,
-    /// Whether so many voters have returned in a new incarnation that no election can succeed.
+    /// Whether no election can succeed, because too many voters are new incarnations.
     pub is_quorum_lost: bool,
 }
 
@@ -130,7 +138,7 @@ pub enum NotHandedOver {
 }
 
 impl<L: FrameLog, C: Control> Node<L, C> {
-    /// Sets what this node reports about itself.
+    /// Sets the health that this node reports.
     #[doc(hidden)]
     pub fn set_health(&mut self, mut fitness: Fitness, mut settings: SettingHashes) {
         fitness.troubles = fitness.troubles.with(Troubles::CLOCK, self.has_wrong_clock());
@@ -192,14 +200,14 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// A host of another history answers too, but neither votes nor takes frames.
     fn takes_part(&self, now: Nanos, member: NodeId) -> bool {
-        self.has_answered(now, member, ANSWER_AGE_MAX) && self.strangers.finding(member).is_none()
+        self.has_answered(now, member, ANSWER_AGE_MAX) && self.histories.finding(member).is_none()
     }
 
     fn is_quorum_lost(&self, now: Nanos) -> bool {
         let answers = |node: &NodeId| self.has_answered(now, *node, ANSWER_AGE_MAX);
         let is_led =
             self.statuses.values().any(|(node, stand)| answers(node) && stand.hears.is_some());
-        let nodes = self.heard_of.keys().copied().chain([self.settings.id]).filter(answers);
+        let nodes = self.last_heard.keys().copied().chain([self.settings.id]).filter(answers);
         let returned = nodes.filter(|node| {
             self.settings.voters.contains(&node.host) && !self.saved.members.voters.contains(node)
         });
@@ -310,37 +318,44 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// Asks the members for their health when that is due, and hands over if this node should not
     /// lead.
-    pub(crate) fn care_for_health(&mut self, moment: Moment, transport: &mut impl Transport) {
+    pub(crate) fn monitor_health(&mut self, moment: Moment, transport: &mut impl Transport) {
         let now = moment.monotonic;
         let Some(own) = self.health.own.filter(|_| now >= self.health.next_survey) else { return };
         self.health.next_survey = now.after(SURVEY_INTERVAL);
         self.compare_clocks(moment);
         // Without a leader, hosts that have returned in a new incarnation stay outside.
         let is_stuck = self.log().chain().index > 0 && self.stand(now).hears.is_none();
-        let outside = self.heard_of.keys().copied().filter(|_| is_stuck);
+        let outside = self.last_heard.keys().copied().filter(|_| is_stuck);
         for node in self.saved.members.all().chain(outside).collect::<BTreeSet<_>>() {
-            self.ask_for_report(node, transport);
+            self.request_report(node, transport);
         }
         let is_overruled = now < self.health.overruled_until;
-        self.leave_if_unfit(now, if is_overruled { own.fitness.overruled() } else { own.fitness });
+        self.hand_over_if_unfit(
+            now,
+            if is_overruled { own.fitness.overruled() } else { own.fitness },
+        );
     }
 
-    pub(crate) fn ask_for_report(&mut self, node: NodeId, transport: &mut impl Transport) {
+    pub(crate) fn request_report(&mut self, node: NodeId, transport: &mut impl Transport) {
         if self.health.own.is_some() && node.host != self.settings.id.host {
             self.send(node, Body::Survey, transport);
         }
     }
 
-    fn leave_if_unfit(&mut self, now: Nanos, own: Fitness) {
+    fn hand_over_if_unfit(&mut self, now: Nanos, own: Fitness) {
         // A founder counts as lagging while it waits for the others, which is no fault of its own.
         let has_others = self.saved.members.voters.len() > 1;
-        let patience = own.troubles.patience().filter(|_| self.is_leader() && has_others);
-        let borne = self.health.unfit.filter(|(earlier, _)| Some(*earlier) == patience);
-        self.health.unfit = borne.or(patience.map(|patience| (patience, now)));
-        let Some((patience, since)) = self.health.unfit else { return };
+        let grace_period = own.troubles.grace_period().filter(|_| self.is_leader() && has_others);
+        let Some(grace_period) = grace_period else {
+            self.health.unfit = None;
+            return;
+        };
+        let ongoing = self.health.unfit.filter(|unfit| unfit.grace_period == grace_period);
+        let since = ongoing.map_or(now, |unfit| unfit.since);
+        self.health.unfit = Some(Unfit { since, grace_period });
         let failed = self.health.attempt.filter(|(_, term)| *term == self.term());
-        let retry = failed.map_or(Nanos::ZERO, |(at, _)| at.after(patience));
-        if now < since.after(patience).max(retry) || !self.is_serving() {
+        let retry = failed.map_or(Nanos::ZERO, |(at, _)| at.after(grace_period));
+        if now < since.after(grace_period).max(retry) || !self.is_serving() {
             return;
         }
         let Some(to) = self.successor(now).filter(|to| self.can_take_over(now, *to)) else {
@@ -367,13 +382,14 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     pub(crate) fn answer_survey(
         &mut self,
         now: Moment,
-        (from, wants_report): (NodeId, bool),
+        from: NodeId,
+        wants_report: bool,
         transport: &mut impl Transport,
     ) {
         let stand = self.stand(now.monotonic);
         self.send(from, Body::Stand(stand), transport);
         if wants_report {
-            self.report(now, from, self.strangers.refusal(from, self.leader()), transport);
+            self.report(now, from, self.histories.refusal(from, self.leader()), transport);
         }
     }
 
@@ -382,21 +398,36 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         &mut self,
         now: Moment,
         to: NodeId,
-        refusal: Option<Stranger>,
+        refusal: Option<Mismatch>,
         transport: &mut impl Transport,
     ) {
         let Some(own) = self.health.own else { return };
         let history = History { refusal, ..self.history() };
-        let (pause, path) =
-            (self.health.pause_end().since(now.monotonic), self.paths.flags(to.host));
-        let (clock, confirmed) = (now.wall, self.clocks.limit.confirmed);
-        let probe = Some((path | IS_PROBE, self.paths.probe_bytes)).filter(|(_, bytes)| *bytes > 0);
-        for (path, padding) in [(path, 0)].into_iter().chain(probe) {
-            let report = Report { pause, history, clock, confirmed, path, ..own };
-            let (ends, seal) = ((self.settings.id, to), self.channels.seal_for(to.host));
-            self.codec.encode_report(ends, (&report, padding), seal, &mut self.buffer);
-            transport.send(to.host, &self.buffer);
+        let report = Report {
+            pause: self.health.pause_end().since(now.monotonic),
+            history,
+            clock: now.wall,
+            confirmed: self.clocks.limit.confirmed,
+            path: self.paths.flags(to.host),
+            ..own
+        };
+        self.send_report(to, &report, 0, transport);
+        if self.paths.probe_bytes > 0 {
+            let probe = Report { path: report.path | IS_PROBE, ..report };
+            self.send_report(to, &probe, self.paths.probe_bytes, transport);
         }
+    }
+
+    fn send_report(
+        &mut self,
+        to: NodeId,
+        report: &Report,
+        padding: usize,
+        transport: &mut impl Transport,
+    ) {
+        let seal = self.channels.seal_for(to.host);
+        self.codec.encode_report(self.settings.id, to, report, padding, seal, &mut self.buffer);
+        transport.send(to.host, &self.buffer);
     }
 
     pub(crate) fn note_report(
@@ -436,7 +467,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let (sender, at, report) = self.health.reports.get(&node.host)?;
         // Measured up to its last message, so that a node that falls silent does not pass for one
         // of an earlier release.
-        let is_current = self.heard_of.get(&node)?.since(*at) < ANSWER_AGE_MAX;
+        let is_current = self.last_heard.get(&node)?.since(*at) < ANSWER_AGE_MAX;
         let answers = self.has_answered(now, node, ANSWER_AGE_MAX);
         (*sender == node && is_current && answers).then_some(report)
     }
@@ -449,7 +480,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     pub(crate) fn has_answered(&self, now: Nanos, node: NodeId, within: Nanos) -> bool {
         node == self.settings.id
-            || self.heard_of.get(&node).is_some_and(|heard| now.since(*heard) < within)
+            || self.last_heard.get(&node).is_some_and(|heard| now.since(*heard) < within)
     }
 
     fn can_take_over(&self, now: Nanos, voter: NodeId) -> bool {

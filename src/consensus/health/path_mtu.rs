@@ -1,4 +1,4 @@
-//! Finds paths that drop packets of full size. Heartbeats are small, so such a path looks well
+//! Finds paths that drop packets of full size. Heartbeats are small, so such a path seems healthy
 //! until the first burst. Each report is therefore followed by a copy that is padded to the MTU.
 
 use std::collections::BTreeMap;

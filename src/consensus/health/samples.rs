@@ -33,7 +33,7 @@ pub(crate) enum Verdict {
 /// State hashes reported by the nodes, by place.
 #[derive(Debug, Default)]
 pub(crate) struct Samples {
-    said: BTreeMap<u64, BTreeMap<NodeId, u64>>,
+    reported: BTreeMap<u64, BTreeMap<NodeId, u64>>,
     /// Place of the last comparison that has a result.
     decided: u64,
 }
@@ -44,9 +44,9 @@ impl Samples {
         if sample.at <= self.decided {
             return;
         }
-        self.said.entry(sample.at).or_default().entry(node).or_insert(sample.hash);
-        if self.said.len() > SAMPLES_MAX {
-            self.said.pop_first();
+        self.reported.entry(sample.at).or_default().entry(node).or_insert(sample.hash);
+        if self.reported.len() > SAMPLES_MAX {
+            self.reported.pop_first();
         }
     }
 
@@ -54,11 +54,11 @@ impl Samples {
     /// Each place gives at most one result.
     pub(crate) fn decide(&mut self, own: NodeId, voters: &[NodeId]) -> Option<Verdict> {
         let most = voters.len() / 2 + 1;
-        let decided = self.said.iter().find_map(|(&at, said)| {
-            let ours = Sample { at, hash: *said.get(&own)? };
+        let decided = self.reported.iter().find_map(|(&at, reported)| {
+            let ours = Sample { at, hash: *reported.get(&own)? };
             let theirs =
-                voters.iter().filter_map(|voter| said.get(voter)).copied().find(|hash| {
-                    let same = voters.iter().filter(|voter| said.get(voter) == Some(hash));
+                voters.iter().filter_map(|voter| reported.get(voter)).copied().find(|hash| {
+                    let same = voters.iter().filter(|voter| reported.get(voter) == Some(hash));
                     same.count() >= most
                 })?;
             let agrees = theirs == ours.hash;
@@ -66,7 +66,7 @@ impl Samples {
         })?;
         let (Verdict::Agrees(ours) | Verdict::Differs { ours, .. }) = decided;
         self.decided = ours.at;
-        self.said = self.said.split_off(&(ours.at + 1));
+        self.reported = self.reported.split_off(&(ours.at + 1));
         Some(decided)
     }
 }
@@ -77,7 +77,7 @@ mod tests {
 
     const VOTERS: [NodeId; 3] = [NodeId::first(1), NodeId::first(2), NodeId::first(3)];
 
-    fn said(what: &[(u32, u64, u64)]) -> Samples {
+    fn reported(what: &[(u32, u64, u64)]) -> Samples {
         let mut samples = Samples::default();
         for &(host, at, hash) in what {
             samples.note(NodeId::first(host), Sample { at, hash });
@@ -91,7 +91,7 @@ mod tests {
 
     #[test]
     fn a_sample_is_decided_once_and_needs_this_nodes_hash() {
-        let mut samples = said(&[(2, 10, 7), (3, 10, 7)]);
+        let mut samples = reported(&[(2, 10, 7), (3, 10, 7)]);
         assert_eq!(decide(&mut samples), None);
         let ours = Sample { at: 10, hash: 7 };
         samples.note(VOTERS[0], ours);
@@ -104,29 +104,29 @@ mod tests {
 
     #[test]
     fn agreement_needs_a_majority_of_voters() {
-        assert_eq!(decide(&mut said(&[(1, 10, 7)])), None);
-        assert_eq!(decide(&mut said(&[(1, 10, 7), (2, 10, 8)])), None);
+        assert_eq!(decide(&mut reported(&[(1, 10, 7)])), None);
+        assert_eq!(decide(&mut reported(&[(1, 10, 7), (2, 10, 8)])), None);
         let ours = Sample { at: 10, hash: 7 };
         let agrees = Some(Verdict::Agrees(ours));
-        assert_eq!(decide(&mut said(&[(1, 10, 7), (2, 10, 8), (3, 10, 7)])), agrees);
+        assert_eq!(decide(&mut reported(&[(1, 10, 7), (2, 10, 8), (3, 10, 7)])), agrees);
         // Hashes of nodes that do not vote are ignored.
-        assert_eq!(decide(&mut said(&[(1, 10, 7), (4, 10, 7)])), None);
+        assert_eq!(decide(&mut reported(&[(1, 10, 7), (4, 10, 7)])), None);
     }
 
     #[test]
     fn a_node_that_differs_from_the_majority_is_found() {
         let ours = Sample { at: 10, hash: 8 };
         let differs = Some(Verdict::Differs { ours, theirs: 7 });
-        assert_eq!(decide(&mut said(&[(1, 10, 8), (2, 10, 7), (3, 10, 7)])), differs);
+        assert_eq!(decide(&mut reported(&[(1, 10, 8), (2, 10, 7), (3, 10, 7)])), differs);
     }
 
     #[test]
     fn the_first_report_counts_and_old_samples_are_dropped() {
-        let mut samples = said(&[(1, 10, 7), (2, 10, 8), (2, 10, 7)]);
+        let mut samples = reported(&[(1, 10, 7), (2, 10, 8), (2, 10, 7)]);
         assert_eq!(decide(&mut samples), None);
         for at in 11..100 {
             samples.note(VOTERS[0], Sample { at, hash: 1 });
         }
-        assert_eq!(samples.said.len(), SAMPLES_MAX);
+        assert_eq!(samples.reported.len(), SAMPLES_MAX);
     }
 }

@@ -19,10 +19,10 @@ const DOUBLINGS_MAX: u32 = 4;
 /// The image that is needed, and the progress of its transfer.
 #[derive(Debug)]
 pub(crate) struct CatchUp {
-    patience: Patience,
+    timeouts: Patience,
     need: Option<Need>,
     /// Number of requests for an image so far.
-    pub(crate) sought: u32,
+    pub(crate) searches: u32,
     from: Option<Source>,
     /// Requests for an image since the last useful offer, and when the next is due.
     attempt: u32,
@@ -54,18 +54,18 @@ struct Source {
 
 /// The next request to send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Ask {
-    /// Ask a node for an image. `whom` numbers the other nodes, and wraps around.
-    Seek { whom: u32, index: u64 },
+pub(crate) enum ImageRequest {
+    /// Ask a node for an image. `turn` numbers the other nodes, and wraps around.
+    Seek { turn: u32, index: u64 },
     /// Ask `node` for parts of its image.
     Get { node: NodeId, image: u64, part: u64, wanted: u64 },
 }
 
 /// How a received part fits the requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Came {
+pub(crate) enum PartStatus {
     /// The part was not requested, or arrived before.
-    Unasked,
+    Unexpected,
     /// The part was requested.
     Wanted,
     /// The part was requested and completes the image.
@@ -73,8 +73,8 @@ pub(crate) enum Came {
 }
 
 impl CatchUp {
-    pub(crate) const fn new(patience: Patience) -> Self {
-        Self { patience, need: None, sought: 0, from: None, attempt: 0, due: Nanos::ZERO }
+    pub(crate) const fn new(timeouts: Patience) -> Self {
+        Self { timeouts, need: None, searches: 0, from: None, attempt: 0, due: Nanos::ZERO }
     }
 
     /// The frame that an image must include, if an image is needed.
@@ -92,7 +92,7 @@ impl CatchUp {
 
     /// No image is needed any more.
     pub(crate) fn give_up(&mut self) {
-        *self = Self::new(self.patience);
+        *self = Self::new(self.timeouts);
     }
 
     /// Handles the offer of an image. Returns whether to receive this image.
@@ -101,7 +101,7 @@ impl CatchUp {
         if !is_of_use || self.from.is_some() {
             return false;
         }
-        let (missing, pacer) = (window(&offer, 0), Pacer::new(self.patience.timeout, now));
+        let (missing, pacer) = (window(&offer, 0), Pacer::new(self.timeouts.timeout, now));
         self.from = Some(Source { node, offer, first: 0, missing, pacer });
         (self.attempt, self.due) = (0, now);
         true
@@ -118,15 +118,21 @@ impl CatchUp {
     }
 
     /// Handles a received part.
-    pub(crate) fn comes(&mut self, now: Nanos, node: NodeId, image: u64, part: u64) -> Came {
-        let Some(from) = &mut self.from else { return Came::Unasked };
+    pub(crate) fn note_part(
+        &mut self,
+        now: Nanos,
+        node: NodeId,
+        image: u64,
+        part: u64,
+    ) -> PartStatus {
+        let Some(from) = &mut self.from else { return PartStatus::Unexpected };
         if (from.node, from.offer.image) != (node, image) {
-            return Came::Unasked;
+            return PartStatus::Unexpected;
         }
         from.pacer.answered(now);
         let bit = part.checked_sub(from.first).filter(|bit| *bit < WINDOW_PARTS);
         let Some(bit) = bit.filter(|bit| from.missing >> bit & 1 == 1) else {
-            return Came::Unasked;
+            return PartStatus::Unexpected;
         };
         from.missing &= !(1 << bit);
         if from.missing == 0 {
@@ -134,28 +140,33 @@ impl CatchUp {
             from.missing = window(&from.offer, from.first);
             from.pacer.due = now;
         }
-        if from.missing == 0 { Came::Last } else { Came::Wanted }
+        if from.missing == 0 { PartStatus::Last } else { PartStatus::Wanted }
     }
 
     /// The request to send now, if any.
-    pub(crate) fn poll(&mut self, now: Nanos) -> Option<Ask> {
+    pub(crate) fn poll(&mut self, now: Nanos) -> Option<ImageRequest> {
         let need = self.need?;
         if now < self.due()? {
             return None;
         }
-        let silence = Nanos(SILENT_TIMEOUTS_MAX * self.patience.timeout.0);
+        let silence = Nanos(SILENT_TIMEOUTS_MAX * self.timeouts.timeout.0);
         self.from.take_if(|from| now.since(from.pacer.heard) >= silence);
         let Some(from) = &mut self.from else {
             let attempt = self.attempt;
             self.attempt = attempt.saturating_add(1);
-            self.sought += 1;
+            self.searches += 1;
             // Wait longer for a distant host, but keep asking: a host without an image never
             // answers.
-            self.due = now.after(Nanos(self.patience.timeout.0 << attempt.min(DOUBLINGS_MAX)));
-            return Some(Ask::Seek { whom: self.sought - 1, index: need.index });
+            self.due = now.after(Nanos(self.timeouts.timeout.0 << attempt.min(DOUBLINGS_MAX)));
+            return Some(ImageRequest::Seek { turn: self.searches - 1, index: need.index });
         };
         let wanted = from.pacer.ask(now, from.missing, from.pacer.heard.after(silence).since(now));
-        Some(Ask::Get { node: from.node, image: from.offer.image, part: from.first, wanted })
+        Some(ImageRequest::Get {
+            node: from.node,
+            image: from.offer.image,
+            part: from.first,
+            wanted,
+        })
     }
 
     /// Latest time of the next poll.
@@ -174,7 +185,7 @@ fn window(offer: &Offer, first: u64) -> u64 {
 mod tests {
     use super::*;
 
-    const PATIENCE: Patience = Patience { delay: Nanos(10), timeout: Nanos(100) };
+    const TIMEOUTS: Patience = Patience { delay: Nanos(10), timeout: Nanos(100) };
     const NEED: Need = Need { index: 50, term: 2, leader: 1 };
     const NODE: NodeId = NodeId::first(3);
 
@@ -183,14 +194,14 @@ mod tests {
     }
 
     fn needing() -> CatchUp {
-        let mut catch_up = CatchUp::new(PATIENCE);
+        let mut catch_up = CatchUp::new(TIMEOUTS);
         catch_up.needs(NEED);
         catch_up
     }
 
     #[test]
     fn nothing_is_requested_if_no_image_is_needed() {
-        let mut catch_up = CatchUp::new(PATIENCE);
+        let mut catch_up = CatchUp::new(TIMEOUTS);
         assert_eq!((catch_up.poll(Nanos(1_000)), catch_up.due()), (None, None));
         assert!(!catch_up.offered(Nanos(0), NODE, offer(3)));
         let mut catch_up = needing();
@@ -202,15 +213,15 @@ mod tests {
     #[test]
     fn nodes_are_asked_in_turn_until_one_offers_a_sufficient_image() {
         let mut catch_up = needing();
-        for (whom, at) in [(0, 0), (1, 100), (2, 300)] {
-            assert_eq!(catch_up.poll(Nanos(at)), Some(Ask::Seek { whom, index: 50 }));
+        for (turn, at) in [(0, 0), (1, 100), (2, 300)] {
+            assert_eq!(catch_up.poll(Nanos(at)), Some(ImageRequest::Seek { turn, index: 50 }));
             assert_eq!(catch_up.poll(Nanos(at + 99)), None);
         }
         assert!(!catch_up.offered(Nanos(310), NODE, Offer { index: 49, ..offer(3) }));
         assert!(!catch_up.offered(Nanos(310), NODE, offer(0)));
         assert!(catch_up.offered(Nanos(310), NODE, offer(3)));
         assert!(!catch_up.offered(Nanos(310), NodeId::first(2), offer(4)), "one image at a time");
-        let get = Ask::Get { node: NODE, image: 9, part: 0, wanted: 0b111 };
+        let get = ImageRequest::Get { node: NODE, image: 9, part: 0, wanted: 0b111 };
         assert_eq!(catch_up.poll(Nanos(310)), Some(get));
     }
 
@@ -218,22 +229,22 @@ mod tests {
     fn parts_are_requested_in_windows_and_lost_ones_again() {
         let mut catch_up = needing();
         assert!(catch_up.offered(Nanos(0), NODE, offer(WINDOW_PARTS + 2)));
-        let get = |part, wanted| Some(Ask::Get { node: NODE, image: 9, part, wanted });
+        let get = |part, wanted| Some(ImageRequest::Get { node: NODE, image: 9, part, wanted });
         assert_eq!(catch_up.poll(Nanos(0)), get(0, 0xFFFF));
         for part in (0..WINDOW_PARTS).filter(|part| *part != 7) {
-            assert_eq!(catch_up.comes(Nanos(1), NODE, 9, part), Came::Wanted);
+            assert_eq!(catch_up.note_part(Nanos(1), NODE, 9, part), PartStatus::Wanted);
         }
         for (node, image, part) in
             [(NODE, 9, 3), (NODE, 8, 7), (NodeId::first(2), 9, 7), (NODE, 9, 99)]
         {
-            assert_eq!(catch_up.comes(Nanos(1), node, image, part), Came::Unasked);
+            assert_eq!(catch_up.note_part(Nanos(1), node, image, part), PartStatus::Unexpected);
         }
         assert_eq!(catch_up.poll(Nanos(100)), None);
         assert_eq!(catch_up.poll(Nanos(101)), get(0, 1 << 7));
-        assert_eq!(catch_up.comes(Nanos(101), NODE, 9, 7), Came::Wanted);
+        assert_eq!(catch_up.note_part(Nanos(101), NODE, 9, 7), PartStatus::Wanted);
         assert_eq!(catch_up.poll(Nanos(101)), get(16, 0b11), "at once");
-        assert_eq!(catch_up.comes(Nanos(102), NODE, 9, 17), Came::Wanted);
-        assert_eq!(catch_up.comes(Nanos(102), NODE, 9, 16), Came::Last);
+        assert_eq!(catch_up.note_part(Nanos(102), NODE, 9, 17), PartStatus::Wanted);
+        assert_eq!(catch_up.note_part(Nanos(102), NODE, 9, 16), PartStatus::Last);
     }
 
     #[test]
@@ -242,7 +253,7 @@ mod tests {
         assert!(catch_up.offered(Nanos(0), NODE, offer(200)));
         for now in (10..).step_by(10) {
             match catch_up.poll(Nanos(now)) {
-                Some(Ask::Get { part, wanted, .. }) => {
+                Some(ImageRequest::Get { part, wanted, .. }) => {
                     queue.extend(
                         (part..part + WINDOW_PARTS).filter(|it| wanted >> (it - part) & 1 == 1),
                     );
@@ -251,7 +262,7 @@ mod tests {
             }
             if now % 500 == 0 && !(20_000..50_000).contains(&now) && sent < queue.len() {
                 sent += 1;
-                if catch_up.comes(Nanos(now), NODE, 9, queue[sent - 1]) == Came::Last {
+                if catch_up.note_part(Nanos(now), NODE, 9, queue[sent - 1]) == PartStatus::Last {
                     break;
                 }
             }
@@ -264,12 +275,12 @@ mod tests {
         let mut catch_up = needing();
         assert!(catch_up.offered(Nanos(0), NODE, offer(3)));
         let mut now = Nanos(0);
-        while now.0 < SILENT_TIMEOUTS_MAX * PATIENCE.timeout.0 {
-            assert!(matches!(catch_up.poll(now), Some(Ask::Get { .. })));
+        while now.0 < SILENT_TIMEOUTS_MAX * TIMEOUTS.timeout.0 {
+            assert!(matches!(catch_up.poll(now), Some(ImageRequest::Get { .. })));
             now = catch_up.due().unwrap();
         }
-        assert!(matches!(catch_up.poll(now), Some(Ask::Seek { .. })));
-        assert_eq!(catch_up.comes(now, NODE, 9, 0), Came::Unasked);
+        assert!(matches!(catch_up.poll(now), Some(ImageRequest::Seek { .. })));
+        assert_eq!(catch_up.note_part(now, NODE, 9, 0), PartStatus::Unexpected);
     }
 
     #[test]

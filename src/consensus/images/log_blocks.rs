@@ -10,7 +10,8 @@ use crate::node::Node;
 use crate::storage::{Control, FrameLog};
 use crate::{NodeId, Transport};
 
-/// The committed ones of [`IMAGE_PART_BYTES_MAX`](crate::IMAGE_PART_BYTES_MAX) bytes of a log.
+/// A block of [`IMAGE_PART_BYTES_MAX`](crate::IMAGE_PART_BYTES_MAX) bytes of a log. Only its
+/// committed bytes are sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogBlock {
     /// The log.
@@ -57,7 +58,7 @@ impl LogBlock {
 }
 
 impl<L: FrameLog, C: Control> Node<L, C> {
-    pub(crate) fn ask_for_block(&mut self, transport: &mut impl Transport) {
+    pub(crate) fn request_block(&mut self, transport: &mut impl Transport) {
         let Some((host, block)) = self.images().wanted_block() else { return };
         let member = self.saved.members.all().filter(|member| member.host == host).max();
         if let Some(member) = member {

@@ -7,7 +7,7 @@ use rialto_protocol::types::Nanos;
 
 use crate::codec::Body;
 use crate::failure::NodeFailure;
-use crate::images::catch_up::{Ask, Came, Need, WINDOW_PARTS};
+use crate::images::catch_up::{ImageRequest, Need, PartStatus, WINDOW_PARTS};
 use crate::node::{Node, has};
 use crate::replication::repair::FETCH_BYTES_MAX;
 use crate::storage::raft_storage::snapshot_at;
@@ -20,13 +20,13 @@ const _: () = assert!(WINDOW_PARTS * (IMAGE_PART_BYTES_MAX as u64) <= FETCH_BYTE
 impl<L: FrameLog, C: Control> Node<L, C> {
     /// Handles the leader's message that its log begins after a certain frame. A node that has this
     /// frame confirms it; a node that lacks it needs an image.
-    pub(crate) fn is_told_where_the_log_begins(&mut self, mut message: Message) {
+    pub(crate) fn handle_log_base(&mut self, mut message: Message) {
         let (index, term) = (message.index, message.log_term);
         let leader = NodeId::from_raft(message.from).host;
         if message.term < self.term() {
             return; // An old leader learns the new term when its heartbeats are answered.
         }
-        if !self.stands_at(index, term) {
+        if !self.has_frame(index, term) {
             self.catch_up.needs(Need { index, term, leader });
             return;
         }
@@ -37,18 +37,14 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.step_raft(message);
     }
 
-    fn stands_at(&self, index: u64, term: u64) -> bool {
+    fn has_frame(&self, index: u64, term: u64) -> bool {
         index <= self.committed || has(self.log(), index, term)
     }
 
     /// Tells `to` where this leader's log begins. The message is repeated with the next heartbeat,
     /// so the snapshot is reported as failed at once: there is nothing to wait for until the node
     /// has an image.
-    pub(crate) fn tell_where_the_log_begins(
-        &mut self,
-        mut message: Message,
-        transport: &mut impl Transport,
-    ) {
+    pub(crate) fn send_log_base(&mut self, mut message: Message, transport: &mut impl Transport) {
         let metadata = message.get_snapshot().get_metadata();
         (message.index, message.log_term) = (metadata.index, metadata.term);
         message.clear_snapshot();
@@ -60,7 +56,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Tells a follower whose log ends before damage of this leader's that the log begins after the
     /// damage, as if those frames were retired. The follower then asks for an image, unless it gets
     /// the frames in time after all.
-    pub(crate) fn lead_past_damage(&mut self, to: NodeId, transport: &mut impl Transport) {
+    pub(crate) fn skip_follower_past_damage(&mut self, to: NodeId, transport: &mut impl Transport) {
         let Some(first) = self.images().first_after_damage() else { return };
         let Some(matched) = self.progress(to).map(|progress| progress.matched) else { return };
         // Old frames are read in whole chunks, and that of the first may include the damage.
@@ -90,7 +86,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     ///
     /// # Errors
     /// [`NodeFailure::Moved`] after the last part, or an error of the disk.
-    pub(crate) fn exchange(
+    pub(crate) fn handle_image_message(
         &mut self,
         now: Moment,
         from: NodeId,
@@ -122,11 +118,11 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 if let Some(block) = LogBlock::of(image, part) {
                     self.images().take_block(block, bytes);
                 }
-                let came = self.catch_up.comes(monotonic, from, image, part);
-                if came != Came::Unasked {
+                let status = self.catch_up.note_part(monotonic, from, image, part);
+                if status != PartStatus::Unexpected {
                     self.images().take(part, bytes)?;
                 }
-                if came == Came::Last {
+                if status == PartStatus::Last {
                     return self.finish();
                 }
             }
@@ -161,7 +157,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let Some(Offer { index, term, .. }) = self.catch_up.taking() else { return Ok(()) };
         // The log may have received these frames in the meantime and acknowledged more, which must
         // not be lost.
-        if self.stands_at(index, term) {
+        if self.has_frame(index, term) {
             self.catch_up.give_up();
             return Ok(());
         }
@@ -175,17 +171,17 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Sends the next request for an image or its parts, if one is needed.
     pub(crate) fn catch_up(&mut self, now: Moment, transport: &mut impl Transport) {
         let Some(Need { index, term, leader }) = self.catch_up.need() else { return };
-        if self.stands_at(index, term) || self.is_leader() {
+        if self.has_frame(index, term) || self.is_leader() {
             self.catch_up.give_up();
             return;
         }
         match self.catch_up.poll(now.monotonic) {
             None => {}
-            Some(Ask::Seek { whom, index }) => {
-                let Some(host) = self.sought(whom, leader) else { return };
+            Some(ImageRequest::Seek { turn, index }) => {
+                let Some(host) = self.image_source(turn, leader) else { return };
                 self.send_to_host(host, Body::Seek { index }, transport);
             }
-            Some(Ask::Get { node, image, part, wanted }) => {
+            Some(ImageRequest::Get { node, image, part, wanted }) => {
                 self.counters.parts_asked += u64::from(wanted.count_ones());
                 self.send(node, Body::Get { image, part, wanted }, transport);
             }
@@ -195,18 +191,18 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Begins the search for an image at any host, because the last one gave an invalid image.
     #[doc(hidden)]
     pub fn seek_image_anywhere(&mut self, random: u8) {
-        self.catch_up.sought = random.into();
+        self.catch_up.searches = random.into();
     }
 
     /// The host to ask for an image: the other hosts in turn, the leader last, because it has the
     /// most to do.
-    fn sought(&self, whom: u32, leader: u32) -> Option<u32> {
+    fn image_source(&self, turn: u32, leader: u32) -> Option<u32> {
         let settings = &self.settings;
         let is_other = |host: &u32| ![settings.id.host, leader].contains(host);
         let hosts = settings.voters.iter().chain(&settings.learners).copied();
         let mut hosts: Vec<_> = hosts.filter(is_other).collect();
         hosts.push(leader);
-        hosts.get(whom as usize % hosts.len()).copied()
+        hosts.get(turn as usize % hosts.len()).copied()
     }
 }
 

@@ -27,7 +27,7 @@ const IDENTITY_VERSION: u32 = 3;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[doc(hidden)]
 #[non_exhaustive]
-pub enum Stranger {
+pub enum Mismatch {
     /// Their exchange ids differ.
     #[error("belongs to another exchange")]
     OtherExchange = 1,
@@ -48,39 +48,40 @@ pub(crate) struct History {
     /// Hash of that frame's header, which has the chain hash; 0 if the frame was retired.
     pub(crate) mark: u64,
     /// Why the sender does not admit the receiver.
-    pub(crate) refusal: Option<Stranger>,
+    pub(crate) refusal: Option<Mismatch>,
 }
 
 /// This node's identity, and the nodes that do not share it.
 #[derive(Debug, Default)]
-pub(crate) struct Strangers {
+pub(crate) struct Histories {
     /// Whether histories are compared: once the node was told what is known of its identity.
     are_checked: bool,
     identity: Option<Identity>,
     /// The last finding about each host.
-    found: BTreeMap<u32, (NodeId, Stranger)>,
+    found: BTreeMap<u32, (NodeId, Mismatch)>,
     /// Nodes whose Raft messages are dropped. A refusal alone is no proof, because a leader that
     /// was deposed a moment ago also lacks committed frames.
     proven: BTreeMap<u32, NodeId>,
-    /// Findings that were not taken yet.
-    news: Vec<(u32, Stranger)>,
+    /// Findings that [`Node::take_mismatches`] has not returned yet.
+    unreported: Vec<(u32, Mismatch)>,
 }
 
-impl Strangers {
-    pub(crate) fn is_proven(&self, node: NodeId) -> bool {
+impl Histories {
+    /// Whether `node` is proven to have another history.
+    pub(crate) fn is_foreign(&self, node: NodeId) -> bool {
         self.proven.get(&node.host) == Some(&node)
     }
 
-    pub(crate) fn finding(&self, node: NodeId) -> Option<Stranger> {
+    pub(crate) fn finding(&self, node: NodeId) -> Option<Mismatch> {
         self.found.get(&node.host).filter(|found| found.0 == node).map(|found| found.1)
     }
 
     /// Why this node is of no use to `node`. Once it has refused a leader, that holds for all hosts
     /// until it follows another.
-    pub(crate) fn refusal(&self, node: NodeId, leader: Option<NodeId>) -> Option<Stranger> {
-        let has_none = leader.is_none_or(|leader| self.is_proven(leader));
+    pub(crate) fn refusal(&self, node: NodeId, leader: Option<NodeId>) -> Option<Mismatch> {
+        let has_none = leader.is_none_or(|leader| self.is_foreign(leader));
         let refused = self.proven.values().filter(|it| **it == node || has_none);
-        refused.filter_map(|it| self.finding(*it)).find(|why| *why == Stranger::OtherHistory)
+        refused.filter_map(|it| self.finding(*it)).find(|why| *why == Mismatch::OtherHistory)
     }
 
     /// Whether a frame of this time was written before the current generation began.
@@ -88,41 +89,41 @@ impl Strangers {
         self.identity.is_some_and(|identity| time.second() < identity.generation)
     }
 
-    fn note(&mut self, node: NodeId, why: Stranger) {
+    fn note(&mut self, node: NodeId, why: Mismatch) {
         if self.found.insert(node.host, (node, why)) != Some((node, why)) {
-            self.news.push((node.host, why));
+            self.unreported.push((node.host, why));
         }
     }
 }
 
 impl<L: FrameLog, C: Control> Node<L, C> {
-    /// Sets this node's identity, as far as it is known. From then on it refuses strangers.
+    /// Sets this node's identity, as far as it is known. From then on it refuses other histories.
     #[doc(hidden)]
     pub fn set_identity(&mut self, identity: Option<Identity>) {
-        self.strangers.are_checked = !self.channels.is_earlier_release;
-        self.strangers.identity = identity;
+        self.histories.are_checked = !self.channels.is_earlier_release;
+        self.histories.identity = identity;
     }
 
-    /// Returns the hosts that were found to be strangers since the last call.
+    /// Returns the hosts that were found to be incompatible since the last call, with the reasons.
     #[doc(hidden)]
-    pub fn new_strangers(&mut self) -> Vec<(u32, Stranger)> {
-        std::mem::take(&mut self.strangers.news)
+    pub fn take_mismatches(&mut self) -> Vec<(u32, Mismatch)> {
+        std::mem::take(&mut self.histories.unreported)
     }
 
     /// The highest version of the rules that this node and all hosts that have answered support.
     #[doc(hidden)]
     #[must_use]
     pub fn version_of_all(&self) -> u32 {
-        let others = self.statuses.values().filter(|said| self.may_be_member(said.0));
-        others.map(|said| said.1.supports).fold(self.settings.supports, u32::min)
+        let others = self.statuses.values().filter(|reported| self.may_be_member(reported.0));
+        others.map(|reported| reported.1.supports).fold(self.settings.supports, u32::min)
     }
 
     fn may_be_member(&self, node: NodeId) -> bool {
-        self.strangers.finding(node).is_none() && self.others().contains(&node.host)
+        self.histories.finding(node).is_none() && self.others().contains(&node.host)
     }
 
     pub(crate) fn history(&self) -> History {
-        let (identity, committed) = (self.strangers.identity, self.committed);
+        let (identity, committed) = (self.histories.identity, self.committed);
         History { identity, committed, mark: self.mark(committed), refusal: None }
     }
 
@@ -132,7 +133,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// Handles a request to join. The leader asks for the node's history first.
     pub(crate) fn note_join(&mut self, from: NodeId, transport: &mut impl Transport) {
-        if !self.strangers.are_checked {
+        if !self.histories.are_checked {
             self.joining.insert(from.host, from);
         } else if self.is_serving() {
             self.examined.insert(from.host, from);
@@ -143,23 +144,23 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Decides on a node that asked to join and runs an earlier release, which sends no history.
     pub(crate) fn note_version(&mut self, from: NodeId, supports: u32) {
         if supports < IDENTITY_VERSION && self.take_examined(from) {
-            self.decide(from, self.strangers.identity.map(|_| Stranger::EarlierRelease));
+            self.decide(from, self.histories.identity.map(|_| Mismatch::EarlierRelease));
         }
     }
 
     /// Handles the history in a report. Returns a refusal that the sender must be told.
-    pub(crate) fn note_history(&mut self, from: NodeId, theirs: &History) -> Option<Stranger> {
-        let both = self.strangers.identity.zip(theirs.identity);
+    pub(crate) fn note_history(&mut self, from: NodeId, theirs: &History) -> Option<Mismatch> {
+        let both = self.histories.identity.zip(theirs.identity);
         let is_foreign = both.is_some_and(|(ours, theirs)| ours.exchange != theirs.exchange);
         if is_foreign {
-            self.strangers.proven.insert(from.host, from);
-            self.strangers.note(from, Stranger::OtherExchange);
+            self.histories.proven.insert(from.host, from);
+            self.histories.note(from, Mismatch::OtherExchange);
         } else if let Some(why) = theirs.refusal {
-            self.strangers.note(from, why);
+            self.histories.note(from, why);
         } else if self.saved.members.all().any(|member| member == from)
-            && !self.strangers.is_proven(from)
+            && !self.histories.is_foreign(from)
         {
-            self.strangers.found.remove(&from.host);
+            self.histories.found.remove(&from.host);
         }
         // A node repeats its request to join.
         if theirs.refusal.is_some()
@@ -169,9 +170,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             return None;
         }
         let refusal = if is_foreign {
-            Some(Stranger::OtherExchange)
+            Some(Mismatch::OtherExchange)
         } else {
-            (!self.continues(theirs)).then_some(Stranger::OtherHistory)
+            (!self.continues(theirs)).then_some(Mismatch::OtherHistory)
         };
         self.decide(from, refusal);
         refusal
@@ -181,11 +182,11 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.examined.get(&node.host) == Some(&node) && self.examined.remove(&node.host).is_some()
     }
 
-    fn decide(&mut self, node: NodeId, refusal: Option<Stranger>) {
+    fn decide(&mut self, node: NodeId, refusal: Option<Mismatch>) {
         if let Some(why) = refusal {
-            self.strangers.note(node, why);
+            self.histories.note(node, why);
         } else {
-            self.strangers.found.remove(&node.host);
+            self.histories.found.remove(&node.host);
             self.joining.insert(node.host, node);
         }
     }
@@ -198,15 +199,15 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         match (self.mark(theirs.committed), theirs.mark) {
             _ if theirs.committed == 0 => true,
             // An image would replace its log, which may be the only one of a lost history.
-            (0, _) | (_, 0) => theirs.identity == self.strangers.identity,
+            (0, _) | (_, 0) => theirs.identity == self.histories.identity,
             (ours, theirs) => ours == theirs,
         }
     }
 
     /// Checks that an append of the current leader, with these entries, fits this node's log. If it
-    /// does not, the sender is a stranger.
-    pub(crate) fn fits(&mut self, append: &Message, entries: &[FrameHeader]) -> bool {
-        if !self.strangers.are_checked {
+    /// does not, the sender has another history.
+    pub(crate) fn is_of_own_history(&mut self, append: &Message, entries: &[FrameHeader]) -> bool {
+        if !self.histories.are_checked {
             return true;
         }
         let log = self.log();
@@ -226,8 +227,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             follows && committed.all(|entry| log.header(entry.index).is_none_or(|h| h == *entry));
         if !fits {
             let from = NodeId::from_raft(append.from);
-            self.strangers.proven.insert(from.host, from);
-            self.strangers.note(from, Stranger::OtherHistory);
+            self.histories.proven.insert(from.host, from);
+            self.histories.note(from, Mismatch::OtherHistory);
         }
         fits
     }

@@ -14,7 +14,7 @@ use crate::health::ANSWER_AGE_MAX;
 use crate::membership::status::{NotGivenUp, judge};
 use crate::node::Node;
 use crate::storage::{Control, ControlState, FrameLog};
-use crate::{Change, Members, Moment, NodeId, Place, Stand, Stranger, Transport, Troubles};
+use crate::{Change, Members, Mismatch, Moment, NodeId, Place, Stand, Transport, Troubles};
 
 /// Number of election timeouts after which a silent node counts as unreachable.
 const SILENT_TIMEOUTS: u64 = 3;
@@ -108,7 +108,7 @@ pub struct PeerState {
     /// Why it cannot be in one cluster with this node.
     #[doc(hidden)]
     #[serde(default)]
-    pub stranger: Option<Stranger>,
+    pub stranger: Option<Mismatch>,
     /// Milliseconds by which its clock is ahead of this host's; `None` if it does not report it.
     #[doc(hidden)]
     #[serde(default)]
@@ -122,13 +122,13 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let members = &self.saved.members;
         let state = |host: u32| {
             let answers = |node| {
-                self.is_there(now.monotonic, node)
+                self.is_reachable(now.monotonic, node)
                     && self.has_answered(now.monotonic, node, ANSWER_AGE_MAX)
             };
-            let said = self.statuses.get(&host).filter(|said| answers(said.0));
-            let stand = said.map(|said| said.1).unwrap_or_default();
+            let reported = self.statuses.get(&host).filter(|reported| answers(reported.0));
+            let stand = reported.map(|reported| reported.1).unwrap_or_default();
             let is_host = |member: &NodeId| member.host == host;
-            let heard = self.heard_of.keys().copied().find(|node| node.host == host);
+            let heard = self.last_heard.keys().copied().find(|node| node.host == host);
             let report = heard.and_then(|node| self.report_of(now.monotonic, node));
             PeerState {
                 host,
@@ -141,7 +141,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 supports: stand.supports,
                 troubles: report.map(|report| report.fitness.troubles),
                 differing_settings: heard.map_or(0, |node| self.differences(now.monotonic, node)),
-                stranger: heard.and_then(|node| self.strangers.finding(node)),
+                stranger: heard.and_then(|node| self.histories.finding(node)),
                 clock_offset_ms: self.clock_offsets(now).find(|it| it.0 == host).map(|it| it.1),
             }
         };
@@ -164,7 +164,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         Ok(())
     }
 
-    /// The number of voters that must have joined before a leader serves: so many that the other
+    /// The number of voters that must have joined before a leader serves: enough that the other
     /// listed hosts are no majority.
     #[doc(hidden)]
     #[must_use]
@@ -192,7 +192,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             return Ok(Err(Refused::UnderWay));
         }
         // The change must be in the log before this node can lose the lead.
-        self.drive(now, transport)?;
+        self.drive_raft(now, transport)?;
         Ok(Ok(()))
     }
 
@@ -209,7 +209,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             return Err(Refused::NoMember(host));
         }
         let rest: Vec<_> = members.voters.iter().filter(|voter| voter.host != host).collect();
-        let there = rest.iter().filter(|voter| self.is_there(now.monotonic, ***voter)).count();
+        let there = rest.iter().filter(|voter| self.is_reachable(now.monotonic, ***voter)).count();
         if there <= rest.len() / 2 {
             return Err(Refused::NoQuorum { host, there, voters: rest.len() });
         }
@@ -226,10 +226,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
         let knows = |node: &NodeId| {
             let own = *node == self.settings.id;
-            let said = self.statuses.get(&node.host).filter(|said| said.0 == *node);
-            let supports = said.map_or(0, |said| said.1.supports);
+            let reported = self.statuses.get(&node.host).filter(|reported| reported.0 == *node);
+            let supports = reported.map_or(0, |reported| reported.1.supports);
             (own && self.settings.supports >= version)
-                || (self.is_there(now.monotonic, *node) && supports >= version)
+                || (self.is_reachable(now.monotonic, *node) && supports >= version)
         };
         let nodes: Vec<_> = self.saved.members.all().filter(|node| !knows(node)).collect();
         if nodes.is_empty() { Ok(()) } else { Err(Refused::Unsupported { version, nodes }) }
@@ -266,8 +266,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let statuses: BTreeMap<_, _> = self
             .statuses
             .iter()
-            .filter(|(host, said)| **host != own.host && self.is_there(now.monotonic, said.0))
-            .map(|(host, said)| (*host, *said))
+            .filter(|(host, reported)| {
+                **host != own.host && self.is_reachable(now.monotonic, reported.0)
+            })
+            .map(|(host, reported)| (*host, *reported))
             .chain([(own.host, (own, self.stand(now.monotonic)))])
             .collect();
         let hosts: BTreeSet<_> = self.others().into_iter().chain([own.host]).collect();
@@ -275,7 +277,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             return Ok(refused.into());
         }
         let next = own.next();
-        let term = statuses.values().map(|said| said.1.term).fold(self.term(), u64::max) + 1;
+        let term =
+            statuses.values().map(|reported| reported.1.term).fold(self.term(), u64::max) + 1;
         // Nodes that receive this log later learn the new membership from this frame, whatever
         // members there were before.
         self.append_change(term, self.trusted_time(now), &Change::payload(&[Change::Found(next)]))?;
@@ -317,11 +320,11 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// Regularly sends the status of this node to the leader.
-    pub(crate) fn say_where_it_stands(&mut self, now: Moment, transport: &mut impl Transport) {
+    pub(crate) fn send_status(&mut self, now: Moment, transport: &mut impl Transport) {
         let Some(leader) = self.leader().filter(|leader| *leader != self.settings.id) else {
             return;
         };
-        if self.is_time_to_say_something() {
+        if self.is_periodic_message_due() {
             let stand = self.stand(now.monotonic);
             self.send(leader, Body::Stand(stand), transport);
         }
@@ -329,7 +332,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// Whether a regular message is due: once per election timeout, also if the node stood still
     /// at that tick.
-    pub(crate) const fn is_time_to_say_something(&self) -> bool {
+    pub(crate) const fn is_periodic_message_due(&self) -> bool {
         let timing = &self.settings.timing;
         let period = timing.tick.0 * timing.election_ticks as u64;
         self.last_tick.0 / period != self.next_tick.0 / period
@@ -345,10 +348,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// Whether `node` is this node, or sent a message recently.
-    fn is_there(&self, now: Nanos, node: NodeId) -> bool {
+    fn is_reachable(&self, now: Nanos, node: NodeId) -> bool {
         let silent = Nanos(SILENT_TIMEOUTS * self.election_timeout().0);
         node == self.settings.id
-            || self.heard_of.get(&node).is_some_and(|heard| now.since(*heard) < silent)
+            || self.last_heard.get(&node).is_some_and(|heard| now.since(*heard) < silent)
     }
 
     /// The longest possible election timeout.

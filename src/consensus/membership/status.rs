@@ -93,7 +93,7 @@ pub(crate) fn judge(
         return Err(NotGivenUp::Led { node, leader });
     }
     let is_there =
-        |voter: &&NodeId| statuses.get(&voter.host).is_some_and(|said| said.0 == **voter);
+        |voter: &&NodeId| statuses.get(&voter.host).is_some_and(|reported| reported.0 == **voter);
     let voters = members.voters.len();
     let there = members.voters.iter().filter(is_there).count();
     if there > voters / 2 {
@@ -119,7 +119,7 @@ pub(crate) fn judge(
         let (host, (term, index)) = (node.host, stand.last);
         return Err(NotGivenUp::Longer { host, index, term });
     }
-    Ok(statuses.values().map(|said| said.0).collect())
+    Ok(statuses.values().map(|reported| reported.0).collect())
 }
 
 #[cfg(test)]

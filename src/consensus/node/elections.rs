@@ -24,11 +24,11 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         if self.settings.observes {
             return Ok(Err(Refused::Observes));
         }
-        self.drive(now, transport)?;
+        self.drive_raft(now, transport)?;
         if self.may_campaign(now) {
             drop(self.raft.campaign());
         }
-        self.drive(now, transport)?;
+        self.drive_raft(now, transport)?;
         Ok(Ok(()))
     }
 
@@ -42,11 +42,11 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         now: Moment,
         transport: &mut impl Transport,
     ) -> Result<(), NodeFailure> {
-        self.drive(now, transport)?;
+        self.drive_raft(now, transport)?;
         if self.is_leader() {
             self.raft.step_down();
         }
-        self.drive(now, transport)
+        self.drive_raft(now, transport)
     }
 
     /// Raft lets a leader without a vote lead on, and panics at its next commit.

@@ -46,7 +46,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     ) -> Result<Result<(u64, u64), NotProposed>, NodeFailure> {
         // Messages that were taken may have ended the term, and what they caused is sent first.
         if self.release.is_some() || self.raft.has_ready() {
-            self.drive(now, transport)?;
+            self.drive_raft(now, transport)?;
         }
         if !self.is_serving() {
             return Ok(Err(NotProposed::NotServing));
@@ -60,7 +60,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             return Ok(Err(NotProposed::NotServing));
         }
         self.proposed = Some((index, count, payload));
-        self.drive(now, transport)?;
+        self.drive_raft(now, transport)?;
         assert!(self.proposed.is_none(), "every proposed payload has its frame");
         Ok(Ok((index, term)))
     }
@@ -126,7 +126,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     fn ask_to_join(&mut self, transport: &mut impl Transport) {
         let timing = &self.settings.timing;
         let silent = self.next_tick.since(self.heard).0 / timing.tick.0;
-        if silent < 2 * timing.election_ticks as u64 || !self.is_time_to_say_something() {
+        if silent < 2 * timing.election_ticks as u64 || !self.is_periodic_message_due() {
             return;
         }
         // After a lost quorum was given up, a host that is configured as a learner may lead.
@@ -159,16 +159,16 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
     }
 
-    pub(crate) fn say_what_it_came_to(&mut self, transport: &mut impl Transport) {
+    pub(crate) fn send_state_hash(&mut self, transport: &mut impl Transport) {
         let (Some(sample), Some(leader)) = (self.sampled, self.leader()) else { return };
-        if leader != self.settings.id && self.is_time_to_say_something() {
+        if leader != self.settings.id && self.is_periodic_message_due() {
             self.send(leader, Body::Sample(sample), transport);
         }
     }
 
     /// A leader whose state differs from that of most nodes hands over. It stops once it no longer
     /// leads, or if nobody takes over.
-    pub(crate) fn leave_if_diverged(&mut self) -> Result<(), NodeFailure> {
+    pub(crate) fn hand_over_if_diverged(&mut self) -> Result<(), NodeFailure> {
         let Some((Sample { at, hash: ours }, theirs)) = self.divergence else { return Ok(()) };
         let is_given_up = self.left_ticks > 4 * self.settings.timing.election_ticks;
         if !self.is_leader() || is_given_up {
@@ -182,7 +182,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// Makes one change of the membership at a time, each after the previous one has been applied.
-    pub(crate) fn care_for_members(&mut self, transport: &mut impl Transport) {
+    pub(crate) fn manage_members(&mut self, transport: &mut impl Transport) {
         if !self.is_leader() {
             self.joining.clear();
             self.examined.clear();
@@ -250,9 +250,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// The learners on voting hosts that have caught up, and reported that they are no observers.
     fn ready_to_vote(&self) -> impl Iterator<Item = &NodeId> {
         self.saved.members.learners.iter().filter(|learner| {
-            let said = self.statuses.get(&learner.host).filter(|said| said.0 == **learner);
+            let reported =
+                self.statuses.get(&learner.host).filter(|reported| reported.0 == **learner);
             self.settings.voters.contains(&learner.host)
-                && said.is_some_and(|said| !said.1.observes)
+                && reported.is_some_and(|reported| !reported.1.observes)
                 && self.has_caught_up(**learner)
         })
     }

@@ -26,7 +26,7 @@ use crate::health::clocks::Clocks;
 use crate::health::path_mtu::Paths;
 use crate::health::samples::Samples;
 use crate::images::catch_up::CatchUp;
-use crate::membership::history::Strangers;
+use crate::membership::history::Histories;
 use crate::node::leading::UNCOMMITTED_FRAMES_MAX;
 use crate::node::raft_ext::RaftExt as _;
 use crate::replication::flow::Flows;
@@ -83,7 +83,7 @@ pub struct Node<L: FrameLog, C> {
     pub(crate) joining: BTreeMap<u32, NodeId>,
     /// Nodes that asked to join, and whose history is not known yet.
     pub(crate) examined: BTreeMap<u32, NodeId>,
-    pub(crate) strangers: Strangers,
+    pub(crate) histories: Histories,
     /// Whether no learner may become the second voter yet.
     pub(crate) holds_promotions: bool,
     /// Hosts that an operator wants to admit.
@@ -95,7 +95,7 @@ pub struct Node<L: FrameLog, C> {
     /// The last reported status of each other host.
     pub(crate) statuses: BTreeMap<u32, (NodeId, Stand)>,
     /// Time of the last message of each node.
-    pub(crate) heard_of: BTreeMap<NodeId, Nanos>,
+    pub(crate) last_heard: BTreeMap<NodeId, Nanos>,
     /// When the last tick was due, and when the next is. Ticks that a stall missed lie between.
     pub(crate) last_tick: Nanos,
     pub(crate) next_tick: Nanos,
@@ -211,13 +211,13 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             incarnations: BTreeMap::new(),
             joining: BTreeMap::new(),
             examined: BTreeMap::new(),
-            strangers: Strangers::default(),
+            histories: Histories::default(),
             holds_promotions: false,
             expected: BTreeMap::new(),
             dismissed: BTreeMap::new(),
             newcomers: Vec::new(),
             statuses: BTreeMap::new(),
-            heard_of: BTreeMap::new(),
+            last_heard: BTreeMap::new(),
             last_tick: now.monotonic,
             next_tick: now.monotonic.after(timing.tick),
             clocks: Clocks::default(),
@@ -258,7 +258,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         transport: &mut impl Transport,
     ) -> Result<(), NodeFailure> {
         self.log_mut().collect(now.monotonic);
-        self.drive(now, transport)?;
+        self.drive_raft(now, transport)?;
         if now.monotonic >= self.next_tick {
             let tick = self.settings.timing.tick;
             let late = now.monotonic.since(self.next_tick).0 / tick.0;
@@ -268,19 +268,19 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             let counted = if self.is_leader() { late } else { 0 };
             for _ in 0..=counted.min(self.settings.timing.election_ticks as u64) {
                 self.tick(now);
-                self.drive(now, transport)?;
+                self.drive_raft(now, transport)?;
             }
             self.last_tick = self.next_tick;
             self.next_tick = self.next_tick.after(Nanos(tick.0 * (late + 1)));
-            self.care_for_members(transport);
+            self.manage_members(transport);
             self.images().rest(now.monotonic);
-            self.ask_for_block(transport);
-            self.say_what_it_came_to(transport);
-            self.say_where_it_stands(now, transport);
-            self.care_for_health(now, transport);
+            self.request_block(transport);
+            self.send_state_hash(transport);
+            self.send_status(now, transport);
+            self.monitor_health(now, transport);
             self.probe_silent_hosts(now.monotonic, transport);
-            self.leave_if_diverged()?;
-            self.drive(now, transport)?;
+            self.hand_over_if_diverged()?;
+            self.drive_raft(now, transport)?;
         }
         if !self.raft.has_ready() {
             self.track_flows(now.monotonic);

@@ -20,7 +20,7 @@ const STEPS_MAX: usize = 64;
 
 impl<L: FrameLog, C: Control> Node<L, C> {
     /// Takes steps until Raft has nothing ready, or the limit of one duty cycle is reached.
-    pub(crate) fn drive(
+    pub(crate) fn drive_raft(
         &mut self,
         now: Moment,
         transport: &mut impl Transport,
@@ -29,7 +29,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         for _ in 0..STEPS_MAX {
             self.persisted(transport);
             if self.raft.has_ready() {
-                self.carry_out_ready(now, transport)?;
+                self.handle_ready(now, transport)?;
             } else if !self.sync()? {
                 break;
             }
@@ -48,7 +48,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         Ok(self.log().synced() > synced)
     }
 
-    fn carry_out_ready(
+    fn handle_ready(
         &mut self,
         now: Moment,
         transport: &mut impl Transport,
@@ -63,7 +63,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.unpersisted.push_back(Unpersisted { number, index: self.log().chain().index });
         let (messages, committed) = (ready.take_messages(), ready.take_committed_entries());
         for message in ready.take_persisted_messages() {
-            if needs_disk(&message) {
+            if waits_for_disk(&message) {
                 self.waiting.push_back((number, message));
             } else {
                 self.send_raft(message, transport);
@@ -241,7 +241,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.step_down_if_removed();
         // A restore may have given the hosts' numbers to other machines.
         let time = self.log().header(index).map_or(Nanos::MAX, |header| header.time);
-        if !self.strangers.is_of_lost_history(time) {
+        if !self.histories.is_of_lost_history(time) {
             for change in &changes {
                 self.note_host(change);
             }
@@ -301,7 +301,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 }
                 // A new machine with this number may have an earlier clock.
                 self.incarnations.remove(&node.host);
-                self.heard_of.remove(&node);
+                self.last_heard.remove(&node);
                 voters.retain(|host| *host != node.host);
                 learners.retain(|host| *host != node.host);
             }
@@ -323,7 +323,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
 /// The answer to a heartbeat promises only the term, which is saved at once. If it waited, a pause
 /// of the followers' disks would depose the leader.
-fn needs_disk(message: &Message) -> bool {
+fn waits_for_disk(message: &Message) -> bool {
     sabotage!(HeartbeatsWaitForDisk, true);
     message.get_msg_type() != MessageType::MsgHeartbeatResponse
 }

@@ -7,7 +7,7 @@ use raft::ProgressState;
 use raft::eraftpb::{Message, MessageType};
 use rialto_protocol::types::FrameHeader;
 
-use crate::codec::channel::Admission;
+use crate::codec::channel::Freshness;
 use crate::codec::{Body, Contents, Fetch, Incoming, Seal, copy_to_lines, header_of};
 use crate::failure::NodeFailure;
 use crate::node::sending::NOTICE;
@@ -28,7 +28,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         transport: &mut impl Transport,
     ) -> Result<(), NodeFailure> {
         self.take(now, message, transport)?;
-        self.drive(now, transport)
+        self.drive_raft(now, transport)
     }
 
     /// Handles one message of a burst. Its effects may wait for [`Node::do_work`], which
@@ -67,7 +67,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             Contents::Body(Body::Raft(_) | Body::Frame { .. })
             | Contents::Carried(_)
             | Contents::Notice(_)
-                if self.strangers.is_proven(from) => {}
+                if self.histories.is_foreign(from) => {}
             Contents::Body(Body::Frame { header, payload }) => {
                 self.repair.arrived(now.monotonic, header.index);
                 self.stage(header, payload);
@@ -94,9 +94,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 }
             }
             contents => {
-                self.drive(now, transport)?;
+                self.drive_raft(now, transport)?;
                 self.handle(now, (from, to), contents, transport)?;
-                self.drive(now, transport)?;
+                self.drive_raft(now, transport)?;
             }
         }
         Ok(())
@@ -126,7 +126,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             self.check_incarnation(now, to, contents)?;
             return Ok(false);
         }
-        let Admission { is_fresh, hello } =
+        let Freshness { is_fresh, hello } =
             self.channels.admit(now.monotonic, from.host, seal, contents);
         if let Some((seal, hello)) = hello {
             self.send_sealed(from.host, Some(from), Body::Fetch(hello), seal, transport);
@@ -140,15 +140,15 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             _ => true,
         };
         if is_fresh && shows_life {
-            self.hear_of(now, from);
+            self.note_alive(now, from);
         }
         Ok(is_fresh)
     }
 
     /// A host is the incarnation that spoke last: a spare may have given way to the member again.
-    fn hear_of(&mut self, now: Moment, node: NodeId) {
-        if self.heard_of.insert(node, now.monotonic).is_none() {
-            self.heard_of.retain(|other, _| other.host != node.host || *other == node);
+    fn note_alive(&mut self, now: Moment, node: NodeId) {
+        if self.last_heard.insert(node, now.monotonic).is_none() {
+            self.last_heard.retain(|other, _| other.host != node.host || *other == node);
             self.joining.remove(&node.host);
             sabotage!(
                 TrustAnyIncarnation,
@@ -228,7 +228,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 let answers_heartbeat = message.msg_type == MessageType::MsgHeartbeatResponse;
                 self.step(message, now)?;
                 if answers_heartbeat {
-                    self.lead_past_damage(from, transport);
+                    self.skip_follower_past_damage(from, transport);
                 }
             }
             // A hello, and a frame, have had their effect.
@@ -239,14 +239,14 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             }
             Contents::Body(Body::Join) => self.note_join(from, transport),
             Contents::Body(Body::Survey) => {
-                self.answer_survey(now, (from, to.is_some()), transport);
+                self.answer_survey(now, from, to.is_some(), transport);
             }
             Contents::Body(Body::Stand(stand)) => {
                 self.statuses.insert(from.host, (from, stand));
                 self.note_version(from, stand.supports);
             }
             Contents::Body(Body::Sample(sample)) => self.samples.note(from, sample),
-            Contents::Body(body) => self.exchange(now, from, &body, transport)?,
+            Contents::Body(body) => self.handle_image_message(now, from, &body, transport)?,
         }
         Ok(())
     }
@@ -256,7 +256,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         match message.get_msg_type() {
             MessageType::MsgSnapshot => {
                 self.hear_leader(now, &message);
-                self.is_told_where_the_log_begins(message);
+                self.handle_log_base(message);
                 return Ok(());
             }
             MessageType::MsgTimeoutNow if !self.may_campaign(now) => return Ok(()),
@@ -295,7 +295,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Passes a message to raft. Its errors mean that the sender or the receiver is not a member;
     /// the message is then ignored as if it were lost.
     pub(crate) fn step_raft(&mut self, message: Message) {
-        if self.needs_the_disk(&message) {
+        if self.would_read_disk(&message) {
             return;
         }
         drop(self.raft.step(message));
@@ -307,7 +307,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// Raft would read the term of the follower's last frame, for which it cannot be made to wait.
     /// So the response counts as lost until that frame is in memory.
-    fn needs_the_disk(&self, response: &Message) -> bool {
+    fn would_read_disk(&self, response: &Message) -> bool {
         let last = match response.get_msg_type() {
             MessageType::MsgAppendResponse if response.reject => Some(response.reject_hint),
             MessageType::MsgHeartbeatResponse => self
@@ -327,13 +327,13 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         transport: &mut impl Transport,
     ) -> Result<(), NodeFailure> {
         if self.release.is_some() && !self.held.is_continued_by(&message) {
-            self.drive(now, transport)?;
+            self.drive_raft(now, transport)?;
         }
         self.hear_leader(now, &message);
         if message.term < self.term() {
             // Raft answers an old leader with its own, higher term.
             self.step_raft(message);
-        } else if self.fits(&message, entries) {
+        } else if self.is_of_own_history(&message, entries) {
             let log = &self.raft.store().log;
             match self.held.offer(message, entries, |index, term| has(log, index, term)) {
                 None => self.release = Some(Release::Append),

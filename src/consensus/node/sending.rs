@@ -63,7 +63,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             transport.publish(buffer);
         }
         for NodeId { host, .. } in receivers.iter().map(node_of) {
-            channels.note_told(host, commit);
+            channels.note_announced_commit(host, commit);
             if !is_multicast {
                 transport.send(host, buffer);
             }
@@ -76,7 +76,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             MessageType::MsgRequestPreVote | MessageType::MsgRequestVote => {
                 self.elections += 1;
                 // The voter's clock then arrives before its vote.
-                self.ask_for_report(to, transport);
+                self.request_report(to, transport);
             }
             MessageType::MsgHeartbeatResponse if message.context == NOTICE => return,
             MessageType::MsgAppend => {
@@ -95,11 +95,13 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                     }
                 }
                 let last = message.index + entries.len() as u64;
-                self.channels.note_told(to.host, message.commit.min(last));
+                self.channels.note_announced_commit(to.host, message.commit.min(last));
                 message.set_entries(entries.into());
             }
-            MessageType::MsgHeartbeat => self.channels.note_told(to.host, message.commit),
-            MessageType::MsgSnapshot => return self.tell_where_the_log_begins(message, transport),
+            MessageType::MsgHeartbeat => {
+                self.channels.note_announced_commit(to.host, message.commit)
+            }
+            MessageType::MsgSnapshot => return self.send_log_base(message, transport),
             // This node never forwards proposals or reads to another leader.
             MessageType::MsgPropose | MessageType::MsgReadIndex => return,
             _ => {}
@@ -114,7 +116,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let followers = status.progress?.iter().filter(|(id, _)| **id != status.id);
         followers
             .map(|(id, other)| (NodeId::from_raft(*id), other.matched.min(status.hs.commit)))
-            .find(|(follower, commit)| *commit > self.channels.told(follower.host))
+            .find(|(follower, commit)| *commit > self.channels.announced_commit(follower.host))
     }
 
     /// Starts the delay of a commit notice, or ends it if an append has announced the commit.
@@ -131,7 +133,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         while let Some((to, commit)) = self.untold() {
             let notice = heartbeat((self.settings.id, to), self.term(), commit);
             if self.channels.is_upgraded(to.host) {
-                self.channels.note_told(to.host, commit);
+                self.channels.note_announced_commit(to.host, commit);
                 self.codec.encode_notice(notice, self.channels.seal(true), &mut self.buffer);
                 transport.send(to.host, &self.buffer);
             } else {

@@ -249,7 +249,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let mut append =
             Message { msg_type, to, from, term, log_term, index, commit, ..Message::default() };
         append.set_entries(entries.into());
-        self.channels.note_told(flow.to.host, commit.min(last));
+        self.channels.note_announced_commit(flow.to.host, commit.min(last));
         self.send(flow.to, Body::Raft(append), transport);
         Some(last)
     }

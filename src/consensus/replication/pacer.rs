@@ -5,7 +5,7 @@
 
 use rialto_protocol::types::Nanos;
 
-/// An answer is late after so many of the longest recent gaps between two answers.
+/// An answer is late after this many of the longest recent gaps between two answers.
 const LATE_GAPS: u64 = 4;
 /// Gaps raise the timeout by at most this factor.
 const STRETCH_MAX: u64 = 64;

@@ -24,7 +24,7 @@ pub struct Patience {
 /// The state of the current request.
 #[derive(Debug)]
 pub(crate) struct Repair {
-    patience: Patience,
+    timeouts: Patience,
     /// `None` while no payload is missing.
     pacer: Option<Pacer>,
     /// The missing payloads up to this index were requested.
@@ -43,8 +43,8 @@ pub(crate) struct Request {
 impl Repair {
     /// Creates a repair without a request.
     #[must_use]
-    pub(crate) const fn new(patience: Patience) -> Self {
-        Self { patience, pacer: None, last: None }
+    pub(crate) const fn new(timeouts: Patience) -> Self {
+        Self { timeouts, pacer: None, last: None }
     }
 
     /// Returns the request to send now, if any. `held` has the headers of the held entries, in
@@ -65,7 +65,7 @@ impl Repair {
             (self.pacer, self.last) = (None, None);
             return None;
         };
-        let Patience { delay, timeout } = self.patience;
+        let Patience { delay, timeout } = self.timeouts;
         let Some(pacer) = &mut self.pacer else {
             // The payload may still arrive.
             self.pacer = Some(Pacer::new(timeout, now.after(delay)));
@@ -118,7 +118,7 @@ mod tests {
 
     use super::*;
 
-    const PATIENCE: Patience = Patience { delay: Nanos(10), timeout: Nanos(100) };
+    const TIMEOUTS: Patience = Patience { delay: Nanos(10), timeout: Nanos(100) };
 
     fn headers(count: u64, lines: usize) -> Vec<FrameHeader> {
         let mut chain = FrameChain::empty(64 << 20);
@@ -136,7 +136,7 @@ mod tests {
     #[test]
     fn a_late_payload_is_requested_after_a_delay() {
         let frames = headers(3, 1);
-        let mut repair = Repair::new(PATIENCE);
+        let mut repair = Repair::new(TIMEOUTS);
         assert_eq!(request(&mut repair, 0, &frames[1..2]), None);
         assert_eq!(request(&mut repair, 9, &[]), None);
         assert_eq!(request(&mut repair, 10, &frames[2..]), None, "a new delay begins");
@@ -147,7 +147,7 @@ mod tests {
     fn one_request_names_all_missing_payloads_and_no_others() {
         let frames = headers(100, 1);
         let missing: Vec<_> = frames.iter().copied().filter(|h| h.index % 2 == 0).collect();
-        let mut repair = Repair::new(PATIENCE);
+        let mut repair = Repair::new(TIMEOUTS);
         request(&mut repair, 0, &missing);
         let wanted = 0x5555_5555_5555_5555;
         assert_eq!(request(&mut repair, 10, &missing), Some((0, 2, wanted)));
@@ -163,7 +163,7 @@ mod tests {
     #[test]
     fn unanswered_requests_go_to_other_members_at_longer_intervals() {
         let frames = headers(1, 1);
-        let mut repair = Repair::new(PATIENCE);
+        let mut repair = Repair::new(TIMEOUTS);
         request(&mut repair, 0, &frames);
         let (mut now, mut asked) = (10, Vec::new());
         for _ in 0..6 {
@@ -178,7 +178,7 @@ mod tests {
 
     #[test]
     fn a_slow_line_carries_few_frames_twice() {
-        let (mut missing, mut repair) = (headers(300, 1), Repair::new(PATIENCE));
+        let (mut missing, mut repair) = (headers(300, 1), Repair::new(TIMEOUTS));
         let (mut queue, mut sent, mut now) = (Vec::new(), 0, 0);
         while !missing.is_empty() {
             now += 10;
@@ -199,7 +199,7 @@ mod tests {
         let frames = headers(4, 1024);
         let size = 64 + 65_536;
         for (room, wanted) in [(0, 1), (size, 1), (2 * size, 3), (usize::MAX, 15)] {
-            let mut repair = Repair::new(Patience { delay: Nanos(0), ..PATIENCE });
+            let mut repair = Repair::new(Patience { delay: Nanos(0), ..TIMEOUTS });
             let missing = || frames.iter().map(|header| (header, true));
             repair.poll(Nanos(0), missing(), room);
             let request = repair.poll(Nanos(0), missing(), room).unwrap();
@@ -214,7 +214,7 @@ mod tests {
             frames.iter().map(move |header| (header, !present.contains(&header.index)))
         };
         for (present, wanted) in [(&[2, 3][..], 0b1), (&[5, 6], 0b111), (&[1, 3, 6], 0b101)] {
-            let mut repair = Repair::new(Patience { delay: Nanos(0), ..PATIENCE });
+            let mut repair = Repair::new(Patience { delay: Nanos(0), ..TIMEOUTS });
             repair.poll(Nanos(0), held(present), 3 * 128);
             let request = repair.poll(Nanos(0), held(present), 3 * 128).unwrap();
             assert_eq!(request.fetch.wanted, wanted, "{present:?} are staged");

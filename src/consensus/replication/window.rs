@@ -47,7 +47,7 @@ impl Window {
         self.in_flight < self.size
     }
 
-    /// An append ends once it has so many bytes, by which it can exceed the window.
+    /// An append ends once it has this many bytes, by which it can exceed the window.
     pub(crate) fn append_bytes(&self) -> u64 {
         self.size.min(BYTES_FIRST) / 4
     }

@@ -11,7 +11,7 @@ use rialto_event_store::{IndexedWriter, Reader, StoreError};
 use rialto_protocol::types::{FrameHeader, Line, Nanos, Position};
 use rialto_runtime::agent::Worker;
 
-/// So many of the last committed frames are taken to be in the page cache.
+/// This many of the last committed frames are taken to be in the page cache.
 const RECENT_FRAMES: u64 = 4_096;
 /// Frames of a chunk, which has 3 MiB at most. Chunk `n` begins at the index `n * CHUNK_FRAMES`.
 pub(crate) const CHUNK_FRAMES: u64 = 256;

@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use std::thread;
 use std::time::Instant;
 
-use super::tests::{PATIENCE, message, raw, receive};
+use super::tests::{TIMEOUT, message, raw, receive};
 use super::*;
 use crate::MESSAGE_BYTES_MAX;
 
@@ -47,7 +47,7 @@ fn confirm(hosts: &mut [UdpTransport], now: Nanos, count: u64) {
             assert_eq!(host.receive(), None);
             host.do_work(now);
         }
-        assert!(start.elapsed() < PATIENCE, "{:?}", hosts[0].counters());
+        assert!(start.elapsed() < TIMEOUT, "{:?}", hosts[0].counters());
         thread::yield_now();
     }
 }
@@ -178,7 +178,7 @@ fn the_encoding_of_probes_is_fixed_and_other_lengths_are_malformed() {
     }
     let start = Instant::now();
     while one.counters().datagrams_received <= longer.len() as u64 {
-        assert!(one.receive().is_none() && start.elapsed() < PATIENCE);
+        assert!(one.receive().is_none() && start.elapsed() < TIMEOUT);
     }
     assert_eq!(one.counters().malformed, longer.len() as u64);
     one.flush();

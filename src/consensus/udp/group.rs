@@ -64,7 +64,7 @@ pub(super) struct Group {
     next_at: Nanos,
 }
 
-/// What is known of a peer's reception of the group.
+/// Whether a peer receives the group, as far as its confirmations show.
 #[derive(Debug, Default)]
 pub(super) struct Reception {
     /// For how many more intervals the peer's last confirmation counts.

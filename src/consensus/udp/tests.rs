@@ -9,13 +9,13 @@ use super::*;
 use crate::MESSAGE_BYTES_MAX;
 
 /// Timeout of a datagram from one socket of this host to another.
-pub(super) const PATIENCE: Duration = Duration::from_secs(20);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(20);
 const LOOPBACK: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
 
 /// A plain socket, with which a test can reorder, repeat and forge datagrams.
 pub(super) fn raw() -> (UdpSocket, SocketAddrV4) {
     let socket = UdpSocket::bind(LOOPBACK).unwrap();
-    socket.set_read_timeout(Some(PATIENCE)).unwrap();
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
     let SocketAddr::V4(address) = socket.local_addr().unwrap() else { unreachable!() };
     (socket, address)
 }
@@ -54,7 +54,7 @@ pub(super) fn receive(transport: &mut UdpTransport, enough: usize) -> Vec<(u32, 
             Some((host, message)) => came.push((host, message.to_vec())),
             None => thread::yield_now(),
         }
-        assert!(since.elapsed() < PATIENCE, "{came:?} {:?}", transport.counters());
+        assert!(since.elapsed() < TIMEOUT, "{came:?} {:?}", transport.counters());
     }
     came
 }
@@ -64,7 +64,7 @@ fn swallow(transport: &mut UdpTransport, datagrams: u64) {
     let since = Instant::now();
     while transport.counters().datagrams_received < datagrams {
         assert!(transport.receive().is_none());
-        assert!(since.elapsed() < PATIENCE, "{:?}", transport.counters());
+        assert!(since.elapsed() < TIMEOUT, "{:?}", transport.counters());
         thread::yield_now();
     }
 }
@@ -167,14 +167,14 @@ fn messages_of_a_restarted_host_are_received_at_once() {
 }
 
 #[test]
-fn datagrams_of_strangers_and_invalid_ones_are_dropped_and_counted() {
+fn datagrams_of_unknown_peers_and_invalid_ones_are_dropped_and_counted() {
     let (mut transport, peer) = pair();
-    let (stranger, _) = raw();
-    stranger.connect(transport.address().unwrap()).unwrap();
+    let (unknown_peer, _) = raw();
+    unknown_peer.connect(transport.address().unwrap()).unwrap();
     let good = message(1, 3_000);
     for part in Fragment::of(&good, 7, 1_448) {
         // The same bytes from another address do not complete a message.
-        send(&stranger, &part);
+        send(&unknown_peer, &part);
     }
     for length in [0, 1, FRAGMENT_HEADER_BYTES, 1_472, 60_000] {
         peer.send(&vec![0xFF; length]).unwrap();

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use rialto_config::{Config, Failover};
-use rialto_consensus::{Control, FrameLog, JumpLimit, Moment, Node, Stranger, Troubles};
+use rialto_consensus::{Control, FrameLog, JumpLimit, Mismatch, Moment, Node, Troubles};
 use rialto_net::Probes;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterBlock, counter_set};
@@ -131,9 +131,9 @@ impl Peers {
         now: Moment,
     ) {
         self.tell(node, now.monotonic);
-        for (host, why) in node.new_strangers() {
+        for (host, why) in node.take_mismatches() {
             let remedy = match why {
-                Stranger::EarlierRelease => "upgrade that host",
+                Mismatch::EarlierRelease => "upgrade that host",
                 _ => {
                     "both logs are kept; stop the hosts whose log you give up, empty them, and let \
                      them join again"

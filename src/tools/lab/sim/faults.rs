@@ -25,7 +25,7 @@ pub(super) enum Fault {
     Slow(u32),
     /// Changed rates of loss, duplication and delay. The values are the rates before the fault, in
     /// thousandths: loss of direct messages, loss on the payload stream, duplicates, delays.
-    Weather(u64, u64, u64, u64),
+    LossRates(u64, u64, u64, u64),
     /// The disk of this host is full.
     Full(u32),
     /// This host reports that it is unfit.
@@ -42,15 +42,15 @@ impl Network {
         network
     }
 
-    fn weather(&self) -> Fault {
-        Fault::Weather(self.loss, self.payload_loss, self.doubled, self.late)
+    fn loss_rates(&self) -> Fault {
+        Fault::LossRates(self.loss, self.payload_loss, self.doubled, self.late)
     }
 }
 
 impl World {
     /// Injects a random fault, and schedules the next.
-    pub(super) fn strike(&mut self) {
-        if self.calm || matches!(self.plan.sabotage, Some(Sabotage::Astray(_))) {
+    pub(super) fn inject_fault(&mut self) {
+        if self.calm || matches!(self.plan.sabotage, Some(Sabotage::Diverge(_))) {
             return;
         }
         if let Some(trouble) = self.plan.only {
@@ -60,7 +60,7 @@ impl World {
                 Trouble::Clocks => (200, 600),
             };
             let next = self.rng.millis(soonest, latest);
-            self.schedule(next, Event::Strike);
+            self.schedule(next, Event::InjectFault);
             return match trouble {
                 Trouble::Kills => self.kill_leader(),
                 Trouble::Lags => self.lag(),
@@ -73,8 +73,8 @@ impl World {
             };
         }
         let next = self.rng.millis(50, 1200);
-        self.schedule(next, Event::Strike);
-        if self.operator.may_go_dark && 2 * self.now.second() > self.plan.seconds {
+        self.schedule(next, Event::InjectFault);
+        if self.operator.awaits_blackout && 2 * self.now.second() > self.plan.seconds {
             return self.black_out();
         }
         let hosts = u32::try_from(self.hosts.len()).expect("few");
@@ -201,7 +201,7 @@ impl World {
             Fault::Slow(host) => {
                 self.network.slow.insert(*host);
             }
-            Fault::Weather(..) | Fault::Unfit(_) => {}
+            Fault::LossRates(..) | Fault::Unfit(_) => {}
             Fault::Full(host) => {
                 if let Some(node) = self.host_mut(*host).node_mut() {
                     node.log_mut().is_full = true;
@@ -222,7 +222,7 @@ impl World {
                 self.network.lines.remove(&host);
             }
             Fault::Unfit(host) => self.host_mut(host).suffer(Troubles::NONE),
-            Fault::Weather(loss, payload_loss, doubled, late) => {
+            Fault::LossRates(loss, payload_loss, doubled, late) => {
                 let network = &mut self.network;
                 (network.loss, network.payload_loss) = (loss, payload_loss);
                 (network.doubled, network.late) = (doubled, late);
@@ -254,7 +254,7 @@ impl World {
     }
 
     fn storm(&mut self) {
-        let before = self.network.weather();
+        let before = self.network.loss_rates();
         self.network.loss = self.rng.between(0, 100);
         self.network.payload_loss = self.rng.between(0, 400);
         self.network.doubled = self.rng.between(0, 100);
@@ -323,7 +323,7 @@ impl World {
     /// Simulates a power loss of all machines that keep commits in memory. Every node returns as a
     /// new incarnation.
     fn black_out(&mut self) {
-        (self.operator.may_go_dark, self.operator.is_dark) = (false, true);
+        (self.operator.awaits_blackout, self.operator.has_lost_quorum) = (false, true);
         for host in self.numbers() {
             self.lose_cache(host);
         }

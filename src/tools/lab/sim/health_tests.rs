@@ -247,7 +247,7 @@ fn a_host_that_once_joined_with_a_clock_ahead_joins_again_after_a_wipe() {
     let (mut world, leader, [host, _]) = cluster();
     for ahead in [YEAR, Nanos::ZERO] {
         *world.host_mut(host) =
-            Host { ahead, life: world.host(host).life, ..Host::new(host, false) };
+            Host { ahead, starts: world.host(host).starts, ..Host::new(host, false) };
         world.start(host);
         assert_eq!(after(&mut world, 3), leader);
         let id = world.host(host).id;

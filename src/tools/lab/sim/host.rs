@@ -28,7 +28,7 @@ pub(super) struct Process {
     pub(super) last_change: (u64, u64),
 }
 
-/// What has happened to a disk since its node last ran, the worst last.
+/// The data that a disk has lost since its node last ran, the worst case last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Loss {
     None,
@@ -66,18 +66,18 @@ pub(super) struct Host {
     pub(super) stalled_until: Nanos,
     /// How far the host's wall clock is ahead of the simulated time.
     pub(super) ahead: Nanos,
-    /// And how far behind.
+    /// How far it is behind the simulated time.
     pub(super) behind: Nanos,
     pub(super) wake: Nanos,
     /// Number of starts, to recognise events that were meant for an earlier process.
-    pub(super) life: u32,
+    pub(super) starts: u32,
     pub(super) cuts: u64,
     pub(super) fetches: u64,
     /// Whether the host stopped for good because its state differed from that of most nodes.
     pub(super) has_halted: bool,
     /// Whether the host does not belong to the cluster: not yet, or no longer.
     pub(super) is_away: bool,
-    /// What the node reports about its host; `None` for a release that knows no reports.
+    /// The fitness that the node reports; `None` for a release that knows no reports.
     pub(super) fitness: Option<Fitness>,
 }
 
@@ -101,7 +101,7 @@ impl Host {
             ahead: Nanos::ZERO,
             behind: Nanos::ZERO,
             wake: Nanos::ZERO,
-            life: 0,
+            starts: 0,
             cuts: 0,
             fetches: 0,
             has_halted: false,

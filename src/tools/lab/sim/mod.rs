@@ -113,7 +113,7 @@ pub(crate) enum Sabotage {
     SkipCommand,
     /// The engine of this host skips commands, and there are no other faults. The nodes themselves
     /// must notice it.
-    Astray(u32),
+    Diverge(u32),
     /// The staging area has no size limit.
     UnboundedStaging,
     /// Images contain an earlier state of the engine.

@@ -28,9 +28,9 @@ pub(super) struct Operator {
     /// Number of hosts that are not in the cluster at first.
     pub(super) spares: u32,
     /// Whether all machines lost their power, so that the quorum is lost.
-    pub(super) is_dark: bool,
+    pub(super) has_lost_quorum: bool,
     /// Whether this power loss is still to come.
-    pub(super) may_go_dark: bool,
+    pub(super) awaits_blackout: bool,
     pub(super) refounded: u64,
     pub(super) replaced: u64,
     /// Hosts that were added and do not vote yet.
@@ -45,8 +45,8 @@ impl Operator {
         Self {
             voters: (1..=plan.voters).collect(),
             spares: to_grow.max(plan.replaces.into()),
-            is_dark: false,
-            may_go_dark: plan.blackout,
+            has_lost_quorum: false,
+            awaits_blackout: plan.blackout,
             refounded: 0,
             replaced: 0,
             coming: Vec::new(),
@@ -59,7 +59,7 @@ impl World {
     /// Gives the next command, if there is one to do.
     pub(super) fn operate(&mut self) {
         self.schedule(INTERVAL, Event::Operate);
-        if self.operator.is_dark {
+        if self.operator.has_lost_quorum {
             return self.give_up_quorum();
         }
         let Some(node) = self.serving() else { return };
@@ -81,7 +81,7 @@ impl World {
         }
     }
 
-    /// A refusal is not read: the operator looks at the members, and asks again.
+    /// A refusal is not read: the operator checks the members, and asks again.
     pub(super) fn request(&mut self, host: u32, request: Request) {
         if let Some(process) = &self.host(host).process {
             process.replica.request(Task::Node(request));
@@ -130,7 +130,7 @@ impl World {
         }
     }
 
-    /// Asks all nodes at once to give up the quorum, as a parallel shell does. One may obey.
+    /// Asks all nodes at once to give up the quorum, as a parallel shell does. One may accept.
     fn give_up_quorum(&mut self) {
         let in_haste = self.plan.sabotage == Some(Sabotage::Haste);
         let end = |host| self.host(host).node().map(|node| node.stand(self.now).last);
@@ -146,7 +146,7 @@ impl World {
 
     /// Checks that the node that gave up the quorum, with a log up to `index`, had the longest log.
     pub(super) fn has_refounded(&mut self, host: u32, index: u64) {
-        if !std::mem::take(&mut self.operator.is_dark) {
+        if !std::mem::take(&mut self.operator.has_lost_quorum) {
             self.checks.violation(format!("host {host} gave up the quorum a second time"));
         }
         self.operator.refounded += 1;

@@ -1,4 +1,4 @@
-//! Stories after which a healthy majority must serve. Each runs with several seeds, and must fail
+//! Scenarios after which a healthy majority must serve. Each runs with several seeds, and must fail
 //! with one of them when its protection is switched off.
 
 use std::panic::catch_unwind;
@@ -17,12 +17,12 @@ use super::{Plan, Sabotage};
 
 const SEEDS: u64 = 8;
 
-fn check(flaw: Flaw, (voters, durability): (u32, Durability), story: fn(&mut World)) {
+fn check(flaw: Flaw, (voters, durability): (u32, Durability), scenario: fn(&mut World)) {
     let run = |seed, sabotage| {
         let plan = Plan { voters, learners: 0, durability, sabotage, ..Plan::lags(seed, 0) };
         let mut world = World::new(plan);
         world.calm = true;
-        story(&mut world);
+        scenario(&mut world);
         pass(&mut world, 4);
         let before = world.checks.acknowledged();
         pass(&mut world, 1);
@@ -30,7 +30,7 @@ fn check(flaw: Flaw, (voters, durability): (u32, Durability), story: fn(&mut Wor
     };
     (1..=SEEDS).for_each(|seed| run(seed, None));
     let fails = |seed| catch_unwind(|| run(seed, Some(Sabotage::Flaw(flaw)))).is_err();
-    assert!((1..=SEEDS).any(fails), "the story does not meet {flaw:?}");
+    assert!((1..=SEEDS).any(fails), "the scenario does not meet {flaw:?}");
 }
 
 fn pass(world: &mut World, seconds: u64) {
@@ -123,7 +123,7 @@ fn of_equal_logs_one_recovers_the_quorum() {
             world.host_mut(host).loss = Loss::Cache;
             world.start(host);
         }
-        world.operator.is_dark = true;
+        world.operator.has_lost_quorum = true;
         pass(world, 2);
     });
 }
@@ -199,7 +199,7 @@ fn a_quorum_given_up_without_the_longest_log_is_detected() {
     pass(world, 2);
     (1..=2).for_each(|host| world.stop(host));
     world.start(3);
-    world.operator.is_dark = true;
+    world.operator.has_lost_quorum = true;
     world.run_until(world.now.after(Nanos::from_secs(4)));
     assert!(world.checks.violations[0].contains("but another log reaches"));
 }

@@ -49,7 +49,7 @@ impl World {
         let target = self.host_mut(host);
         target.process = Some(process);
         target.tell_fitness();
-        target.life += 1;
+        target.starts += 1;
         target.machine =
             image.as_ref().map_or_else(Machine::new, |image| Machine::from_state(&image.state));
         target.next_image = target.machine.applied + IMAGE_FRAMES.0;
@@ -191,7 +191,7 @@ impl World {
     }
 
     /// After an image was received, the node's log begins after the image.
-    pub(super) fn move_in(&mut self, host: u32) {
+    pub(super) fn install_image(&mut self, host: u32) {
         let target = self.host_mut(host);
         let Some(Image { chain, members, members_index, .. }) = target.images.installed() else {
             return;

@@ -162,7 +162,7 @@ fn a_node_with_a_different_state_stops_and_the_others_continue() {
     for seed in 1..=4 {
         // The fourth host is a learner.
         for host in 1..=4 {
-            let outcome = run(&Plan { learners: 1, ..plan(seed, Sabotage::Astray(host)) });
+            let outcome = run(&Plan { learners: 1, ..plan(seed, Sabotage::Diverge(host)) });
             assert!(outcome.violations.is_empty(), "seed {seed}: {:?}", outcome.violations);
             assert_eq!(outcome.halted, [host], "seed {seed}");
             assert!(outcome.converged, "seed {seed}: {:#?}", outcome.nodes);

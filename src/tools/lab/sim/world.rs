@@ -45,13 +45,13 @@ pub(super) enum Event {
     Deliver { host: u32, message: Rc<[u8]> },
     Wake { host: u32 },
     EndOfBurst { host: u32 },
-    Synced { host: u32, life: u32 },
+    Synced { host: u32, starts: u32 },
     PowerLoss { host: u32 },
     KillAndIsolate { host: u32 },
     Isolate { host: u32 },
     Restart { host: u32 },
     Orders,
-    Strike,
+    InjectFault,
     Heal(Fault),
     Start { host: u32 },
     Operate,
@@ -139,7 +139,7 @@ impl World {
         }
         world.schedule(FOUNDING, Event::Operate);
         world.schedule(Nanos::from_millis(1), Event::Orders);
-        world.schedule(FOUNDING, Event::Strike);
+        world.schedule(FOUNDING, Event::InjectFault);
         if world.plan.has_nights() {
             for event in [Event::TurnDay, Event::RecordNights, Event::Decay] {
                 world.schedule(FOUNDING, event);
@@ -200,7 +200,7 @@ impl World {
             if !self.checks.violations.is_empty() || number > budget {
                 break; // Only the first violation matters.
             }
-            self.happen(event);
+            self.handle(event);
         }
         if self.scheduled > budget {
             self.checks.violation(format!(
@@ -215,7 +215,7 @@ impl World {
         self.events.insert((self.now.after(after), self.scheduled), event);
     }
 
-    fn happen(&mut self, event: Event) {
+    fn handle(&mut self, event: Event) {
         self.trace = XxHash3_64::oneshot_with_seed(self.trace, &self.now.0.to_le_bytes());
         match event {
             Event::Deliver { host, message } => {
@@ -241,8 +241,8 @@ impl World {
                     self.cycle(host);
                 }
             }
-            Event::Synced { host, life } => {
-                if self.host(host).life == life
+            Event::Synced { host, starts } => {
+                if self.host(host).starts == starts
                     && let Some(node) = self.host_mut(host).node_mut()
                 {
                     node.log_mut().sync_done();
@@ -252,7 +252,7 @@ impl World {
             Event::Isolate { host } => self.network.isolated = Some(host),
             Event::Restart { host } => self.restart_quickly(host),
             Event::Orders => self.enter_orders(),
-            Event::Strike => self.strike(),
+            Event::InjectFault => self.inject_fault(),
             Event::Heal(fault) => self.heal(fault),
             Event::Start { host } => self.start(host),
             Event::Operate => self.operate(),
@@ -349,7 +349,7 @@ impl World {
                     self.checks.violation(format!("node {id} has lost data"));
                 }
                 self.stop(host);
-                self.move_in(host);
+                self.install_image(host);
                 self.schedule(Nanos::from_millis(5), Event::Start { host });
             }
             Err(NodeFailure::Astray { .. }) => self.halt(host),
@@ -406,7 +406,7 @@ impl World {
     fn observe(&mut self, host: u32) {
         let staging_max = self.staging_bytes;
         let Self { hosts, checks, plan, .. } = self;
-        let Host { id, process, machine, life, cuts, fetches, images, stale, next_image, .. } =
+        let Host { id, process, machine, starts, cuts, fetches, images, stale, next_image, .. } =
             &mut hosts[host as usize - 1];
         let Some(process) = process else { return };
         let (served, node) = (process.replica.served_term(), process.replica.node_mut());
@@ -429,7 +429,7 @@ impl World {
             if !checks.violations.is_empty() {
                 return;
             }
-            let has_diverged = plan.sabotage == Some(Sabotage::Astray(host));
+            let has_diverged = plan.sabotage == Some(Sabotage::Diverge(host));
             let skips = (plan.sabotage == Some(Sabotage::SkipCommand) && host == 1) || has_diverged;
             let events = machine.apply(&header, payload, skips);
             if !has_diverged {
@@ -442,7 +442,7 @@ impl World {
                 let _skipped_if_full = process.samples.push(&sample);
             }
         }
-        let takes_images = !matches!(plan.sabotage, Some(Sabotage::Astray(_)));
+        let takes_images = !matches!(plan.sabotage, Some(Sabotage::Diverge(_)));
         // An image retires the frames of the one before. Retention waits until the disk has them.
         let may_retire = || {
             node.control().durability == Durability::Memory
@@ -468,7 +468,7 @@ impl World {
             self.gaps.push(self.now.since(killed_at));
         }
         if std::mem::take(&mut node.log_mut().wants_sync) {
-            let event = Event::Synced { host, life: *life };
+            let event = Event::Synced { host, starts: *starts };
             let slow = self.rng.permille(20);
             let after = if slow { self.rng.millis(5, 50) } else { self.rng.millis(0, 2) };
             self.schedule(after, event);
