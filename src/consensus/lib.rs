@@ -7,6 +7,17 @@
 //! separately, and a follower holds an entry back until it has the payload. To Raft this looks like
 //! a slow network, so Raft's guarantees hold. What remains is to fetch lost payloads.
 //!
+//! | Folder | Subject |
+//! |---|---|
+//! | `node` | the duty cycle, and a frame's path from its proposal to its commit |
+//! | `replication` | flow control at the leader; hold-back and repair at a follower |
+//! | `storage` | the command log and the control file, as Raft's storage |
+//! | `codec` | messages: their layout, authentication, versions and replay protection |
+//! | `udp`, `aeron` | the transports |
+//! | `membership` | incarnations, joining and leaving, and the commands of operators |
+//! | `images` | catching up from another node's snapshot |
+//! | `health` | fitness to lead, clocks, and the comparison of state hashes |
+//!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 /// Returns `$value` if a test has switched this flaw on.
@@ -24,6 +35,7 @@ pub mod aeron;
 mod codec;
 #[cfg(test)]
 mod commit_tests;
+mod compat;
 mod failure;
 mod health;
 mod images;
@@ -39,7 +51,7 @@ mod transport;
 pub mod udp;
 
 #[doc(hidden)]
-pub use codec::channel::Dropped;
+pub use codec::channel::{Dropped, MessageVersions};
 #[doc(hidden)]
 pub use codec::is_periodic;
 pub use codec::{Body, Codec, CodecError, Fetch, Packet};
@@ -62,7 +74,9 @@ pub use membership::members::{Change, Members, Place};
 pub use membership::operating::PeerState;
 pub use membership::operating::Refused;
 pub use membership::status::{NotGivenUp, Stand};
-pub use node::leading::{NotProposed, UNCOMMITTED_FRAMES_MAX};
+#[doc(hidden)]
+pub use node::NodeParts;
+pub use node::proposing::{NotProposed, UNCOMMITTED_FRAMES_MAX};
 pub use node::{Node, NodeCounters};
 pub use replication::repair::Patience;
 pub use settings::{Moment, STAGING_BYTES_MAX, Settings, Timing};

@@ -66,6 +66,11 @@ impl Timing {
         election_ticks: 20,
         patience: Patience { delay: Nanos::from_micros(500), timeout: Nanos::from_millis(5) },
     };
+
+    /// The shortest time without a leader after which a node starts an election.
+    pub(crate) const fn election_timeout(&self) -> Nanos {
+        Nanos(self.tick.0 * self.election_ticks as u64)
+    }
 }
 
 impl Default for Timing {

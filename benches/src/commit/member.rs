@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use rialto::consensus::{
-    CommandLog, Images, Members, Moment, Node, NodeId, Offer, PayloadMode, STAGING_BYTES_MAX,
-    Settings, StoreFailure, Timing,
+    CommandLog, Images, Members, MessageVersions, Moment, Node, NodeId, NodeParts, Offer,
+    PayloadMode, STAGING_BYTES_MAX, Settings, StoreFailure, Timing,
 };
 use rialto::event_store::{Durability, LogKind, Options};
 use rialto::types::{ClusterKey, Nanos};
@@ -48,7 +48,16 @@ pub(super) fn member(
         supports: 1,
         seed: 1,
     };
-    Ok(Node::new(settings, log, Box::new(NoImages), control, now)?)
+    Ok(Node::open(NodeParts {
+        settings,
+        log,
+        images: Box::new(NoImages),
+        control,
+        message_versions: MessageVersions::Both,
+        probed_mtu: None,
+        first_image_source: 0,
+        now,
+    })?)
 }
 
 /// The default timing, except that the leader tolerates followers that get no CPU time.

@@ -269,7 +269,8 @@ impl AeronTransport {
             let subscription = driver.subscription(&channel, stream.number(host))?;
             Ok(Source { host, subscription, inlet: Inlet::new() })
         };
-        let (consensus, repair) = (publication(Stream::Consensus)?, publication(Stream::Repair)?);
+        let consensus = publication(Stream::Consensus)?;
+        let repair = publication(Stream::Repair)?;
         let sources = [Stream::Payload, Stream::Repair, Stream::Consensus].map(subscription);
         let sources = sources.into_iter().collect::<Result<Vec<_>, AeronError>>()?;
         let sending = driver.sending(&config.direct_out(address, Stream::Repair), &repair)?;
@@ -317,7 +318,9 @@ impl AeronTransport {
         }
         let channel = config.payload_out(self.silence);
         let payload = driver.publication(&channel, Stream::Payload.number(config.host))?;
-        (self.sending, self.released, self.held_back) = (driver.sending(&channel, &payload)?, 0, 0);
+        self.sending = driver.sending(&channel, &payload)?;
+        self.released = 0;
+        self.held_back = 0;
         std::mem::replace(&mut self.payload, payload).revoke_on_close();
         Ok(())
     }
@@ -345,12 +348,14 @@ impl AeronTransport {
 
     /// Steps the driver until the payloads have left, or the network takes no more.
     fn drain(&self) -> Result<usize, AeronError> {
-        let (mut work, mut before) = (0, None);
+        let mut work = 0;
+        let mut before = None;
         loop {
             let sent = self.sending.position();
-            if sent >= self.released || before.replace(sent) == Some(sent) {
+            if sent >= self.released || before == Some(sent) {
                 return Ok(work);
             }
+            before = Some(sent);
             work += self.driver.step()?;
         }
     }
@@ -365,6 +370,7 @@ impl AeronTransport {
         Some((*host, inlet.message()))
     }
 
+    /// Reads the streams in turn until a part completes a message, and returns its source.
     fn find_whole(&mut self) -> Option<usize> {
         let mut silent = 0;
         self.is_read = false;
@@ -383,7 +389,8 @@ impl AeronTransport {
             let is_silent = !taken.is_ok_and(|parts| parts > 0);
             self.streak += usize::from(is_whole);
             if is_silent || self.streak == STREAK_MAX {
-                (self.turn, self.streak) = ((at + 1) % self.sources.len(), 0);
+                self.turn = (at + 1) % self.sources.len();
+                self.streak = 0;
             }
             if is_whole {
                 return Some(at);

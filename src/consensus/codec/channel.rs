@@ -38,6 +38,20 @@ pub struct Dropped {
     pub outdated: u64,
 }
 
+/// The versions of messages that a node reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum MessageVersions {
+    /// Versions 1 and 2, so that the cluster can have hosts of earlier releases.
+    Both,
+    /// Version 2. Version 1 has no protection against replays, and is dropped unless it requests
+    /// the node's status.
+    OnlySecond,
+    /// Version 1. The node behaves like the releases that know neither version 2 nor reports, for
+    /// simulations of mixed clusters.
+    OnlyFirst,
+}
+
 /// The channels to all other hosts.
 #[derive(Debug)]
 pub(crate) struct Channels {
@@ -50,12 +64,10 @@ pub(crate) struct Channels {
     /// Time of the last message or tick.
     now: Nanos,
     pub(crate) dropped: Dropped,
-    /// Whether this node imitates a release that knows only version 1.
-    pub(crate) is_earlier_release: bool,
-    /// Whether version 1, which has no protection against replays, is refused.
-    pub(crate) refuses_version_1: bool,
+    pub(crate) versions: MessageVersions,
 }
 
+/// The channel to one host.
 #[derive(Debug, Default)]
 struct Channel {
     /// Whether the host gets version 2.
@@ -81,25 +93,38 @@ struct Channel {
 pub(crate) struct Freshness {
     pub(crate) is_fresh: bool,
     /// The hello to send back.
-    pub(crate) hello: Option<(Seal, Fetch)>,
+    pub(crate) hello: Option<Hello>,
+}
+
+/// A hello that is ready to be sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Hello {
+    pub(crate) seal: Seal,
+    pub(crate) fetch: Fetch,
 }
 
 impl Channels {
-    pub(crate) fn new(wall: Nanos, election_timeout: Nanos) -> Self {
-        let (hosts, dropped) = Default::default();
-        let pause = election_timeout.clamp(PAUSE_MIN, PAUSE_MAX);
+    pub(crate) fn new(versions: MessageVersions, wall: Nanos, election_timeout: Nanos) -> Self {
         Self {
-            hosts,
+            hosts: BTreeMap::new(),
             serial: wall.0,
-            pause,
+            pause: election_timeout.clamp(PAUSE_MIN, PAUSE_MAX),
             now: Nanos::ZERO,
-            dropped,
-            is_earlier_release: false,
-            refuses_version_1: false,
+            dropped: Dropped::default(),
+            versions,
         }
     }
 
-    /// Judges a message of `host`, and learns its version.
+    /// Whether this node imitates a release that knows only version 1.
+    pub(crate) fn is_earlier_release(&self) -> bool {
+        self.versions == MessageVersions::OnlyFirst
+    }
+
+    fn refuses_version_1(&self) -> bool {
+        self.versions == MessageVersions::OnlySecond
+    }
+
+    /// Checks that a message of `host` is no replay, and learns the version that the host sends.
     pub(crate) fn admit(
         &mut self,
         now: Nanos,
@@ -107,49 +132,56 @@ impl Channels {
         seal: Seal,
         contents: &Contents<'_>,
     ) -> Freshness {
-        if self.refuses_version_1 && seal == Seal::Version1 {
-            // A host that is starting only asks, and needs the answer so as not to found a cluster.
-            let is_fresh = matches!(contents, Contents::Body(Body::Survey));
-            self.dropped.outdated += u64::from(!is_fresh);
-            let channel = self.hosts.entry(host).or_default();
-            let hello = Fetch { index: channel.window.highest, wanted: 0 };
-            let hello = is_due(&mut channel.next_hello, now).then(|| (self.seal(true), hello));
-            return Freshness { is_fresh, hello };
+        let is_survey = matches!(contents, Contents::Body(Body::Survey));
+        if self.refuses_version_1() && seal == Seal::Version1 {
+            return self.refuse_version_1(now, host, is_survey);
         }
         // A frame of version 1 tells nothing of its sender: it may be a multicast that earlier
         // releases must read too. Its copies are harmless.
         let is_frame = matches!(contents, Contents::Body(Body::Frame { .. }));
-        if self.is_earlier_release || (is_frame && seal == Seal::Version1) {
+        if self.is_earlier_release() || (is_frame && seal == Seal::Version1) {
             return Freshness { is_fresh: true, hello: None };
         }
-        let is_hello = if let Contents::Body(Body::Fetch(Fetch { index, wanted: 0 })) = contents {
-            self.serial = self.serial.max(*index);
-            true
-        } else {
-            false
-        };
+
+        let mut is_hello = false;
+        if let Contents::Body(Body::Fetch(Fetch { index: highest_seen, wanted: 0 })) = contents {
+            is_hello = true;
+            self.serial = self.serial.max(*highest_seen);
+        }
         self.now = now;
         let channel = self.hosts.entry(host).or_default();
-        let (verdict, answer) = match seal {
-            Seal::Version2 { serial } => {
-                channel.admit_version_2((now, self.pause), serial, is_hello)
-            }
+        let verdict = match seal {
+            Seal::Version2 { serial } => channel.admit_version_2(now, self.pause, serial, is_hello),
             // Programs that are no node ask in version 1, and so does a probe.
-            Seal::Version1 if matches!(contents, Contents::Body(Body::Survey)) => {
-                (Ok(()), channel.note_version_1(now))
+            Seal::Version1 if is_survey => Verdict::fresh(channel.note_version_1(now)),
+            Seal::Version1 if now < channel.strict_until => {
+                Verdict { replay: Some(Replay::Outdated), hello: None }
             }
-            Seal::Version1 if now < channel.strict_until => (Err(Replay::Outdated), None),
-            Seal::Version1 if is_hello => (Ok(()), Some(Version::Two)),
-            Seal::Version1 => (Ok(()), channel.note_version_1(now)),
+            Seal::Version1 if is_hello => Verdict::fresh(Some(Version::Two)),
+            Seal::Version1 => Verdict::fresh(channel.note_version_1(now)),
         };
-        let hello = Fetch { index: channel.window.highest, wanted: 0 };
-        match verdict {
-            Ok(()) => {}
-            Err(Replay::Repeated) => self.dropped.repeated += 1,
-            Err(Replay::Outdated) => self.dropped.outdated += 1,
+        let fetch = channel.hello();
+
+        match verdict.replay {
+            None => {}
+            Some(Replay::Repeated) => self.dropped.repeated += 1,
+            Some(Replay::Outdated) => self.dropped.outdated += 1,
         }
-        let hello = answer.map(|version| (self.seal(version == Version::Two), hello));
-        Freshness { is_fresh: verdict.is_ok(), hello }
+        let hello = verdict.hello.map(|version| Hello { seal: self.seal(version), fetch });
+        Freshness { is_fresh: verdict.replay.is_none(), hello }
+    }
+
+    /// Drops a message of version 1, and invites its sender to use version 2.
+    fn refuse_version_1(&mut self, now: Nanos, host: u32, is_survey: bool) -> Freshness {
+        // A host that is starting only asks, and needs the answer so as not to found a cluster.
+        if !is_survey {
+            self.dropped.outdated += 1;
+        }
+        let channel = self.hosts.entry(host).or_default();
+        let fetch = channel.hello();
+        let is_hello_due = channel.take_due_hello(now);
+        let hello = is_hello_due.then(|| Hello { seal: self.seal(Version::Two), fetch });
+        Freshness { is_fresh: is_survey, hello }
     }
 
     /// Whether `host` gets version 2.
@@ -159,31 +191,37 @@ impl Channels {
 
     /// Whether the channel to `host` will keep version 1.
     pub(crate) fn cannot_upgrade(&self, host: u32) -> bool {
-        self.is_earlier_release || self.hosts.get(&host).is_some_and(|it| it.hellos >= HELLOS_MAX)
+        self.is_earlier_release() || self.hosts.get(&host).is_some_and(|it| it.hellos >= HELLOS_MAX)
     }
 
     /// The seal of the next message to `host`.
     pub(crate) fn seal_for(&mut self, host: u32) -> Seal {
-        let upgraded = self.hosts.get_mut(&host).filter(|channel| channel.is_upgraded);
-        let Some(channel) = upgraded.filter(|_| !self.refuses_version_1) else {
-            return self.seal(self.refuses_version_1);
+        if self.refuses_version_1() {
+            return self.seal(Version::Two);
+        }
+        let Some(channel) = self.hosts.get_mut(&host).filter(|channel| channel.is_upgraded) else {
+            return Seal::Version1;
         };
-        channel.unanswered.get_or_insert(self.now);
-        self.seal(true)
+        if channel.unanswered.is_none() {
+            channel.unanswered = Some(self.now);
+        }
+        self.seal(Version::Two)
     }
 
-    /// The seal of the next message.
-    pub(crate) const fn seal(&mut self, is_version_2: bool) -> Seal {
-        if !is_version_2 {
-            return Seal::Version1;
+    /// The seal of the next message, in this version.
+    pub(crate) const fn seal(&mut self, version: Version) -> Seal {
+        match version {
+            Version::One => Seal::Version1,
+            Version::Two => {
+                self.serial = self.serial.saturating_add(1);
+                Seal::Version2 { serial: self.serial }
+            }
         }
-        self.serial = self.serial.saturating_add(1);
-        Seal::Version2 { serial: self.serial }
     }
 
     /// Whether a multicast may have version 2. Hosts that are silent do not prevent it.
     pub(crate) fn may_publish_version_2(&self, now: Nanos) -> bool {
-        !self.is_earlier_release && self.earlier_hosts(now) == 0
+        !self.is_earlier_release() && self.earlier_hosts(now) == 0
     }
 
     /// Number of hosts that lately sent version 1.
@@ -196,9 +234,13 @@ impl Channels {
     /// earlier release that has replaced its node cannot read it, and may have nothing to say.
     pub(crate) fn next_probe(&mut self, now: Nanos) -> Option<u32> {
         self.now = now;
-        self.hosts.iter_mut().find_map(|(host, channel)| {
-            channel.unanswered.take_if(|since| now.since(*since) >= PROBE_DELAY).map(|_| *host)
-        })
+        for (host, channel) in &mut self.hosts {
+            if channel.unanswered.is_some_and(|since| now.since(since) >= PROBE_DELAY) {
+                channel.unanswered = None;
+                return Some(*host);
+            }
+        }
+        None
     }
 
     /// The highest commit index that was sent to `host`.
@@ -213,56 +255,87 @@ impl Channels {
     }
 }
 
-/// The version of a hello.
+/// The version of a message that is to be sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Version {
+pub(crate) enum Version {
     One,
     Two,
 }
 
+/// Why a message counts as a replay: see [`Dropped`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Replay {
     Repeated,
     Outdated,
 }
 
+/// A channel's decision on a message.
+#[derive(Clone, Copy, Debug)]
+struct Verdict {
+    /// Set if the message is dropped.
+    replay: Option<Replay>,
+    /// The version of the hello to send back.
+    hello: Option<Version>,
+}
+
+impl Verdict {
+    const fn fresh(hello: Option<Version>) -> Self {
+        Self { replay: None, hello }
+    }
+}
+
 impl Channel {
     fn admit_version_2(
         &mut self,
-        (now, pause): (Nanos, Nanos),
+        now: Nanos,
+        pause: Nanos,
         serial: u64,
         is_hello: bool,
-    ) -> (Result<(), Replay>, Option<Version>) {
+    ) -> Verdict {
         if let Err(replay) = self.window.admit(serial) {
-            return (Err(replay), is_due(&mut self.next_hello, now).then_some(Version::Two));
+            // The host's clock may have been set back. A hello tells it where to continue.
+            let hello = self.take_due_hello(now).then_some(Version::Two);
+            return Verdict { replay: Some(replay), hello };
         }
-        (self.upgraded_until, self.unanswered, self.hellos) = (now.after(pause), None, 0);
+        self.upgraded_until = now.after(pause);
+        self.unanswered = None;
+        self.hellos = 0;
         if !is_hello {
             self.strict_until = self.upgraded_until;
         }
         let was_upgraded = std::mem::replace(&mut self.is_upgraded, true);
-        (Ok(()), (!was_upgraded).then_some(Version::Two))
+        Verdict::fresh((!was_upgraded).then_some(Version::Two))
     }
 
+    /// Downgrades the channel, unless the host has just sent version 2. Returns the version of the
+    /// hello to send back.
     fn note_version_1(&mut self, now: Nanos) -> Option<Version> {
         if now < self.upgraded_until {
             return None;
         }
-        (self.is_upgraded, self.unanswered) = (false, None);
+        self.is_upgraded = false;
+        self.unanswered = None;
         self.earlier_until = now.after(EARLIER_SILENCE);
-        let greets = is_due(&mut self.next_hello, now);
-        self.hellos = self.hellos.saturating_add(greets.into());
-        greets.then_some(Version::One)
+        if !self.take_due_hello(now) {
+            return None;
+        }
+        self.hellos = self.hellos.saturating_add(1);
+        Some(Version::One)
     }
-}
 
-/// Whether the time `next` has come. If so, it is moved to the next hello.
-fn is_due(next: &mut Nanos, now: Nanos) -> bool {
-    let is_due = now >= *next;
-    if is_due {
-        *next = now.after(PAUSE_MIN);
+    /// Whether a hello is due. If so, the interval until the next one begins.
+    fn take_due_hello(&mut self, now: Nanos) -> bool {
+        let is_due = now >= self.next_hello;
+        if is_due {
+            self.next_hello = now.after(PAUSE_MIN);
+        }
+        is_due
     }
-    is_due
+
+    /// The body of a hello to this host.
+    const fn hello(&self) -> Fetch {
+        Fetch { index: self.window.highest, wanted: 0 }
+    }
 }
 
 /// The serial numbers seen lately: a ring of bits, as in the anti-replay window of RFC 6479.
@@ -281,10 +354,13 @@ impl Default for Window {
 impl Window {
     fn admit(&mut self, serial: u64) -> Result<(), Replay> {
         let place = |word: u64| usize::try_from(word % WINDOW_WORDS as u64).expect("small");
-        let (word, bit, newest) = (serial / 64, 1 << (serial % 64), self.highest / 64);
+        let word = serial / 64;
+        let bit = 1 << (serial % 64);
+        let newest = self.highest / 64;
         if word + WINDOW_WORDS as u64 <= newest {
             return Err(Replay::Outdated);
         }
+        // The words that enter the window reuse the places of those that leave it.
         for entered in (newest + 1..=word).take(WINDOW_WORDS) {
             self.seen[place(entered)] = 0;
         }

@@ -33,6 +33,15 @@ pub(super) struct Keys {
     blake3: [u8; blake3::KEY_LEN],
 }
 
+/// A message of this cluster whose MAC is right.
+pub(super) struct Authenticated<'a> {
+    /// The envelope, as version 1 has it.
+    pub(super) envelope: Envelope,
+    pub(super) seal: Seal,
+    /// The descriptors and the payload.
+    pub(super) rest: &'a [u8],
+}
+
 impl Keys {
     /// The keys are derived for messages only, so that a verifier of a port can never pass as the
     /// MAC of a message.
@@ -43,7 +52,7 @@ impl Keys {
     }
 
     /// The HMAC computation over a whole message of version 1, except its MAC field.
-    fn fed(&self, message: &[u8]) -> Hmac<Sha256> {
+    fn hmac_of(&self, message: &[u8]) -> Hmac<Sha256> {
         let mac = self.hmac.clone().chain_update(&message[..FIELDS_BYTES]);
         mac.chain_update(&message[ENVELOPE_BYTES..])
     }
@@ -78,38 +87,41 @@ impl Codec {
             let mac = blake3::keyed_hash(&in_use.blake3, message);
             message.extend_from_slice(mac.as_bytes());
         } else {
-            let mac = in_use.fed(message).finalize().into_bytes();
+            let mac = in_use.hmac_of(message).finalize().into_bytes();
             message[FIELDS_BYTES..ENVELOPE_BYTES].copy_from_slice(&mac);
         }
     }
 
-    /// The envelope of an authentic message of this cluster, its version, and the bytes between
-    /// envelope and end or MAC. Only the version is read before the MAC is verified.
-    pub(super) fn open<'a>(
+    /// Verifies the MAC of a message, with each key of the ring. Only the version is read before.
+    pub(super) fn authenticate<'a>(
         &self,
         bytes: &'a [u8],
-    ) -> Result<(Envelope, Seal, &'a [u8]), CodecError> {
+    ) -> Result<Authenticated<'a>, CodecError> {
         let after_mac = bytes.get(ENVELOPE_BYTES..).ok_or(CodecError::Short)?;
         let (envelope, _) = Envelope::read_from_prefix(bytes).map_err(|_| CodecError::Short)?;
-        let mut keys = self.keys.iter();
         // Both libraries compare in constant time.
-        let (is_authentic, opened) = if envelope.version == VERSION_2 {
+        let message = if envelope.version == VERSION_2 {
             let (signed, mac) = bytes.split_last_chunk::<MAC_BYTES>().ok_or(CodecError::Short)?;
-            let seal = Seal::Version2 { serial: envelope.cluster };
-            // The key depends on the cluster's number.
-            let envelope = Envelope { version: VERSION, cluster: self.cluster, ..envelope };
-            let fits = |keys: &Keys| blake3::keyed_hash(&keys.blake3, signed) == *mac;
-            (keys.any(fits), (envelope, seal, &signed[FIELDS_BYTES..]))
+            if !self.keys.iter().any(|keys| blake3::keyed_hash(&keys.blake3, signed) == *mac) {
+                return Err(CodecError::Mac);
+            }
+            Authenticated {
+                // The key depends on the cluster's number, so the MAC has proven that too.
+                envelope: Envelope { version: VERSION, cluster: self.cluster, ..envelope },
+                seal: Seal::Version2 { serial: envelope.cluster },
+                rest: &signed[FIELDS_BYTES..],
+            }
         } else {
             let mac = &bytes[FIELDS_BYTES..ENVELOPE_BYTES];
-            let fits = |keys: &Keys| keys.fed(bytes).verify_slice(mac).is_ok();
-            (keys.any(fits), (envelope, Seal::Version1, after_mac))
+            if !self.keys.iter().any(|keys| keys.hmac_of(bytes).verify_slice(mac).is_ok()) {
+                return Err(CodecError::Mac);
+            }
+            Authenticated { envelope, seal: Seal::Version1, rest: after_mac }
         };
-        if !is_authentic {
-            return Err(CodecError::Mac);
+        let Envelope { magic, version, cluster, .. } = message.envelope;
+        if magic != MAGIC || version != VERSION || cluster != self.cluster {
+            return Err(CodecError::Foreign);
         }
-        let Envelope { magic, version, cluster, .. } = opened.0;
-        let is_ours = (magic, version, cluster) == (MAGIC, VERSION, self.cluster);
-        if is_ours { Ok(opened) } else { Err(CodecError::Foreign) }
+        Ok(message)
     }
 }

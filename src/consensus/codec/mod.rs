@@ -13,11 +13,13 @@ use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 use rialto_protocol::types::{ClusterKey, FRAME_HEADER_BYTES, FrameHeader, FrameKind, Line};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
-use self::mac::Keys;
 pub(crate) use self::mac::Seal;
+use self::mac::{Authenticated, Keys};
 pub(crate) use self::replication::{Carried, Receiver, heartbeat};
 use crate::health::fitness::Report;
-use crate::{IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, NodeId, Offer, Sample, Stand};
+use crate::{
+    IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, LogBlock, NodeId, Offer, Sample, Stand,
+};
 
 /// Maximum number of entries in one message.
 pub(crate) const MESSAGE_ENTRIES_MAX: usize = 64;
@@ -27,12 +29,16 @@ pub(crate) const ENVELOPE_BYTES: usize = 128;
 
 const MAGIC: u32 = 0x4D43_4C52; // "RLCM"
 const VERSION: u8 = 1;
+
+// The flags of an envelope.
 const REJECT: u32 = 1;
 const TRANSFER: u32 = 2;
 const OBSERVES: u32 = 4;
+
 /// Context that raft writes into a vote request after a leadership transfer.
 const CAMPAIGN_TRANSFER: &[u8] = b"CampaignTransfer";
 
+// The kinds of messages.
 const FRAME: u8 = 32;
 const FETCH: u8 = 33;
 const JOIN: u8 = 34;
@@ -173,10 +179,41 @@ pub(crate) struct Incoming<'a> {
 #[derive(Debug, PartialEq)]
 pub(crate) enum Contents<'a> {
     Body(Body<'a>),
+    /// A health report.
     Report(Report),
+    /// A new frame with its append.
     Carried(Carried<'a>),
     /// A heartbeat that only announces a commit, and gets no response.
     Notice(Message),
+}
+
+impl Incoming<'_> {
+    /// Whether only a running node sends this message. A host whose node cannot start still asks
+    /// for the status of others, and exchanges blocks of its logs.
+    pub(crate) fn is_of_running_node(&self) -> bool {
+        match self.contents {
+            Contents::Body(Body::Survey) => self.to.is_some(),
+            Contents::Body(Body::Get { image, part, .. } | Body::Part { image, part, .. }) => {
+                LogBlock::of(image, part).is_none()
+            }
+            _ => true,
+        }
+    }
+}
+
+impl Contents<'_> {
+    /// Whether this is a frame or a message of Raft, and so can change the log.
+    pub(crate) const fn is_replication(&self) -> bool {
+        matches!(
+            self,
+            Self::Body(Body::Raft(_) | Body::Frame { .. }) | Self::Carried(_) | Self::Notice(_)
+        )
+    }
+
+    /// Whether this is a frame or a part of an image, which travel in packets of full size.
+    pub(crate) const fn is_frame_or_image_part(&self) -> bool {
+        matches!(self, Self::Body(Body::Frame { .. } | Body::Part { .. }) | Self::Carried(_))
+    }
 }
 
 /// The envelope without its MAC, as in version 1.
@@ -202,6 +239,17 @@ struct Envelope {
     payload_bytes: u32,
 }
 
+impl Envelope {
+    const fn sender(&self) -> NodeId {
+        NodeId { host: self.from[0], incarnation: self.from[1] }
+    }
+
+    /// Zeroes stand for every node that receives the message.
+    const fn receiver(&self) -> NodeId {
+        NodeId { host: self.to[0], incarnation: self.to[1] }
+    }
+}
+
 const _: () = assert!(size_of::<Envelope>() + mac::MAC_BYTES == ENVELOPE_BYTES);
 
 impl Codec {
@@ -214,7 +262,7 @@ impl Codec {
     }
 
     /// Takes the keys of the ring again, if they have changed.
-    pub(crate) fn follow(&mut self, key: &ClusterKey) {
+    pub(crate) fn refresh_keys(&mut self, key: &ClusterKey) {
         if key.revision() != self.revision {
             *self = Self::new(self.cluster, key);
         }
@@ -285,9 +333,9 @@ impl Codec {
 
     /// Decodes a message of any kind.
     pub(crate) fn receive<'a>(&self, bytes: &'a [u8]) -> Result<Incoming<'a>, CodecError> {
-        let (envelope, seal, rest) = self.open(bytes)?;
-        let [from, to] =
-            [envelope.from, envelope.to].map(|[host, incarnation]| NodeId { host, incarnation });
+        let Authenticated { envelope, seal, rest } = self.authenticate(bytes)?;
+        let from = envelope.sender();
+        let to = envelope.receiver();
         let contents = match (envelope.kind, seal) {
             (report::REPORT, _) => {
                 report::read(&envelope, rest).filter(|_| to.host != 0).map(Contents::Report)
@@ -296,7 +344,7 @@ impl Codec {
                 self.read_carried(from, &envelope, rest).map(Contents::Carried)
             }
             (replication::NOTICE, Seal::Version2 { .. }) => {
-                self.read_notice((from, to), &envelope, rest).map(Contents::Notice)
+                self.read_notice(from, to, &envelope, rest).map(Contents::Notice)
             }
             _ => Some(Contents::Body(self.packet(&envelope, rest)?.body)),
         };
@@ -304,26 +352,27 @@ impl Codec {
         Ok(Incoming { from, to: (to.raft() != 0).then_some(to), seal, contents })
     }
 
+    /// Decodes a message of a kind that all releases know.
     fn packet<'a>(&self, envelope: &Envelope, rest: &'a [u8]) -> Result<Packet<'a>, CodecError> {
-        let from = NodeId { host: envelope.from[0], incarnation: envelope.from[1] };
-        let to = NodeId { host: envelope.to[0], incarnation: envelope.to[1] };
-        let to = (to.raft() != 0).then_some(to);
+        let from = envelope.sender();
+        let to = Some(envelope.receiver()).filter(|to| to.raft() != 0);
         let body = read_body(envelope, rest).ok_or(CodecError::Malformed)?;
+        let has_valid_receiver = match to {
+            Some(to) => to.host != 0,
+            None => {
+                matches!(body, Body::Frame { .. } | Body::Join | Body::Seek { .. } | Body::Survey)
+            }
+        };
         let packet = Packet { from, to, body };
-        // Unused fields must be zero, and sender and receiver must be valid.
-        let addressed = to.is_none_or(|to| to.host != 0)
-            && (to.is_some()
-                || matches!(
-                    packet.body,
-                    Body::Frame { .. } | Body::Join | Body::Seek { .. } | Body::Survey
-                ));
-        let canonical = self.envelope(&packet) == *envelope;
-        if from.host == 0 || !addressed || !canonical {
+        // Encoding the packet again shows that all unused fields are zero.
+        let is_canonical = self.envelope(&packet) == *envelope;
+        if from.host == 0 || !has_valid_receiver || !is_canonical {
             return Err(CodecError::Malformed);
         }
         Ok(packet)
     }
 
+    /// The envelope of `packet`. Messages other than Raft's reuse its fields for their own values.
     fn envelope(&self, packet: &Packet<'_>) -> Envelope {
         let to = packet.to.map_or([0; 2], |to| [to.host, to.incarnation]);
         let envelope = Envelope {
@@ -510,8 +559,8 @@ fn read_raft(kind: u8, envelope: &Envelope, descriptors: &[u8]) -> Option<Messag
     let (_, kind) = *RAFT_KINDS.iter().find(|(number, _)| *number == kind)?;
     let mut message = Message::default();
     message.set_msg_type(kind);
-    message.from = NodeId { host: envelope.from[0], incarnation: envelope.from[1] }.raft();
-    message.to = NodeId { host: envelope.to[0], incarnation: envelope.to[1] }.raft();
+    message.from = envelope.sender().raft();
+    message.to = envelope.receiver().raft();
     message.term = envelope.term;
     message.log_term = envelope.log_term;
     message.index = envelope.index;
@@ -536,7 +585,8 @@ fn read_entries(message: &Message, descriptors: &[u8]) -> Option<Vec<Entry>> {
     if descriptors.len() > MESSAGE_ENTRIES_MAX * FRAME_HEADER_BYTES {
         return None;
     }
-    let (mut index, mut term) = (message.index, message.log_term);
+    let mut index = message.index;
+    let mut term = message.log_term;
     let mut entries = Vec::with_capacity(descriptors.len() / FRAME_HEADER_BYTES);
     for descriptor in descriptors.chunks_exact(FRAME_HEADER_BYTES) {
         let header = FrameHeader::read_from_bytes(descriptor).ok()?;
@@ -546,7 +596,8 @@ fn read_entries(message: &Message, descriptors: &[u8]) -> Option<Vec<Entry>> {
         if !follows {
             return None;
         }
-        (index, term) = (header.index, header.term.into());
+        index = header.index;
+        term = header.term.into();
         entries.push(entry_of(&header));
     }
     Some(entries)

@@ -21,7 +21,9 @@ pub(crate) struct Carried<'a> {
     pub(crate) payload: &'a [u8],
     /// Term of the frame before.
     pub(crate) log_term: u64,
+    /// The leader's commit index.
     pub(crate) commit: u64,
+    /// The followers for which the message is also an append.
     pub(crate) receivers: &'a [Receiver],
 }
 
@@ -63,6 +65,7 @@ impl Codec {
         self.sign(out);
     }
 
+    /// Decodes an append with its frame; `None` if this version would not write it.
     pub(super) fn read_carried<'a>(
         &self,
         from: NodeId,
@@ -98,26 +101,35 @@ impl Codec {
         self.sign(out);
     }
 
+    /// Decodes a commit notice as a heartbeat; `None` if this version would not write it.
     pub(super) fn read_notice(
         &self,
-        (from, to): (NodeId, NodeId),
+        from: NodeId,
+        to: NodeId,
         envelope: &Envelope,
         rest: &[u8],
     ) -> Option<Message> {
-        let notice = || heartbeat((from, to), envelope.term, envelope.commit);
+        let notice = || heartbeat(from, to, envelope.term, envelope.commit);
         let is_sound = rest.is_empty() && to.host != 0 && envelope.term != 0;
         (is_sound && self.notice_envelope(notice()) == *envelope).then(notice)
     }
 
     fn notice_envelope(&self, heartbeat: Message) -> Envelope {
-        let [from, to] = [heartbeat.from, heartbeat.to].map(NodeId::from_raft);
+        let from = NodeId::from_raft(heartbeat.from);
+        let to = NodeId::from_raft(heartbeat.to);
         let packet = Packet { from, to: Some(to), body: Body::Raft(heartbeat) };
         Envelope { kind: NOTICE, ..self.envelope(&packet) }
     }
 }
 
 /// A leader's heartbeat. The receiver must have acknowledged the frames up to `commit`.
-pub(crate) fn heartbeat((from, to): (NodeId, NodeId), term: u64, commit: u64) -> Message {
-    let (from, to) = (from.raft(), to.raft());
-    Message { msg_type: MessageType::MsgHeartbeat, from, to, term, commit, ..Message::default() }
+pub(crate) fn heartbeat(from: NodeId, to: NodeId, term: u64, commit: u64) -> Message {
+    Message {
+        msg_type: MessageType::MsgHeartbeat,
+        from: from.raft(),
+        to: to.raft(),
+        term,
+        commit,
+        ..Message::default()
+    }
 }

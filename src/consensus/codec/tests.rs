@@ -236,7 +236,7 @@ fn carried(lines: usize, receivers: &[Receiver]) -> Vec<u8> {
 
 fn notice() -> Vec<u8> {
     let mut bytes = Vec::new();
-    codec().encode_notice(super::heartbeat((FROM, TO), 5, 42), SEAL, &mut bytes);
+    codec().encode_notice(super::heartbeat(FROM, TO, 5, 42), SEAL, &mut bytes);
     bytes
 }
 

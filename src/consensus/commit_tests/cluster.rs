@@ -7,8 +7,8 @@ use rialto_protocol::types::{ClusterKey, Line, Nanos};
 use tempfile::TempDir;
 
 use crate::{
-    CommandLog, Control, ControlState, Images, Members, Moment, Node, NodeId, Offer, PayloadMode,
-    STAGING_BYTES_MAX, Settings, StoreFailure, Timing, Transport,
+    CommandLog, Control, ControlState, Images, Members, MessageVersions, Moment, Node, NodeId,
+    NodeParts, Offer, PayloadMode, STAGING_BYTES_MAX, Settings, StoreFailure, Timing, Transport,
 };
 
 pub(super) const HOSTS: [u32; 3] = [1, 2, 3];
@@ -111,11 +111,19 @@ impl Cluster {
             supports: 1,
             seed: 1,
         };
-        let mut node = Node::new(settings, log, Box::new(NoImages), kept, self.now).unwrap();
-        if is_earlier {
-            node.imitate_earlier_release();
-        }
-        self.nodes[place(host)] = Some(node);
+        let message_versions =
+            if is_earlier { MessageVersions::OnlyFirst } else { MessageVersions::Both };
+        let node = Node::open(NodeParts {
+            settings,
+            log,
+            images: Box::new(NoImages),
+            control: kept,
+            message_versions,
+            probed_mtu: None,
+            first_image_source: 0,
+            now: self.now,
+        });
+        self.nodes[place(host)] = Some(node.unwrap());
     }
 
     pub(super) fn stop(&mut self, host: u32) -> (CommandLog, Kept) {

@@ -6,7 +6,7 @@ use rialto_protocol::types::{ClusterKey, FRAME_PAYLOAD_BYTES_MAX, LINE_BYTES, Na
 
 use self::cluster::{Cluster, HOSTS, KEY, Sent};
 use super::PayloadMode::{Multicast, Unicast};
-use super::{Dropped, FrameLog as _};
+use super::{Dropped, FrameLog as _, MessageVersions};
 
 const MOMENT: Nanos = Nanos::from_millis(50);
 
@@ -308,7 +308,7 @@ fn the_key_is_rotated_host_by_host_and_the_old_one_is_then_refused() {
 #[test]
 fn a_leader_that_refuses_version_1_hears_a_restarted_host_but_no_earlier_release() {
     let mut cluster = Cluster::new(Unicast, &[]);
-    cluster.act(1, |node, _, _| node.refuse_version_1());
+    cluster.act(1, |node, _, _| node.channels.versions = MessageVersions::OnlySecond);
     for (host, is_earlier) in [(2, false), (3, true)] {
         let disk = cluster.stop(host);
         cluster.start(host, disk, is_earlier);

@@ -23,7 +23,7 @@ use crate::health::path_mtu::{IS_PROBE, Paths};
 use crate::membership::history::{History, Mismatch};
 use crate::node::Node;
 use crate::storage::{Control, FrameLog};
-use crate::{Fitness, MESSAGE_BYTES_MAX, Moment, NodeId, SettingHashes, Transport, Troubles};
+use crate::{Fitness, Moment, NodeId, SettingHashes, Transport, Troubles};
 
 /// Interval between two requests to each member.
 const SURVEY_INTERVAL: Nanos = Nanos::from_millis(250);
@@ -151,7 +151,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         settings[0] = u32::try_from(hosts >> 32).expect("32 bits") | 1;
         let Health { reconciled, probes, .. } = self.health;
         let report = Report { fitness, settings, reconciled, probes, ..Report::default() };
-        self.health.own = Some(report).filter(|_| !self.channels.is_earlier_release);
+        self.health.own = Some(report).filter(|_| !self.channels.is_earlier_release());
     }
 
     /// The health of the cluster, from the last answers of the members.
@@ -257,18 +257,14 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     #[doc(hidden)]
     #[must_use]
     pub fn leaders_commit(&self, now: Nanos) -> Option<u64> {
-        self.log().header(self.committed()).filter(|it| u64::from(it.term) == self.term())?;
+        if !self.has_committed_in_term() {
+            return None;
+        }
         if self.is_leader() {
             return Some(self.committed());
         }
         let (_, status) = self.statuses.get(&self.stand(now).hears?.host)?;
         Some(status.committed.max(self.told_committed()))
-    }
-
-    /// Makes this node test its paths with packets of this size.
-    #[doc(hidden)]
-    pub fn probe_paths(&mut self, mtu: usize) {
-        self.paths.probe_bytes = mtu.min(MESSAGE_BYTES_MAX / 2);
     }
 
     /// Begins to hand leadership to the voter on `host`. The verdict of its probes is no obstacle,

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::MESSAGE_BYTES_MAX;
+
 /// A path is narrow once it has lost this many probes in a row, and not the reports before them.
 const MISSED_MAX: u32 = 12;
 
@@ -13,7 +15,8 @@ pub(crate) const IS_PROBE: u64 = 2;
 /// Flag of a report: the receiver's probes do not arrive.
 const PROBES_MISSED: u64 = 4;
 
-#[derive(Debug, Default)]
+/// The paths from the other hosts to this one.
+#[derive(Debug)]
 pub(crate) struct Paths {
     /// The padding of a probe; 0 = none are sent.
     pub(crate) probe_bytes: usize,
@@ -22,6 +25,12 @@ pub(crate) struct Paths {
 }
 
 impl Paths {
+    /// With an `mtu`, this node sends probes of that size.
+    pub(crate) fn new(mtu: Option<usize>) -> Self {
+        let probe_bytes = mtu.map_or(0, |mtu| mtu.min(MESSAGE_BYTES_MAX / 2));
+        Self { probe_bytes, missed: BTreeMap::new() }
+    }
+
     /// The flags of a report to `host`.
     pub(crate) fn flags(&self, host: u32) -> u64 {
         let is_narrow = self.missed.get(&host).is_some_and(|missed| *missed > MISSED_MAX);

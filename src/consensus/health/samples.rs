@@ -7,7 +7,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::NodeId;
+use crate::codec::Body;
+use crate::{Control, FrameLog, Node, NodeFailure, NodeId, Transport};
 
 /// Maximum number of samples that are compared at the same time.
 const SAMPLES_MAX: usize = 16;
@@ -23,7 +24,7 @@ pub struct Sample {
 
 /// The state of most voters compared with the state of this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+enum Verdict {
     /// The states are equal.
     Agrees(Sample),
     /// The states differ. `theirs` is the hash of most voters.
@@ -32,15 +33,89 @@ pub(crate) enum Verdict {
 
 /// State hashes reported by the nodes, by place.
 #[derive(Debug, Default)]
-pub(crate) struct Samples {
+struct Samples {
     reported: BTreeMap<u64, BTreeMap<NodeId, u64>>,
     /// Place of the last comparison that has a result.
     decided: u64,
 }
 
+/// This node's state hashes, and the result of their comparison.
+#[derive(Debug, Default)]
+pub(crate) struct StateCheck {
+    samples: Samples,
+    /// The last hash of this node's state.
+    own: Option<Sample>,
+    /// The hash of this leader's state and the different hash of most voters, if they differ.
+    divergence: Option<(Sample, u64)>,
+    /// Ticks since this difference was found.
+    diverged_ticks: usize,
+}
+
+impl StateCheck {
+    /// Whether this leader's state differs from that of most voters, so that it must hand over.
+    pub(crate) const fn has_diverged(&self) -> bool {
+        self.divergence.is_some()
+    }
+
+    /// Records the state hash that another node has sent.
+    pub(crate) fn note(&mut self, node: NodeId, sample: Sample) {
+        self.samples.note(node, sample);
+    }
+}
+
+impl<L: FrameLog, C: Control> Node<L, C> {
+    /// Records the hash of this node's state. It is sent to the leader repeatedly.
+    pub fn has_come_to(&mut self, sample: Sample) {
+        self.state_check.own = Some(sample);
+        self.state_check.note(self.settings.id, sample);
+    }
+
+    /// Returns a state hash on which most voters and this node agree, once for each sample, if this
+    /// node leads. The leader may then write the hash into the log.
+    pub fn agreed(&mut self) -> Option<Sample> {
+        if !self.is_serving() {
+            return None;
+        }
+        match self.state_check.samples.decide(self.settings.id, &self.saved.members.voters)? {
+            Verdict::Agrees(sample) => Some(sample),
+            Verdict::Differs { ours, theirs } => {
+                self.state_check.divergence = Some((ours, theirs));
+                None
+            }
+        }
+    }
+
+    /// Regularly sends the last hash of this node's state to the leader.
+    pub(crate) fn send_state_hash(&mut self, transport: &mut impl Transport) {
+        if let Some(sample) = self.state_check.own
+            && let Some(leader) = self.leader()
+            && leader != self.settings.id
+            && self.is_periodic_message_due()
+        {
+            self.send(leader, Body::Sample(sample), transport);
+        }
+    }
+
+    /// A leader whose state differs from that of most nodes hands over. It stops once it no longer
+    /// leads, or if no other node takes over.
+    pub(crate) fn hand_over_if_diverged(&mut self) -> Result<(), NodeFailure> {
+        let Some((ours, theirs)) = self.state_check.divergence else { return Ok(()) };
+        let ticks = self.state_check.diverged_ticks;
+        let election_ticks = self.settings.timing.election_ticks;
+        if !self.is_leader() || ticks > 4 * election_ticks {
+            return Err(NodeFailure::Astray { at: ours.at, ours: ours.hash, theirs });
+        }
+        if ticks.is_multiple_of(election_ticks) {
+            self.hand_over();
+        }
+        self.state_check.diverged_ticks += 1;
+        Ok(())
+    }
+}
+
 impl Samples {
     /// Records the state hash of a node. The first report for a place counts.
-    pub(crate) fn note(&mut self, node: NodeId, sample: Sample) {
+    fn note(&mut self, node: NodeId, sample: Sample) {
         if sample.at <= self.decided {
             return;
         }
@@ -52,7 +127,7 @@ impl Samples {
 
     /// Returns the result at the first place where most of `voters` agree and this node has a hash.
     /// Each place gives at most one result.
-    pub(crate) fn decide(&mut self, own: NodeId, voters: &[NodeId]) -> Option<Verdict> {
+    fn decide(&mut self, own: NodeId, voters: &[NodeId]) -> Option<Verdict> {
         let most = voters.len() / 2 + 1;
         let decided = self.reported.iter().find_map(|(&at, reported)| {
             let ours = Sample { at, hash: *reported.get(&own)? };

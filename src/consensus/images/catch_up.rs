@@ -21,8 +21,8 @@ const DOUBLINGS_MAX: u32 = 4;
 pub(crate) struct CatchUp {
     timeouts: Patience,
     need: Option<Need>,
-    /// Number of requests for an image so far.
-    pub(crate) searches: u32,
+    /// Counts the requests for an image, and so selects the host for the next one.
+    searches: u32,
     from: Option<Source>,
     /// Requests for an image since the last useful offer, and when the next is due.
     attempt: u32,
@@ -73,8 +73,15 @@ pub(crate) enum PartStatus {
 }
 
 impl CatchUp {
-    pub(crate) const fn new(timeouts: Patience) -> Self {
-        Self { timeouts, need: None, searches: 0, from: None, attempt: 0, due: Nanos::ZERO }
+    pub(crate) const fn new(timeouts: Patience, first_source: u32) -> Self {
+        Self {
+            timeouts,
+            need: None,
+            searches: first_source,
+            from: None,
+            attempt: 0,
+            due: Nanos::ZERO,
+        }
     }
 
     /// The frame that an image must include, if an image is needed.
@@ -92,7 +99,7 @@ impl CatchUp {
 
     /// No image is needed any more.
     pub(crate) fn give_up(&mut self) {
-        *self = Self::new(self.timeouts);
+        *self = Self::new(self.timeouts, 0);
     }
 
     /// Handles the offer of an image. Returns whether to receive this image.
@@ -194,14 +201,14 @@ mod tests {
     }
 
     fn needing() -> CatchUp {
-        let mut catch_up = CatchUp::new(TIMEOUTS);
+        let mut catch_up = CatchUp::new(TIMEOUTS, 0);
         catch_up.needs(NEED);
         catch_up
     }
 
     #[test]
     fn nothing_is_requested_if_no_image_is_needed() {
-        let mut catch_up = CatchUp::new(TIMEOUTS);
+        let mut catch_up = CatchUp::new(TIMEOUTS, 0);
         assert_eq!((catch_up.poll(Nanos(1_000)), catch_up.due()), (None, None));
         assert!(!catch_up.offered(Nanos(0), NODE, offer(3)));
         let mut catch_up = needing();

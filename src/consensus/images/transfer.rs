@@ -8,7 +8,7 @@ use rialto_protocol::types::Nanos;
 use crate::codec::Body;
 use crate::failure::NodeFailure;
 use crate::images::catch_up::{ImageRequest, Need, PartStatus, WINDOW_PARTS};
-use crate::node::{Node, has};
+use crate::node::{Node, has_entry};
 use crate::replication::repair::FETCH_BYTES_MAX;
 use crate::storage::raft_storage::snapshot_at;
 use crate::storage::read_ahead::CHUNK_FRAMES;
@@ -38,7 +38,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     fn has_frame(&self, index: u64, term: u64) -> bool {
-        index <= self.committed || has(self.log(), index, term)
+        index <= self.committed || has_entry(self.log(), index, term)
     }
 
     /// Tells `to` where this leader's log begins. The message is repeated with the next heartbeat,
@@ -169,7 +169,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// Sends the next request for an image or its parts, if one is needed.
-    pub(crate) fn catch_up(&mut self, now: Moment, transport: &mut impl Transport) {
+    pub(crate) fn request_image(&mut self, now: Moment, transport: &mut impl Transport) {
         let Some(Need { index, term, leader }) = self.catch_up.need() else { return };
         if self.has_frame(index, term) || self.is_leader() {
             self.catch_up.give_up();
@@ -186,12 +186,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 self.send(node, Body::Get { image, part, wanted }, transport);
             }
         }
-    }
-
-    /// Begins the search for an image at any host, because the last one gave an invalid image.
-    #[doc(hidden)]
-    pub fn seek_image_anywhere(&mut self, random: u8) {
-        self.catch_up.searches = random.into();
     }
 
     /// The host to ask for an image: the other hosts in turn, the leader last, because it has the

@@ -16,7 +16,7 @@ use twox_hash::XxHash3_64;
 use zerocopy::IntoBytes as _;
 
 use crate::codec::Body;
-use crate::node::{Node, has};
+use crate::node::{Node, has_entry};
 use crate::storage::{Control, FrameLog};
 use crate::{NodeId, Transport};
 
@@ -100,7 +100,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Sets this node's identity, as far as it is known. From then on it refuses other histories.
     #[doc(hidden)]
     pub fn set_identity(&mut self, identity: Option<Identity>) {
-        self.histories.are_checked = !self.channels.is_earlier_release;
+        self.histories.are_checked = !self.channels.is_earlier_release();
         self.histories.identity = identity;
     }
 
@@ -134,9 +134,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Handles a request to join. The leader asks for the node's history first.
     pub(crate) fn note_join(&mut self, from: NodeId, transport: &mut impl Transport) {
         if !self.histories.are_checked {
-            self.joining.insert(from.host, from);
+            self.admissions.joining.insert(from.host, from);
         } else if self.is_serving() {
-            self.examined.insert(from.host, from);
+            self.admissions.examined.insert(from.host, from);
             self.send(from, Body::Survey, transport);
         }
     }
@@ -179,7 +179,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     fn take_examined(&mut self, node: NodeId) -> bool {
-        self.examined.get(&node.host) == Some(&node) && self.examined.remove(&node.host).is_some()
+        self.admissions.examined.get(&node.host) == Some(&node)
+            && self.admissions.examined.remove(&node.host).is_some()
     }
 
     fn decide(&mut self, node: NodeId, refusal: Option<Mismatch>) {
@@ -187,7 +188,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             self.histories.note(node, why);
         } else {
             self.histories.found.remove(&node.host);
-            self.joining.insert(node.host, node);
+            self.admissions.joining.insert(node.host, node);
         }
     }
 
@@ -215,7 +216,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             |index| index <= self.committed && log.header(index).is_none() && index > log.base().0;
         let follows = if is_damaged(append.index) || is_damaged(append.index + 1) {
             true
-        } else if has(log, append.index, append.log_term) {
+        } else if has_entry(log, append.index, append.log_term) {
             let next = log.header(append.index + 1);
             let hash = next.map_or(log.chain().hash, |next| next.previous_hash);
             entries.first().is_none_or(|first| first.previous_hash == hash)

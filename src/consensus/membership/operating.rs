@@ -160,7 +160,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         if self.saved.members.all().any(|member| member.host == host) {
             return Err(Refused::Member(host));
         }
-        self.expected.insert(host, place);
+        self.admissions.expected.insert(host, place);
         Ok(())
     }
 
@@ -183,7 +183,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         host: u32,
         transport: &mut impl Transport,
     ) -> Result<Result<(), Refused>, NodeFailure> {
-        self.expected.remove(&host);
+        self.admissions.expected.remove(&host);
         let changes = match self.dismissal(now, host) {
             Ok(changes) => changes,
             Err(refused) => return Ok(Err(refused)),
@@ -237,7 +237,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// Returns the hosts that were admitted since the last call, with their addresses.
     pub fn newcomers(&mut self) -> Vec<(u32, SocketAddrV4)> {
-        std::mem::take(&mut self.newcomers)
+        std::mem::take(&mut self.admissions.newcomers)
     }
 
     /// Requests the status of every host. [`Node::give_up_quorum`] uses the answers.
@@ -307,8 +307,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     #[must_use]
     pub fn stand(&self, now: Nanos) -> Stand {
         let chain = self.log().chain();
-        let timeouts = Nanos(2 * self.election_timeout().0);
-        let is_heard = self.is_leader() || now.since(self.heard) < timeouts;
+        let timeouts = Nanos(2 * self.longest_election_timeout().0);
+        let is_heard = self.is_leader() || now.since(self.leader_heard_at) < timeouts;
         Stand {
             term: self.term(),
             last: (chain.term.into(), chain.index),
@@ -333,8 +333,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Whether a regular message is due: once per election timeout, also if the node stood still
     /// at that tick.
     pub(crate) const fn is_periodic_message_due(&self) -> bool {
-        let timing = &self.settings.timing;
-        let period = timing.tick.0 * timing.election_ticks as u64;
+        let period = self.settings.timing.election_timeout().0;
         self.last_tick.0 / period != self.next_tick.0 / period
     }
 
@@ -349,14 +348,12 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// Whether `node` is this node, or sent a message recently.
     fn is_reachable(&self, now: Nanos, node: NodeId) -> bool {
-        let silent = Nanos(SILENT_TIMEOUTS * self.election_timeout().0);
+        let silent = Nanos(SILENT_TIMEOUTS * self.longest_election_timeout().0);
         node == self.settings.id
             || self.last_heard.get(&node).is_some_and(|heard| now.since(*heard) < silent)
     }
 
-    /// The longest possible election timeout.
-    fn election_timeout(&self) -> Nanos {
-        let timing = &self.settings.timing;
-        Nanos(2 * timing.tick.0 * timing.election_ticks as u64)
+    const fn longest_election_timeout(&self) -> Nanos {
+        Nanos(2 * self.settings.timing.election_timeout().0)
     }
 }

@@ -1,4 +1,5 @@
-//! When a node may campaign, and when it steps down: the conditions that Raft leaves to its caller.
+//! When a node may campaign, hands over or steps down: the conditions that Raft leaves to its
+//! caller.
 
 use raft::StateRole;
 use twox_hash::XxHash3_64;
@@ -49,6 +50,22 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.drive_raft(now, transport)
     }
 
+    /// Begins to hand leadership to `to`. The attempt is abandoned if it takes longer than an
+    /// election.
+    pub fn transfer(&mut self, to: NodeId) {
+        let may_hand_over = self.is_serving() || self.state_check.has_diverged();
+        if may_hand_over && self.saved.members.voters.contains(&to) {
+            self.raft.transfer_leader(to.raft());
+        }
+    }
+
+    /// Begins to hand leadership to the fittest voter with the longest log, and returns that voter.
+    pub fn hand_over(&mut self) -> Option<NodeId> {
+        let to = self.successor(self.next_tick)?;
+        self.transfer(to);
+        self.raft.transferee().map(NodeId::from_raft)
+    }
+
     /// Raft lets a leader without a vote lead on, and panics at its next commit.
     pub(crate) fn step_down_if_removed(&mut self) {
         sabotage!(LeadAfterRemoval);
@@ -64,6 +81,15 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.electorate().any(|voter| *voter == self.settings.id)
     }
 
+    /// Checks that an observer is not a voter, because no vote must depend on it.
+    pub(crate) fn check_observer_has_no_vote(&self) -> Result<(), NodeFailure> {
+        if self.settings.observes && self.has_vote() {
+            return Err(NodeFailure::HasVote { host: self.settings.id.host });
+        }
+        Ok(())
+    }
+
+    /// The voters, also the outgoing ones of a joint membership.
     fn electorate(&self) -> impl Iterator<Item = &NodeId> {
         self.saved.members.voters.iter().chain(&self.saved.members.outgoing)
     }
@@ -132,7 +158,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Replaces Raft's random election timeout, before it is used, by a function of the seed.
     fn draw_election_timeout(&mut self) {
         let ticks = self.settings.timing.election_ticks;
-        let drawn = [self.settings.id.raft(), self.term(), self.elections];
+        let drawn = [self.settings.id.raft(), self.term(), self.vote_requests];
         let hash = XxHash3_64::oneshot_with_seed(self.settings.seed, drawn.as_bytes());
         let spread = usize::try_from(hash % ticks as u64).expect("less than a usize");
         self.raft.set_election_timeout(ticks + spread);

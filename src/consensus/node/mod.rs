@@ -1,132 +1,139 @@
 //! A node of the cluster. Its inputs are messages, time and proposals; its outputs are messages and
 //! committed frames. One thread drives it. It never blocks, and knows the time only from its
 //! arguments.
+//!
+//! A frame is proposed in [`proposing`], stored and committed in [`ready`], and sent in
+//! [`sending`]. Followers get it in [`receiving`], where the leader also gets their responses.
 
-pub(crate) mod elections;
-pub(crate) mod leading;
+mod elections;
+pub(crate) mod proposing;
 pub(crate) mod raft_ext;
-pub(crate) mod ready;
-pub(crate) mod receiving;
-pub(crate) mod sending;
+mod ready;
+mod receiving;
+mod sending;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::net::SocketAddrV4;
 
-use raft::eraftpb::Message;
 use raft::{Config, Progress, RawNode, StateRole};
 use rialto_event_store::Durability;
-use rialto_protocol::types::{FRAME_HEADER_BYTES, Line, Nanos};
+use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::wake;
 
-use crate::codec::channel::{Channels, Dropped};
-use crate::codec::{Body, Codec, Fetch};
-use crate::failure::NodeFailure;
+use self::proposing::{Proposal, UNCOMMITTED_FRAMES_MAX};
+use self::raft_ext::RaftExt as _;
+use self::ready::{DeferredMessage, UnpersistedStep};
+use self::receiving::Release;
+use crate::codec::Codec;
+use crate::codec::channel::{Channels, Dropped, MessageVersions};
 use crate::health::Health;
 use crate::health::clocks::Clocks;
 use crate::health::path_mtu::Paths;
-use crate::health::samples::Samples;
+use crate::health::samples::StateCheck;
 use crate::images::catch_up::CatchUp;
+use crate::membership::admission::Admissions;
 use crate::membership::history::Histories;
-use crate::node::leading::UNCOMMITTED_FRAMES_MAX;
-use crate::node::raft_ext::RaftExt as _;
 use crate::replication::flow::Flows;
 use crate::replication::hold_back::HoldBack;
 use crate::replication::lag::Lag;
-use crate::replication::repair::{FETCH_BYTES_MAX, Repair};
+use crate::replication::repair::Repair;
 use crate::replication::staging::Staging;
 use crate::storage::raft_storage::{LogStorage, applied};
 use crate::storage::{Control, ControlState, FrameLog};
-use crate::{Images, Members, Moment, NodeId, Place, Sample, Settings, Stand, Transport};
+use crate::{Images, Members, Moment, NodeFailure, NodeId, Settings, Stand, Transport};
 
 /// Limits the committed entries of one step: after a restart, the whole log may be unapplied.
 const APPLIED_BYTES_MAX: u64 = 1 << 20;
 
+/// Everything that [`Node::open`] needs.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct NodeParts<L, C> {
+    /// The node's settings.
+    pub settings: Settings,
+    /// The command log. All of it counts as persisted; if commits must be durable, the caller has
+    /// synced it.
+    pub log: L,
+    /// Serves the nodes that lack retired frames, and receives an image if this node does.
+    pub images: Box<dyn Images>,
+    /// The control file.
+    pub control: C,
+    /// The versions of messages that the node reads.
+    pub message_versions: MessageVersions,
+    /// Size of the packets with which the node tests the paths to its peers; `None` = no tests.
+    pub probed_mtu: Option<usize>,
+    /// Which of the other hosts is asked first for an image; the number wraps around. After an
+    /// invalid image a random number keeps the node from asking the same host at every start.
+    pub first_image_source: u8,
+    /// The current time.
+    pub now: Moment,
+}
+
 /// A node: Raft over a frame log.
 pub struct Node<L: FrameLog, C> {
     pub(crate) settings: Settings,
+    pub(crate) counters: NodeCounters,
+
+    // Raft, and the state that it stores.
     pub(crate) raft: RawNode<LogStorage<L>>,
     pub(crate) control: C,
+    /// The contents of the control file.
     pub(crate) saved: ControlState,
-    pub(crate) codec: Codec,
-    pub(crate) channels: Channels,
-    pub(crate) staging: Staging,
-    pub(crate) held: HoldBack,
-    /// Why held entries must be passed to Raft before anything else is.
-    pub(crate) release: Option<Release>,
-    pub(crate) repair: Repair,
-    pub(crate) flows: Flows,
-    /// Of this node, behind what a leader has announced.
-    lag: Lag,
-    pub(crate) catch_up: CatchUp,
-    pub(crate) samples: Samples,
-    pub(crate) health: Health,
-    /// The last hash of this node's state.
-    pub(crate) sampled: Option<Sample>,
-    /// The hash of this node's state and the different hash of most nodes, if they differ. Such a
-    /// leader hands over.
-    pub(crate) divergence: Option<(Sample, u64)>,
-    /// Ticks since this difference was found.
-    pub(crate) left_ticks: usize,
-    /// The proposal that has no frame yet: index of the future frame, number of commands, payload.
-    pub(crate) proposed: Option<(u64, u16, Vec<Line>)>,
-    /// Steps whose entries may not be durable yet.
-    pub(crate) unpersisted: VecDeque<Unpersisted>,
-    /// Messages that wait until the step with this number is durable.
-    pub(crate) waiting: VecDeque<(u64, Message)>,
     /// Index up to which all frames are committed, and readers of the log see them.
     pub(crate) committed: u64,
-    /// When a leader announces its commit index, unless a frame does so before.
-    pub(crate) notice_due: Option<Nanos>,
+    /// Steps whose entries may not be durable yet, oldest first.
+    unpersisted: VecDeque<UnpersistedStep>,
+    /// Messages that wait for these steps, oldest first.
+    deferred: VecDeque<DeferredMessage>,
+
+    // Messages.
+    pub(crate) codec: Codec,
+    pub(crate) channels: Channels,
+    /// Buffer in which messages are encoded.
+    pub(crate) buffer: Vec<u8>,
+
+    // Replication, as the leader.
+    /// The proposal that has no frame yet. It is set only within [`Node::propose`].
+    proposal: Option<Proposal>,
+    pub(crate) flows: Flows,
+    /// When the commit index is announced, unless a frame announces it before.
+    notice_due: Option<Nanos>,
+
+    // Replication, as a follower.
+    pub(crate) staging: Staging,
+    pub(crate) held: HoldBack,
+    /// Set if held entries must be passed to Raft before anything else is.
+    release: Option<Release>,
+    pub(crate) repair: Repair,
+    pub(crate) catch_up: CatchUp,
+    /// Time of the last message from a leader.
+    pub(crate) leader_heard_at: Nanos,
+    /// Highest commit index that a leader has announced.
+    announced_commit: u64,
+    /// How far this node is behind that index.
+    lag: Lag,
+
+    // The other hosts.
     /// The highest incarnation of each host that has been a member.
     pub(crate) incarnations: BTreeMap<u32, u32>,
-    /// Nodes that asked to join, by host.
-    pub(crate) joining: BTreeMap<u32, NodeId>,
-    /// Nodes that asked to join, and whose history is not known yet.
-    pub(crate) examined: BTreeMap<u32, NodeId>,
-    pub(crate) histories: Histories,
-    /// Whether no learner may become the second voter yet.
-    pub(crate) holds_promotions: bool,
-    /// Hosts that an operator wants to admit.
-    pub(crate) expected: BTreeMap<u32, Place>,
-    /// Removed hosts that were listed, and whether as voters. The log may admit them again.
-    pub(crate) dismissed: BTreeMap<u32, bool>,
-    /// Hosts that were admitted since the last call of [`Node::newcomers`], with their addresses.
-    pub(crate) newcomers: Vec<(u32, SocketAddrV4)>,
-    /// The last reported status of each other host.
+    /// The last reported status of each other host, with the incarnation that reported it.
     pub(crate) statuses: BTreeMap<u32, (NodeId, Stand)>,
     /// Time of the last message of each node.
     pub(crate) last_heard: BTreeMap<NodeId, Nanos>,
-    /// When the last tick was due, and when the next is. Ticks that a stall missed lie between.
-    pub(crate) last_tick: Nanos,
-    pub(crate) next_tick: Nanos,
+    pub(crate) admissions: Admissions,
+    pub(crate) histories: Histories,
+
+    // Health.
+    pub(crate) health: Health,
+    pub(crate) state_check: StateCheck,
     pub(crate) clocks: Clocks,
     pub(crate) paths: Paths,
-    /// Time of the last message from a leader.
-    pub(crate) heard: Nanos,
-    /// Highest commit index that a leader has announced.
-    pub(crate) told: u64,
+
+    // Timers.
+    /// When the last tick was due. Ticks that a stall missed lie between it and `next_tick`.
+    pub(crate) last_tick: Nanos,
+    pub(crate) next_tick: Nanos,
     /// Vote requests sent by this node: part of the seed of the election timeout.
-    pub(crate) elections: u64,
-    pub(crate) counters: NodeCounters,
-    /// Buffer in which messages are encoded.
-    pub(crate) buffer: Vec<u8>,
-}
-
-/// A step that carried out what Raft had ready.
-#[derive(Debug)]
-pub(crate) struct Unpersisted {
-    pub(crate) number: u64,
-    /// It is persisted once the log is durable up to this index.
-    pub(crate) index: u64,
-}
-
-/// What has arrived for the held entries.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Release {
-    /// The payload of the first.
-    Payload,
-    /// An append, which needs a response even if no entry can be passed on.
-    Append,
+    vote_requests: u64,
 }
 
 /// Counters of a node.
@@ -151,100 +158,67 @@ pub struct NodeCounters {
 }
 
 impl<L: FrameLog, C: Control> Node<L, C> {
-    /// Creates a node from its stored state. All of `log` counts as persisted; if commits must be
-    /// durable, the caller has synced it. `images` serves nodes that lack deleted frames.
+    /// Creates a node from its stored state.
     ///
     /// # Errors
     /// If raft refuses the settings, or an observer is a voter.
-    pub fn new(
-        settings: Settings,
-        log: L,
-        images: Box<dyn Images>,
-        control: C,
-        now: Moment,
-    ) -> Result<Self, NodeFailure> {
+    #[doc(hidden)]
+    pub fn open(parts: NodeParts<L, C>) -> Result<Self, NodeFailure> {
+        let NodeParts {
+            settings,
+            log,
+            images,
+            control,
+            message_versions,
+            probed_mtu,
+            first_image_source,
+            now,
+        } = parts;
         let timing = settings.timing;
         let saved = control.state().clone();
         let committed = applied(&log, &saved);
-        let config = Config {
-            id: settings.id.raft(),
-            election_tick: timing.election_ticks,
-            heartbeat_tick: timing.heartbeat_ticks,
-            applied: committed,
-            // Raft's own appends are sent only as probes: see `flow`.
-            max_size_per_msg: 0,
-            max_inflight_msgs: 1,
-            max_committed_size_per_ready: APPLIED_BYTES_MAX,
-            check_quorum: true,
-            pre_vote: true,
-            // The next append announces a commit, or else a notice.
-            skip_bcast_commit: true,
-            ..Config::default()
-        };
         let storage = LogStorage::new(log, images, &saved, committed);
         let logger = slog::Logger::root(slog::Discard, slog::o!());
-        let raft = RawNode::new(&config, storage, &logger)?;
+        let raft = RawNode::new(&raft_config(&settings, committed), storage, &logger)?;
         let mut node = Self {
+            counters: NodeCounters::default(),
+            raft,
+            control,
+            saved,
+            committed,
+            unpersisted: VecDeque::new(),
+            deferred: VecDeque::new(),
             codec: Codec::new(settings.cluster, &settings.key),
-            channels: Channels::new(now.wall, Nanos(timing.tick.0 * timing.election_ticks as u64)),
+            channels: Channels::new(message_versions, now.wall, timing.election_timeout()),
+            buffer: Vec::new(),
+            proposal: None,
+            flows: Flows::default(),
+            notice_due: None,
             staging: Staging::new(settings.staging_bytes_max),
             held: HoldBack::default(),
             release: None,
             repair: Repair::new(timing.patience),
-            flows: Flows::default(),
-            lag: Lag::default(),
-            catch_up: CatchUp::new(timing.patience),
-            samples: Samples::default(),
-            health: Health::default(),
-            sampled: None,
-            divergence: None,
-            left_ticks: 0,
-            raft,
-            settings,
-            control,
-            saved,
-            proposed: None,
-            unpersisted: VecDeque::new(),
-            waiting: VecDeque::new(),
-            committed,
-            notice_due: None,
+            catch_up: CatchUp::new(timing.patience, first_image_source.into()),
+            leader_heard_at: now.monotonic,
+            announced_commit: 0,
+            lag: Lag::none_at(now.monotonic),
             incarnations: BTreeMap::new(),
-            joining: BTreeMap::new(),
-            examined: BTreeMap::new(),
-            histories: Histories::default(),
-            holds_promotions: false,
-            expected: BTreeMap::new(),
-            dismissed: BTreeMap::new(),
-            newcomers: Vec::new(),
             statuses: BTreeMap::new(),
             last_heard: BTreeMap::new(),
+            admissions: Admissions::default(),
+            histories: Histories::default(),
+            health: Health::default(),
+            state_check: StateCheck::default(),
+            clocks: Clocks::default(),
+            paths: Paths::new(probed_mtu),
             last_tick: now.monotonic,
             next_tick: now.monotonic.after(timing.tick),
-            clocks: Clocks::default(),
-            paths: Paths::default(),
-            heard: now.monotonic,
-            told: 0,
-            elections: 0,
-            counters: NodeCounters::default(),
-            buffer: Vec::new(),
+            vote_requests: 0,
+            settings,
         };
-        node.lag.note(now.monotonic, 0, 0);
-        node.note_members();
-        node.check_observes()?;
+        node.note_member_incarnations();
+        node.check_observer_has_no_vote()?;
         Ok(node)
-    }
-
-    /// Makes this node behave like the releases that know only version 1 of the messages and no
-    /// reports, for simulations of mixed clusters.
-    #[doc(hidden)]
-    pub fn imitate_earlier_release(&mut self) {
-        self.channels.is_earlier_release = true;
-    }
-
-    /// Makes this node drop messages of version 1, except requests for its status.
-    #[doc(hidden)]
-    pub const fn refuse_version_1(&mut self) {
-        self.channels.refuses_version_1 = true;
     }
 
     /// Does all due work: taken messages, ticks, syncs, repair, and as a leader the management of
@@ -258,50 +232,88 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         transport: &mut impl Transport,
     ) -> Result<(), NodeFailure> {
         self.log_mut().collect(now.monotonic);
+        // The taken messages come before the ticks, because they may avert a timeout.
         self.drive_raft(now, transport)?;
         if now.monotonic >= self.next_tick {
-            let tick = self.settings.timing.tick;
-            let late = now.monotonic.since(self.next_tick).0 / tick.0;
-            // After a stall a leader counts all missed ticks, so that it notices at once if no node
-            // answers. Other nodes count one tick, so that waiting messages can be read before an
-            // election starts.
-            let counted = if self.is_leader() { late } else { 0 };
-            for _ in 0..=counted.min(self.settings.timing.election_ticks as u64) {
-                self.tick(now);
-                self.drive_raft(now, transport)?;
-            }
-            self.last_tick = self.next_tick;
-            self.next_tick = self.next_tick.after(Nanos(tick.0 * (late + 1)));
-            self.manage_members(transport);
-            self.images().rest(now.monotonic);
-            self.request_block(transport);
-            self.send_state_hash(transport);
-            self.send_status(now, transport);
-            self.monitor_health(now, transport);
-            self.probe_silent_hosts(now.monotonic, transport);
-            self.hand_over_if_diverged()?;
+            self.run_ticks(now, transport)?;
+            self.run_periodic_tasks(now, transport)?;
+        }
+
+        // As the leader.
+        self.replicate(now.monotonic, transport);
+        self.send_commit_notices(now.monotonic, transport);
+
+        // As a follower.
+        self.lag.note(self.leader_heard_at, self.committed, self.announced_commit);
+        self.request_missing_payloads(now.monotonic, transport);
+        self.request_image(now, transport);
+
+        self.schedule_wake_up(now.monotonic);
+        Ok(())
+    }
+
+    /// Gives Raft the ticks that are due, and sets the time of the next one.
+    fn run_ticks(
+        &mut self,
+        now: Moment,
+        transport: &mut impl Transport,
+    ) -> Result<(), NodeFailure> {
+        let timing = self.settings.timing;
+        let missed = now.monotonic.since(self.next_tick).0 / timing.tick.0;
+        // After a stall a leader counts all missed ticks, so that it notices at once if no node
+        // answers. Other nodes count one tick, so that waiting messages can be read before an
+        // election starts.
+        let extra = if self.is_leader() { missed.min(timing.election_ticks as u64) } else { 0 };
+        for _ in 0..=extra {
+            self.tick(now);
             self.drive_raft(now, transport)?;
         }
-        if !self.raft.has_ready() {
-            self.track_flows(now.monotonic);
-            self.push(now.monotonic, transport);
-        }
-        self.lag.note(self.heard, self.committed, self.told);
-        self.announce_commit(now.monotonic, transport);
-        self.fetch(now, transport);
-        self.catch_up(now, transport);
-        // What is still overdue waits for something else than time.
-        wake::at(Some(self.due()).filter(|due| *due > now.monotonic).unwrap_or(self.next_tick));
+        self.last_tick = self.next_tick;
+        self.next_tick = self.next_tick.after(Nanos(timing.tick.0 * (missed + 1)));
         Ok(())
+    }
+
+    /// Runs the tasks that no frame waits for, once per tick. Most have a longer interval of their
+    /// own.
+    fn run_periodic_tasks(
+        &mut self,
+        now: Moment,
+        transport: &mut impl Transport,
+    ) -> Result<(), NodeFailure> {
+        self.manage_members(transport);
+        self.images().rest(now.monotonic);
+        self.request_block(transport);
+        self.send_state_hash(transport);
+        self.send_status(now, transport);
+        self.monitor_health(now, transport);
+        self.probe_silent_hosts(now.monotonic, transport);
+        self.hand_over_if_diverged()?;
+        // These tasks may have proposed a change of the members, or begun a leadership transfer.
+        self.drive_raft(now, transport)
+    }
+
+    /// Sends appends to the followers that lack frames.
+    fn replicate(&mut self, now: Nanos, transport: &mut impl Transport) {
+        // The log may lack entries that Raft still has ready. The step that stores them also sends
+        // appends.
+        if !self.raft.has_ready() {
+            self.track_flows(now);
+            self.send_appends(now, transport);
+        }
+    }
+
+    /// Tells a thread that sleeps between its duty cycles when to run the next one.
+    fn schedule_wake_up(&self, now: Nanos) {
+        let due = self.due();
+        // Work that is still overdue waits for a message or the disk, so it is no reason to spin.
+        wake::at(if due > now { due } else { self.next_tick });
     }
 
     /// Time of the next due work, unless a message arrives or a sync finishes before.
     #[must_use]
     pub fn due(&self) -> Nanos {
-        let dues = [self.repair.due(), self.catch_up.due(), self.notice_due, self.flows.due()]
-            .into_iter()
-            .flatten();
-        dues.fold(self.next_tick, Nanos::min)
+        let timers = [self.repair.due(), self.catch_up.due(), self.notice_due, self.flows.due()];
+        timers.into_iter().flatten().fold(self.next_tick, Nanos::min)
     }
 
     /// Whether it leads, and all frames committed by earlier leaders are committed here. Only then
@@ -310,8 +322,14 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     pub fn is_serving(&self) -> bool {
         self.is_leader()
             && self.raft.transferee().is_none()
-            && self.divergence.is_none()
-            && self.log().header(self.committed).is_some_and(|h| u64::from(h.term) == self.term())
+            && !self.state_check.has_diverged()
+            && self.has_committed_in_term()
+    }
+
+    /// Whether the last committed frame is of the current term.
+    pub(crate) fn has_committed_in_term(&self) -> bool {
+        let last = self.log().header(self.committed);
+        last.is_some_and(|header| u64::from(header.term) == self.term())
     }
 
     /// Whether [`Node::propose`] would accept a frame now.
@@ -326,7 +344,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.raft.status().ss.raft_state == StateRole::Leader
     }
 
-    /// What this node knows of a member's log, if it leads.
+    /// Raft's record of how much of the log a member has; `None` unless this node leads.
     pub(crate) fn progress(&self, member: NodeId) -> Option<&Progress> {
         self.raft.status().progress?.get(member.raft())
     }
@@ -360,14 +378,14 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// The highest index that is known to be committed, on this node or from a leader's message.
     #[must_use]
     pub fn told_committed(&self) -> u64 {
-        self.told.max(self.committed)
+        self.announced_commit.max(self.committed)
     }
 
-    /// About the time since this node had all that a leader has announced as committed.
+    /// Approximate time since this node last had all frames that a leader announced as committed.
     #[doc(hidden)]
     #[must_use]
     pub fn lag(&self) -> Nanos {
-        self.lag.as_of.map_or(Nanos::ZERO, |as_of| self.heard.since(as_of))
+        self.lag.as_of.map_or(Nanos::ZERO, |as_of| self.leader_heard_at.since(as_of))
     }
 
     /// The log.
@@ -447,71 +465,29 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     pub fn into_parts(self) -> (L, C) {
         (self.raft.into_store().log, self.control)
     }
+}
 
-    /// Sends requested frames: committed ones, and as the leader also uncommitted ones. The size of
-    /// the answer is limited, whatever was requested.
-    pub(crate) fn serve(&mut self, from: NodeId, fetch: Fetch, transport: &mut impl Transport) {
-        let last = if self.is_leader() { self.log().chain().index } else { self.committed };
-        // The other node repeats its request.
-        if !self.log().prefetch(fetch.index..=fetch.index.saturating_add(u64::BITS.into())) {
-            return;
-        }
-        let mut bytes = 0;
-        for bit in (0..u64::from(u64::BITS)).filter(|bit| fetch.wanted >> bit & 1 == 1) {
-            let Some(index) = fetch.index.checked_add(bit).filter(|index| *index <= last) else {
-                return;
-            };
-            let Some(header) = self.log().header(index) else { return };
-            bytes += FRAME_HEADER_BYTES + header.payload_bytes as usize;
-            if bytes > FETCH_BYTES_MAX && bit != 0 {
-                return;
-            }
-            self.send_frame(from, &header, transport);
-            self.counters.frames_served += 1;
-        }
-    }
-
-    fn fetch(&mut self, now: Moment, transport: &mut impl Transport) {
-        let Self { held, staging, repair, .. } = self;
-        if repair.due().is_some() && transport.has_unread() {
-            return;
-        }
-        let held_back = held.held().map(|header| (header, !staging.holds(header)));
-        let Some(request) = repair.poll(now.monotonic, held_back, staging.bytes_max()) else {
-            return;
-        };
-        let Some(leader) = held.leader().map(NodeId::from_raft) else { return };
-        self.counters.fetches += 1;
-        let others: Vec<_> =
-            self.saved.members.all().filter(|id| *id != self.settings.id).collect();
-        let whom = match request.whom.checked_sub(1) {
-            Some(other) if !others.is_empty() => others[other as usize % others.len()],
-            _ => leader,
-        };
-        self.send(whom, Body::Fetch(request.fetch), transport);
-    }
-
-    /// Checks that an observer is not a voter, because no vote must depend on it.
-    pub(crate) fn check_observes(&self) -> Result<(), NodeFailure> {
-        let Settings { id, observes, .. } = self.settings;
-        if observes && self.has_vote() {
-            Err(NodeFailure::HasVote { host: id.host })
-        } else {
-            Ok(())
-        }
-    }
-
-    /// Updates the known incarnations: those of members are the least possible ones.
-    pub(crate) fn note_members(&mut self) {
-        for member in self.saved.members.all() {
-            let highest = self.incarnations.entry(member.host).or_default();
-            *highest = (*highest).max(member.incarnation);
-        }
+/// Raft's settings for a node whose frames up to `applied` took effect before this start.
+fn raft_config(settings: &Settings, applied: u64) -> Config {
+    Config {
+        id: settings.id.raft(),
+        election_tick: settings.timing.election_ticks,
+        heartbeat_tick: settings.timing.heartbeat_ticks,
+        applied,
+        // Raft's own appends are sent only as probes: see `replication::flow`.
+        max_size_per_msg: 0,
+        max_inflight_msgs: 1,
+        max_committed_size_per_ready: APPLIED_BYTES_MAX,
+        check_quorum: true,
+        pre_vote: true,
+        // The next append announces a commit, or else a notice.
+        skip_bcast_commit: true,
+        ..Config::default()
     }
 }
 
 /// Whether `log` has an entry with this index and term, or begins right after it.
-pub(crate) fn has<L: FrameLog>(log: &L, index: u64, term: u64) -> bool {
+pub(crate) fn has_entry<L: FrameLog>(log: &L, index: u64, term: u64) -> bool {
     log.base() == (index, u32::try_from(term).unwrap_or(u32::MAX))
         || log.header(index).is_some_and(|header| u64::from(header.term) == term)
 }

@@ -1,53 +1,72 @@
-//! Carries out what Raft has ready, in the required order: save the hard state, write frames to the
-//! log, apply commits, and send. Messages that acknowledge frames wait until these are persisted.
+//! Carries out the work that Raft has ready, in the required order: save the hard state, write
+//! frames to the log, send, and apply commits. Messages that acknowledge frames wait until these
+//! are persisted.
 //!
-//! These are the steps of raft's asynchronous `Ready` interface.
+//! These are the steps of raft's asynchronous `Ready` interface. One *step* handles one `Ready`.
 
 use raft::eraftpb::{Entry, EntryType, HardState, Message, MessageType};
 use rialto_event_store::Durability;
 use rialto_protocol::types::{Cause, FrameHeader, FrameKind, Line, Nanos};
 
 use crate::codec::{copy_to_lines, header_of};
-use crate::failure::NodeFailure;
-use crate::node::{Node, Unpersisted};
-use crate::replication::flow::Flow;
 use crate::storage::raft_storage::is_change;
-use crate::storage::{Control, FrameLog};
-use crate::{Change, Members, Moment, NodeId, Settings, Transport};
+use crate::{Control, FrameLog, Moment, Node, NodeFailure, Transport};
 
-/// Maximum number of steps in one duty cycle.
+/// Maximum number of steps in one call of [`Node::drive_raft`].
 const STEPS_MAX: usize = 64;
 
+/// A step whose entries are in the log, but may not be durable yet.
+#[derive(Debug)]
+pub(super) struct UnpersistedStep {
+    /// Raft's number of the step.
+    number: u64,
+    /// The step is persisted once the log is durable up to this index.
+    last_index: u64,
+}
+
+/// A message that may be sent only once a step is persisted.
+#[derive(Debug)]
+pub(super) struct DeferredMessage {
+    /// Number of that step.
+    step: u64,
+    message: Message,
+}
+
+/// A frame on its way into the log.
+struct Frame {
+    header: FrameHeader,
+    payload: Vec<Line>,
+}
+
 impl<L: FrameLog, C: Control> Node<L, C> {
-    /// Takes steps until Raft has nothing ready, or the limit of one duty cycle is reached.
+    /// Takes steps until Raft has nothing ready, or the limit of one call is reached.
     pub(crate) fn drive_raft(
         &mut self,
         now: Moment,
         transport: &mut impl Transport,
     ) -> Result<(), NodeFailure> {
-        self.release();
+        self.release_held_entries();
         for _ in 0..STEPS_MAX {
-            self.persisted(transport);
+            // A persisted step can complete a quorum, and so give Raft a commit to report.
+            self.finish_persisted_steps(transport);
             if self.raft.has_ready() {
                 self.handle_ready(now, transport)?;
-            } else if !self.sync()? {
+                continue;
+            }
+            // The sync begins only now, so that it covers the frames of all these steps.
+            let has_synced_more = self.poll_sync()?;
+            if !has_synced_more {
                 break;
             }
         }
         self.held.enter_term(self.term());
-        self.plan_notice(now.monotonic);
+        self.schedule_commit_notice(now.monotonic);
+
+        debug_assert!(self.committed <= self.log().chain().index, "commits are in the log");
         Ok(())
     }
 
-    /// Starts the next sync, if commits need the disk. Returns whether the last one has ended.
-    fn sync(&mut self) -> Result<bool, NodeFailure> {
-        let synced = self.log().synced();
-        if self.settings.durability == Durability::Disk && synced < self.log().chain().index {
-            self.log_mut().sync()?;
-        }
-        Ok(self.log().synced() > synced)
-    }
-
+    /// Takes one step.
     fn handle_ready(
         &mut self,
         now: Moment,
@@ -55,109 +74,145 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     ) -> Result<(), NodeFailure> {
         let mut ready = self.raft.ready();
         assert!(ready.snapshot().is_empty(), "Raft gets only snapshots that the log includes");
-        if let Some(hard) = ready.hs() {
-            self.save_vote(hard)?;
+        let step = ready.number();
+        let new_entries = ready.take_entries();
+        let committed_entries = ready.take_committed_entries();
+        let leader_messages = ready.take_messages();
+
+        // Store. Term and vote are durable before any frame or message of that term exists.
+        if let Some(hard_state) = ready.hs() {
+            self.save_term_and_vote(hard_state)?;
         }
-        let (number, entries) = (ready.number(), ready.take_entries());
-        entries.iter().try_for_each(|entry| self.store(entry, now))?;
-        self.unpersisted.push_back(Unpersisted { number, index: self.log().chain().index });
-        let (messages, committed) = (ready.take_messages(), ready.take_committed_entries());
+        for entry in &new_entries {
+            self.append_entry(now, entry)?;
+        }
+        let last_index = self.log().chain().index;
+        self.unpersisted.push_back(UnpersistedStep { number: step, last_index });
+
+        // Respond. A follower's responses make promises about its log, so they wait for its disk.
         for message in ready.take_persisted_messages() {
             if waits_for_disk(&message) {
-                self.waiting.push_back((number, message));
+                self.deferred.push_back(DeferredMessage { step, message });
             } else {
                 self.send_raft(message, transport);
             }
         }
         self.raft.advance_append_async(ready);
 
+        // Replicate. A leader does not wait for its disk, so all disks write at the same time.
         self.track_flows(now.monotonic);
-        for entry in &entries {
-            if self.is_own(entry.term) {
-                self.spread(now.monotonic, entry.index, transport);
+        for entry in &new_entries {
+            if self.leads_term(entry.term) {
+                self.send_new_frame(now.monotonic, entry.index, transport);
             }
         }
-        for message in messages {
+        for message in leader_messages {
             self.send_raft(message, transport);
         }
-        // A change may remove this leader, which can announce nothing later.
-        let is_urgent = |entry: &Entry| {
-            entry.entry_type == EntryType::EntryConfChangeV2 || self.channels.is_earlier_release
-        };
-        if committed.iter().any(is_urgent) {
-            self.flows.all.iter_mut().for_each(Flow::announce);
+        if committed_entries.iter().any(|entry| self.is_announced_at_once(entry)) {
+            self.flows.announce_commit();
         }
-        self.push(now.monotonic, transport);
-        self.apply(&committed)?;
+        self.send_appends(now.monotonic, transport);
+
+        // Commit. This comes last, because a change of the membership can remove this leader.
+        self.apply_committed(&committed_entries)?;
         self.commit_ahead_of_disk();
         Ok(())
     }
 
-    /// Sends the messages whose entries are durable by now.
-    fn persisted(&mut self, transport: &mut impl Transport) {
-        let durable = match self.settings.durability {
-            Durability::Memory => self.log().chain().index,
-            Durability::Disk => self.log().synced(),
-        };
-        let mut persisted = 0;
-        while let Some(step) = self.unpersisted.pop_front_if(|step| step.index <= durable) {
-            self.raft.on_persist_ready(step.number);
-            persisted = step.number;
-        }
-        let is_due = |(number, _): &(u64, Message)| *number <= persisted;
-        while let Some((_, message)) = self.waiting.pop_front_if(|next| is_due(next)) {
-            let next = self.waiting.front().filter(|next| is_due(next));
-            let is_implied = next.is_some_and(|(_, next)| implies(next, &message));
-            // Messages of an earlier term may no longer be true, and no node waits for them.
-            if message.term >= self.term() && !is_implied {
-                self.send_raft(message, transport);
-            }
-        }
+    /// Whether the followers must learn of this entry's commit without waiting for the next frame.
+    /// A change of the membership may remove this leader, which can announce nothing later.
+    fn is_announced_at_once(&self, entry: &Entry) -> bool {
+        entry.entry_type == EntryType::EntryConfChangeV2 || self.channels.is_earlier_release()
     }
 
     /// The commit index is not saved; a start derives it from the log.
-    fn save_vote(&mut self, hard: &HardState) -> Result<(), NodeFailure> {
-        if (hard.term, hard.vote) != (self.saved.term, self.saved.vote) {
-            (self.saved.term, self.saved.vote) = (hard.term, hard.vote);
+    fn save_term_and_vote(&mut self, hard_state: &HardState) -> Result<(), NodeFailure> {
+        assert!(hard_state.term >= self.saved.term, "terms only rise");
+        if hard_state.term != self.saved.term || hard_state.vote != self.saved.vote {
+            self.saved.term = hard_state.term;
+            self.saved.vote = hard_state.vote;
             self.control.save(&self.saved)?;
         }
         Ok(())
     }
 
-    /// Writes the frame of an entry to the log. A received frame has its staged payload; this
-    /// node's own entry gets its frame here.
-    fn store(&mut self, entry: &Entry, now: Moment) -> Result<(), NodeFailure> {
+    /// Writes the frame of an entry to the log, in place of any frames from its index on.
+    fn append_entry(&mut self, now: Moment, entry: &Entry) -> Result<(), NodeFailure> {
+        assert!(
+            entry.index > self.committed,
+            "frame {} is committed and would be cut",
+            entry.index
+        );
         if entry.index <= self.log().chain().index {
-            let keep = entry.index - 1;
-            assert!(keep >= self.committed, "frame {} is committed and would be cut", entry.index);
-            self.log_mut().cut(keep)?;
-            self.counters.cuts += 1;
-            for step in &mut self.unpersisted {
-                step.index = step.index.min(keep);
-            }
+            self.cut_log_after(entry.index - 1)?;
         }
-        let (header, payload) = if self.is_own(entry.term) {
-            self.frame(entry, now)
+        debug_assert_eq!(entry.index, self.log().chain().index + 1, "the log has no gaps");
+
+        let Frame { header, payload } = if self.leads_term(entry.term) {
+            self.seal_own_frame(now, entry)
         } else {
-            let header = header_of(entry);
-            let payload = self.staged(&header);
-            if entry.term == self.term() {
-                // Frames of earlier terms can be of any age, so the clock does not follow them.
-                self.follow_time(now, header.time);
-            }
-            (header, payload)
+            self.take_received_frame(now, entry)
         };
+        debug_assert_eq!(header.index, entry.index);
+        debug_assert_eq!(u64::from(header.term), entry.term);
         self.log_mut().append(&header, &payload)?;
         self.staging.recycle(payload);
         Ok(())
     }
 
-    /// Whether this node makes the entries of `term`.
-    fn is_own(&self, term: u64) -> bool {
+    /// Removes the uncommitted frames after `last`, which a later leader has replaced.
+    fn cut_log_after(&mut self, last: u64) -> Result<(), NodeFailure> {
+        self.log_mut().cut(last)?;
+        self.counters.cuts += 1;
+        // No step may wait for a frame that is gone.
+        for step in &mut self.unpersisted {
+            step.last_index = step.last_index.min(last);
+        }
+        Ok(())
+    }
+
+    /// Whether this node is the leader of `term`, and so makes its frames.
+    fn leads_term(&self, term: u64) -> bool {
         self.is_leader() && term == self.term()
     }
 
-    fn staged(&mut self, header: &FrameHeader) -> Vec<Line> {
+    /// Builds the frame of an entry that this node proposed, or that Raft added as the leader. This
+    /// gives the commands their sequence numbers and their time.
+    fn seal_own_frame(&mut self, now: Moment, entry: &Entry) -> Frame {
+        let mut kind = FrameKind::Noop;
+        let mut count = 0;
+        let mut payload = Vec::new();
+        if let Some(proposal) = self.proposal.take_if(|proposal| proposal.index == entry.index) {
+            kind = FrameKind::Normal;
+            count = proposal.count;
+            payload = proposal.payload;
+        } else if entry.get_entry_type() == EntryType::EntryConfChangeV2 {
+            kind = FrameKind::ConfChange;
+            let is_whole = copy_to_lines(&entry.context, &mut payload);
+            assert!(is_whole, "made of lines by `propose_changes`");
+        }
+
+        // A copy: the log advances its own chain when the frame is appended.
+        let mut chain = *self.log().chain();
+        let time = self.log_time(now).max(chain.time.after(Nanos(1)));
+        let term = u32::try_from(entry.term).expect("terms count elections");
+        let header = chain.seal(kind, Cause { index: entry.index, term, time }, count, &payload);
+        Frame { header, payload }
+    }
+
+    /// Joins an entry that a leader has sent with its staged payload.
+    fn take_received_frame(&mut self, now: Moment, entry: &Entry) -> Frame {
+        let header = header_of(entry);
+        let payload = self.take_staged_payload(&header);
+        // Frames of earlier terms can be of any age, so the clock does not follow them.
+        if entry.term == self.term() {
+            self.follow_time(now, header.time);
+        }
+        Frame { header, payload }
+    }
+
+    fn take_staged_payload(&mut self, header: &FrameHeader) -> Vec<Line> {
         let staged = self.staging.take(header);
         sabotage!(NeverHoldBack, {
             let lines = header.payload_bytes as usize / size_of::<Line>();
@@ -166,33 +221,48 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         staged.expect("held back until it was staged")
     }
 
-    /// Builds the frame of an entry that this node proposed, or that Raft added as the leader.
-    fn frame(&mut self, entry: &Entry, now: Moment) -> (FrameHeader, Vec<Line>) {
-        let mut chain = *self.log().chain();
-        let (kind, count, payload) = match self.proposed.take_if(|p| p.0 == entry.index) {
-            Some((_, count, payload)) => (FrameKind::Normal, count, payload),
-            None if entry.get_entry_type() == EntryType::EntryConfChangeV2 => {
-                let mut lines = Vec::new();
-                let is_whole = copy_to_lines(&entry.context, &mut lines);
-                assert!(is_whole, "made of lines by `propose_changes`");
-                (FrameKind::ConfChange, 0, lines)
-            }
-            None => (FrameKind::Noop, 0, Vec::new()),
-        };
-        let time = self.log_time(now).max(chain.time.after(Nanos(1)));
-        let term = u32::try_from(entry.term).expect("terms count elections");
-        let cause = Cause { index: entry.index, term, time };
-        let header = chain.seal(kind, cause, count, &payload);
-        (header, payload)
+    /// Starts the next sync, if commits need the disk. Returns whether more frames are durable than
+    /// before the call.
+    fn poll_sync(&mut self) -> Result<bool, NodeFailure> {
+        let synced = self.log().synced();
+        if self.settings.durability == Durability::Disk && synced < self.log().chain().index {
+            self.log_mut().sync()?;
+        }
+        Ok(self.log().synced() > synced)
     }
 
-    /// Handles committed frames that are durable here: marks them as committed in the log, and
-    /// applies changes of the membership.
-    fn apply(&mut self, committed: &[Entry]) -> Result<(), NodeFailure> {
-        let Some(last) = committed.last() else { return Ok(()) };
-        for &Entry { entry_type, index, .. } in committed {
-            if entry_type == EntryType::EntryConfChangeV2 && index > self.saved.members_index {
-                self.change_members(index)?;
+    /// Tells Raft which steps are durable by now, and sends the messages that waited for them.
+    fn finish_persisted_steps(&mut self, transport: &mut impl Transport) {
+        let durable = match self.settings.durability {
+            Durability::Memory => self.log().chain().index,
+            Durability::Disk => self.log().synced(),
+        };
+        let mut last_step = 0;
+        while let Some(step) = self.unpersisted.pop_front_if(|step| step.last_index <= durable) {
+            debug_assert!(step.number > last_step, "steps are persisted in order");
+            self.raft.on_persist_ready(step.number);
+            last_step = step.number;
+        }
+
+        while let Some(due) = self.deferred.pop_front_if(|deferred| deferred.step <= last_step) {
+            let next = self.deferred.front().filter(|next| next.step <= last_step);
+            let is_implied = next.is_some_and(|next| implies(&next.message, &due.message));
+            // Messages of an earlier term may no longer be true, and no node waits for them.
+            if due.message.term >= self.term() && !is_implied {
+                self.send_raft(due.message, transport);
+            }
+        }
+    }
+
+    /// Handles committed entries that are durable here: applies changes of the membership, and
+    /// marks the frames as committed in the log.
+    fn apply_committed(&mut self, entries: &[Entry]) -> Result<(), NodeFailure> {
+        let Some(last) = entries.last() else { return Ok(()) };
+        // Changes come first: a start assumes that the control file has all committed ones.
+        for entry in entries {
+            let is_change = entry.entry_type == EntryType::EntryConfChangeV2;
+            if is_change && entry.index > self.saved.members_index {
+                self.apply_change(entry.index)?;
             }
         }
         self.raft.advance_apply_to(last.index);
@@ -204,125 +274,35 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// of disks, whether or not its own is among them. A change of the membership still waits,
     /// because the control file must not be ahead of the log.
     fn commit_ahead_of_disk(&mut self) {
-        if !self.is_leader() || self.channels.is_earlier_release {
+        if !self.is_leader() || self.channels.is_earlier_release() {
             return;
         }
         let decided = self.committed + 1..=self.raft.status().hs.commit;
         // A frame with a damaged header may be such a change.
-        let is_plain = |&at: &u64| self.log().header(at).is_some() && !is_change(self.log(), at);
-        if let Some(last) = decided.take_while(is_plain).last() {
+        let is_no_change =
+            |&index: &u64| self.log().header(index).is_some() && !is_change(self.log(), index);
+        if let Some(last) = decided.take_while(is_no_change).last() {
             self.commit(last);
         }
     }
 
-    /// Lets readers see the frames up to this index.
+    /// Lets the readers of the log, such as the engine, see the frames up to this index.
     fn commit(&mut self, index: u64) {
-        if index > self.committed {
-            self.committed = index;
-            let decided = self.log().header(index).expect("committed, and so in the log");
-            self.staging.pass(decided.start.plus(decided.frame_bytes()));
-            self.log_mut().commit(index);
+        debug_assert!(index <= self.raft.status().hs.commit, "only Raft decides commits");
+        // A leader may have committed the frame ahead of its disk.
+        if index <= self.committed {
+            return;
         }
-    }
-
-    /// Applies a change of the membership and saves the result at once. Without it a restarted node
-    /// could elect a leader with the former members.
-    fn change_members(&mut self, index: u64) -> Result<(), NodeFailure> {
-        let changes = self.log().payload(index).and_then(Change::read);
-        let changes = changes.ok_or(NodeFailure::UnknownChange { index })?;
-        match changes[..] {
-            [Change::Found(node)] => self.found(node)?,
-            _ => self.replay(&changes)?,
-        }
-        self.saved.members_index = index;
-        self.control.save(&self.saved)?;
-        self.note_members();
-        self.check_observes()?;
-        self.step_down_if_removed();
-        // A restore may have given the hosts' numbers to other machines.
-        let time = self.log().header(index).map_or(Nanos::MAX, |header| header.time);
-        if !self.histories.is_of_lost_history(time) {
-            for change in &changes {
-                self.note_host(change);
-            }
-        }
-        Ok(())
-    }
-
-    /// Applies `changes`, after the end of a joint membership if there is one.
-    fn reconfigure(&mut self, changes: &[Change]) -> Result<(), NodeFailure> {
-        let leave = self.saved.members.is_joint().then_some(&[][..]);
-        for step in leave.into_iter().chain((!changes.is_empty()).then_some(changes)) {
-            let state = self.raft.apply_conf_change(&Change::to_raft(step))?;
-            self.saved.members = Members::from_raft(&state);
-        }
-        Ok(())
-    }
-
-    /// A new incarnation can know members of a later time than its log, and then applies the same
-    /// changes again. The last change that names a node decides its role. In between no voter may
-    /// be left, which Raft refuses, so an incarnation that never exists stands in.
-    fn replay(&mut self, changes: &[Change]) -> Result<(), NodeFailure> {
-        let stand_in = NodeId { incarnation: 0, ..self.settings.id };
-        let adds_voter = changes.iter().any(|change| matches!(change, Change::Voter(_)));
-        let is_named = |voter: &NodeId| changes.iter().any(|change| change.node() == *voter);
-        if !adds_voter && self.saved.members.voters.iter().all(is_named) {
-            self.reconfigure(&[Change::Voter(stand_in)])?;
-        }
-        self.reconfigure(changes)?;
-        let members = &self.saved.members;
-        if !members.is_joint() && members.voters.len() > 1 && members.voters.contains(&stand_in) {
-            self.reconfigure(&[Change::Remove(stand_in)])?;
-        }
-        Ok(())
-    }
-
-    /// Makes `node` the only member.
-    fn found(&mut self, node: NodeId) -> Result<(), NodeFailure> {
-        let others = self.saved.members.all().filter(|member| *member != node);
-        let changes: Vec<_> =
-            [Change::Voter(node)].into_iter().chain(others.map(Change::Remove)).collect();
-        self.reconfigure(&changes)?;
-        self.reconfigure(&[])
-    }
-
-    /// Updates the known hosts after a host was admitted or removed for good.
-    fn note_host(&mut self, change: &Change) {
-        let Settings { voters, learners, id, .. } = &mut self.settings;
-        match *change {
-            Change::Learner(node) => {
-                if let Some(votes) = self.dismissed.remove(&node.host) {
-                    if votes { voters } else { learners }.push(node.host);
-                }
-            }
-            Change::Dismiss(node) => {
-                if voters.contains(&node.host) || learners.contains(&node.host) {
-                    self.dismissed.insert(node.host, voters.contains(&node.host));
-                }
-                // A new machine with this number may have an earlier clock.
-                self.incarnations.remove(&node.host);
-                self.last_heard.remove(&node);
-                voters.retain(|host| *host != node.host);
-                learners.retain(|host| *host != node.host);
-            }
-            Change::Newcomer(node, place) => {
-                let hosts = if place.votes { voters } else { learners };
-                if !hosts.contains(&node.host) {
-                    hosts.push(node.host);
-                }
-                self.expected.remove(&node.host);
-                self.dismissed.remove(&node.host);
-                if node.host != id.host {
-                    self.newcomers.push((node.host, place.address));
-                }
-            }
-            Change::Voter(_) | Change::Remove(_) | Change::Found(_) => {}
-        }
+        self.committed = index;
+        let header = self.log().header(index).expect("committed, and so in the log");
+        self.staging.drop_before(header.start.plus(header.frame_bytes()));
+        self.log_mut().commit(index);
     }
 }
 
-/// The answer to a heartbeat promises only the term, which is saved at once. If it waited, a pause
-/// of the followers' disks would depose the leader.
+/// Whether a follower's or candidate's message waits until its step is persisted. The answer to a
+/// heartbeat promises only the term, which is saved at once. If it waited, a pause of the
+/// followers' disks would depose the leader.
 fn waits_for_disk(message: &Message) -> bool {
     sabotage!(HeartbeatsWaitForDisk, true);
     message.get_msg_type() != MessageType::MsgHeartbeatResponse
@@ -331,7 +311,7 @@ fn waits_for_disk(message: &Message) -> bool {
 /// Whether `later` acknowledges all that `earlier` is the response to, so that it alone is sent.
 fn implies(later: &Message, earlier: &Message) -> bool {
     let responds = |message: &Message| message.get_msg_type() == MessageType::MsgAppendResponse;
-    let is_same_leader = (later.to, later.term) == (earlier.to, earlier.term);
+    let is_same_leader = later.to == earlier.to && later.term == earlier.term;
     responds(later)
         && responds(earlier)
         && is_same_leader

@@ -7,11 +7,10 @@
 use raft::eraftpb::{Message, MessageType};
 use rialto_protocol::types::{FrameHeader, Line, Nanos};
 
+use crate::codec::channel::Version;
 use crate::codec::{Body, Carried, Packet, Receiver, Seal, entry_of, heartbeat};
-use crate::node::Node;
-use crate::storage::{Control, FrameLog};
 use crate::udp::PEERS_MAX;
-use crate::{NodeId, PayloadMode, Transport};
+use crate::{Control, FrameLog, Node, NodeId, PayloadMode, Transport};
 
 /// How long a commit waits for the next frame to announce it. Followers and observers apply the
 /// last frame of a burst this much later than the leader.
@@ -19,123 +18,202 @@ const NOTICE_DELAY: Nanos = Nanos::from_micros(200);
 
 /// The context of a heartbeat that only announces a commit. Raft copies it into the response, which
 /// is not sent.
-pub(crate) const NOTICE: &[u8] = b"notice";
+pub(super) const NOTICE: &[u8] = b"notice";
+
+/// A commit that a follower has not been told of.
+#[derive(Clone, Copy, Debug)]
+struct Unannounced {
+    follower: NodeId,
+    /// The highest committed index that the follower has acknowledged.
+    commit: u64,
+}
 
 impl<L: FrameLog, C: Control> Node<L, C> {
-    /// Sends this leader's new frame, with an append for the followers that lack no other.
-    pub(crate) fn spread(&mut self, now: Nanos, index: u64, transport: &mut impl Transport) {
-        let Self { raft, codec, channels, buffer, settings, saved, flows, committed, .. } = self;
-        let log = &raft.store().log;
-        let header = log.header(index).expect("just stored");
-        let payload = Line::bytes(log.payload(index).expect("just stored"));
-        let is_multicast = settings.payload == PayloadMode::Multicast;
-        let is_version_2 = !is_multicast || channels.may_publish_version_2(now);
+    /// Sends this leader's new frame, with an append for the followers that lack no other. The
+    /// remaining followers get their append from [`Node::send_appends`].
+    pub(super) fn send_new_frame(
+        &mut self,
+        now: Nanos,
+        index: u64,
+        transport: &mut impl Transport,
+    ) {
+        let header = self.log().header(index).expect("just stored");
+        debug_assert!(self.is_leader());
+        debug_assert_eq!(u64::from(header.term), self.term(), "a new frame is of this term");
+
+        // A multicast must be in a version that all hosts read, and version 1 carries no append.
+        let is_multicast = self.settings.payload == PayloadMode::Multicast;
+        let is_version_2 = !is_multicast || self.channels.may_publish_version_2(now);
         let room = if is_version_2 { Carried::room(&header).min(PEERS_MAX) } else { 0 };
-        let (mut receivers, mut count) = ([Receiver::default(); PEERS_MAX], 0);
-        for flow in &mut flows.all {
-            if count < room
-                && channels.is_upgraded(flow.to.host)
-                && flow.take(now, &header, settings.payload, *committed)
+        let mut receivers = [Receiver::default(); PEERS_MAX];
+        let count = self.choose_receivers(now, &header, &mut receivers[..room]);
+        self.flows.published = index;
+
+        if count > 0 {
+            self.send_frame_with_append(&header, &mut receivers[..count], transport);
+        } else if is_multicast && header.payload_bytes > 0 {
+            let version = if is_version_2 { Version::Two } else { Version::One };
+            self.publish_frame(&header, version, transport);
+        }
+    }
+
+    /// Fills `receivers` with followers that are ready for this frame's append, and counts it as
+    /// sent to them. Returns their number.
+    fn choose_receivers(
+        &mut self,
+        now: Nanos,
+        header: &FrameHeader,
+        receivers: &mut [Receiver],
+    ) -> usize {
+        let mut count = 0;
+        for flow in &mut self.flows.all {
+            if count < receivers.len()
+                && self.channels.is_upgraded(flow.to.host)
+                && flow.is_ready_for(header, self.settings.payload, self.committed)
             {
+                flow.note_new_frame(now, header, self.settings.payload);
                 receivers[count] = flow.to.raft().to_le_bytes();
                 count += 1;
             }
         }
-        flows.published = index;
-        if count == 0 {
-            if is_multicast && !payload.is_empty() {
-                let body = Body::Frame { header, payload };
-                let packet = Packet { from: settings.id, to: None, body };
-                codec.encode_as(&packet, channels.seal(is_version_2), buffer);
-                transport.publish(buffer);
-            }
-            return;
-        }
+        count
+    }
+
+    /// Encodes a frame and its append once, and sends that message to all `receivers`.
+    fn send_frame_with_append(
+        &mut self,
+        header: &FrameHeader,
+        receivers: &mut [Receiver],
+        transport: &mut impl Transport,
+    ) {
         let node_of = |receiver: &Receiver| NodeId::from_raft(u64::from_le_bytes(*receiver));
-        let receivers = &mut receivers[..count];
         // Voters first, because the commit waits for them.
-        receivers.sort_unstable_by_key(|to| (!saved.members.voters.contains(&node_of(to)), *to));
-        let log_term = log.header(index - 1).map_or(log.base().1, |before| before.term).into();
-        let commit = raft.status().hs.commit;
-        let carried = Carried { header, payload, log_term, commit, receivers };
-        codec.encode_carried(settings.id, &carried, channels.seal(true), buffer);
+        let voters = &self.saved.members.voters;
+        receivers.sort_unstable_by_key(|to| (!voters.contains(&node_of(to)), *to));
+
+        let log = &self.raft.store().log;
+        let log_term = if let Some(previous) = log.header(header.index - 1) {
+            previous.term.into()
+        } else {
+            let (_, base_term) = log.base();
+            base_term.into()
+        };
+        let payload = Line::bytes(log.payload(header.index).expect("just stored"));
+        let commit = self.raft.status().hs.commit;
+        let carried = Carried { header: *header, payload, log_term, commit, receivers };
+        let seal = self.channels.seal(Version::Two);
+        self.codec.encode_carried(self.settings.id, &carried, seal, &mut self.buffer);
+
+        let is_multicast = self.settings.payload == PayloadMode::Multicast;
         if is_multicast {
-            transport.publish(buffer);
+            transport.publish(&self.buffer);
         }
         for NodeId { host, .. } in receivers.iter().map(node_of) {
-            channels.note_announced_commit(host, commit);
+            self.channels.note_announced_commit(host, commit);
             if !is_multicast {
-                transport.send(host, buffer);
+                transport.send(host, &self.buffer);
             }
         }
     }
 
-    pub(crate) fn send_raft(&mut self, mut message: Message, transport: &mut impl Transport) {
+    /// Multicasts a new frame without an append.
+    fn publish_frame(
+        &mut self,
+        header: &FrameHeader,
+        version: Version,
+        transport: &mut impl Transport,
+    ) {
+        let payload = self.raft.store().log.payload(header.index).expect("just stored");
+        let body = Body::Frame { header: *header, payload: Line::bytes(payload) };
+        let packet = Packet { from: self.settings.id, to: None, body };
+        self.codec.encode_as(&packet, self.channels.seal(version), &mut self.buffer);
+        transport.publish(&self.buffer);
+    }
+
+    /// Sends a message that Raft has made, unless this node's own messages replace it.
+    pub(super) fn send_raft(&mut self, message: Message, transport: &mut impl Transport) {
         let to = NodeId::from_raft(message.to);
         match message.get_msg_type() {
+            MessageType::MsgAppend => return self.send_raft_append(message, transport),
+            MessageType::MsgSnapshot => return self.send_log_base(message, transport),
+            // A commit notice gets no response.
+            MessageType::MsgHeartbeatResponse if message.context == NOTICE => return,
+            // This node never forwards proposals or reads to another leader.
+            MessageType::MsgPropose | MessageType::MsgReadIndex => return,
             MessageType::MsgRequestPreVote | MessageType::MsgRequestVote => {
-                self.elections += 1;
+                self.vote_requests += 1;
                 // The voter's clock then arrives before its vote.
                 self.request_report(to, transport);
             }
-            MessageType::MsgHeartbeatResponse if message.context == NOTICE => return,
-            MessageType::MsgAppend => {
-                let (base, _) = self.log().base();
-                if self.flows.of(to).is_some_and(|flow| flow.sent >= Some(base)) {
-                    return;
-                }
-                let mut entries = message.take_entries().into_vec();
-                for entry in &mut entries {
-                    // Raft's own entries have a placeholder instead of the frame's header.
-                    let Some(header) = self.log().header(entry.index) else { return };
-                    assert_eq!(u64::from(header.term), entry.term, "entry {}", entry.index);
-                    *entry = entry_of(&header);
-                    if header.payload_bytes > 0 {
-                        self.send_frame(to, &header, transport);
-                    }
-                }
-                let last = message.index + entries.len() as u64;
-                self.channels.note_announced_commit(to.host, message.commit.min(last));
-                message.set_entries(entries.into());
-            }
             MessageType::MsgHeartbeat => {
-                self.channels.note_announced_commit(to.host, message.commit)
+                self.channels.note_announced_commit(to.host, message.commit);
             }
-            MessageType::MsgSnapshot => return self.send_log_base(message, transport),
-            // This node never forwards proposals or reads to another leader.
-            MessageType::MsgPropose | MessageType::MsgReadIndex => return,
             _ => {}
         }
         self.send(to, Body::Raft(message), transport);
     }
 
-    /// A follower that has acknowledged committed frames and was not told of their commit, with the
-    /// index to tell it.
-    fn untold(&self) -> Option<(NodeId, u64)> {
+    /// Sends an append with which Raft searches for the end of a follower's log. Once that is
+    /// found, the follower's flow makes the appends, and those of Raft are dropped.
+    fn send_raft_append(&mut self, mut append: Message, transport: &mut impl Transport) {
+        let to = NodeId::from_raft(append.to);
+        let (base, _) = self.log().base();
+        if self.flows.of(to).is_some_and(|flow| flow.sent >= Some(base)) {
+            return;
+        }
+        let mut entries = append.take_entries().into_vec();
+        for entry in &mut entries {
+            // Raft's own entries have a placeholder instead of the frame's header.
+            let Some(header) = self.log().header(entry.index) else { return };
+            assert_eq!(u64::from(header.term), entry.term, "entry {}", entry.index);
+            *entry = entry_of(&header);
+            // The payload goes first, so that the follower need not hold the entry back.
+            if header.payload_bytes > 0 {
+                self.send_frame(to, &header, transport);
+            }
+        }
+        let last = append.index + entries.len() as u64;
+        self.channels.note_announced_commit(to.host, append.commit.min(last));
+        append.set_entries(entries.into());
+        self.send(to, Body::Raft(append), transport);
+    }
+
+    /// A follower that has acknowledged committed frames, and was not told of their commit.
+    fn next_unannounced(&self) -> Option<Unannounced> {
         let status = self.raft.status();
-        let followers = status.progress?.iter().filter(|(id, _)| **id != status.id);
-        followers
-            .map(|(id, other)| (NodeId::from_raft(*id), other.matched.min(status.hs.commit)))
-            .find(|(follower, commit)| *commit > self.channels.announced_commit(follower.host))
+        for (id, progress) in status.progress?.iter() {
+            let follower = NodeId::from_raft(*id);
+            let commit = progress.matched.min(status.hs.commit);
+            if *id != status.id && commit > self.channels.announced_commit(follower.host) {
+                return Some(Unannounced { follower, commit });
+            }
+        }
+        None
     }
 
     /// Starts the delay of a commit notice, or ends it if an append has announced the commit.
-    pub(crate) fn plan_notice(&mut self, now: Nanos) {
-        let due = self.notice_due.unwrap_or(now.after(NOTICE_DELAY));
-        self.notice_due = self.untold().map(|_| due);
+    pub(super) fn schedule_commit_notice(&mut self, now: Nanos) {
+        if self.next_unannounced().is_none() {
+            self.notice_due = None;
+        } else if self.notice_due.is_none() {
+            self.notice_due = Some(now.after(NOTICE_DELAY));
+        }
     }
 
     /// Sends the commit notices that are due. An earlier release gets a heartbeat instead.
-    pub(crate) fn announce_commit(&mut self, now: Nanos, transport: &mut impl Transport) {
-        if self.notice_due.take_if(|due| now >= *due).is_none() {
+    pub(super) fn send_commit_notices(&mut self, now: Nanos, transport: &mut impl Transport) {
+        if self.notice_due.is_none_or(|due| now < due) {
             return;
         }
-        while let Some((to, commit)) = self.untold() {
-            let notice = heartbeat((self.settings.id, to), self.term(), commit);
-            if self.channels.is_upgraded(to.host) {
-                self.channels.note_announced_commit(to.host, commit);
-                self.codec.encode_notice(notice, self.channels.seal(true), &mut self.buffer);
-                transport.send(to.host, &self.buffer);
+        self.notice_due = None;
+        // Both ways of sending record the announcement, so the loop ends.
+        while let Some(Unannounced { follower, commit }) = self.next_unannounced() {
+            let notice = heartbeat(self.settings.id, follower, self.term(), commit);
+            if self.channels.is_upgraded(follower.host) {
+                self.channels.note_announced_commit(follower.host, commit);
+                let seal = self.channels.seal(Version::Two);
+                self.codec.encode_notice(notice, seal, &mut self.buffer);
+                transport.send(follower.host, &self.buffer);
             } else {
                 self.send_raft(notice, transport);
             }
@@ -149,6 +227,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
     }
 
+    /// Sends a frame of the log to one node, without an append.
     pub(crate) fn send_frame(
         &mut self,
         to: NodeId,
@@ -175,12 +254,14 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.send_sealed(host, None, body, seal, transport);
     }
 
+    /// Sends a message to one incarnation of a host.
     pub(crate) fn send(&mut self, to: NodeId, body: Body<'_>, transport: &mut impl Transport) {
         let seal = self.channels.seal_for(to.host);
         self.send_sealed(to.host, Some(to), body, seal, transport);
     }
 
-    pub(crate) fn send_sealed(
+    /// Encodes a message in the version of `seal`, and sends it.
+    pub(super) fn send_sealed(
         &mut self,
         host: u32,
         to: Option<NodeId>,

@@ -5,7 +5,7 @@
 //! any time: within its term a leader's log only grows.
 
 use raft::eraftpb::{Message, MessageType};
-use raft::{ProgressState, Storage as _};
+use raft::{Progress, ProgressState, Storage as _};
 use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader, Nanos};
 
 use crate::codec::{Body, ENVELOPE_BYTES, MESSAGE_ENTRIES_MAX, entry_of};
@@ -16,10 +16,12 @@ use crate::replication::window::Window;
 use crate::storage::{Control, FrameLog};
 use crate::{NodeId, PayloadMode, Transport};
 
-/// Between two appends to a host, orders have the thread for this long.
+/// Pause between two appends to a host that catches up, in which the thread serves orders.
 const PAUSE: Nanos = Nanos::from_micros(50);
-/// No commit waits for a learner, so its frames gather for this long.
+/// No commit waits for a learner, so its frames are batched for this long.
 const LEARNER_PAUSE: Nanos = Nanos::from_millis(1);
+/// Pause after which an append is tried again, if its frames are still being read from the disk.
+const PREFETCH_PAUSE: Nanos = Nanos::from_millis(1);
 /// The least window of a host that commits wait for: its disk delays acknowledgements too.
 const QUORUM_BYTES: u64 = 1 << 20;
 /// The time after which a host that has missed the multicast is tested again.
@@ -28,32 +30,42 @@ const TEST_INTERVAL: Nanos = Nanos::SECOND;
 /// Whether a host gets payloads by multicast.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Multicast {
+    /// It does.
     Heard,
-    /// It gets its own copies, and is tested from this time on.
-    Missed(Nanos),
-    /// It got no copy of this frame. If it acknowledges that without a request, it hears.
-    Tested(u64),
+    /// It gets its own copies until a test shows that it receives the multicast.
+    Missed { next_test: Nanos },
+    /// It got no copy of this frame. It passes the test if it acknowledges the frame without
+    /// requesting it.
+    Tested { index: u64 },
 }
 
+/// The leader's stream of appends to one follower.
 #[derive(Debug)]
 pub(crate) struct Flow {
     pub(crate) to: NodeId,
-    /// The last frame that it was told of; `None` while Raft searches for the end of its log.
+    /// The last frame that an append has named; `None` while Raft searches for the end of the
+    /// follower's log.
     pub(crate) sent: Option<u64>,
+    /// The last frame that the follower has acknowledged.
     matched: u64,
     multicast: Multicast,
     window: Window,
     lag: Lag,
-    /// It gets an append even without new frames, which it rejects if the last ones were lost.
+    /// Whether the follower gets an append even without new frames. It rejects that append if the
+    /// last ones were lost.
     needs_append: bool,
-    /// No append leaves before this time; and whether one waits for it.
-    pause: (Nanos, bool),
+    /// No append leaves before this time.
+    paused_until: Nanos,
+    /// Whether an append waits for that time.
+    is_append_waiting: bool,
 }
 
 /// A leader's flows.
 #[derive(Debug, Default)]
 pub(crate) struct Flows {
+    /// The term in which the flows began.
     term: u64,
+    /// One for each other member, ordered by its id.
     pub(crate) all: Vec<Flow>,
     /// The last frame that was multicast.
     pub(crate) published: u64,
@@ -65,111 +77,256 @@ const fn bytes_of(header: &FrameHeader) -> u64 {
 }
 
 impl Flows {
+    /// The flow to `node`.
     pub(crate) fn of(&mut self, node: NodeId) -> Option<&mut Flow> {
         self.all.iter_mut().find(|flow| flow.to == node)
     }
 
+    /// When the next append that waits for the end of a pause is due.
     pub(crate) fn due(&self) -> Option<Nanos> {
-        self.all.iter().filter(|flow| flow.pause.1).map(|flow| flow.pause.0).min()
+        self.all.iter().filter(|flow| flow.is_append_waiting).map(|flow| flow.paused_until).min()
+    }
+
+    /// Makes an append due for all followers, so that they learn the commit index at once.
+    pub(crate) fn announce_commit(&mut self) {
+        for flow in &mut self.all {
+            flow.needs_append = true;
+            flow.paused_until = Nanos::ZERO;
+        }
     }
 }
 
 impl Flow {
-    const fn has_room(&self, committed: u64) -> bool {
-        self.window.has_room() || self.matched >= committed && self.window.in_flight < QUORUM_BYTES
+    fn new(to: NodeId, mode: PayloadMode) -> Self {
+        let multicast = match mode {
+            PayloadMode::Multicast => Multicast::Heard,
+            PayloadMode::Unicast => Multicast::Missed { next_test: Nanos::MAX },
+        };
+        Self {
+            to,
+            sent: None,
+            matched: 0,
+            multicast,
+            window: Window::default(),
+            lag: Lag::default(),
+            needs_append: false,
+            paused_until: Nanos::ZERO,
+            is_append_waiting: false,
+        }
     }
 
-    /// Takes a new frame that carries its own append, if the host is ready for it.
-    pub(crate) fn take(
-        &mut self,
-        now: Nanos,
+    /// Takes over Raft's record of the follower's acknowledgements.
+    fn update(&mut self, now: Nanos, progress: &Progress, committed: u64) {
+        let matched = progress.matched;
+        self.matched = matched;
+        self.sent = if progress.state == ProgressState::Replicate {
+            self.sent.max(Some(matched))
+        } else {
+            None
+        };
+        self.window.acknowledge(now, matched);
+        // A follower with an empty log has not caught up, even if nothing is committed yet.
+        self.lag.note(now, matched, committed.max(1));
+        if matches!(self.multicast, Multicast::Tested { index } if index <= matched) {
+            self.multicast = Multicast::Heard;
+        }
+    }
+
+    /// Whether flow control allows another append.
+    const fn has_room(&self, committed: u64) -> bool {
+        let may_decide_next_commit = self.matched >= committed;
+        self.window.has_room() || (may_decide_next_commit && self.window.in_flight < QUORUM_BYTES)
+    }
+
+    /// Whether the follower can take a new frame that carries its own append.
+    pub(crate) fn is_ready_for(
+        &self,
         header: &FrameHeader,
         mode: PayloadMode,
         committed: u64,
     ) -> bool {
-        let is_unicast = mode == PayloadMode::Unicast;
-        let is_ready = self.sent == Some(header.index - 1)
-            && if is_unicast {
-                self.has_room(committed)
-            } else {
-                self.multicast == Multicast::Heard
-            };
-        if is_ready {
-            self.sent = Some(header.index);
-            if is_unicast {
-                self.window.add(now, header.index, bytes_of(header));
-            }
+        let is_next = self.sent == Some(header.index - 1);
+        match mode {
+            PayloadMode::Unicast => is_next && self.has_room(committed),
+            PayloadMode::Multicast => is_next && self.multicast == Multicast::Heard,
         }
-        is_ready
     }
 
-    /// The host has answered a heartbeat. The last appends or their responses may be lost.
+    /// Records that the follower is sent a new frame that carries its own append.
+    pub(crate) fn note_new_frame(&mut self, now: Nanos, header: &FrameHeader, mode: PayloadMode) {
+        debug_assert_eq!(self.sent, Some(header.index - 1), "appends leave no gap");
+        self.sent = Some(header.index);
+        if mode == PayloadMode::Unicast {
+            self.window.add(now, header.index, bytes_of(header));
+        }
+    }
+
+    /// The follower has answered a heartbeat. The last appends or their responses may be lost.
     pub(crate) fn note_heartbeat(&mut self) {
         self.needs_append = self.sent > Some(self.matched);
     }
 
-    /// The host must learn the commit index at once.
-    pub(crate) const fn announce(&mut self) {
-        (self.needs_append, self.pause.0) = (true, Nanos::ZERO);
-    }
-
-    /// The host has rejected an append.
+    /// The follower has rejected an append.
     pub(crate) fn restart(&mut self) {
         self.sent = None;
         self.window.lose();
-        if !matches!(self.multicast, Multicast::Missed(_)) {
-            self.multicast = Multicast::Missed(Nanos::ZERO);
+        if !matches!(self.multicast, Multicast::Missed { .. }) {
+            self.multicast = Multicast::Missed { next_test: Nanos::ZERO };
         }
     }
 
-    /// The host has asked for payloads.
+    /// The follower has asked for payloads.
     pub(crate) fn note_fetch(&mut self, now: Nanos) {
         match self.multicast {
             Multicast::Heard => self.restart(),
-            Multicast::Tested(_) => self.multicast = Multicast::Missed(now.after(TEST_INTERVAL)),
-            Multicast::Missed(_) => {}
+            Multicast::Tested { .. } => {
+                self.multicast = Multicast::Missed { next_test: now.after(TEST_INTERVAL) };
+            }
+            Multicast::Missed { .. } => {}
         }
+    }
+
+    /// Lets the next append wait until this time.
+    const fn wait_until(&mut self, time: Nanos) {
+        self.paused_until = time;
+        self.is_append_waiting = true;
     }
 }
 
 impl<L: FrameLog, C: Control> Node<L, C> {
     /// Brings the flows up to date with Raft's members and their acknowledgements.
     pub(crate) fn track_flows(&mut self, now: Nanos) {
-        let (status, Flows { term, all, .. }) = (self.raft.status(), &mut self.flows);
-        let Some(members) = status.progress else { return all.clear() };
-        let is_same_term = std::mem::replace(term, status.hs.term) == status.hs.term;
-        all.retain(|flow| is_same_term && members.get(flow.to.raft()).is_some());
-        for (id, progress) in members.iter().filter(|(id, _)| **id != status.id) {
-            let (to, matched) = (NodeId::from_raft(*id), progress.matched);
-            let at = all.binary_search_by_key(&to, |flow| flow.to).unwrap_or_else(|at| {
-                let multicast = match self.settings.payload {
-                    PayloadMode::Multicast => Multicast::Heard,
-                    PayloadMode::Unicast => Multicast::Missed(Nanos::MAX),
-                };
-                let (sent, window, lag, needs_append, pause) = Default::default();
-                all.insert(
-                    at,
-                    Flow { to, sent, matched, multicast, window, lag, needs_append, pause },
-                );
-                at
-            });
-            let flow = &mut all[at];
-            flow.matched = matched;
-            flow.sent =
-                flow.sent.max(Some(matched)).filter(|_| progress.state == ProgressState::Replicate);
-            flow.window.acknowledge(now, matched);
-            flow.lag.note(now, matched, self.committed.max(1));
-            if matches!(flow.multicast, Multicast::Tested(index) if index <= matched) {
-                flow.multicast = Multicast::Heard;
-            }
+        let status = self.raft.status();
+        let flows = &mut self.flows.all;
+        // Only a leader has them.
+        let Some(members) = status.progress else {
+            flows.clear();
+            return;
+        };
+        if self.flows.term != status.hs.term {
+            self.flows.term = status.hs.term;
+            flows.clear();
         }
+        flows.retain(|flow| members.get(flow.to.raft()).is_some());
+        for (id, progress) in members.iter() {
+            if *id == status.id {
+                continue;
+            }
+            let to = NodeId::from_raft(*id);
+            let at = match flows.binary_search_by_key(&to, |flow| flow.to) {
+                Ok(at) => at,
+                Err(at) => {
+                    flows.insert(at, Flow::new(to, self.settings.payload));
+                    at
+                }
+            };
+            flows[at].update(now, progress, self.committed);
+        }
+    }
+
+    /// Sends each follower its next append, if it lacks frames and its window has room.
+    pub(crate) fn send_appends(&mut self, now: Nanos, transport: &mut impl Transport) {
+        // The flows are taken out meanwhile, because sending borrows the whole node.
+        let mut flows = std::mem::take(&mut self.flows.all);
+        for flow in &mut flows {
+            self.send_append_if_due(now, flow, transport);
+        }
+        self.flows.all = flows;
+    }
+
+    fn send_append_if_due(&mut self, now: Nanos, flow: &mut Flow, transport: &mut impl Transport) {
+        flow.is_append_waiting = false;
+        let Some(previous) = flow.sent else { return };
+        let log_end = self.log().chain().index;
+        let limit = if flow.has_room(self.committed) {
+            log_end.min(previous + MESSAGE_ENTRIES_MAX as u64)
+        } else {
+            previous
+        };
+        if limit == previous && !flow.needs_append {
+            return;
+        }
+        if now < flow.paused_until {
+            flow.is_append_waiting = true;
+            return;
+        }
+        if !self.log().prefetch(previous..=limit) {
+            flow.wait_until(now.after(PREFETCH_PAUSE));
+            return;
+        }
+
+        let Some(last) = self.send_append(now, flow, previous, limit, transport) else { return };
+        flow.sent = Some(last);
+        flow.needs_append = false;
+        if last < log_end {
+            flow.wait_until(now.after(PAUSE));
+        } else if self.saved.members.learners.contains(&flow.to) {
+            flow.paused_until = now.after(LEARNER_PAUSE);
+        } else {
+            flow.paused_until = now;
+        }
+    }
+
+    /// Sends an append of the frames after `previous`, at most up to `limit`, and returns the index
+    /// of its last frame. `None` if the log no longer has them.
+    fn send_append(
+        &mut self,
+        now: Nanos,
+        flow: &mut Flow,
+        previous: u64,
+        limit: u64,
+        transport: &mut impl Transport,
+    ) -> Option<u64> {
+        let log_term = self.raft.store().term(previous).ok()?;
+        let mut entries = Vec::new();
+        let mut bytes = ENVELOPE_BYTES as u64;
+        let mut last = previous;
+        // The payloads go first, so that the follower need not hold their entries back.
+        while last < limit && bytes < flow.window.append_bytes() {
+            last += 1;
+            let header = self.log().header(last)?;
+            match flow.multicast {
+                _ if header.payload_bytes == 0 => {}
+                Multicast::Heard => {}
+                Multicast::Missed { next_test }
+                    if now >= next_test && last == self.flows.published =>
+                {
+                    flow.multicast = Multicast::Tested { index: last };
+                }
+                Multicast::Missed { .. } | Multicast::Tested { .. } => {
+                    self.send_frame(flow.to, &header, transport);
+                    bytes += bytes_of(&header);
+                }
+            }
+            entries.push(entry_of(&header));
+            bytes += FRAME_HEADER_BYTES as u64;
+        }
+        debug_assert!(entries.len() <= MESSAGE_ENTRIES_MAX);
+        if last > previous {
+            flow.window.add(now, last, bytes);
+        }
+
+        let hard_state = self.raft.status().hs;
+        let append = Message {
+            msg_type: MessageType::MsgAppend,
+            from: self.settings.id.raft(),
+            to: flow.to.raft(),
+            term: hard_state.term,
+            index: previous,
+            log_term,
+            commit: hard_state.commit,
+            entries: entries.into(),
+            ..Message::default()
+        };
+        self.channels.note_announced_commit(flow.to.host, hard_state.commit.min(last));
+        self.send(flow.to, Body::Raft(append), transport);
+        Some(last)
     }
 
     /// Whether a follower had all committed frames within the last election timeout. Only a leader
     /// knows this.
     pub(crate) fn has_caught_up(&self, follower: NodeId) -> bool {
-        let timing = &self.settings.timing;
-        let since = self.last_tick.since(Nanos(timing.tick.0 * timing.election_ticks as u64));
+        let since = self.last_tick.since(self.settings.timing.election_timeout());
         self.flows.all.iter().any(|flow| flow.to == follower && flow.lag.as_of >= Some(since))
     }
 
@@ -183,74 +340,14 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.flows.all.iter().find(lags).map(|flow| flow.to.host)
     }
 
-    /// Sends each follower its next append, if it lacks frames and its window has room.
-    pub(crate) fn push(&mut self, now: Nanos, transport: &mut impl Transport) {
-        let (mut all, last) = (std::mem::take(&mut self.flows.all), self.log().chain().index);
-        for flow in &mut all {
-            flow.pause.1 = false;
-            let Some(sent) = flow.sent else { continue };
-            let end = if flow.has_room(self.committed) {
-                last.min(sent + MESSAGE_ENTRIES_MAX as u64)
-            } else {
-                sent
-            };
-            if end == sent && !flow.needs_append {
-                continue;
-            }
-            if now < flow.pause.0 {
-                flow.pause.1 = true;
-            } else if !self.log().prefetch(sent..=end) {
-                flow.pause = (now.after(LEARNER_PAUSE), true);
-            } else if let Some(sent) = self.append_to(now, flow, (sent, end), transport) {
-                (flow.sent, flow.needs_append) = (Some(sent), false);
-                flow.pause = match (sent < last, self.saved.members.learners.contains(&flow.to)) {
-                    (true, _) => (now.after(PAUSE), true),
-                    (false, true) => (now.after(LEARNER_PAUSE), false),
-                    (false, false) => (now, false),
-                };
-            }
+    /// Frames of the log that the slowest voter has not acknowledged yet; 0 unless this node leads.
+    #[must_use]
+    pub fn slowest_behind(&self) -> u64 {
+        if !self.is_leader() {
+            return 0;
         }
-        self.flows.all = all;
-    }
-
-    /// Sends an append of the frames after `index`, at most up to `end`, and returns its last one.
-    /// `None` if the log no longer has them.
-    fn append_to(
-        &mut self,
-        now: Nanos,
-        flow: &mut Flow,
-        (index, end): (u64, u64),
-        transport: &mut impl Transport,
-    ) -> Option<u64> {
-        let log_term = self.raft.store().term(index).ok()?;
-        let (mut entries, mut bytes, mut last) = (Vec::new(), ENVELOPE_BYTES as u64, index);
-        while last < end && bytes < flow.window.append_bytes() {
-            last += 1;
-            let header = self.log().header(last)?;
-            match flow.multicast {
-                _ if header.payload_bytes == 0 => {}
-                Multicast::Heard => {}
-                Multicast::Missed(due) if now >= due && last == self.flows.published => {
-                    flow.multicast = Multicast::Tested(last);
-                }
-                _ => {
-                    self.send_frame(flow.to, &header, transport);
-                    bytes += bytes_of(&header);
-                }
-            }
-            entries.push(entry_of(&header));
-            bytes += FRAME_HEADER_BYTES as u64;
-        }
-        if last > index {
-            flow.window.add(now, last, bytes);
-        }
-        let (from, to, hard) = (self.settings.id.raft(), flow.to.raft(), self.raft.status().hs);
-        let (msg_type, term, commit) = (MessageType::MsgAppend, hard.term, hard.commit);
-        let mut append =
-            Message { msg_type, to, from, term, log_term, index, commit, ..Message::default() };
-        append.set_entries(entries.into());
-        self.channels.note_announced_commit(flow.to.host, commit.min(last));
-        self.send(flow.to, Body::Raft(append), transport);
-        Some(last)
+        let acknowledged = |id: &NodeId| self.progress(*id).map_or(0, |progress| progress.matched);
+        let slowest = self.saved.members.voters.iter().map(acknowledged).min();
+        slowest.map_or(0, |index| self.log().chain().index.saturating_sub(index))
     }
 }

@@ -25,25 +25,29 @@ pub(crate) struct HoldBack {
     spare: VecDeque<FrameHeader>,
 }
 
+/// The held entries, with the fields of the append that they will form.
 #[derive(Debug)]
 struct Run {
+    /// The leader and this node, as Raft identifies them.
     from: u64,
     to: u64,
+    /// The leader's term.
     term: u64,
     /// Index and term of the entry before the run, which is in the log.
-    previous: (u64, u64),
+    previous_index: u64,
+    previous_term: u64,
     entries: VecDeque<FrameHeader>,
+    /// The highest commit index in the appends of the run.
     commit: u64,
 }
 
 impl HoldBack {
     /// Whether a leader's append continues the held entries.
     pub(crate) fn is_continued_by(&self, append: &Message) -> bool {
-        let is_of = |run: &&Run| (run.from, run.term) == (append.from, append.term);
-        self.run.as_ref().filter(is_of).is_some_and(|run| run.spans(append.index))
+        self.run.as_ref().is_some_and(|run| run.has_leader_of(append) && run.spans(append.index))
     }
 
-    /// Handles a leader's append, whose entries are given apart from `message`. `has` returns
+    /// Handles a leader's append, whose entries are given apart from `message`. `is_in_log` returns
     /// whether the log has an entry with this index and term.
     ///
     /// The message is returned if it continues neither the log nor the held entries. Passed to
@@ -52,9 +56,15 @@ impl HoldBack {
         &mut self,
         message: Message,
         entries: &[FrameHeader],
-        has: impl Fn(u64, u64) -> bool,
+        is_in_log: impl Fn(u64, u64) -> bool,
     ) -> Option<Message> {
-        self.run.take_if(|run| (run.from, run.term) != (message.from, message.term));
+        // The codec has refused all other appends.
+        debug_assert!(entries.first().is_none_or(|first| first.index == message.index + 1));
+        debug_assert!(entries.len() <= MESSAGE_ENTRIES_MAX);
+
+        if self.run.as_ref().is_some_and(|run| !run.has_leader_of(&message)) {
+            self.run = None;
+        }
         if let Some(run) = self.run.as_mut().filter(|run| run.spans(message.index)) {
             let last = run.last();
             run.entries.extend(entries.iter().filter(|header| header.index > last));
@@ -62,13 +72,14 @@ impl HoldBack {
             run.commit = run.commit.max(message.commit);
             return None;
         }
-        if has(message.index, message.log_term) {
+        if is_in_log(message.index, message.log_term) {
             self.spare.extend(entries);
             self.run = Some(Run {
                 from: message.from,
                 to: message.to,
                 term: message.term,
-                previous: (message.index, message.log_term),
+                previous_index: message.index,
+                previous_term: message.log_term,
                 entries: std::mem::take(&mut self.spare),
                 commit: message.commit,
             });
@@ -78,29 +89,35 @@ impl HoldBack {
     }
 
     /// Returns the longest append of held entries whose payloads have all arrived; it can be
-    /// without entries. `has` is as in [`HoldBack::offer`]; `present` returns whether a frame's
-    /// payload can go into the log.
+    /// without entries. `is_in_log` is as in [`HoldBack::offer`]; `has_payload` returns whether a
+    /// frame's payload can go into the log.
     pub(crate) fn release(
         &mut self,
-        has: impl Fn(u64, u64) -> bool,
-        present: impl Fn(&FrameHeader) -> bool,
+        is_in_log: impl Fn(u64, u64) -> bool,
+        has_payload: impl Fn(&FrameHeader) -> bool,
     ) -> Option<Message> {
         let run = self.run.as_mut()?;
+        // A leader repeats entries whose acknowledgement it has not seen.
         while let Some(header) = run.entries.front()
-            && has(header.index, header.term.into())
+            && is_in_log(header.index, header.term.into())
         {
-            run.pass();
+            run.advance();
         }
-        let mut message = Message::default();
-        message.set_msg_type(MessageType::MsgAppend);
-        (message.from, message.to, message.term) = (run.from, run.to, run.term);
-        (message.index, message.log_term) = run.previous;
-        message.commit = run.commit;
+        let mut message = Message {
+            msg_type: MessageType::MsgAppend,
+            from: run.from,
+            to: run.to,
+            term: run.term,
+            index: run.previous_index,
+            log_term: run.previous_term,
+            commit: run.commit,
+            ..Message::default()
+        };
         while let Some(header) = run.entries.front()
-            && present(header)
+            && has_payload(header)
         {
             message.mut_entries().push(entry_of(header));
-            run.pass();
+            run.advance();
         }
         if let Some(ended) = self.run.take_if(|run| run.entries.is_empty()) {
             self.spare = ended.entries;
@@ -110,14 +127,16 @@ impl HoldBack {
 
     /// Drops entries of leaders of earlier terms.
     pub(crate) fn enter_term(&mut self, term: u64) {
-        self.run.take_if(|run| run.term < term);
+        if self.run.as_ref().is_some_and(|run| run.term < term) {
+            self.run = None;
+        }
     }
 
     /// Whether the frame with exactly this header is held back because its payload is missing.
     pub(crate) fn wants(&self, header: &FrameHeader) -> bool {
         let Some(run) = &self.run else { return false };
-        let behind = header.index.checked_sub(run.previous.0 + 1);
-        let held = behind.and_then(|at| run.entries.get(usize::try_from(at).ok()?));
+        let offset = header.index.checked_sub(run.previous_index + 1);
+        let held = offset.and_then(|at| run.entries.get(usize::try_from(at).ok()?));
         held == Some(header)
     }
 
@@ -134,17 +153,26 @@ impl HoldBack {
 }
 
 impl Run {
+    /// Whether `append` is of the same leader and term.
+    const fn has_leader_of(&self, append: &Message) -> bool {
+        self.from == append.from && self.term == append.term
+    }
+
+    /// Index of the last entry.
     fn last(&self) -> u64 {
-        self.entries.back().map_or(self.previous.0, |header| header.index)
+        self.entries.back().map_or(self.previous_index, |header| header.index)
     }
 
+    /// Whether an append that follows this index touches or overlaps the run.
     fn spans(&self, index: u64) -> bool {
-        (self.previous.0..=self.last()).contains(&index)
+        (self.previous_index..=self.last()).contains(&index)
     }
 
-    fn pass(&mut self) {
+    /// Removes the first entry, which is in the log or goes there now.
+    fn advance(&mut self) {
         if let Some(header) = self.entries.pop_front() {
-            self.previous = (header.index, header.term.into());
+            self.previous_index = header.index;
+            self.previous_term = header.term.into();
         }
     }
 }

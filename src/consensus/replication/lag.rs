@@ -3,22 +3,44 @@
 
 use rialto_protocol::types::Nanos;
 
+/// The lag of one host.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Lag {
-    /// The host has all that was committed by then.
+    /// The host has all frames that were committed by this time.
     pub(crate) as_of: Option<Nanos>,
-    /// A commit index that it has yet to reach, with its time.
-    goal: Option<(u64, Nanos)>,
+    goal: Option<Goal>,
+}
+
+/// A commit index that the host has yet to reach.
+#[derive(Clone, Copy, Debug)]
+struct Goal {
+    index: u64,
+    /// When this was the commit index.
+    time: Nanos,
 }
 
 impl Lag {
-    pub(crate) fn at(&self, now: Nanos) -> Nanos {
-        now.since(self.as_of.or(self.goal.map(|(_, time)| time)).unwrap_or(now))
+    /// The lag of a host that lacks no frame at the time `now`.
+    pub(crate) const fn none_at(now: Nanos) -> Self {
+        Self { as_of: Some(now), goal: Some(Goal { index: 0, time: now }) }
     }
 
-    pub(crate) fn note(&mut self, now: Nanos, has: u64, committed: u64) {
-        let reached = self.goal.take_if(|(index, _)| has >= *index).map(|(_, time)| time);
-        self.as_of = if has >= committed { Some(now) } else { reached.or(self.as_of) };
-        self.goal.get_or_insert((committed, now));
+    /// How far the host is behind at the time `now`.
+    pub(crate) fn at(&self, now: Nanos) -> Nanos {
+        let first_seen = self.goal.map(|goal| goal.time);
+        now.since(self.as_of.or(first_seen).unwrap_or(now))
+    }
+
+    /// Records that the host has the frames up to `reached`, while the commit index is `committed`.
+    pub(crate) fn note(&mut self, now: Nanos, reached: u64, committed: u64) {
+        if let Some(goal) = self.goal.take_if(|goal| reached >= goal.index) {
+            self.as_of = Some(goal.time);
+        }
+        if reached >= committed {
+            self.as_of = Some(now);
+        }
+        if self.goal.is_none() {
+            self.goal = Some(Goal { index: committed, time: now });
+        }
     }
 }

@@ -37,8 +37,11 @@ impl Pacer {
 
     /// Notes an answer. A duplicate counts too, because it shows that the queue moves.
     pub(crate) fn answered(&mut self, now: Nanos) {
-        self.gap = now.since(self.heard.max(self.asked)).max(Nanos(self.gap.0 / 8 * 7));
-        (self.heard, self.attempt) = (now, 0);
+        let waited = now.since(self.heard.max(self.asked));
+        let decayed = Nanos(self.gap.0 / 8 * 7);
+        self.gap = waited.max(decayed);
+        self.heard = now;
+        self.attempt = 0;
         if self.due > now {
             self.due = now.after(self.timeout());
         }
@@ -49,8 +52,10 @@ impl Pacer {
     /// to `backoff_max`.
     pub(crate) fn ask(&mut self, now: Nanos, missing: u64, backoff_max: Nanos) -> u64 {
         let backoff = Nanos(self.timeout().0.saturating_mul(2_u64.saturating_pow(self.attempt)));
-        (self.asked, self.due) = (now, now.after(backoff.min(backoff_max).max(self.timeout())));
+        self.asked = now;
+        self.due = now.after(backoff.min(backoff_max).max(self.timeout()));
         self.attempt = self.attempt.saturating_add(1);
-        if self.attempt == 1 { missing } else { missing & missing.wrapping_neg() }
+        let lowest_bit = missing & missing.wrapping_neg();
+        if self.attempt == 1 { missing } else { lowest_bit }
     }
 }

@@ -4,8 +4,9 @@
 
 use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader, Nanos};
 
-use crate::codec::Fetch;
+use crate::codec::{Body, Fetch};
 use crate::replication::pacer::Pacer;
+use crate::{Control, FrameLog, Node, NodeId, Transport};
 
 /// Maximum size of the frames in the answer to one request.
 pub(crate) const FETCH_BYTES_MAX: usize = 1 << 20;
@@ -35,7 +36,7 @@ pub(crate) struct Repair {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Request {
     /// 0 is the leader, `n` the `n`-th other member. The number wraps around.
-    pub(crate) whom: u32,
+    pub(crate) source: u32,
     /// The requested frames.
     pub(crate) fetch: Fetch,
 }
@@ -62,7 +63,8 @@ impl Repair {
     ) -> Option<Request> {
         let mut held = held.skip_while(|(_, is_missing)| !is_missing).peekable();
         let Some(first) = held.peek().map(|(header, _)| header.index) else {
-            (self.pacer, self.last) = (None, None);
+            self.pacer = None;
+            self.last = None;
             return None;
         };
         let Patience { delay, timeout } = self.timeouts;
@@ -77,7 +79,12 @@ impl Repair {
         } else if now < pacer.due {
             return None;
         }
-        let (mut wanted, mut asked_bytes, mut bytes, mut last) = (0_u64, 0, 0, first);
+
+        let mut wanted = 0_u64;
+        let mut last = first;
+        // The size of the answer, and that of the answer with the staged frames in between.
+        let mut asked_bytes = 0;
+        let mut bytes = 0;
         let in_reach = |header: &FrameHeader| header.index < first + u64::from(u64::BITS);
         for (header, is_missing) in held.take_while(|(header, _)| in_reach(header)) {
             let size = FRAME_HEADER_BYTES + header.payload_bytes as usize;
@@ -93,13 +100,15 @@ impl Repair {
             last = header.index;
         }
         self.last = Some(last);
-        let whom = if pacer.attempt.is_multiple_of(2) { 0 } else { pacer.attempt.div_ceil(2) };
+
+        // Every second attempt goes to the leader.
+        let source = if pacer.attempt.is_multiple_of(2) { 0 } else { pacer.attempt.div_ceil(2) };
         let wanted = pacer.ask(now, wanted, Nanos(timeout.0 << DOUBLINGS_MAX));
-        Some(Request { whom, fetch: Fetch { index: first, wanted } })
+        Some(Request { source, fetch: Fetch { index: first, wanted } })
     }
 
     /// Notes that the frame with this index has arrived.
-    pub(crate) fn arrived(&mut self, now: Nanos, index: u64) {
+    pub(crate) fn note_arrival(&mut self, now: Nanos, index: u64) {
         if let Some(pacer) = self.pacer.as_mut().filter(|_| Some(index) <= self.last) {
             pacer.answered(now);
         }
@@ -109,6 +118,55 @@ impl Repair {
     #[must_use]
     pub(crate) fn due(&self) -> Option<Nanos> {
         self.pacer.map(|pacer| pacer.due)
+    }
+}
+
+impl<L: FrameLog, C: Control> Node<L, C> {
+    /// Requests the payloads that held entries lack, if a request is due.
+    pub(crate) fn request_missing_payloads(&mut self, now: Nanos, transport: &mut impl Transport) {
+        // A missing payload may be among the unread messages.
+        if self.repair.due().is_some() && transport.has_unread() {
+            return;
+        }
+        let held = self.held.held().map(|header| (header, !self.staging.holds(header)));
+        let Some(request) = self.repair.poll(now, held, self.staging.bytes_max()) else { return };
+        let Some(leader) = self.held.leader().map(NodeId::from_raft) else { return };
+        self.counters.fetches += 1;
+        let others: Vec<_> =
+            self.saved.members.all().filter(|id| *id != self.settings.id).collect();
+        let source = match request.source.checked_sub(1) {
+            Some(other) if !others.is_empty() => others[other as usize % others.len()],
+            _ => leader,
+        };
+        self.send(source, Body::Fetch(request.fetch), transport);
+    }
+
+    /// Sends requested frames: committed ones, and as the leader also uncommitted ones. The size of
+    /// the answer is limited, whatever was requested.
+    pub(crate) fn send_requested_frames(
+        &mut self,
+        to: NodeId,
+        fetch: Fetch,
+        transport: &mut impl Transport,
+    ) {
+        let last = if self.is_leader() { self.log().chain().index } else { self.committed };
+        // If the frames must be read from the disk first, the other node repeats its request.
+        if !self.log().prefetch(fetch.index..=fetch.index.saturating_add(u64::BITS.into())) {
+            return;
+        }
+        let mut bytes = 0;
+        for bit in (0..u64::from(u64::BITS)).filter(|bit| fetch.wanted >> bit & 1 == 1) {
+            let Some(index) = fetch.index.checked_add(bit).filter(|index| *index <= last) else {
+                return;
+            };
+            let Some(header) = self.log().header(index) else { return };
+            bytes += FRAME_HEADER_BYTES + header.payload_bytes as usize;
+            if bytes > FETCH_BYTES_MAX && bit != 0 {
+                return;
+            }
+            self.send_frame(to, &header, transport);
+            self.counters.frames_served += 1;
+        }
     }
 }
 
@@ -130,7 +188,7 @@ mod tests {
     fn request(repair: &mut Repair, now: u64, missing: &[FrameHeader]) -> Option<(u32, u64, u64)> {
         let missing = missing.iter().map(|header| (header, true));
         let request = repair.poll(Nanos(now), missing, 64 << 20)?;
-        Some((request.whom, request.fetch.index, request.fetch.wanted))
+        Some((request.source, request.fetch.index, request.fetch.wanted))
     }
 
     #[test]
@@ -167,9 +225,9 @@ mod tests {
         request(&mut repair, 0, &frames);
         let (mut now, mut asked) = (10, Vec::new());
         for _ in 0..6 {
-            let (whom, ..) = request(&mut repair, now, &frames).unwrap();
+            let (source, ..) = request(&mut repair, now, &frames).unwrap();
             let due = repair.due().unwrap().0;
-            asked.push((whom, due - now));
+            asked.push((source, due - now));
             assert_eq!(request(&mut repair, due - 1, &frames), None);
             now = due;
         }
@@ -187,7 +245,7 @@ mod tests {
             }
             if let Some(&index) = queue.get(sent).filter(|_| now % 500 == 0) {
                 sent += 1;
-                repair.arrived(Nanos(now), index);
+                repair.note_arrival(Nanos(now), index);
                 missing.retain(|header| header.index != index);
             }
             assert!(queue.len() < 330, "{} frames were requested", queue.len());

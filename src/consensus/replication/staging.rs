@@ -14,10 +14,18 @@ const SPARE_MAX: usize = 64;
 #[derive(Debug)]
 pub(crate) struct Staging {
     /// Frames come and go near the ends, where a queue is fast and allocates nothing.
-    frames: VecDeque<(FrameHeader, Vec<Line>)>,
+    frames: VecDeque<Staged>,
+    /// Payload buffers to use again.
     spare: Vec<Vec<Line>>,
     bytes: usize,
     bytes_max: usize,
+}
+
+/// A frame that waits for its entry.
+#[derive(Debug)]
+struct Staged {
+    header: FrameHeader,
+    payload: Vec<Line>,
 }
 
 impl Staging {
@@ -30,8 +38,10 @@ impl Staging {
     /// A buffer for a payload, with any contents.
     pub(crate) fn buffer(&mut self) -> Vec<Line> {
         // Frames that stay for long must not keep the large buffers of others.
-        let passes_soon = self.frames.len() < SPARE_MAX;
-        self.spare.pop_if(|_| passes_soon).unwrap_or_default()
+        if self.frames.len() >= SPARE_MAX {
+            return Vec::new();
+        }
+        self.spare.pop().unwrap_or_default()
     }
 
     /// Takes a buffer back.
@@ -43,14 +53,17 @@ impl Staging {
 
     /// Stores a frame with verified checksums. `log_end` is the current end of the log.
     pub(crate) fn insert(&mut self, header: FrameHeader, payload: Vec<Line>, log_end: Position) {
+        debug_assert_eq!(size_of_val(payload.as_slice()), header.payload_bytes as usize);
+        debug_assert!(self.bytes <= self.bytes_max);
+
         let size = bytes_of(&header);
         if self.find(&header).is_ok() || size > self.bytes_max {
             return;
         }
         while self.bytes + size > self.bytes_max {
-            if self.frames.front().is_some_and(|(first, _)| first.start < log_end) {
+            if self.frames.front().is_some_and(|first| first.header.start < log_end) {
                 self.remove(0);
-            } else if self.frames.back().is_some_and(|(last, _)| key(last) > key(&header)) {
+            } else if self.frames.back().is_some_and(|last| key(&last.header) > key(&header)) {
                 self.remove(self.frames.len() - 1);
             } else {
                 return; // The new frame is the farthest one.
@@ -58,7 +71,7 @@ impl Staging {
         }
         self.bytes += size;
         let (Ok(at) | Err(at)) = self.find(&header);
-        self.frames.insert(at, (header, payload));
+        self.frames.insert(at, Staged { header, payload });
     }
 
     /// Whether the frame with exactly this header is here, or needs no payload.
@@ -76,8 +89,8 @@ impl Staging {
     }
 
     /// Drops all frames before `position`, up to which the log is committed.
-    pub(crate) fn pass(&mut self, position: Position) {
-        while self.frames.front().is_some_and(|(first, _)| first.start < position) {
+    pub(crate) fn drop_before(&mut self, position: Position) {
+        while self.frames.front().is_some_and(|first| first.header.start < position) {
             self.remove(0);
         }
     }
@@ -94,16 +107,18 @@ impl Staging {
         self.bytes_max
     }
 
+    /// The place of the frame with this position and term, or the place at which to insert it.
     fn find(&self, header: &FrameHeader) -> Result<usize, usize> {
-        self.frames.binary_search_by_key(&key(header), |(held, _)| key(held))
+        self.frames.binary_search_by_key(&key(header), |staged| key(&staged.header))
     }
 
+    /// The place of the frame with exactly this header.
     fn place_of(&self, header: &FrameHeader) -> Option<usize> {
-        self.find(header).ok().filter(|at| self.frames[*at].0 == *header)
+        self.find(header).ok().filter(|at| self.frames[*at].header == *header)
     }
 
     fn remove(&mut self, at: usize) -> Option<Vec<Line>> {
-        let (header, payload) = self.frames.remove(at)?;
+        let Staged { header, payload } = self.frames.remove(at)?;
         self.bytes -= bytes_of(&header);
         Some(payload)
     }
@@ -175,7 +190,7 @@ mod tests {
         for header in &frames {
             staging.insert(*header, vec![Line::ZERO], Position::FIRST);
         }
-        staging.pass(frames[2].start);
+        staging.drop_before(frames[2].start);
         assert_eq!(staged(&frames, &staging), [3]);
     }
 }

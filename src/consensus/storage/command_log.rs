@@ -20,8 +20,10 @@ pub const UNSYNCED_BYTES_MAX: u64 = 16 << 20;
 /// A replicated command log.
 #[derive(Debug)]
 pub struct CommandLog {
+    /// Copies of old frames, for hosts that catch up.
     old: ReadAhead,
     log: IndexedWriter,
+    /// Index of the last committed frame.
     committed: u64,
     /// The syncer; `None` if an append counts as stored once it is in memory.
     disk: Option<Disk>,
@@ -29,14 +31,28 @@ pub struct CommandLog {
     spare: Option<Syncer>,
 }
 
+/// The thread that makes frames durable, and its progress.
 #[derive(Debug)]
 struct Disk {
     syncer: Syncer,
-    /// Index and end position of the last durable frame.
-    synced: (u64, Position),
-    /// Index and end position of the last frame in the range that is being synced, unless it was
-    /// cut in the meantime.
-    syncing: (u64, Position),
+    /// The last durable frame.
+    synced: FrameEnd,
+    /// The last frame in the range that is being synced, unless it was cut in the meantime.
+    syncing: FrameEnd,
+}
+
+/// The end of a frame in the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct FrameEnd {
+    index: u64,
+    position: Position,
+}
+
+impl FrameEnd {
+    /// The end of the last frame in `chain`.
+    const fn of(chain: &FrameChain) -> Self {
+        Self { index: chain.index, position: chain.end }
+    }
 }
 
 impl CommandLog {
@@ -58,7 +74,7 @@ impl CommandLog {
                 // The existing log must be durable from the start, whatever durability the last
                 // start had.
                 log.sync()?;
-                let end = (log.chain().index, log.chain().end);
+                let end = FrameEnd::of(log.chain());
                 (Some(Disk { syncer, synced: end, syncing: end }), None)
             }
         };
@@ -113,11 +129,15 @@ impl CommandLog {
     /// An earlier sync has failed.
     #[doc(hidden)]
     pub fn sync_from(&mut self, durable: Option<Position>) -> Result<Durability, StoreError> {
-        self.spare.as_mut().and_then(Syncer::poll).transpose()?;
+        if let Some(result) = self.spare.as_mut().and_then(Syncer::poll) {
+            result?;
+        }
         if let Some(from) = durable.map(|durable| durable.max(self.log.beginning().end)) {
             let is_near = from.plus(UNSYNCED_BYTES_MAX / 2) > self.log.chain().end;
             if let Some(syncer) = self.spare.take_if(|syncer| is_near && !syncer.is_busy()) {
-                self.disk = Some(Disk { syncer, synced: (0, from), syncing: (0, from) });
+                // No frame counts as persisted until the first sync has ended.
+                let start = FrameEnd { index: 0, position: from };
+                self.disk = Some(Disk { syncer, synced: start, syncing: start });
             }
         } else if let Some(disk) = self.disk.take() {
             self.spare = Some(disk.syncer);
@@ -131,7 +151,7 @@ impl CommandLog {
     #[must_use]
     pub fn committed_and_durable(&self) -> Position {
         let committed = self.writer().committed();
-        self.disk.as_ref().map_or(committed, |disk| committed.min(disk.synced.1))
+        self.disk.as_ref().map_or(committed, |disk| committed.min(disk.synced.position))
     }
 }
 
@@ -169,8 +189,9 @@ impl FrameLog for CommandLog {
 
     fn append(&mut self, header: &FrameHeader, payload: &[Line]) -> Result<(), StoreFailure> {
         if let Some(disk) = &mut self.disk {
+            // Back pressure: a start assumes that a power loss has harmed no more than this.
             let end = header.start.plus(FRAME_BYTES_MAX);
-            if end.0 > disk.synced.1.0 + UNSYNCED_BYTES_MAX {
+            if end.0 > disk.synced.position.0 + UNSYNCED_BYTES_MAX {
                 disk.wait(self.log.chain())?;
             }
         }
@@ -185,7 +206,7 @@ impl FrameLog for CommandLog {
         // the cut has blanked them.
         disk.syncer.wait()?;
         self.log.cut(last, Durability::Disk)?;
-        let end = (last, self.log.chain().end);
+        let end = FrameEnd { index: last, position: self.log.chain().end };
         disk.synced = disk.syncing.min(end);
         disk.syncing = disk.synced;
         Ok(())
@@ -197,11 +218,14 @@ impl FrameLog for CommandLog {
     }
 
     fn sync(&mut self) -> Result<(), StoreFailure> {
-        Ok(self.disk.as_mut().map_or(Ok(()), |disk| disk.sync(self.log.chain()))?)
+        if let Some(disk) = &mut self.disk {
+            disk.sync(self.log.chain())?;
+        }
+        Ok(())
     }
 
     fn synced(&self) -> u64 {
-        self.disk.as_ref().map_or(self.log.chain().index, |disk| disk.synced.0)
+        self.disk.as_ref().map_or(self.log.chain().index, |disk| disk.synced.index)
     }
 }
 
@@ -212,15 +236,16 @@ impl Disk {
             result?;
             self.synced = self.syncing;
         }
-        if !self.syncer.is_busy() && self.synced.0 < chain.index {
-            self.syncing = (chain.index, chain.end);
-            self.syncer.begin(self.synced.1..chain.end);
+        if !self.syncer.is_busy() && self.synced.index < chain.index {
+            self.syncing = FrameEnd::of(chain);
+            self.syncer.begin(self.synced.position..chain.end);
         }
         Ok(())
     }
 
     /// Waits until all appended frames are durable.
     fn wait(&mut self, chain: &FrameChain) -> Result<(), StoreError> {
+        // First the sync that is under way, then one for the frames appended since it began.
         self.syncer.wait()?;
         self.synced = self.syncing;
         self.sync(chain)?;
@@ -334,7 +359,7 @@ mod tests {
         let mut log = scratch.open(Durability::Disk);
         while log.chain().end.0 < 2 * UNSYNCED_BYTES_MAX {
             append(&mut log, 1, 1_000);
-            let behind = log.chain().end.0 - log.disk.as_ref().unwrap().synced.1.0;
+            let behind = log.chain().end.0 - log.disk.as_ref().unwrap().synced.position.0;
             assert!(behind <= UNSYNCED_BYTES_MAX, "{behind} bytes");
         }
     }

@@ -16,7 +16,9 @@ pub(crate) const ENTRY_BYTES: u64 = FRAME_HEADER_BYTES as u64 + 16;
 pub(crate) struct LogStorage<L> {
     pub(crate) log: L,
     pub(crate) images: Box<dyn Images>,
-    initial: (HardState, ConfState),
+    /// The state with which Raft starts.
+    initial: RaftState,
+    /// Frames that were committed after this index may have been committed ahead of the disk.
     committed_at_start: u64,
 }
 
@@ -37,7 +39,7 @@ impl<L: FrameLog> LogStorage<L> {
             committed_at_start: log.committed(),
             log,
             images,
-            initial: (hard, control.members.to_raft()),
+            initial: RaftState { hard_state: hard, conf_state: control.members.to_raft() },
         }
     }
 }
@@ -76,7 +78,8 @@ pub(crate) fn is_change<L: FrameLog>(log: &L, index: u64) -> bool {
 pub(crate) fn snapshot_at(index: u64, term: u64, members: ConfState) -> Snapshot {
     let mut snapshot = Snapshot::default();
     let metadata = snapshot.mut_metadata();
-    (metadata.index, metadata.term) = (index, term);
+    metadata.index = index;
+    metadata.term = term;
     metadata.set_conf_state(members);
     snapshot
 }
@@ -84,15 +87,14 @@ pub(crate) fn snapshot_at(index: u64, term: u64, members: ConfState) -> Snapshot
 impl<L: FrameLog> LogStorage<L> {
     /// The error for a missing frame: compacted if it was deleted in the meantime, unavailable
     /// otherwise.
-    fn lacks(&self, index: u64) -> StorageError {
+    fn missing_frame_error(&self, index: u64) -> StorageError {
         if index <= self.log.base().0 { StorageError::Compacted } else { StorageError::Unavailable }
     }
 }
 
 impl<L: FrameLog> Storage for LogStorage<L> {
     fn initial_state(&self) -> raft::Result<RaftState> {
-        let (hard_state, conf_state) = self.initial.clone();
-        Ok(RaftState { hard_state, conf_state })
+        Ok(self.initial.clone())
     }
 
     fn entries(
@@ -114,21 +116,24 @@ impl<L: FrameLog> Storage for LogStorage<L> {
         }
         let mut entries = Vec::new();
         for index in low..high {
-            entries.push(match self.log.header(index).ok_or_else(|| self.lacks(low)) {
-                Ok(header) => entry_with(&header, PLACEHOLDER.into()),
-                // Damaged. Raft would panic at any other answer.
-                Err(StorageError::Unavailable) if context.can_async() => {
-                    return Err(StorageError::LogTemporarilyUnavailable.into());
-                }
-                // A leader has committed it ahead of its disk, so it changes no membership. Raft
-                // wants to know no more of an entry that it does not send.
-                Err(StorageError::Unavailable)
-                    if (self.committed_at_start + 1..=self.log.committed()).contains(&index) =>
-                {
-                    Entry { index, data: PLACEHOLDER.into(), ..Entry::default() }
-                }
-                Err(lacking) => return Err(lacking.into()),
-            });
+            entries.push(
+                match self.log.header(index).ok_or_else(|| self.missing_frame_error(low)) {
+                    Ok(header) => entry_with(&header, PLACEHOLDER.into()),
+                    // Damaged. Raft would panic at any other answer.
+                    Err(StorageError::Unavailable) if context.can_async() => {
+                        return Err(StorageError::LogTemporarilyUnavailable.into());
+                    }
+                    // A leader has committed it ahead of its disk, so it changes no membership. Raft
+                    // wants to know no more of an entry that it does not send.
+                    Err(StorageError::Unavailable)
+                        if (self.committed_at_start + 1..=self.log.committed())
+                            .contains(&index) =>
+                    {
+                        Entry { index, data: PLACEHOLDER.into(), ..Entry::default() }
+                    }
+                    Err(error) => return Err(error.into()),
+                },
+            );
         }
         Ok(entries)
     }
@@ -141,7 +146,7 @@ impl<L: FrameLog> Storage for LogStorage<L> {
         if index == base {
             return Ok(base_term.into());
         }
-        let header = self.log.header(index).ok_or_else(|| self.lacks(index))?;
+        let header = self.log.header(index).ok_or_else(|| self.missing_frame_error(index))?;
         Ok(header.term.into())
     }
 

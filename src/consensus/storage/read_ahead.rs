@@ -26,11 +26,19 @@ const DAMAGE_PAUSE: Duration = Duration::from_millis(20);
 
 #[derive(Debug)]
 pub(crate) struct ReadAhead {
-    /// With the numbers of the chunks that it has to read.
-    worker: RefCell<(Worker<Chunk>, Vec<u64>)>,
+    requests: RefCell<Requests>,
+    /// The chunks that were read, newest first.
     chunks: VecDeque<Chunk>,
+    /// Whether an old frame was wanted since the last call of [`ReadAhead::collect`].
     is_wanted: Cell<bool>,
     wanted_at: Nanos,
+}
+
+/// The thread, and the numbers of the chunks that it has yet to return.
+#[derive(Debug)]
+struct Requests {
+    worker: Worker<Chunk>,
+    pending: Vec<u64>,
 }
 
 #[derive(Debug, Default)]
@@ -63,21 +71,25 @@ impl ReadAhead {
                 }
             }
         })?;
-        let (chunks, is_wanted, wanted_at) = Default::default();
-        Ok(Self { worker: RefCell::new((worker, Vec::new())), chunks, is_wanted, wanted_at })
+        Ok(Self {
+            requests: RefCell::new(Requests { worker, pending: Vec::new() }),
+            chunks: VecDeque::new(),
+            is_wanted: Cell::new(false),
+            wanted_at: Nanos::ZERO,
+        })
     }
 
-    /// Whether these frames of `log` are recent or copied. Has those read that are not, and some
-    /// after them.
+    /// Whether these frames of `log` are recent or copied. Starts to read the others, and some
+    /// frames after them.
     pub(crate) fn want(
         &self,
         frames: RangeInclusive<u64>,
         log: &IndexedWriter,
         committed: u64,
     ) -> bool {
-        let [first, last, recent] =
-            [*frames.start(), *frames.end(), committed.saturating_sub(RECENT_FRAMES)]
-                .map(|index| index / CHUNK_FRAMES);
+        let first = frames.start() / CHUNK_FRAMES;
+        let last = frames.end() / CHUNK_FRAMES;
+        let recent = committed.saturating_sub(RECENT_FRAMES) / CHUNK_FRAMES;
         let mut has_all = true;
         for number in first..recent.min(last + 1 + CHUNKS_AHEAD) {
             self.is_wanted.set(true);
@@ -88,9 +100,9 @@ impl ReadAhead {
             let is_kept = index / CHUNK_FRAMES == number;
             let Some(mark) = log.mark_before(index).filter(|_| is_kept) else { continue };
             has_all &= number > last;
-            let (worker, asked) = &mut *self.worker.borrow_mut();
-            if !asked.contains(&number) && asked.len() < CHUNKS_MAX / 2 {
-                asked.push(number);
+            let Requests { worker, pending } = &mut *self.requests.borrow_mut();
+            if !pending.contains(&number) && pending.len() < CHUNKS_MAX / 2 {
+                pending.push(number);
                 worker.give(Chunk { number, mark, ..Chunk::default() });
             }
         }
@@ -100,11 +112,11 @@ impl ReadAhead {
     /// Takes the chunks that the thread has read.
     #[inline]
     pub(crate) fn collect(&mut self, now: Nanos) {
-        let (worker, asked) = self.worker.get_mut();
-        while !asked.is_empty()
+        let Requests { worker, pending } = self.requests.get_mut();
+        while !pending.is_empty()
             && let Some(chunk) = worker.take()
         {
-            asked.retain(|number| *number != chunk.number);
+            pending.retain(|number| *number != chunk.number);
             if !chunk.is_damaged {
                 self.chunks.truncate(CHUNKS_MAX - 1);
                 self.chunks.push_front(chunk);

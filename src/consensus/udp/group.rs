@@ -85,7 +85,8 @@ impl Group {
         if now < self.next_at {
             return None;
         }
-        (self.probe, self.next_at) = (self.probe.wrapping_add(1), now.after(PROBE_INTERVAL));
+        self.probe = self.probe.wrapping_add(1);
+        self.next_at = now.after(PROBE_INTERVAL);
         Some(Signal::Probe(self.probe))
     }
 }

@@ -254,7 +254,8 @@ impl<W: Wire> UdpTransport<W> {
     pub fn receive(&mut self) -> Option<(u32, &[u8])> {
         let peer = self.find_whole()?;
         self.counters.received += 1;
-        let fragment = Fragment::read(self.inbox.get(self.read - 1)?.1)?;
+        let (_, last_datagram) = self.inbox.get(self.read - 1)?;
+        let fragment = Fragment::read(last_datagram)?;
         let Peer { host, parts, .. } = &self.peers[peer];
         parts.whole(&fragment).map(|message| (*host, message))
     }
@@ -262,6 +263,7 @@ impl<W: Wire> UdpTransport<W> {
     /// Reads datagrams until one completes a message, and returns the peer that sent it.
     fn find_whole(&mut self) -> Option<usize> {
         for _ in 0..DATAGRAMS_AT_ONCE_MAX {
+            // After a burst that drained the wire, one call returns `None` without a poll.
             if self.inbox.get(self.read).is_none() && !std::mem::take(&mut self.is_drained) {
                 self.inbox.clear();
                 self.read = 0;
@@ -296,6 +298,7 @@ impl<W: Wire> UdpTransport<W> {
         None
     }
 
+    /// Puts a probe of the group, or its confirmation, into the batch.
     fn signal(&mut self, signal: Signal, to: SocketAddrV4) {
         if !self.batch.has_room(Signal::BYTES, 1) {
             self.flush();
@@ -312,6 +315,7 @@ impl<W: Wire> UdpTransport<W> {
         self.batch.put_message(message, self.number)
     }
 
+    /// The number of peers that are known to receive the group.
     fn group_hosts(&self) -> u64 {
         self.peers.iter().filter(|peer| peer.reception.is_confirmed()).count() as u64
     }
@@ -354,7 +358,10 @@ impl<W: Wire> Transport for UdpTransport<W> {
             return;
         }
         let stored = self.store(message, self.peers.len());
-        if let (Some(group), hosts @ 1..) = (&self.group, self.group_hosts()) {
+        let hosts = self.group_hosts();
+        if let Some(group) = &self.group
+            && hosts > 0
+        {
             self.batch.address(stored.clone(), group.address, hosts);
             self.batch_counters.multicasts += 1;
         }
@@ -372,6 +379,7 @@ impl<W: Wire> Transport for UdpTransport<W> {
         if parcels == 0 {
             return;
         }
+        // All parcels count as sent, and those that the wire loses are then subtracted.
         counters.sent += (0..parcels).map(|parcel| batch.hosts(parcel)).sum::<u64>();
         wire.send(batch, |parcel, loss| {
             let hosts = batch.hosts(parcel);

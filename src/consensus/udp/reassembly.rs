@@ -105,7 +105,8 @@ impl Reassembly {
         if kept.message.is_some() && !kept.is_whole() {
             self.counters.abandoned += 1;
         }
-        (kept.message, kept.present) = (Some(message), 0);
+        kept.message = Some(message);
+        kept.present = 0;
         oldest
     }
 }

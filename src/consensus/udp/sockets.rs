@@ -106,28 +106,53 @@ fn all_but_from(sender: SocketAddrV4) -> [SockFilter; 6] {
     ]
 }
 
+/// A place in a batch.
+#[derive(Clone, Copy, Debug)]
+struct Cursor {
+    parcel: usize,
+    /// Offset in the bytes of that parcel.
+    offset: usize,
+}
+
+/// The bytes of one send: a datagram, or several that the kernel splits.
+#[derive(Clone, Copy, Debug)]
+struct Piece<'a> {
+    start: Cursor,
+    to: SocketAddrV4,
+    bytes: &'a [u8],
+}
+
+/// Splits the parcels of `batch` from `first` on into pieces of at most `piece_bytes`.
+fn pieces(
+    batch: &Batch,
+    first: Cursor,
+    piece_bytes: usize,
+) -> impl Iterator<Item = Piece<'_>> + Clone {
+    let parcels = batch.parcels().enumerate().skip(first.parcel);
+    parcels.flat_map(move |(parcel, (to, bytes))| {
+        let skipped = if parcel == first.parcel { first.offset } else { 0 };
+        bytes[skipped..].chunks(piece_bytes).enumerate().map(move |(number, bytes)| {
+            let start = Cursor { parcel, offset: skipped + number * piece_bytes };
+            Piece { start, to, bytes }
+        })
+    })
+}
+
 impl Wire for Sockets {
     fn send(&mut self, batch: &Batch, mut lost: impl FnMut(usize, Loss)) {
         let datagram_bytes = batch.datagram_bytes();
-        if std::mem::replace(&mut self.datagram_bytes, datagram_bytes) != datagram_bytes {
+        if self.datagram_bytes != datagram_bytes {
+            self.datagram_bytes = datagram_bytes;
             self.segments = segment_at(&self.own, datagram_bytes);
         }
-        // The next parcel, and how many of its bytes are sent.
-        let (mut parcel, mut offset) = (0, 0);
-        while parcel < batch.parcels().len() {
+        let mut next = Cursor { parcel: 0, offset: 0 };
+        while next.parcel < batch.parcels().len() {
             let datagrams = if self.segments { PAYLOAD_BYTES_MAX / datagram_bytes } else { 1 };
-            let step = datagrams * datagram_bytes;
-            // Each send with its parcel and its offset there.
-            let mut sends =
-                batch.parcels().enumerate().skip(parcel).flat_map(move |(at, whole)| {
-                    let ((to, bytes), start) = (whole, if at == parcel { offset } else { 0 });
-                    let pieces = bytes[start..].chunks(step).zip((start..).step_by(step));
-                    pieces.map(move |(piece, offset)| ((at, offset), (to, piece)))
-                });
-            match datagrams::send(&self.own, sends.clone().map(|(_, send)| send)) {
+            let mut unsent = pieces(batch, next, datagrams * datagram_bytes);
+            match datagrams::send(&self.own, unsent.clone().map(|piece| (piece.to, piece.bytes))) {
                 Ok(sent) => {
-                    let Some((next, _)) = sends.nth(sent) else { return };
-                    (parcel, offset) = next;
+                    let Some(piece) = unsent.nth(sent) else { return };
+                    next = piece.start;
                 }
                 Err(error) if self.segments && may_concern_segments(&error) => {
                     self.segments = false;
@@ -136,8 +161,8 @@ impl Wire for Sockets {
                 }
                 Err(error) => {
                     let is_full = error.kind() == ErrorKind::WouldBlock;
-                    lost(parcel, if is_full { Loss::Full } else { Loss::Refused });
-                    (parcel, offset) = (parcel + 1, 0);
+                    lost(next.parcel, if is_full { Loss::Full } else { Loss::Refused });
+                    next = Cursor { parcel: next.parcel + 1, offset: 0 };
                 }
             }
         }

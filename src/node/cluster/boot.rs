@@ -5,7 +5,8 @@ use rialto_config as config;
 use rialto_config::{Config, Failover, secrets};
 use rialto_consensus as consensus;
 use rialto_consensus::{
-    CommandLog, FrameLog as _, Members, Moment, NodeId, STAGING_BYTES_MAX, Settings, Timing,
+    CommandLog, FrameLog as _, Members, MessageVersions, Moment, NodeId, NodeParts,
+    STAGING_BYTES_MAX, Settings, Timing,
 };
 use rialto_control_plane::requests::Queue;
 use rialto_engine::{RecoveredEngine, VERSION_MAX};
@@ -147,14 +148,22 @@ pub(crate) fn boot(
     let images = NodeImages::new(config, snapshots, readers, control.clone(), relay);
     let role = Role::default();
     let kept = KeptControl::new(control.clone(), role.clone());
-    let mut node = ConsensusNode::new(settings, commands, Box::new(images), kept, moment)?;
-    if config.replication().refuses_old_messages {
-        node.refuse_version_1();
-    }
-    if has_received && image.is_none() {
-        node.seek_image_anywhere(now.0.to_le_bytes()[2]);
-    }
-    node.probe_paths(cluster.mtu);
+    let refuses_version_1 = config.replication().refuses_old_messages;
+    let had_invalid_image = has_received && image.is_none();
+    let mut node = ConsensusNode::open(NodeParts {
+        settings,
+        log: commands,
+        images: Box::new(images),
+        control: kept,
+        message_versions: if refuses_version_1 {
+            MessageVersions::OnlySecond
+        } else {
+            MessageVersions::Both
+        },
+        probed_mtu: Some(cluster.mtu),
+        first_image_source: if had_invalid_image { now.0.to_le_bytes()[2] } else { 0 },
+        now: moment,
+    })?;
     let published = counters.block("replica", PeerCounters::NAMES);
     let jump_limit = time_jump::limit(config, engine.engine(), node.log().chain().time, now);
     let mut peers = Peers::new(config, jump_limit, published);

@@ -208,8 +208,12 @@ fn the_longest_log_on_a_host_with_a_wrong_clock_reaches_the_only_other_voter() {
 
 #[test]
 fn nodes_change_to_small_packets_only_if_a_path_drops_large_ones() {
-    let (mut world, leader, _) = cluster();
-    world.numbers().for_each(|host| node(&mut world, host).probe_paths(1_500));
+    let (mut world, ..) = cluster();
+    world.probed_mtu = Some(1_500);
+    for host in world.numbers() {
+        restart(&mut world, host, Some(Fitness::default()));
+    }
+    let leader = after(&mut world, 2);
     for (mtu, expected) in [(None, false), (Some(1_400), true)] {
         world.network.mtu = mtu;
         assert_eq!(after(&mut world, 6), leader);

@@ -2,8 +2,8 @@
 
 use raft::eraftpb::{Entry, Message, MessageType};
 use rialto_consensus::{
-    Body, Change, Codec, FrameLog as _, JumpLimit, Members, Moment, Node, NodeFailure, NodeId,
-    Packet, STAGING_BYTES_MAX, Settings, Timing,
+    Body, Change, Codec, FrameLog as _, JumpLimit, Members, MessageVersions, Moment, Node,
+    NodeFailure, NodeId, NodeParts, Packet, STAGING_BYTES_MAX, Settings, Timing,
 };
 use rialto_protocol::types::{Cause, ClusterKey, FrameKind, Line};
 use zerocopy::IntoBytes as _;
@@ -46,7 +46,17 @@ fn member_of(host: u32, members: Members, durability: Durability) -> SimNode {
     let control = ControlFile::of(members);
     let mut log = SimLog::new();
     log.fuse = control.fuse.clone();
-    Node::new(settings, log, Box::<SimImages>::default(), control, NOW).unwrap()
+    Node::open(NodeParts {
+        settings,
+        log,
+        images: Box::<SimImages>::default(),
+        control,
+        message_versions: MessageVersions::Both,
+        probed_mtu: None,
+        first_image_source: 0,
+        now: NOW,
+    })
+    .unwrap()
 }
 
 fn heartbeat(from: NodeId, to: NodeId, commit: u64) -> Vec<u8> {

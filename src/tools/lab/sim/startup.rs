@@ -4,7 +4,9 @@
 use std::sync::Arc;
 
 use rialto_config::Outage;
-use rialto_consensus::{ControlState, FrameLog as _, Members, Node, Settings, Timing};
+use rialto_consensus::{
+    ControlState, FrameLog as _, Members, MessageVersions, Node, NodeParts, Settings, Timing,
+};
 use rialto_control_plane::requests::Queue;
 use rialto_engine::VERSION_MAX;
 use rialto_event_store::{Control, Durability};
@@ -142,11 +144,19 @@ impl World {
             (plan.durability == Durability::Memory).then(|| DurabilitySwitch::new(file.durability));
         let gives = plan.sabotage != Some(Sabotage::NoImages);
         let images = if gives { target.images.clone() } else { SimImages::default() };
-        let node = Node::new(settings, log, Box::new(images), file, self.moment(host));
-        let mut node = node.expect("settings that raft takes");
-        if is_earlier_release {
-            node.imitate_earlier_release();
-        }
+        let message_versions =
+            if is_earlier_release { MessageVersions::OnlyFirst } else { MessageVersions::Both };
+        let node = Node::open(NodeParts {
+            settings,
+            log,
+            images: Box::new(images),
+            control: file,
+            message_versions,
+            probed_mtu: self.probed_mtu,
+            first_image_source: 0,
+            now: self.moment(host),
+        });
+        let node = node.expect("settings that raft takes");
         let [(commands, input), (samples, hashes)] =
             [(); 2].map(|()| ring(RING_LINES, RECORD_LINES_MAX));
         let link = SimLink::default();

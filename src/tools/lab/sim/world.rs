@@ -67,8 +67,10 @@ pub(super) struct World {
     pub(super) rng: Rng,
     pub(super) hosts: Vec<Host>,
     pub(super) network: Network,
-    /// For the hosts that start from now on.
+    /// Size of the staging area of the hosts that start from now on.
     pub(super) staging_bytes: usize,
+    /// Size of the packets with which these hosts test their paths.
+    pub(super) probed_mtu: Option<usize>,
     pub(super) now: Nanos,
     pub(super) checks: Checks,
     events: BTreeMap<(Nanos, u64), Event>,
@@ -105,6 +107,7 @@ impl World {
             hosts: Vec::new(),
             network,
             staging_bytes: STAGING_BYTES,
+            probed_mtu: None,
             now: Nanos::ZERO,
             checks: Checks::default(),
             events: BTreeMap::new(),
