@@ -2,9 +2,9 @@
 
 use std::ops::RangeInclusive;
 
-use rialto_consensus::{Change, Troubles};
+use rialto_consensus::{Change, FrameLog as _, NodeId, Troubles};
 use rialto_event_store::Durability;
-use rialto_protocol::types::Nanos;
+use rialto_protocol::types::{FrameKind, Nanos};
 
 use super::host::{Host, Loss, SimNode};
 use super::network::{Line, Network};
@@ -349,12 +349,46 @@ impl World {
         let nodes = self.hosts.iter().filter_map(|host| host.node());
         let Some(latest) = nodes.max_by_key(|node| node.committed()) else { return false };
         let members = latest.members();
-        let others = self.hosts.iter().filter(|other| {
-            other.id.host != host && other.loss == Loss::None && members.voters.contains(&other.id)
-        });
+        let is_survivor = |other: &&Host| other.id.host != host && other.loss == Loss::None;
+        let survivors: Vec<_> = self.hosts.iter().filter(is_survivor).collect();
+        let others = survivors.iter().filter(|other| members.voters.contains(&other.id));
         let voters = members.voters.len().max(self.plan.voters as usize);
-        let enough = others.count() > voters / 2;
+        let enough = others.count() > voters / 2 && self.survive_pending_changes(&survivors);
         enough && !members.is_joint() && !self.plan.removes_voters && !self.plan.resizes
+    }
+
+    /// Whether `survivors` are a quorum before and after each change of the members that none of
+    /// them has applied as a voter. Raft counts votes by the applied members, and may yet commit a
+    /// change that is in any log.
+    fn survive_pending_changes(&self, survivors: &[&Host]) -> bool {
+        let have_quorum = |voters: &[NodeId]| {
+            survivors.iter().filter(|host| voters.contains(&host.id)).count() > voters.len() / 2
+        };
+        let states = survivors.iter().filter_map(|host| {
+            let (_, file) = host.files();
+            file.state.members.voters.contains(&host.id).then_some(&file.state)
+        });
+        let Some(known) = states.max_by_key(|state| state.members_index) else { return false };
+        let lack_outgoing = known.members.is_joint() && !have_quorum(&known.members.outgoing);
+        if lack_outgoing || !have_quorum(&known.members.voters) {
+            return false;
+        }
+        for host in &self.hosts {
+            let (log, _) = host.files();
+            let mut voters = known.members.voters.clone();
+            for index in known.members_index + 1..=log.chain().index {
+                if log.header(index).is_none_or(|it| it.kind != FrameKind::ConfChange as u8) {
+                    continue;
+                }
+                for change in log.payload(index).and_then(Change::read).unwrap_or_default() {
+                    change_voters(&mut voters, change);
+                }
+                if !have_quorum(&voters) {
+                    return false;
+                }
+            }
+        }
+        true
     }
 
     fn hand_over(&mut self) {
@@ -376,5 +410,21 @@ impl World {
             node.propose_changes(&[Change::Remove(id)]);
             self.cycle(leader);
         }
+    }
+}
+
+/// Applies a change of the members to a list of voters.
+fn change_voters(voters: &mut Vec<NodeId>, change: Change) {
+    match change {
+        Change::Found(node) => *voters = vec![node],
+        Change::Voter(node) => {
+            if !voters.contains(&node) {
+                voters.push(node);
+            }
+        }
+        Change::Remove(node)
+        | Change::Dismiss(node)
+        | Change::Learner(node)
+        | Change::Newcomer(node, _) => voters.retain(|voter| *voter != node),
     }
 }

@@ -50,6 +50,18 @@ fn seeds_have_no_violation_and_all_nodes_converge() {
     assert!(happened.iter().all(|count| *count > 0), "{happened:?}");
 }
 
+#[test]
+fn seeds_that_once_failed_have_no_violation_and_converge() {
+    for (seed, seconds, case) in [
+        (7_301_012, 8, "a former leader campaigns after frames were retired unapplied"),
+        (7_301_150, 8, "a voter is lost, and then a learner whose promotion is in the logs"),
+        (7_301_801, 24, "the only host that has applied a promotion is to lose its log"),
+    ] {
+        let outcome = run(&Plan::new(seed, seconds));
+        assert!(outcome.violations.is_empty() && outcome.converged, "{case}: {outcome:#?}");
+    }
+}
+
 /// Of the usual plans from `RIALTO_SEED` on, the first violation under `flaw`.
 fn found_within_200_seeds(flaw: Flaw) -> String {
     violation_within_200_seeds(Sabotage::Flaw(flaw))
