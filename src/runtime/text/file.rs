@@ -1,5 +1,6 @@
 //! Reads text files as editors and shells save them: UTF-8 with or without a byte-order mark, or
-//! UTF-16 with one. Any other encoding is an error that names the line.
+//! UTF-16 with one. Any other encoding is an error that names the line. Lines may end with LF, CRLF
+//! or a bare CR.
 
 use std::error::Error;
 use std::fs::{self, File};
@@ -10,7 +11,7 @@ const UTF8_MARK: &[u8] = b"\xEF\xBB\xBF";
 pub(crate) const UTF16_LITTLE_MARK: &[u8] = b"\xFF\xFE";
 pub(crate) const UTF16_BIG_MARK: &[u8] = b"\xFE\xFF";
 
-/// Reads and decodes the file. Line ends stay as they are: `str::lines` and TOML take CRLF.
+/// Reads and decodes the file. A bare CR becomes LF. CRLF stays: `str::lines` and TOML take it.
 ///
 /// # Errors
 /// Those of the system, or `InvalidData` for bytes that are not text.
@@ -39,23 +40,33 @@ pub(crate) fn invalid(cause: impl Into<Box<dyn Error + Send + Sync>>) -> io::Err
     io::Error::new(io::ErrorKind::InvalidData, cause)
 }
 
-/// Decodes the bytes of a file.
+/// Decodes the bytes of a file, with line ends as in [`read`].
 ///
 /// # Errors
 /// The line and the cause, for bytes that are not text.
 pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
-    if let Some(text) = bytes.strip_prefix(UTF16_LITTLE_MARK) {
-        return from_utf16(text, u16::from_le_bytes);
-    }
-    if let Some(text) = bytes.strip_prefix(UTF16_BIG_MARK) {
-        return from_utf16(text, u16::from_be_bytes);
-    }
-    from_utf8(bytes, 1)
+    let text = if let Some(text) = bytes.strip_prefix(UTF16_LITTLE_MARK) {
+        from_utf16(text, u16::from_le_bytes)?
+    } else if let Some(text) = bytes.strip_prefix(UTF16_BIG_MARK) {
+        from_utf16(text, u16::from_be_bytes)?
+    } else {
+        from_utf8(bytes, 1)?
+    };
+    Ok(without_bare_cr(&text))
+}
+
+/// Replaces each CR that no LF follows by an LF. Spreadsheets on the Mac end their lines this way.
+#[must_use]
+pub fn without_bare_cr(text: &str) -> String {
+    let parts: Vec<_> = text.split("\r\n").map(|part| part.replace('\r', "\n")).collect();
+    parts.join("\r\n")
 }
 
 /// Decodes bytes that begin in the line with the number `first`.
 pub(crate) fn from_utf8(bytes: Vec<u8>, first: usize) -> Result<String, String> {
-    let line_of = |before: &[u8]| first + before.split(|&byte| byte == b'\n').count() - 1;
+    let line_of = |before: &[u8]| {
+        first + without_bare_cr(&String::from_utf8_lossy(before)).matches('\n').count()
+    };
     if let Some(at) = bytes.iter().position(|&byte| byte == 0) {
         let line = line_of(&bytes[..at]);
         return Err(format!(
@@ -111,10 +122,19 @@ mod tests {
     }
 
     #[test]
+    fn a_bare_cr_ends_a_line_in_each_encoding() {
+        let text = "a\rb\r\n\rc\r";
+        for bytes in [text.into(), utf16(text, UTF16_BIG_MARK, u16::to_be_bytes)] {
+            assert_eq!(decode(bytes).unwrap(), "a\nb\r\n\nc\n");
+        }
+    }
+
+    #[test]
     fn other_bytes_are_named_with_their_line() {
         let unmarked = utf16("ab\n", b"", u16::to_le_bytes);
         for (bytes, expected) in [
             (b"a\nb\n# caf\xE9\n".to_vec(), "line 3 holds the byte 0xE9, which is not UTF-8"),
+            (b"a\rb\r\n# caf\xE9\r".to_vec(), "line 3 holds the byte 0xE9"),
             (unmarked, "line 1 holds a zero byte, as UTF-16 without a byte-order mark"),
             (b"\xFF\xFEa\0b".to_vec(), "is damaged UTF-16"),
         ] {

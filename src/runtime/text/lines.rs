@@ -2,13 +2,16 @@
 //! soon as it is complete, so the stream may be a terminal or a pipe.
 
 use std::io::{self, BufRead, Bytes};
+use std::mem;
 
 use crate::file::{UTF16_BIG_MARK, UTF16_LITTLE_MARK, from_utf8, from_utf16, invalid};
 
 /// The longest line, with its line end.
 const LINE_BYTES_MAX: usize = 64 * 1024;
+const CR: u16 = 0x0D;
+const LF: u16 = 0x0A;
 
-/// The lines of a stream, without their line ends.
+/// The lines of a stream, without their line ends: LF, CRLF or a bare CR.
 ///
 /// A line that is not text is an error that names it, and the next line can still be read. An error
 /// of the stream or a line above 64 KiB is the last item.
@@ -19,47 +22,48 @@ pub struct Lines<R> {
     unit: Option<fn([u8; 2]) -> u16>,
     /// The number of the last line, from 1.
     number: usize,
+    /// Whether the last code unit was a CR.
+    follows_cr: bool,
     has_ended: bool,
 }
 
 impl<R: BufRead> Lines<R> {
     /// The lines of `stream`.
     pub fn new(stream: R) -> Self {
-        Self { bytes: stream.bytes(), unit: None, number: 0, has_ended: false }
+        Self { bytes: stream.bytes(), unit: None, number: 0, follows_cr: false, has_ended: false }
     }
 
-    /// The bytes up to the next line feed, or to the end of the stream.
+    /// The bytes up to the next line end, or to the end of the stream.
     fn read(&mut self) -> io::Result<Vec<u8>> {
         let mut line = Vec::new();
         while let Some(byte) = self.bytes.next().transpose()? {
             if line.len() == LINE_BYTES_MAX {
                 let number = self.number;
-                let why = if line.contains(&b'\r') {
-                    "; if lines end with CR alone, save the file with LF or CRLF"
-                } else {
-                    ""
-                };
-                return Err(invalid(format!(
-                    "line {number} has more than {LINE_BYTES_MAX} bytes{why}"
-                )));
+                return Err(invalid(format!("line {number} has more than {LINE_BYTES_MAX} bytes")));
             }
             line.push(byte);
-            let is_complete = match (self.unit, line.as_slice()) {
+            let code_unit = match (self.unit, line.as_slice()) {
                 (None, UTF16_LITTLE_MARK) if self.number == 1 => {
                     self.unit = Some(u16::from_le_bytes);
-                    false
+                    continue;
                 }
                 (None, UTF16_BIG_MARK) if self.number == 1 => {
                     self.unit = Some(u16::from_be_bytes);
-                    false
+                    continue;
                 }
-                (None, _) => byte == b'\n',
-                (Some(unit), line) => {
-                    matches!(line.as_chunks(), ([.., last], []) if unit(*last) == b'\n'.into())
-                }
+                (None, _) => byte.into(),
+                (Some(unit), line) => match line.as_chunks() {
+                    ([.., last], []) => unit(*last),
+                    _ => continue,
+                },
             };
-            if is_complete {
-                return Ok(line);
+            // A CR ends its line at once, because a look at the next byte could block. The LF of a
+            // CRLF is therefore dropped at the start of the next line.
+            let follows_cr = mem::replace(&mut self.follows_cr, code_unit == CR);
+            match code_unit {
+                LF if follows_cr => line.clear(),
+                CR | LF => return Ok(line),
+                _ => {}
             }
         }
         self.has_ended = true;
@@ -122,8 +126,15 @@ mod tests {
     fn an_endless_line_ends_the_reading() {
         let read = lines(BufReader::new(b"a\n".chain(io::repeat(b'b'))));
         assert_eq!(read, [Ok("a".to_owned()), Err("line 2 has more than 65536 bytes".to_owned())]);
-        let read = lines("a\r".repeat(LINE_BYTES_MAX).as_bytes());
-        assert!(read[0].as_ref().unwrap_err().contains("CR alone"));
+    }
+
+    #[test]
+    fn line_ends_may_be_mixed_and_a_cr_ends_its_line_without_a_further_read() {
+        let expected = ["a", "b", "", "c", "", "d"].map(|line| Ok(line.to_owned()));
+        assert_eq!(lines(&b"a\rb\r\n\rc\n\nd\r\n"[..]), expected);
+        let mut stream = &b"a\rb"[..];
+        assert_eq!(Lines::new(&mut stream).next().unwrap().unwrap(), "a");
+        assert_eq!(stream, b"b");
     }
 
     proptest! {
@@ -131,7 +142,7 @@ mod tests {
         #[test]
         fn lines_are_equal_in_every_encoding(
             written in prop::collection::vec("[a \u{e9}\u{a00}\u{10a}\u{1f4c8}]{0,5}", 1..5),
-            end in "\r?\n",
+            end in "\r\n|\n|\r",
         ) {
             let text = written.join(&end) + &end;
             let marked = format!("\u{feff}{text}");
@@ -146,7 +157,8 @@ mod tests {
         #[test]
         fn every_line_of_any_bytes_is_text_or_an_error(rest in any::<Vec<u8>>()) {
             let bytes = [b"a", &rest[..], b"\n"].concat();
-            let count = bytes.split_inclusive(|&byte| byte == b'\n').count();
+            let text = crate::file::without_bare_cr(&String::from_utf8_lossy(&bytes));
+            let count = text.matches('\n').count();
             prop_assert_eq!(lines(&bytes[..]).len(), count);
         }
     }

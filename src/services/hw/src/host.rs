@@ -57,7 +57,7 @@ impl Host {
             Some(root) if root.is_dir() => Source::Directory(root.to_owned()),
             Some(path) => {
                 let io = |error| RootError::Io { path: path.to_owned(), error };
-                let text = fs::read_to_string(path).map_err(io)?;
+                let text = rialto_text::file::read(path).map_err(io)?;
                 let none = |error| RootError::NoSnapshot { path: path.to_owned(), error };
                 Source::Snapshot(text.parse().map_err(none)?)
             }

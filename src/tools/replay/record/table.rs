@@ -37,9 +37,6 @@ impl Table {
             let Some(line) = self.lines.next() else { return Ok(false) };
             self.number += 1;
             let line = line.map_err(|error| cause(&error))?;
-            if line.contains('\r') {
-                return Err("lines end with CR alone; save the file with LF or CRLF".to_owned());
-            }
             self.split(line)?;
             if self.width() > 0 {
                 return Ok(true);

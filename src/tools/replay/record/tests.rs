@@ -87,6 +87,7 @@ fn lobster_is_read_however_it_was_saved() {
     for bytes in [
         LOBSTER.into(),
         LOBSTER.trim_end().into(),
+        LOBSTER.replace('\n', "\r").into(),
         format!("\u{feff}{}", LOBSTER.replace('\n', "\r\n\r\n")).into(),
         format!("Time,Type,Order ID,Size,Price,Direction\n{LOBSTER}").into(),
         format!("sep=;\n{}", LOBSTER.replace(',', ";").replace('.', ",")).into(),
@@ -118,7 +119,6 @@ fn a_fault_names_its_line_and_its_cause() {
     must_refuse(&packed[..packed.len() - 12], "cut off");
     must_refuse("0,005930,1,b,c,d,e,f,g\n", "is not LOBSTER");
     must_refuse(LOBSTER.replace("34200.5", "n/a"), "line 1: the time in column 1");
-    must_refuse(LOBSTER.replace('\n', "\r"), "CR alone");
     must_refuse("", "is empty");
     must_refuse("Symbol|Security Name\nACME|Acme\n", "is not LOBSTER");
     must_refuse(b"BZh.....", "bzip2 -d");

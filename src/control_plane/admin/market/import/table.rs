@@ -273,7 +273,9 @@ fn decode_as(bytes: &[u8], encoding: &'static Encoding) -> Result<String, String
     let mut decoder = encoding.new_decoder();
     let room = decoder.max_utf8_buffer_length_without_replacement(bytes.len());
     let mut text = String::with_capacity(room.unwrap_or_default());
-    match decoder.decode_to_string_without_replacement(bytes, &mut text, true).0 {
+    let (result, _) = decoder.decode_to_string_without_replacement(bytes, &mut text, true);
+    let text = rialto_text::file::without_bare_cr(&text);
+    match result {
         DecoderResult::InputEmpty => Ok(text),
         _ => Err(format!("line {} is not {}", text.matches('\n').count() + 1, encoding.name())),
     }

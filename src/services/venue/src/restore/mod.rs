@@ -190,7 +190,8 @@ fn from_log(args: &Args, file: &Path) -> Result<(), Failure> {
     let plan = match &place {
         _ if !args.moves() => None,
         Some(place) => {
-            let node_toml = hosts::moved(&fs::read_to_string(file)?, &args.hosts, args.address)?;
+            let node_toml =
+                hosts::moved(&rialto_text::file::read(file)?, &args.hosts, args.address)?;
             let hosts = fs::read_to_string(config.control().hosts_file()).ok();
             let (id, hosts) =
                 if args.hosts.is_empty() { (config.node().id, hosts) } else { (1, None) };

@@ -49,7 +49,11 @@ impl Drop for Made {
 impl Backup<'_> {
     /// The text of a file of the configuration, if the backup has it.
     pub(super) fn text(&self, name: &str) -> Result<Option<String>, Failure> {
-        let read = || Ok(std::io::read_to_string(open(&self.directory.join(name))?)?);
+        let read = || {
+            let mut bytes = Vec::new();
+            std::io::copy(&mut open(&self.directory.join(name))?, &mut bytes)?;
+            Ok(rialto_text::file::decode(bytes).map_err(|why| format!("{name}: {why}"))?)
+        };
         self.manifest.has(name).then(read).transpose()
     }
 
