@@ -1,10 +1,14 @@
 //! Times, prices and counts as text.
 
+use rialto_text::decimal;
+
 /// Nanoseconds.
 pub(crate) const SECOND: u64 = 1_000_000_000;
 pub(crate) const DAY: u64 = 86_400 * SECOND;
 /// All prices of a replay have four decimals, as those of ITCH and LOBSTER do.
 pub(crate) const DECIMALS: u8 = 4;
+/// The significant digits that floating point keeps of a decimal number.
+pub(crate) const FLOAT_DIGITS: u32 = 15;
 
 /// Parses a decimal number into units of 10^-`decimals`, dropping further digits. The flag says
 /// whether those were all zeros.
@@ -20,6 +24,32 @@ pub(crate) fn fixed(text: &str, decimals: u8) -> Option<(u64, bool)> {
     let units = digits
         .try_fold(0_u64, |sum, digit| sum.checked_mul(10)?.checked_add((digit - b'0').into()))?;
     Some((units, dropped.bytes().all(|digit| digit == b'0')))
+}
+
+/// Writes a number such as `5.8533e+06` without its exponent; `None` if the text is no such number.
+///
+/// Programs write exponents when they print floating point, whose further digits are noise, as in
+/// `5.509999999999999787e+00`. The number is therefore rounded to [`FLOAT_DIGITS`].
+pub(crate) fn without_exponent(text: &str) -> Option<String> {
+    let (mantissa, exponent) = text.split_once(['e', 'E'])?;
+    let (whole, fraction) = mantissa.split_once(['.', ',']).unwrap_or((mantissa, ""));
+    if !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    // The number is `digits` times ten to the `power`.
+    let mut digits: i128 = format!("{whole}{fraction}").parse().ok()?;
+    let mut power = i64::from(exponent.parse::<i8>().ok()?) - i64::try_from(fraction.len()).ok()?;
+
+    let count = digits.unsigned_abs().checked_ilog10().map_or(0, |log| log + 1);
+    let noise = count.saturating_sub(FLOAT_DIGITS);
+    let unit = 10_i128.pow(noise);
+    digits = digits.checked_add(digits.signum() * (unit / 2))? / unit;
+    power += i64::from(noise);
+
+    if let Ok(zeros) = usize::try_from(power) {
+        return Some(format!("{digits}{}", "0".repeat(zeros)));
+    }
+    Some(decimal::trimmed(digits, u8::try_from(-power).ok()?, 0))
 }
 
 /// Parses `HH:MM` or `HH:MM:SS.FRACTION` into nanoseconds since midnight.
@@ -53,6 +83,25 @@ pub(crate) fn grouped(count: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_exponent_moves_the_decimal_point_and_the_noise_of_floating_point_is_rounded() {
+        for (text, plain) in [
+            ("1e+05", "100000"),
+            ("5,8533E+06", "5853300"),
+            ("1e-04", "0.0001"),
+            ("-1.000000000000000000e+00", "-1"),
+            ("0.000000e+00", "0"),
+            ("5.509999999999999787e+00", "5.51"),
+            ("9.999999999999999999e+00", "10"),
+            ("3.420000426064000203e+04", "34200.00426064"),
+        ] {
+            assert_eq!(without_exponent(text).as_deref(), Some(plain), "{text}");
+        }
+        for wrong in ["25.5", "e5", "1e", "1e1.5", "1.2.3e1", ".-5e1", "1e999", "Time"] {
+            assert_eq!(without_exponent(wrong), None, "{wrong}");
+        }
+    }
 
     #[test]
     fn numbers_and_times_are_read_without_rounding() {

@@ -20,6 +20,8 @@ use crate::units::{DECIMALS, fixed, parse_clock};
 
 /// Raw prices have nine decimals: this many of their units make one of ours.
 const RAW_UNITS: u64 = 100_000;
+/// A raw price from this one on stands for no price. That is `i64::MAX`, which floating point rounds.
+const RAW_UNDEFINED: u64 = 9_220_000_000_000_000_000;
 /// The most rows that are read ahead to find the end of an event.
 const EVENT_ROWS_MAX: usize = 16_384;
 
@@ -75,16 +77,22 @@ struct Row {
 
 /// The price in a cell, and whether four decimals express it exactly. No price is 0.
 pub(super) fn price(row: &Table, column: usize) -> Result<(u32, bool), String> {
-    let (units, is_exact) = match (row.cell(column), row.cell(column).parse::<u64>()) {
-        ("" | "9223372036854775807", _) => (0, true),
+    let text = row.decimal(column);
+    let has_exponent = text != row.cell(column);
+    let (units, is_exact) = match (&*text, text.parse::<u64>()) {
+        ("", _) | (_, Ok(RAW_UNDEFINED..)) => (0, true),
         // Spreads can be negative, which OUCH cannot express.
         (text, _) if text.strip_prefix('-').and_then(|it| fixed(it, 0)).is_some() => (0, true),
         // A readable price is never that high without a decimal point.
-        (_, Ok(raw)) if raw >= 10 * RAW_UNITS || raw > 0 && raw.is_multiple_of(RAW_UNITS) => {
-            (raw / RAW_UNITS, raw.is_multiple_of(RAW_UNITS))
+        (_, Ok(raw)) if raw >= 10 * RAW_UNITS => (raw / RAW_UNITS, raw.is_multiple_of(RAW_UNITS)),
+        (_, Ok(raw)) if raw > 0 && raw.is_multiple_of(RAW_UNITS) => {
+            if has_exponent {
+                let expected = "clearly raw or readable; write it without an exponent";
+                return Err(row.wrong(column, "price", expected));
+            }
+            (raw / RAW_UNITS, true)
         }
-        (text, _) => fixed(text, DECIMALS)
-            .ok_or_else(|| row.wrong(column, "price", "a positive number without an exponent"))?,
+        (text, _) => fixed(text, DECIMALS).ok_or_else(|| row.wrong(column, "price", "a number"))?,
     };
     Ok((u32::try_from(units).unwrap_or(u32::MAX), is_exact))
 }
@@ -195,7 +203,7 @@ impl Databento {
         if rests && !is_exact {
             return Err(row.wrong(at.price, "price", "one with at most four decimals"));
         }
-        let (shares, id) = (row.small(at.size, "size")?, row.whole(at.order, "order_id")?);
+        let (shares, id) = (row.small(at.size, "size")?, row.identifier(at.order, "order_id")?);
         let flags = at.flags.map_or(Ok(0), |column| row.whole(column, "flags"))?;
         let flags = FlagSet::new(flags.to_le_bytes()[0]);
         if book.is_some() && (flags.is_tob() || flags.is_mbp()) {

@@ -42,7 +42,7 @@ impl Lobster {
     fn action(&self, how: Option<Removal>, is_hidden: bool) -> Result<Action, String> {
         let row = &self.table;
         let (shares, price) = (row.small(3, "size")?, row.small(4, "price")?);
-        let side = match row.cell(5).trim_end_matches(".0") {
+        let side = match row.decimal(5).trim_end_matches(".0") {
             "1" | "+1" => Side::Buy,
             "-1" => Side::Sell,
             _ => return Err(row.wrong(5, "direction", "1 or -1")),
@@ -50,7 +50,7 @@ impl Lobster {
         if is_hidden {
             return Ok(Action::Hidden { side: Some(side), price, shares });
         }
-        let id = row.whole(2, "order number")?;
+        let id = row.identifier(2, "order number")?;
         Ok(match how {
             None => Action::Add { id, terms: Terms { side, price, shares } },
             Some(how) => Action::Remove { id, how, shares, was: Some((side, price)) },
@@ -64,7 +64,7 @@ impl Parser for Lobster {
             return Ok(None);
         }
         let row = &self.table;
-        let time = fixed(row.cell(0), 9).map(|(time, _)| time).filter(|time| *time <= DAY);
+        let time = fixed(&row.decimal(0), 9).map(|(time, _)| time).filter(|time| *time <= DAY);
         let time = time.ok_or_else(|| row.wrong(0, "time", "seconds after midnight"))?;
         if !self.book.0 {
             if Symbol::new(&self.symbol).is_none_or(|symbol| symbol == Symbol::BLANK) {

@@ -1,13 +1,14 @@
 //! Rows of market data as text, as vendors write them and spreadsheets save them again: with
 //! commas, semicolons or tabs, quoted or not. A row is one line.
 
+use std::borrow::Cow;
 use std::io::{Cursor, SeekFrom};
 
 use rialto_text::csv::{DELIMITERS, bare, reader};
 use rialto_text::lines::Lines;
 
 use super::input::{Bytes, cause};
-use crate::units::fixed;
+use crate::units::{FLOAT_DIGITS, fixed, without_exponent};
 
 /// Characters of a cell that an error quotes.
 const QUOTED_MAX: usize = 40;
@@ -89,15 +90,36 @@ impl Table {
         (0..self.width()).find(|&column| self.cell(column).eq_ignore_ascii_case(name))
     }
 
-    /// A cell with a whole number, which may be written as `100.0`.
-    pub(super) fn whole(&self, column: usize, name: &str) -> Result<u64, String> {
+    /// The text of a cell with a number. If that has an exponent, it is written out.
+    pub(super) fn decimal(&self, column: usize) -> Cow<'_, str> {
         let cell = self.cell(column);
+        without_exponent(cell).map_or(Cow::Borrowed(cell), Cow::Owned)
+    }
+
+    /// A cell with a whole number, which may be written as `100.0` or `1e+02`.
+    pub(super) fn whole(&self, column: usize, name: &str) -> Result<u64, String> {
+        let cell = self.decimal(column);
         // "1.000" is a thousand in some spreadsheets.
         let is_ambiguous = cell.split_once(['.', ',']).is_some_and(|(_, rest)| rest.len() == 3);
-        match fixed(cell, 0) {
+        match fixed(&cell, 0) {
             Some((number, true)) if !is_ambiguous => Ok(number),
             _ => Err(self.wrong(column, name, "a whole number of 0 or more")),
         }
+    }
+
+    /// As [`Table::whole`], for the number of an order. A spreadsheet saves a long one as
+    /// `1.23457E+11`, which would merge different orders, so an exponent must hide no digit.
+    pub(super) fn identifier(&self, column: usize, name: &str) -> Result<u64, String> {
+        let number = self.whole(column, name)?;
+        if let Some((mantissa, _)) = self.cell(column).split_once(['e', 'E']) {
+            let written = mantissa.bytes().filter(u8::is_ascii_digit).count();
+            let needed = number.checked_ilog10().map_or(1, |log| log + 1);
+            if written < needed as usize || needed > FLOAT_DIGITS {
+                let expected = "a number with all its digits; save the column as text";
+                return Err(self.wrong(column, name, expected));
+            }
+        }
+        Ok(number)
     }
 
     /// As [`Table::whole`]. A larger number than 32 bits hold is out of range for OUCH anyway.

@@ -92,6 +92,9 @@ fn lobster_is_read_however_it_was_saved() {
         format!("Time,Type,Order ID,Size,Price,Direction\n{LOBSTER}").into(),
         format!("sep=;\n{}", LOBSTER.replace(',', ";").replace('.', ",")).into(),
         LOBSTER.replace(',', "\t").into(),
+        LOBSTER.replace("250000", "2.5e+05").replace("250050", "2.5005E+05").into(),
+        LOBSTER.replace("34200.5,1,11,100", "3.42005e+04,1.0e+00,1.10e+01,1e+02").into(),
+        LOBSTER.replace(",-1\n", ",-1.000000000000000000e+00\n").into(),
         LOBSTER.replace('\n', ",null\n").into(),
         quoted.into_bytes(),
         zstd::encode_all(LOBSTER.as_bytes(), 1).unwrap(),
@@ -108,6 +111,8 @@ fn a_fault_names_its_line_and_its_cause() {
     for (from, to, words) in [
         (",4,11,", ",9,11,", "line 2: the type in column 2 is \"9\", not 1 to 7. --to 09:30:00.5"),
         ("40,250000", "40,25.5", "line 2: the price in column 5 is \"25.5\", not a whole number"),
+        ("40,250000", "40,2.55e+01", "line 2: the price in column 5 is \"2.55e+01\", not a whole"),
+        (",1,11,", ",1,1.23457E+11,", "\"1.23457E+11\", not a number with all its digits"),
         (",100,", ",1.000,", "line 1: the size in column 4 is \"1.000\""),
         ("250050,-1\n34203,7,0,0,-1,-1\n", "2500", "line 3: the row ends before its direction"),
         ("34202", "34100", "line 3: the time goes back from 09:30:01 to 09:28:20"),
@@ -179,6 +184,10 @@ fn databento_has_an_execution_in_three_rows_and_readable_or_raw_numbers() {
         read(at("2025-07-17 13:39:08.000000001+00:00").replace("400000000", "4")).unwrap(),
         expected
     );
+    for price in ["1.34e+01", "1.340000000000000036e+01", "1.339999999999999999e1", "1.34E+10"] {
+        assert_eq!(read(readable.replace("13.400000000", price)).unwrap(), expected, "{price}");
+    }
+    must_refuse(readable.replace("13.400000000", "1e+05"), "not clearly raw or readable");
     must_refuse(readable.replace("13.400000000,24", "13.400010000,24"), "line 2: the price");
     must_refuse(readable.replace(",2,F", ",3,F"), "line 4: the symbol has a second publisher");
     must_refuse(readable.replace("size", "qty"), "the header lacks the column size");
