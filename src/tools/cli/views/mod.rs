@@ -58,19 +58,35 @@ impl NodeArgs {
 
 /// Reads the events up to the current end of the log. `orders` adds the order books to the trades.
 fn follow(node: &NodeArgs, settings: TradeSettings, orders: bool) -> Result<Follower, CliError> {
+    let mut follower = begin(node, settings, orders)?;
+    catch_up(&mut follower)?;
+    Ok(follower)
+}
+
+/// A follower that has read no event yet.
+fn begin(node: &NodeArgs, mut settings: TradeSettings, orders: bool) -> Result<Follower, CliError> {
     let events = node.events()?;
+    // A date can have several sessions, and today's trades are those of all of them.
+    if settings.since == Nanos::MAX
+        && let Some(first_session) = events.last_date()
+    {
+        settings.since = first_session.time;
+    }
     let begin = if orders { Follower::with_trades } else { Follower::of_trades };
-    let mut follower = begin(events, settings)?;
+    Ok(begin(events, settings)?)
+}
+
+fn catch_up(follower: &mut Follower) -> Result<(), CliError> {
     let end = follower.events().committed();
     let mut progress = Progress::new("reading events");
     while follower.events().position() < end && follower.follow(1)? > 0 {
         progress.at(follower.events().position(), end);
     }
-    Ok(follower)
+    Ok(())
 }
 
 /// Settings that keep the trades of one instrument in memory, from the trading day that was open at
-/// `since`.
+/// `since`. [`Nanos::MAX`] stands for the log's last date.
 fn only(symbol: Symbol, tape_max: usize, since: Nanos) -> TradeSettings {
     let days_max = usize::MAX;
     TradeSettings { directory: None, days_max, tape_max, symbol: Some(symbol), since }

@@ -208,6 +208,31 @@ fn candles_have_the_days_before_a_rename_and_none_of_the_symbols_former_owner() 
 }
 
 #[test]
+fn today_has_the_trades_of_all_sessions_of_its_date_and_of_no_other() {
+    let session =
+        |start: &'static str, buy| [start, "up A1", "up B1", "A1 sell 1 100 ACME @10.00", buy];
+    let lines = [
+        &["A1 sell 1 100 ACME @10.00", "B1 buy 1 5 ACME @10.00", "day end"][..],
+        &session("day start 20260303", "B1 buy 1 10 ACME @10.00"),
+        &["day end"],
+        &session("day start 20260303 generation=2", "B1 buy 1 20 ACME @10.00"),
+        &["day end", "day start 20260303 generation=3"],
+    ];
+    let log = market(&lines.concat());
+    let shares = |count| -> Vec<u32> {
+        let tape = trades::of_today(&node(&log), named("ACME"), count).unwrap();
+        tape.trades.iter().map(|trade| trade.quantity.0).collect()
+    };
+    assert_eq!(shares(9), [10, 20]);
+    assert_eq!(shares(1), [20]);
+
+    let follower = follow(&node(&log), only(named("ACME"), 0, Nanos::MAX), true).unwrap();
+    let book = Book::new(&follower, find(&follower, named("ACME")).unwrap(), 10).to_string();
+    assert!(book.contains("last 10.0000 in an earlier session"), "{book}");
+    assert!(book.contains("volume 30   trades 2"), "{book}");
+}
+
+#[test]
 fn an_unknown_symbol_is_refused_with_similar_ones() {
     let log = market(&[]);
     let said = |node: &NodeArgs, symbol: &str| {

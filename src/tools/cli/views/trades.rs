@@ -1,17 +1,18 @@
 //! `rialto trades`: today's trades of an instrument.
 
+use std::collections::HashMap;
 use std::io::{self, BufWriter, Write};
 
 use rialto_admin::units::show_time;
 use rialto_admin::{CliError, quiet_end};
 use rialto_engine::matching::BookSide;
-use rialto_market_data::views::{Amended, Trade};
-use rialto_protocol::types::{Cross, Date, Nanos, Symbol};
+use rialto_market_data::views::{Amended, Follower, Trade};
+use rialto_protocol::types::{Cross, Date, InstrumentId, Nanos, Symbol};
 use serde_json::json;
 
 use super::candles::Form;
 use super::show::{grouped, iso, price};
-use super::{NodeArgs, find, follow, only, symbol};
+use super::{NodeArgs, begin, catch_up, find, only, symbol};
 
 /// Arguments of `rialto trades`.
 #[derive(Debug, clap::Args)]
@@ -44,15 +45,54 @@ pub struct Args {
 /// There is no such instrument, the log cannot be read, or standard output cannot be written. A
 /// closed pipe is not an error.
 pub fn run(args: &Args) -> Result<(), CliError> {
-    let settings = only(args.symbol, args.last as usize, Nanos::MAX);
-    let follower = follow(&args.node, settings, false)?;
-    let instrument = find(&follower, args.symbol)?;
-    let trades = follower.trades().into_iter().flat_map(|trades| trades.tape(instrument.id()));
-    let mut trades: Vec<_> = trades.copied().collect();
-    trades.reverse();
+    let Tape { trades, price_decimals } = of_today(&args.node, args.symbol, args.last as usize)?;
     let mut out = BufWriter::new(io::stdout().lock());
     let form = Form::of(args.json, args.csv);
-    quiet_end(write(&trades, instrument.price_decimals(), form, &mut out).map_err(CliError::Io))
+    quiet_end(write(&trades, price_decimals, form, &mut out).map_err(CliError::Io))
+}
+
+/// An instrument's trades, oldest first.
+pub(super) struct Tape {
+    pub(super) trades: Vec<Trade>,
+    price_decimals: u8,
+}
+
+/// The last `count` trades of all sessions of the log's last date.
+pub(super) fn of_today(node: &NodeArgs, symbol: Symbol, count: usize) -> Result<Tape, CliError> {
+    let mut follower = begin(node, only(symbol, count, Nanos::MAX), false)?;
+    let mut tapes = HashMap::new();
+
+    // The start of a session empties the follower's tapes, so they are saved just before its frame.
+    let mut ahead = follower.events().clone();
+    let starts = ahead.days_back().map(|(frame, _)| frame.start);
+    let mut later_sessions: Vec<_> = starts.take_while(|start| *start > ahead.position()).collect();
+    while let Some(&next_session) = later_sessions.last()
+        && let Some(frame) = ahead.next_frame()?
+    {
+        if frame.header.start == next_session {
+            save_tapes(&follower, &mut tapes);
+            later_sessions.pop();
+        }
+        follower.follow(1)?;
+    }
+    catch_up(&mut follower)?;
+    save_tapes(&follower, &mut tapes);
+
+    let instrument = find(&follower, symbol)?;
+    let mut trades = tapes.remove(&instrument.id()).unwrap_or_default();
+    trades.drain(..trades.len().saturating_sub(count));
+    Ok(Tape { trades, price_decimals: instrument.price_decimals() })
+}
+
+/// Appends the trades of the follower's session, oldest first. They are kept by instrument, because
+/// the symbol may pass to another one between two sessions.
+fn save_tapes(follower: &Follower, tapes: &mut HashMap<InstrumentId, Vec<Trade>>) {
+    let Some(trades) = follower.trades() else { return };
+    for instrument in follower.view().instruments() {
+        let mut tape: Vec<_> = trades.tape(instrument.id()).copied().collect();
+        tape.reverse();
+        tapes.entry(instrument.id()).or_default().append(&mut tape);
+    }
 }
 
 /// Writes trades in the given format.
