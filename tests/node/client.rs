@@ -1,6 +1,7 @@
 //! `rialto client` as brokers' scripts use it: requests, output and exit status.
 
-use std::process::{Command, Output};
+use std::io::Write as _;
+use std::process::{Command, Output, Stdio};
 
 use rialto::wire::ouch::{Options, Outbound};
 use rialto_site::{Broker, Node, Setup, Site, eventually, rialto};
@@ -198,8 +199,20 @@ fn a_refused_login_gives_the_reason_and_an_ended_day_can_be_read() {
 fn scripted(node: &Node, sequence: &str, script: &[u8]) -> (bool, Vec<u64>, String) {
     let file = node.site.disk.join("orders.txt");
     std::fs::write(&file, script).unwrap();
+    with_input(node, sequence, std::fs::File::open(file).unwrap().into())
+}
+
+/// As [`scripted`], through a pipe.
+fn piped(node: &Node, script: &[u8]) -> (bool, Vec<u64>, String) {
+    let (reader, mut writer) = std::io::pipe().unwrap();
+    writer.write_all(script).unwrap();
+    drop(writer);
+    with_input(node, "0", reader.into())
+}
+
+fn with_input(node: &Node, sequence: &str, input: Stdio) -> (bool, Vec<u64>, String) {
     let mut command = command(node, "ALFA01");
-    command.args(["--json", "--sequence", sequence]).stdin(std::fs::File::open(file).unwrap());
+    command.args(["--json", "--sequence", sequence]).stdin(input);
     let Output { status, stdout, stderr } = command.output().unwrap();
     let messages = serde_json::Deserializer::from_slice(&stdout).into_iter::<Value>();
     let accepted = messages.map(Result::unwrap).filter(|message| message["type"] == "accepted");
@@ -212,17 +225,23 @@ fn a_script_is_entered_whole_or_fails_with_the_cause() {
     let node = Node::start();
     let windows = "\u{feff}buy 1 ACME 20.01\r\nbuy 2 ACME 20.02\r\n";
     let utf16: Vec<_> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    for script in [windows.as_bytes(), &utf16] {
+    for script in [windows.as_bytes(), &utf16, b"buy 1 ACME 20.01\rbuy 2 ACME 20.02\rquit\rnotes"] {
         let (succeeded, entered, said) = scripted(&node, "0", script);
         assert_eq!((succeeded, entered), (true, vec![1, 2]), "{said}");
     }
-    let latin = b"buy 1 ACME 20.01\nbuy 2\xA0ACME 20.02\nbuy 3 ACME 20.03\n";
-    let (succeeded, entered, said) = scripted(&node, "0", latin);
-    assert_eq!((succeeded, entered), (false, vec![1]), "{said}");
-    assert!(said.contains("standard input: line 2 holds the byte 0xA0"), "{said}");
-    let (succeeded, entered, said) = scripted(&node, "0", b"buy 1 ACME 20.01\rquit\r");
-    assert_eq!((succeeded, entered), (false, vec![]), "{said}");
-    assert!(said.contains(r"`buy 1 ACME 20.01\rquit` is not one of"), "{said}");
+    for (line, cause) in [
+        (&b"buy 2\xA0ACME 20.02"[..], "line 3 holds the byte 0xA0"),
+        (b"by 2 ACME 20.02", "line 3: `by 2 ACME 20.02` is not one of"),
+        (b"buy 2 ACME 20.00001", "line 3: ACME: 20.00001 is not a price with 4 decimals"),
+    ] {
+        let script = [b"buy 1 ACME 20.01\n\n", line, b"\nbuy 3 ACME 20.03\n"].concat();
+        let (succeeded, entered, said) = scripted(&node, "0", &script);
+        assert_eq!((succeeded, entered), (false, vec![]), "{said}");
+        assert!(said.contains(&format!("nothing was sent: {cause}")), "{said}");
+        let (succeeded, entered, said) = piped(&node, &script);
+        assert_eq!((succeeded, entered), (false, vec![1]), "{said}");
+        assert!(said.contains(&format!("stops there: {cause}")), "{said}");
+    }
 
     // The stream of an ended day can be read, but takes no order.
     assert!(node.market(&["day-end"]).0);

@@ -82,6 +82,8 @@ LEFT_OUT = [
     "test(session_that_stays_over_its_limit_is_disconnected)",
     # It expects only TCP and UDP from a DPDK port, which also sends IGMP reports for the feed.
     "test(=tshark::tshark_accepts_every_frame_and_finds_the_messages_of_the_log)",
+    # It expects a file of orders to be sent up to its bad line, and a bare CR to be refused.
+    "test(a_script_is_entered_whole_or_fails_with_the_cause)",
 ]
 # Those that are left out of the releases before version 7 of the rules.
 BEFORE_VERSION_7 = [

@@ -4,6 +4,7 @@ mod action;
 mod exchange;
 mod orders;
 mod requests;
+mod script;
 mod show;
 mod terminal;
 
@@ -19,6 +20,7 @@ use rialto_protocol::types::SessionId;
 use rialto_protocol::wire::inquiry;
 
 use self::action::{Action, Limit, Order};
+use self::script::Input;
 use self::terminal::Terminal;
 
 /// How long to wait for a connection and for the answer to the login.
@@ -96,8 +98,10 @@ rialto client --connect 10.9.0.1:9001 --user BRKR01 sell 100 ACME market\n  \
 rialto client --connect 10.9.0.1:9001 --user BRKR01          then type orders, end with quit\n\n\
 After a lost connection, continue with the session and the sequence printed last:\n  \
 rialto client --connect 10.9.0.1:9001 --user BRKR01 --session 2611220001 --sequence 17\n\n\
-The exit status is 1 if the exchange refused or ignored an order or request, or if a line of \
-standard input cannot be read.";
+A file on standard input is checked whole before its first order is sent. A pipe stops at its first \
+bad line, and a terminal goes on.\n\n\
+The exit status is 1 if the exchange refused or ignored an order or request, or if a script has a \
+bad line.";
 
 fn parse_session(text: &str) -> Result<SessionId, String> {
     SessionId::new(text).ok_or_else(|| "a session id has up to ten letters or digits".to_owned())
@@ -110,8 +114,13 @@ fn parse_session(text: &str) -> Result<SessionId, String> {
 pub fn run(args: &Args) -> Result<(), CliError> {
     let stop = signals::stop()?;
     let given = given_actions(args)?;
+    let input = if given.is_empty() {
+        Input::standard(args.decimals).map_err(|why| refused_file(&why))?
+    } else {
+        Input::Arguments(given.clone())
+    };
     let client = log_in(args, &given)?;
-    Terminal::new(client, args, io::stdout()).run(&given, &stop)
+    Terminal::new(client, args, io::stdout()).run(&input, &stop)
 }
 
 fn log_in(args: &Args, given: &[Action]) -> Result<SessionClient, CliError> {
@@ -158,14 +167,16 @@ fn given_actions(args: &Args) -> Result<Vec<Action>, CliError> {
     let is_order = |order: &String| order.contains(' ') || action::parse(order).is_ok();
     let quoted = args.orders.iter().any(|order| order.contains(' ')) && is_order(&args.orders[0]);
     let orders = if quoted || args.orders.is_empty() { args.orders.as_slice() } else { &joined };
-    let parse = |order: &String| {
-        let action = action::parse(order).map_err(|error| invalid(error.to_string()))?;
-        if let (Some(limit), Some(decimals)) = (limit_of(&action), args.decimals) {
-            limit.with(decimals).map_err(|error| invalid(error.to_string()))?;
-        }
-        Ok(action)
-    };
-    orders.iter().map(parse).collect()
+    orders.iter().map(|order| read_action(order, args.decimals).map_err(invalid)).collect()
+}
+
+/// Parses a request, and checks its price against the option `--decimals`.
+fn read_action(text: &str, decimals: Option<u8>) -> Result<Action, String> {
+    let action = action::parse(text).map_err(|error| error.to_string())?;
+    if let (Some(limit), Some(decimals)) = (limit_of(&action), decimals) {
+        limit.with(decimals).map_err(|error| error.to_string())?;
+    }
+    Ok(action)
 }
 
 const fn limit_of(action: &Action) -> Option<Limit> {
@@ -173,6 +184,11 @@ const fn limit_of(action: &Action) -> Option<Limit> {
         Action::Enter(Order { limit, .. }) | Action::Replace { limit, .. } => *limit,
         _ => None,
     }
+}
+
+/// The error for a bad line in the file on standard input.
+fn refused_file(why: &str) -> CliError {
+    invalid(format!("standard input has a bad line, so nothing was sent: {why}"))
 }
 
 fn invalid(message: String) -> CliError {
@@ -295,7 +311,8 @@ mod tests {
         let given = given_actions(&args).unwrap();
         let client = log_in(&args, &given).unwrap();
         let mut out = Vec::new();
-        let ended = Terminal::new(client, &args, &mut out).run(&given, &StopFlag::default());
+        let input = Input::Arguments(given);
+        let ended = Terminal::new(client, &args, &mut out).run(&input, &StopFlag::default());
         exchange.join().unwrap();
         (String::from_utf8(out).unwrap(), ended)
     }

@@ -5,10 +5,9 @@
 //! The command fails if the exchange did not carry out every request.
 
 use std::collections::HashMap;
-use std::io::{self, ErrorKind, IsTerminal as _, Write};
-use std::sync::mpsc::{self, Receiver, TryRecvError};
+use std::io::{ErrorKind, Write};
+use std::sync::mpsc::{Receiver, TryRecvError};
 use std::time::{Duration, Instant};
-use std::{iter, thread};
 
 use rialto_admin::CliError;
 use rialto_client::{ClientError, SessionClient};
@@ -20,13 +19,13 @@ use rialto_protocol::wire::ouch::{
     REQUEST_BYTES_MAX,
 };
 use rialto_runtime::agent::StopFlag;
-use rialto_text::lines::Lines;
 
-use super::action::{self, Action, Limit, Order};
+use super::action::{Action, Limit, Order};
 use super::exchange::{Decimals, Disconnect, Exchange, Item};
 use super::orders::{Orders, own_options};
 use super::requests::{Request, Requests};
-use super::{Args, ProtocolArg, invalid, show};
+use super::script::{self, Input, Line};
+use super::{Args, ProtocolArg, invalid, refused_file, show};
 
 /// Replay is taken as complete after this silence, if the exchange does not tell the length of the
 /// stream.
@@ -44,6 +43,14 @@ const SILENCE: Duration = Duration::from_secs(1);
 const LAST_LINES: Duration = Duration::from_millis(300);
 /// Decimals of prices, if neither the user nor the exchange tells their number.
 const DECIMALS: u8 = 4;
+
+/// The prices of an order on the wire.
+struct Prices {
+    price: Price,
+    stop: Price,
+    /// Whether they were assumed to have [`DECIMALS`].
+    is_assumed: bool,
+}
 
 pub(super) struct Terminal<'a, W> {
     exchange: Exchange,
@@ -91,45 +98,49 @@ impl<'a, W: Write> Terminal<'a, W> {
         }
     }
 
-    pub(super) fn run(mut self, given: &[Action], stop: &StopFlag) -> Result<(), CliError> {
+    pub(super) fn run(mut self, input: &Input, stop: &StopFlag) -> Result<(), CliError> {
         let session = self.exchange.client.session();
         self.note(&format!("logged in to session {session}, next message {}", self.next))?;
-        // A person at a terminal has seen the refusals. Scripts need the exit status.
-        let is_person = given.is_empty() && io::stdin().is_terminal();
-        let traded = self.trade(given, is_person, stop);
-        let unreadable = traded.map_err(|error| self.exchange.with_reason(error))?;
+        let traded = self.trade(input, stop);
+        let bad_line = traded.map_err(|error| self.exchange.with_reason(error))?;
         self.warn_of_open_orders()?;
         self.note(&format!("logged out of session {session}, next message {}", self.next))?;
         if !self.is_over {
             self.exchange.client.logout()?;
         }
-        if let Some(error) = unreadable {
-            return Err(invalid(format!("standard input: {error}; no later line was sent")));
+        if let Some(why) = bad_line {
+            return Err(invalid(format!("standard input has a bad line, and stops there: {why}")));
         }
+        // A person at a terminal has seen the refusals. Scripts need the exit status.
+        let is_person = matches!(input, Input::Terminal);
         let Requests { made, failed, .. } = self.requests;
         if failed == 0 || is_person { Ok(()) } else { Err(CliError::NotDone { failed, made }) }
     }
 
-    /// Sends all requests and awaits their answers. Returns the error of an unreadable line.
-    fn trade(
-        &mut self,
-        given: &[Action],
-        is_person: bool,
-        stop: &StopFlag,
-    ) -> Result<Option<io::Error>, CliError> {
+    /// Sends all requests and awaits their answers. Returns the error of the line at which a script
+    /// has stopped.
+    fn trade(&mut self, input: &Input, stop: &StopFlag) -> Result<Option<String>, CliError> {
         self.catch_up(stop)?;
-        let mut unreadable = None;
-        if given.is_empty() {
-            unreadable = self.converse(&keyboard(), is_person, stop)?;
-        } else {
-            self.prove(given)?;
-            for &action in given {
-                self.act(action)?;
+        let bad_line = match input {
+            Input::Arguments(given) => {
+                self.prove(given)?;
+                for &action in given {
+                    if let Err(reason) = self.act(action)? {
+                        self.refuse(&reason)?;
+                    }
+                }
+                None
             }
-        }
+            Input::File(lines) => {
+                self.check_prices(lines)?;
+                self.converse(&script::queued(lines), false, stop)?
+            }
+            Input::Pipe => self.converse(&script::arriving(self.args.decimals), false, stop)?,
+            Input::Terminal => self.converse(&script::arriving(self.args.decimals), true, stop)?,
+        };
         self.listen(Duration::from_millis(self.args.wait_ms), stop)?;
         self.settle()?;
-        Ok(unreadable)
+        Ok(bad_line)
     }
 
     /// Prints the replayed messages.
@@ -145,26 +156,26 @@ impl<'a, W: Write> Terminal<'a, W> {
     }
 
     /// Handles typed lines and incoming messages until the input or the session ends. A script
-    /// also ends at a line that cannot be read, whose error is returned: later lines may depend on
-    /// that line.
+    /// also ends at a line that cannot be read or sent, whose error is returned: later lines may
+    /// depend on that line.
     fn converse(
         &mut self,
-        lines: &Receiver<io::Result<String>>,
+        lines: &Receiver<Result<Line, String>>,
         is_person: bool,
         stop: &StopFlag,
-    ) -> Result<Option<io::Error>, CliError> {
+    ) -> Result<Option<String>, CliError> {
         let mut heard_at = Instant::now();
         while !stop.is_set() && !self.is_over {
             match lines.try_recv() {
-                Ok(Err(error)) if is_person => self.refuse(&error)?,
-                Ok(Err(error)) => return Ok(Some(error)),
+                Ok(Err(why)) if is_person => self.refuse(&why)?,
+                Ok(Err(why)) => return Ok(Some(why)),
+                Ok(Ok(line)) if line.action == Action::Quit => break,
                 Ok(Ok(line)) => {
                     heard_at = Instant::now();
-                    match action::parse(&line) {
-                        _ if line.trim().is_empty() => {}
-                        Ok(Action::Quit) => break,
-                        Ok(action) => self.act(action)?,
-                        Err(error) => self.refuse(&error)?,
+                    match self.act(line.action)? {
+                        Ok(()) => {}
+                        Err(why) if is_person => self.refuse(&why)?,
+                        Err(why) => return Ok(Some(format!("line {}: {why}", line.number))),
                     }
                 }
                 Err(TryRecvError::Disconnected) => break,
@@ -180,11 +191,10 @@ impl<'a, W: Write> Terminal<'a, W> {
             }
         }
         if self.is_over && !is_person {
-            let mut rest = iter::from_fn(|| lines.recv_timeout(LAST_LINES).ok());
-            match rest.find(|line| !line.as_ref().is_ok_and(|line| line.trim().is_empty())) {
-                Some(Err(error)) => return Ok(Some(error)),
-                Some(Ok(line)) if !matches!(action::parse(&line), Ok(Action::Quit)) => {
-                    self.refuse(&format!("the session has ended: not sent from {line:?} on"))?;
+            match lines.recv_timeout(LAST_LINES) {
+                Ok(Err(why)) => return Ok(Some(why)),
+                Ok(Ok(Line { text, action, .. })) if action != Action::Quit => {
+                    self.refuse(&format!("the session has ended: not sent from {text:?} on"))?;
                 }
                 _ => {}
             }
@@ -318,18 +328,31 @@ impl<'a, W: Write> Terminal<'a, W> {
         Ok(())
     }
 
-    fn act(&mut self, action: Action) -> Result<(), CliError> {
-        if action == Action::Quit {
-            return Ok(());
-        }
-        match self.request(action)? {
-            Ok(request) => {
-                self.requests.add(request);
-                self.asked_at = Instant::now();
-                Ok(self.exchange.client.flush()?)
+    /// Checks the limits and stop prices of all new orders in a file before the first one is sent.
+    fn check_prices(&mut self, lines: &[Line]) -> Result<(), CliError> {
+        for Line { number, action, .. } in lines {
+            if let Action::Enter(order) = action
+                && let Err(why) = self.prices(order)
+            {
+                return Err(refused_file(&format!("line {number}: {why}")));
             }
-            Err(reason) => self.refuse(&reason),
         }
+        Ok(())
+    }
+
+    /// Sends the request of an action, or returns the reason why it cannot be sent.
+    fn act(&mut self, action: Action) -> Result<Result<(), String>, CliError> {
+        if action == Action::Quit {
+            return Ok(Ok(()));
+        }
+        let request = match self.request(action)? {
+            Ok(request) => request,
+            Err(reason) => return Ok(Err(reason)),
+        };
+        self.requests.add(request);
+        self.asked_at = Instant::now();
+        self.exchange.client.flush()?;
+        Ok(Ok(()))
     }
 
     /// Counts and reports a request that the client does not send.
@@ -338,16 +361,25 @@ impl<'a, W: Write> Terminal<'a, W> {
         self.note(&reason.to_string())
     }
 
-    fn enter(&mut self, order: &Order) -> Result<Result<Request, String>, CliError> {
-        let &Order { side, quantity, symbol, limit, stop, last_date, time_in_force, .. } = order;
+    fn prices(&mut self, order: &Order) -> Result<Prices, String> {
         // Without a side no decimals are assumed, which an order with conditions could not state.
-        let plain = Some(side).filter(|_| stop.is_none() && last_date == 0);
-        let prices = [(limit, Price::MARKET), (stop, Price(0))].map(|(typed, none)| {
-            typed.map_or(Ok((none, false)), |typed| self.price(symbol, plain, typed))
-        });
-        let (price, is_assumed, stop) = match prices {
-            [Ok((price, is_assumed)), Ok((stop, _))] => (price, is_assumed, stop),
-            [Err(reason), _] | [_, Err(reason)] => return Ok(Err(reason)),
+        let side = Some(order.side).filter(|_| order.stop.is_none() && order.last_date == 0);
+        let (price, is_assumed) = match order.limit {
+            Some(limit) => self.price(order.symbol, side, limit)?,
+            None => (Price::MARKET, false),
+        };
+        let stop = match order.stop {
+            Some(stop) => self.price(order.symbol, side, stop)?.0,
+            None => Price(0),
+        };
+        Ok(Prices { price, stop, is_assumed })
+    }
+
+    fn enter(&mut self, order: &Order) -> Result<Result<Request, String>, CliError> {
+        let &Order { side, quantity, symbol, last_date, time_in_force, .. } = order;
+        let Prices { price, stop, is_assumed } = match self.prices(order) {
+            Ok(prices) => prices,
+            Err(reason) => return Ok(Err(reason)),
         };
         let number = self.take_ref()?;
         self.note(&format!("enter ref {number}{}", shown(order.options.client_order_id)))?;
@@ -581,17 +613,4 @@ fn above(number: UserRefNum) -> UserRefNum {
 /// The client order id as shown after an order's reference; empty if there is none.
 fn shown(id: ClientOrderId) -> String {
     if id.is_none() { String::new() } else { format!(" id {id}") }
-}
-
-/// The lines of standard input, until it ends. The thread that reads them ends with the process.
-fn keyboard() -> Receiver<io::Result<String>> {
-    let (sender, receiver) = mpsc::sync_channel(64);
-    thread::spawn(move || {
-        for line in Lines::new(io::stdin().lock()) {
-            if sender.send(line).is_err() {
-                return;
-            }
-        }
-    });
-    receiver
 }
