@@ -447,6 +447,17 @@ impl PlacementTable {
     }
 }
 
+impl Capacity {
+    /// The highest capacity that a node accepts.
+    #[doc(hidden)]
+    pub const MAX: Self = Self {
+        orders: *ORDERS.end(),
+        ports: *PORTS.end(),
+        accounts: *ACCOUNTS.end(),
+        instruments: *INSTRUMENTS.end(),
+    };
+}
+
 impl CapacityTable {
     fn prove(self, source: &Source) -> Result<Capacity, ConfigError> {
         let Self { orders, ports, accounts, instruments, prefault: _ } = self;

@@ -8,7 +8,7 @@ use rialto_runtime::agent::real_time;
 use toml::{Table, Value};
 
 use super::error::{Error, Result};
-use super::market::{Market, Participant, USER_CASH, USER_ORDERS, USER_SHARES};
+use super::market::{Market, Participant, SPARE, USER_CASH, USER_ORDERS, USER_SHARES};
 use crate::network::files::MarketFile;
 
 /// The sandbox's traders, with names and numbers that a user's file is unlikely to have.
@@ -55,10 +55,11 @@ impl Market {
             format!("{why}; the sandbox adds ports for the accounts 101 to 106, so renumber yours")
         })?;
         let mut market = Self::with_users(MarketFile(text), &symbols, accounts, orders, &[]);
-        let [instruments, accounts] = [rows(&file, "instrument").count(), accounts]
-            .map(|count| u32::try_from(count).unwrap_or(0));
-        market.capacity.instruments = instruments;
-        market.capacity.accounts += accounts;
+        let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
+        market.capacity.instruments = count(rows(&file, "instrument").count());
+        market.capacity.accounts += count(accounts);
+        market.capacity.ports = count(rows(&file, "port").count() + SPARE);
+        market.file = Some(path.to_owned());
         market.feed_decimals = given.feed_decimals().ok_or_else(|| {
             let why = "the feed's 32-bit prices cannot show both the finest tick and twice the \
                        highest reference price; raise that tick, or split those shares";

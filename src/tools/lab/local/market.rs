@@ -1,8 +1,11 @@
 //! The market of a local venue, with funded accounts for its users.
 
+use std::path::PathBuf;
+
 use rialto_config::Capacity;
 use rialto_protocol::wire::itch;
 
+use super::error::{Error, Result};
 use crate::network::files::MarketFile;
 
 /// A firm with one account and one port, which have its name.
@@ -35,7 +38,9 @@ pub const SPARE: usize = 1_024;
 pub struct Market {
     /// The file.
     pub text: String,
-    /// A node keeps its default for `ports`.
+    /// The user's market file, which errors name; `None` for a market that a command has made.
+    pub(super) file: Option<PathBuf>,
+    /// The sizes of the node's tables.
     pub capacity: Capacity,
     /// The ports that a user's own market file defines.
     pub custom_ports: Vec<String>,
@@ -67,11 +72,35 @@ impl Market {
         let capacity = Capacity { orders, ports, accounts, instruments };
         Self {
             text: file.0,
+            file: None,
             capacity,
             custom_ports: Vec::new(),
             feed_decimals: itch::PRICE_DECIMALS,
             first_symbol: symbols.first().cloned().unwrap_or_default(),
         }
+    }
+
+    /// Checks that a node can hold the market. The node's own error would name its `node.toml`,
+    /// which the user has not written.
+    pub(super) fn check_size(&self) -> Result<()> {
+        let Capacity { orders, ports, accounts, instruments } = self.capacity;
+        let most = Capacity::MAX;
+        for (what, needed, most, remedy) in [
+            ("open orders", orders, most.orders, "lower the firms' open_orders_max"),
+            ("instruments", instruments, most.instruments, "list fewer"),
+            ("ports", ports, most.ports, "define fewer"),
+            ("accounts", accounts, most.accounts, "define fewer accounts or instruments"),
+        ] {
+            if needed <= most {
+                continue;
+            }
+            let why = format!("needs room for {needed} {what}, and a node holds at most {most}");
+            return Err(match &self.file {
+                Some(file) => Error::in_file(file, format!("a sandbox of it {why}; {remedy}")),
+                None => format!("the record {why}; play less of it with --symbols").into(),
+            });
+        }
+        Ok(())
     }
 
     /// Adds fees in basis points, and the account that gets them.

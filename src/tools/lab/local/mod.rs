@@ -73,6 +73,7 @@ impl Local {
     /// Founds and starts the venue. If it has a page and REST, prints how to use them.
     pub fn start(plan: &Plan<'_>) -> Result<Self> {
         let Plan { site, at, market, .. } = plan;
+        market.check_size()?;
         let ports = [at.order_entry, at.admin, at.snapshots].into_iter();
         for address in ports.chain((!site.no_page).then_some(at.api)) {
             bind(address)?;
@@ -93,7 +94,8 @@ impl Local {
         let programs = plan.programs(free - need)?;
         let (place, settings) = (Place::within(&dir), plan.node_file(&dir, &control, &programs));
         let staff: Vec<_> = init::STAFF.split(',').map(str::to_owned).collect();
-        let config = init::found(&place, &settings, &place.market(), &market.text, &staff)?;
+        let market_file = market.file.clone().unwrap_or_else(|| place.market());
+        let config = init::found(&place, &settings, &market_file, &market.text, &staff)?;
         fs::rename(dir.join(init::SECRETS_FILE), dir.join("secrets"))?;
         let key = programs.contains(&Program::Api).then(|| write_web_files(&dir)).transpose()?;
         let keys_link = key.is_some().then(|| keys::follow(&dir)).transpose()?;

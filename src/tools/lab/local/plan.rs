@@ -64,7 +64,7 @@ impl Plan<'_> {
     /// A node without snapshots, whose limits let one session send as fast as it can.
     pub(super) fn node_file(&self, dir: &Path, control: &Path, programs: &[Program]) -> String {
         let Addresses { order_entry, admin, feed, source, requests, snapshots, api } = self.at;
-        let rialto_config::Capacity { orders, accounts, instruments, .. } = self.market.capacity;
+        let rialto_config::Capacity { orders, accounts, instruments, ports } = self.market.capacity;
         let decimals = self.market.feed_decimals;
         let without = Program::ALL.into_iter().filter(|program| !programs.contains(program));
         let without: Vec<_> = without.map(Program::name).collect();
@@ -89,7 +89,8 @@ impl Plan<'_> {
              [api]\nlisten = \"{api}\"\nnames = {names}\n\
              arguments = [\"--connect={connect}\", \"--user={}\", \"--sign-in={}\", \
              \"--secrets\", {secrets}, \"--keys\", {keys}, \"--notice\", {notice}]\n{}\
-             [capacity]\ninstruments = {instruments}\norders = {orders}\naccounts = {accounts}\n",
+             [capacity]\ninstruments = {instruments}\norders = {orders}\naccounts = {accounts}\n\
+             ports = {ports}\n",
             WEB.port, WEB.account, self.tables,
         )
     }

@@ -106,9 +106,22 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     if !is_trial || args.hosts.len() <= 1 {
         settings += &sizing::placement(rialto_node::physical_cores(), is_trial, &settings.parse()?);
     }
-    let config = found(&args.place, &settings, &args.market, &file.text, &args.staff)?;
+    let founded = found(&args.place, &settings, &args.market, &file.text, &args.staff);
+    let config = founded.map_err(|error| blame_settings(args, error))?;
     tell(args, &config, &file);
     Ok(())
+}
+
+/// An error in the new `node.toml`, which was never written, names the file of `--settings`.
+fn blame_settings(args: &Args, error: std::io::Error) -> Failure {
+    let message = error.to_string();
+    let cause = message.strip_prefix(&format!("{}: ", args.place.config().display()));
+    match (&args.settings, cause) {
+        (Some(settings), Some(cause)) if error.kind() == std::io::ErrorKind::Other => {
+            format!("{}, merged into the new node.toml: {cause}", settings.display()).into()
+        }
+        _ => error.into(),
+    }
 }
 
 /// Describes the data that the venue's durability setting can lose.
