@@ -2,7 +2,6 @@
 
 import rialto
 from rialto import itch, ouch
-
 from sandbox import fault
 
 heard = []

@@ -16,7 +16,6 @@ import time
 from pathlib import Path
 
 import rialto
-
 from sandbox import ASK, BID, fault, quote
 
 

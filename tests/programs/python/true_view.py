@@ -8,7 +8,6 @@ import warnings
 from unittest import mock
 
 import rialto
-
 from sandbox import ASK, BID, crowd, fault, quote
 
 
