@@ -1,5 +1,7 @@
 """The package's exceptions."""
 
+CLOSED = "the venue is closed: this or another thread has called close(); connect again"
+
 
 class RialtoError(Exception):
     """The venue cannot be reached, or refuses a request."""

@@ -1,9 +1,10 @@
-"""Iteration that survives Ctrl-C, which would end a generator and could tear an update."""
+"""Updates that neither Ctrl-C nor another thread can tear, and an iterator that survives both."""
 
 import signal
+from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from threading import get_ident
+from threading import RLock, get_ident
 from types import FrameType
 from typing import Any, TypeVar
 
@@ -12,28 +13,31 @@ from ._errors import RialtoError
 T = TypeVar("T")
 
 
-class Guard:
-    """Within `with`, defers the program's handlers of SIGINT and SIGTERM.
+class Lock:
+    """A reentrant lock that also defers the program's handlers of SIGINT and SIGTERM.
 
-    An exception that leaves the block may have torn an update, so every later block fails.
+    No thread waits for the network while it holds the lock. A deferred handler runs after the
+    release, so it may itself trade or close the venue.
     """
 
     def __init__(self) -> None:
-        self.failure: str | None = None
-        # How many blocks are open, and in which thread.
-        self._depth, self._thread = 0, 0
+        self._lock = RLock()
+        # The main thread, once the handlers are installed, and the number of its open blocks.
+        self._main_thread: int | None = None
+        self._depth = 0
         self._deferred: int | None = None
         self._handlers: dict[int, Any] = {}
 
-    def install(self) -> None:
+    def install_handlers(self) -> None:
         # Only the main thread may set handlers, and only it is interrupted.
         with suppress(ValueError):
             for number in signal.SIGINT, signal.SIGTERM:
                 if callable(handler := signal.getsignal(number)):
                     self._handlers[number] = handler
                     signal.signal(number, self._handle)
+                    self._main_thread = get_ident()
 
-    def uninstall(self) -> None:
+    def restore_handlers(self) -> None:
         with suppress(ValueError):
             for number, handler in self._handlers.items():
                 if signal.getsignal(number) == self._handle:
@@ -41,46 +45,103 @@ class Guard:
 
     def _handle(self, number: int, frame: FrameType | None) -> None:
         # A second signal gets through, in case the block hangs.
-        if self._depth and self._thread == get_ident() and self._deferred is None:
+        if self._depth and self._deferred is None:
             self._deferred = number
         else:
             self._handlers[number](number, frame)
 
     def __enter__(self) -> None:
+        # Signals are deferred first. One that came just after `acquire` would leak the lock.
+        is_main = get_ident() == self._main_thread
+        if is_main:
+            self._depth += 1
+        try:
+            self._lock.acquire()
+        except BaseException:
+            if is_main:
+                self._depth -= 1
+            raise
+
+    def __exit__(self, *_: object) -> None:
+        self._lock.release()
+        if get_ident() == self._main_thread:
+            self._depth -= 1
+            if (number := self._deferred) and not self._depth:
+                self._deferred = None
+                self._handlers[number](number, None)
+
+
+class Guard:
+    """Holds `lock` for an update of orders, books or the session.
+
+    An exception that leaves the block may have torn the update, so every later block fails, in
+    every thread. A block that changes nothing takes only `lock`.
+    """
+
+    def __init__(self) -> None:
+        self.lock = Lock()
+        self.failure: str | None = None
+
+    def __enter__(self) -> None:
+        self.lock.__enter__()
         if self.failure:
+            self.lock.__exit__()
             raise RialtoError(self.failure)
-        self._thread = get_ident()
-        self._depth += 1
 
     def __exit__(self, _kind: object, error: BaseException | None, _trace: object) -> None:
         if isinstance(error, RialtoError):
             self.failure = str(error)
         elif error:
             self.failure = f"{error!r} interrupted an update of orders or books; connect again"
-        self._depth -= 1
-        if (number := self._deferred) and not self._depth:
-            self._deferred = None
-            self._handlers[number](number, None)
+        self.lock.__exit__()
 
 
 class Events(Iterator[T]):
-    """Runs `steps` under the guard. Where it yields None, `wait` runs and may be interrupted."""
+    """Runs `steps` under the guard. Where it yields None, `wait` runs and may be interrupted.
+
+    If several threads iterate, each event goes to one of them.
+    """
 
     def __init__(self, steps: Iterator[T | None], wait: Callable[[], object], guard: Guard) -> None:
-        self._steps, self._wait, self._guard = steps, wait, guard
+        self._steps = steps
+        self._wait = wait
+        self._guard = guard
         # Keeps an event across the exception of a deferred signal.
-        self._ready: T | None = None
+        self._ready: deque[T] = deque()
+        self._has_stopped = False
+        self._error: str | None = None
+
+    def stop(self, error: str | None) -> None:
+        """Takes no further step. Iterating then raises `error`, or just ends if there is none."""
+        with self._guard.lock:
+            if not self._has_stopped:
+                self._error = error
+                self._has_stopped = True
 
     def __next__(self) -> T:
-        while self._ready is None:
-            with self._guard:
-                try:
-                    self._ready = next(self._steps)
-                except StopIteration:
-                    break
-            if self._ready is None:
+        while True:
+            if not (self._ready or self._has_stopped):
+                with self._guard:
+                    self._step()
+            try:
+                return self._ready.popleft()
+            except IndexError:
+                pass
+            if not self._has_stopped:
                 self._wait()
-        event, self._ready = self._ready, None
-        if event is None:
-            raise StopIteration
-        return event
+            elif self._error:
+                raise RialtoError(self._error)
+            else:
+                raise StopIteration
+
+    def _step(self) -> None:
+        # Another thread may have stopped the events while this one waited for the lock.
+        if self._has_stopped:
+            return
+        try:
+            event = next(self._steps)
+        except StopIteration:
+            self._has_stopped = True
+            return
+        if event is not None:
+            self._ready.append(event)

@@ -1,19 +1,22 @@
-"""The link to a live venue: puts its answers, its feed and the timers in order."""
+"""The link to a live venue: puts its answers, its feed and the timers in order.
+
+`items`, `send` and `known_scale` run under the guard, and never wait. `wait`, `deliver`, `scale`,
+`settle` and `close` wait for the network, so their callers must not hold the lock.
+"""
 
 import logging
-import select
 import time
 from collections.abc import Callable, Iterator
 
 from ._backlog import BACKLOG_MAX, Backlog
+from ._codec import text
 from ._credentials import Credentials, Source
-from ._errors import RialtoError
+from ._errors import CLOSED, RialtoError
 from ._events import Guard, T
 from ._lockstep import END, FEED, IDLE, OUCH, TIMER, Item, Timers
-from ._session import Session
+from ._session import POLL_SECONDS, Session
 from .feed import Feed
 
-POLL_SECONDS = 0.02
 # How long the feed may stay silent after the OUCH session has ended.
 CLOSE_SECONDS = 1
 # A timer that is later than this was missed: the program or its connection stood still.
@@ -24,6 +27,21 @@ TURN_NANOS = 1_000_000
 QUESTIONS_MAX = 3
 # Datagrams that are read in one turn.
 READS_MAX = 1024
+
+
+def _symbol_of(message: bytes) -> str | None:
+    """The symbol of an Accepted or a Replaced. Every later message of an order follows one."""
+    match message[:1]:
+        case b"A":
+            return text(message[18:26])
+        case b"U":
+            return text(message[22:30])
+        case _:
+            return None
+
+
+def _question(symbol: str) -> str:
+    return f"instrument {symbol}"
 
 
 class Live:
@@ -41,13 +59,16 @@ class Live:
         self._feed_decimals = int(given.text("feed", "price_decimals", "4"))
         self._scales: dict[str, int] = {}
         self._guard = guard
-        self.session = Session(address, login, patience, unanswered)
+        self.session = Session(address, login, patience, unanswered, guard)
         self.history = list(self.session.inbox)
         self.session.inbox.clear()
         self.start = int.from_bytes(self.history[-1][1:9], "big")
         self._offset = self.start - time.monotonic_ns()
         self.feed = Feed(source, patience=patience)
         self._backlog = Backlog(self.feed._checkpoint)
+        for symbol in filter(None, map(_symbol_of, self.history)):
+            if _question(symbol) not in self.session.answers:
+                self.scale(symbol)
 
     def _now(self) -> int:
         return self._offset + time.monotonic_ns()
@@ -81,9 +102,9 @@ class Live:
         while not session.has_ended or session.inbox:
             was_marked = session.marks > 0
             session.poll()
-            while session.inbox:
+            while self._has_answer():
                 yield OUCH, self._now(), session.inbox.popleft()
-            if session.deadline is None and not session.has_ended:
+            if session.deadline is None and not (session.has_ended or session.inbox):
                 self._read_feed()
                 late = self._now() - timers[0][0] if timers else -1
                 if late >= 0 and not session.marks and not self._holds_timer(timers[0][0]):
@@ -102,63 +123,97 @@ class Live:
             yield IDLE, 0, b""
         yield from self._last_items()
 
+    def _has_answer(self) -> bool:
+        """Whether the inbox has a message whose prices can be converted to the feed's unit."""
+        if not self.session.inbox:
+            return False
+        symbol = _symbol_of(self.session.inbox[0])
+        if symbol is None:
+            return True
+        self._check_questions(symbol)
+        return self._request_scale(symbol)
+
     def wait(self, timers: Timers) -> None:
-        """Until `items` may have more. It changes nothing, so it can be interrupted."""
-        session, seconds = self.session, POLL_SECONDS
-        sockets = [session.soup.socket] if session.retry is None else []
-        if session.deadline is None:
-            if self._backlog.messages:
+        """Until `items` may have more. It tears nothing, so it can be interrupted."""
+        session = self.session
+        seconds = POLL_SECONDS
+        with self._guard:
+            if self._has_answer():
                 return
-            sockets += self.feed.sockets
-            if timers and not session.marks:
+            # The feed rests while the session catches up, or an answer waits for its decimals.
+            reads_feed = session.has_ended or (session.deadline is None and not session.inbox)
+            if reads_feed and self._backlog.messages:
+                return
+            if reads_feed and timers and not (session.marks or session.has_ended):
                 seconds = min(seconds, max(timers[0][0] - self._now(), 0) / 1e9)
-        if not (session.inbox or session.soup.packets):
-            select.select(sockets, [], [], seconds)
+        session.wait(seconds, self.feed.sockets if reads_feed else ())
 
     def _last_items(self) -> Iterator[Item]:
         """The feed may lag behind OUCH, and its end has the closing auction."""
         heard, has_failed = time.monotonic(), False
         while True:
+            try:
+                self._read_feed()
+            except RialtoError:
+                has_failed = True
             while self._backlog.messages:
                 yield FEED, self._now(), self._backlog.pop()
                 heard = time.monotonic()
             if has_failed or self.feed.has_ended or time.monotonic() > heard + CLOSE_SECONDS:
                 break
-            select.select(self.feed.sockets, [], [], POLL_SECONDS)
-            try:
-                self._read_feed()
-            except RialtoError:
-                has_failed = True
+            yield IDLE, 0, b""
         yield END, self._now(), b""
 
     def send(self, _time: int, message: bytes) -> None:
         self.session.send(message)
 
-    def reconnect(self) -> None:
-        """Waits for a connection, so that requests leave even if the program does not iterate."""
-        while self.session.retry is not None and not self.session.has_ended:
-            time.sleep(POLL_SECONDS)
-            with self._guard:
-                self.session.poll()
+    def deliver(self) -> None:
+        """Waits until the socket has all requests, so they leave even if nobody iterates."""
+        while True:
+            # The plain lock, because a request that has left is no error after a failure or close.
+            with self._guard.lock:
+                if not self.session.is_sending():
+                    return
+                with self._guard:
+                    self.session.poll()
+                if not self.session.is_sending():
+                    return
+            self.session.wait()
+
+    def known_scale(self, symbol: str) -> int:
+        """As `scale`, for the symbol of a message that `items` or `settle` has passed on."""
+        return self._scales.get(symbol.rstrip(), 0)
 
     def scale(self, symbol: str) -> int:
         """How many more decimals the symbol's prices have in OUCH than in the feed."""
-        symbol, failures = symbol.rstrip(), 0
-        while symbol not in self._scales and not self.session.has_ended:
-            self.reconnect()
+        symbol = symbol.rstrip()
+        if symbol in self._scales:
+            return self._scales[symbol]
+        with self._guard:
+            # A symbol that was unknown may have been listed since.
+            self.session.answers.pop(_question(symbol), None)
+        while True:
+            self._check_questions(symbol)
             with self._guard:
-                answer = self.session.ask(f"instrument {symbol}")
-            if answer is None:
-                # Releases up to 0.1.5 never answer for a symbol with a space.
-                if " " in symbol and (failures := failures + 1) == QUESTIONS_MAX:
-                    raise RialtoError(
-                        f"the venue does not tell the decimals of {symbol}: upgrade it"
-                    )
-                continue
-            if "price_decimals" not in answer:
-                return 0
+                self.session.poll()
+                if self._request_scale(symbol):
+                    return self.known_scale(symbol)
+            self.session.wait()
+
+    def _request_scale(self, symbol: str) -> bool:
+        """Asks for a symbol's decimals if necessary. True once no further answer is to come."""
+        if symbol in self._scales:
+            return True
+        answer = self.session.ask(_question(symbol))
+        if answer and "price_decimals" in answer:
             self._scales[symbol] = int(answer["price_decimals"]) - self._feed_decimals
-        return self._scales.get(symbol, 0)
+        return answer is not None or self.session.has_ended
+
+    def _check_questions(self, symbol: str) -> None:
+        """Releases up to 0.1.5 never answer for a symbol with a space."""
+        is_ignored = " " in symbol and symbol not in self._scales
+        if is_ignored and self.session.lost_questions[_question(symbol)] >= QUESTIONS_MAX:
+            raise RialtoError(f"the venue does not tell the decimals of {symbol}: upgrade it")
 
     def settle(self, learn: Callable[[bytes], None], may_trade: Callable[[], bool]) -> None:
         """Hears all answers and fills so far, or raises an error with the requests in doubt."""
@@ -187,17 +242,22 @@ class Live:
         while True:
             with self._guard:
                 session.poll()
-                while session.inbox:
+                while self._has_answer():
                     learn(session.inbox.popleft())
-            is_lost, is_late = session.retry is not None, time.monotonic() > end
-            if session.has_ended or not (session.marks or is_lost):
-                return
-            if (is_lost or is_late) and not may_trade():
-                return
-            if is_late:
-                raise session.error(f"no answer for {session.patience} s")
-            select.select([] if is_lost else [session.soup.socket], [], [], POLL_SECONDS)
+                is_lost, is_late = session.retry is not None, time.monotonic() > end
+                if session.has_ended or not (session.marks or session.inbox or is_lost):
+                    return
+                if (is_lost or is_late) and not may_trade():
+                    return
+                if is_late:
+                    raise session.error(f"no answer for {session.patience} s")
+            session.wait()
 
     def close(self) -> None:
+        # This ends the waits of other threads, and keeps them away from the sockets.
+        with self._guard.lock:
+            self._guard.failure = (
+                self._guard.failure or f"{CLOSED}. {self.session.doubts()}".strip()
+            )
         self.feed.close()
         self.session.close()

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from ._errors import RialtoError
+from ._events import Lock
 
 FEED, OUCH, TIME, END = b"FOTZ"
 # Kinds that only links yield: the first timer fires; nothing has arrived.
@@ -19,7 +20,8 @@ _HEADER = struct.Struct(">BQH")
 
 
 class Lockstep:
-    def __init__(self, descriptor: str) -> None:
+    def __init__(self, descriptor: str, lock: Lock) -> None:
+        self._lock = lock
         try:
             self._socket = socket.socket(fileno=int(descriptor))
         except (OSError, ValueError):
@@ -57,21 +59,28 @@ class Lockstep:
                 while timers and timers[0][0] <= time:
                     yield TIMER, timers[0][0], b""
                 yield kind, time, turn[at - size : at]
-            if timers:
-                self._answer += _HEADER.pack(TIME, timers[0][0], 0)
-            self._flush()
+            self._flush(timers)
             self._turn = self._read()
 
-    def _flush(self) -> None:
-        self._socket.sendall(len(self._answer).to_bytes(4, "big") + self._answer)
-        self._answer.clear()
+    def _flush(self, timers: Timers) -> None:
+        # What another thread sends from here on is part of the next answer.
+        with self._lock:
+            answer, self._answer = self._answer, bytearray()
+            if timers:
+                answer += _HEADER.pack(TIME, timers[0][0], 0)
+        self._socket.sendall(len(answer).to_bytes(4, "big") + answer)
 
     def send(self, time: int, message: bytes) -> None:
         self._answer += _HEADER.pack(OUCH, time, len(message)) + message
 
+    def deliver(self) -> None:
+        """Requests leave at the end of the turn."""
+
     def scale(self, symbol: str) -> int:
         return 0
 
+    known_scale = scale
+
     def close(self) -> None:
         with self._socket, self._reader, suppress(OSError):
-            self._flush()
+            self._flush([])

@@ -1,11 +1,17 @@
-"""A SoupBinTCP connection. A lost one raises OSError."""
+"""A SoupBinTCP connection. A lost one raises OSError.
+
+`send`, `read` and `keep_alive` never wait, so they may run under the venue's lock. The methods that
+wait are for a connection that no other thread knows yet.
+"""
 
 import socket
 import time
 from collections import deque
+from contextlib import suppress
 
 from ._credentials import Address
 from ._errors import RialtoError
+from ._wait import wait_for
 
 HEARTBEAT_SECONDS = 1
 # The venue sends a heartbeat each second. A host that has lost its power sends no reset.
@@ -22,8 +28,14 @@ class Soup:
         self.socket = socket.create_connection(address, SILENCE_SECONDS)
         # The packets that have arrived, each with its type in the first byte.
         self.packets: deque[bytes] = deque()
-        self._rest, self._heard = b"", time.monotonic()
+        # The bytes that the socket has not taken yet.
+        self.unsent = bytearray()
+        # The number of the next message to arrive, and the start of an incomplete packet.
+        self._sequence = sequence
+        self._rest = b""
+        self._heard = self._sent = time.monotonic()
         try:
+            self.socket.setblocking(False)
             self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self.send(f"L{user:6}{secret:10}{session:10}{sequence:20}".encode())
             answer = self.next()
@@ -39,39 +51,83 @@ class Soup:
         self.session = answer[1:11].decode()
 
     def send(self, packet: bytes) -> None:
-        self.socket.sendall(len(packet).to_bytes(2, "big") + packet)
-        self._sent = time.monotonic()
+        if not self.unsent:
+            self._sent = time.monotonic()
+        self.unsent += len(packet).to_bytes(2, "big") + packet
+        self._flush()
 
-    def read(self) -> None:
-        """Waits for bytes, and adds the whole packets to `packets`."""
-        if not (new := self.socket.recv(1 << 16)):
+    def _flush(self) -> None:
+        if self.unsent:
+            with suppress(BlockingIOError):
+                del self.unsent[: self.socket.send(self.unsent)]
+                self._sent = time.monotonic()
+
+    def read(self) -> bool:
+        """Adds the whole packets that have arrived to `packets`. False if no byte has arrived."""
+        try:
+            new = self.socket.recv(1 << 16)
+        except BlockingIOError:
+            return False
+        if not new:
             raise ConnectionError("the venue closed the connection")
         data, at, self._heard = self._rest + new, 0, time.monotonic()
         while (end := at + 2 + int.from_bytes(data[at : at + 2], "big")) <= len(data):
-            if data[at + 2 : end] != b"H":
-                self.packets.append(data[at + 2 : end])
+            packet = data[at + 2 : end]
+            if packet[:1] == b"S":
+                self._sequence += 1
+            if packet != b"H":
+                self.packets.append(packet)
             at = end
         self._rest = data[at:]
-
-    def next(self) -> bytes:
-        while not self.packets:
-            self.read()
-        return self.packets.popleft()
-
-    def ask(self, question: str) -> dict[str, str]:
-        """The values in the answer to a query. Other packets stay in `packets`."""
-        self.send(f"+?{question}".encode())
-        start, began = f"+{question} ".encode(), time.monotonic()
-        while not (answer := next((it for it in self.packets if it.startswith(start)), None)):
-            if time.monotonic() > began + SILENCE_SECONDS:
-                raise TimeoutError(f"no answer to ?{question}")
-            self.read()
-        self.packets.remove(answer)
-        return dict(word.split("=", 1) for word in answer.decode().split() if "=" in word)
+        return True
 
     def keep_alive(self) -> None:
+        """Sends what is left, or else a heartbeat if one is due."""
+        self._flush()
         now = time.monotonic()
         if now > self._heard + SILENCE_SECONDS:
             raise TimeoutError(f"the venue is silent for {SILENCE_SECONDS} s")
-        if now > self._sent + HEARTBEAT_SECONDS:
+        if self.unsent and now > self._sent + SILENCE_SECONDS:
+            raise TimeoutError(f"the venue has read nothing for {SILENCE_SECONDS} s")
+        if not self.unsent and now > self._sent + HEARTBEAT_SECONDS:
             self.send(b"R")
+
+    def _await_bytes(self) -> None:
+        while not self.read():
+            if not wait_for([self.socket], SILENCE_SECONDS):
+                raise TimeoutError("timed out")
+
+    def next(self) -> bytes:
+        """Waits for the next packet."""
+        while not self.packets:
+            self._await_bytes()
+        return self.packets.popleft()
+
+    def catch_up(self) -> None:
+        """Waits until `packets` has all messages that the session had at this call."""
+        self.send(b"+?session")
+        began = time.monotonic()
+        while not (answer := next((it for it in self.packets if it[:9] == b"+session "), None)):
+            if time.monotonic() > began + SILENCE_SECONDS:
+                raise TimeoutError("no answer to ?session")
+            self._await_bytes()
+        self.packets.remove(answer)
+        end = int(values_of(answer)["next"])
+        while self._sequence < end:
+            self._await_bytes()
+            self.keep_alive()
+
+    def log_out(self) -> None:
+        """Reads on for a moment: a close with unread bytes could discard the last cancels."""
+        with self.socket, suppress(OSError):
+            self.send(b"O")
+            end = time.monotonic() + 1
+            while (left := end - time.monotonic()) > 0:
+                wait_for([self.socket], left, [self.socket] if self.unsent else [])
+                self._flush()
+                self.read()
+
+
+def values_of(answer: bytes) -> dict[str, str]:
+    """The values in the answer to a question."""
+    return dict(word.split("=", 1) for word in answer.decode().split() if "=" in word)

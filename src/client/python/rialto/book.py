@@ -26,7 +26,8 @@ class Book:
     def levels(self, side: str, count: int | None = None) -> list[tuple[int, int]]:
         """Price and shares of the best levels of side B or S, best first."""
         levels = self.bids if side == "B" else self.asks
-        return sorted(levels.items(), reverse=side == "B")[:count]
+        # A copy, because another thread may be applying the feed.
+        return sorted(levels.copy().items(), reverse=side == "B")[:count]
 
     def __repr__(self) -> str:
         return f"Book({self.symbol!r}, bid={self.bid}, ask={self.ask})"
@@ -84,9 +85,11 @@ class Books(dict[str, Book]):
         else:
             del self.orders[reference]
         levels = book.bids if side == "B" else book.asks
-        if left := levels.pop(price) - (shares or before):
+        if left := levels[price] - (shares or before):
             levels[price] = left
-        elif side == "B" and price == book.bid:
+            return
+        del levels[price]
+        if side == "B" and price == book.bid:
             book.bid = max(levels, default=None)
         elif side != "B" and price == book.ask:
             book.ask = min(levels, default=None)

@@ -1,7 +1,6 @@
 """The live feed: MoldUDP64 behind a snapshot, with retransmission of what is lost."""
 
 import ipaddress
-import select
 import socket
 import struct
 import time
@@ -14,6 +13,7 @@ from ._errors import RialtoError
 from ._events import Events, Guard
 from ._faults import Stream
 from ._soup import Soup
+from ._wait import wait_for
 from .book import Books
 
 _HEADER = struct.Struct(">10sQH")
@@ -73,13 +73,14 @@ class Feed:
                     f"cannot join {group} or read a snapshot at {snapshots}: {why}{remedy}"
                 ) from None
             self._guard = Guard()
-            opened.callback(self._guard.uninstall)
+            self._messages = Events(self._follow(), self._wait, self._guard)
+            self._is_iterated = False
+            opened.callback(self._stop)
             self.close = opened.pop_all().close
         self._session = soup.session.encode()
         # The numbers of the next message, and of the first that is not known to exist.
         self._next = self._known = int(packet[2:])
         self._checkpoint = self._next, self._drained_at
-        self._messages: Iterator[itch.Message] | None = None
         self._ahead: dict[int, bytes] = {}
         self._is_complete, self._asked, self._moved = False, (0, 0.0), time.monotonic()
 
@@ -157,12 +158,17 @@ class Feed:
                 yield message
 
     def _wait(self) -> None:
-        select.select(self.sockets, [], [], _RETRY_SECONDS)
+        wait_for(self.sockets, _RETRY_SECONDS)
+
+    def _stop(self) -> None:
+        """Ends the iteration, also in another thread, before the sockets are closed."""
+        self._messages.stop(None if self.has_ended else "the feed is closed; open another")
+        self._guard.lock.restore_handlers()
 
     def __iter__(self) -> Iterator[itch.Message]:
-        if self._messages is None:
-            self._guard.install()
-            self._messages = Events(self._follow(), self._wait, self._guard)
+        if not self._is_iterated:
+            self._is_iterated = True
+            self._guard.lock.install_handlers()
         return self._messages
 
     def __enter__(self) -> "Feed":  # noqa: PYI034 (Python 3.10 lacks Self)

@@ -7,6 +7,7 @@ import operator
 import os
 import re
 import struct
+import threading
 import warnings
 from collections import Counter
 from collections.abc import Iterator, Mapping
@@ -17,7 +18,7 @@ from typing import Final, NamedTuple
 
 from . import itch, ouch
 from ._credentials import Source
-from ._errors import RialtoError
+from ._errors import CLOSED, RialtoError
 from ._events import Events, Guard
 from ._live import Live
 from ._lockstep import END, FEED, IDLE, OUCH, TIME, TIMER, Lockstep, Timers
@@ -127,6 +128,10 @@ class Venue:
     """Iterates over feed messages, answers and timers, until the record or the day ends.
 
     All prices are ints in the feed's unit, usually 0.0001.
+
+    Threads may share a venue: one can wait for events while others enter, replace and cancel.
+    Requests leave in the order of their numbers. To loop over `orders`, `positions` or a book's
+    `bids` while another thread is at work, take a `copy()`.
     """
 
     def __init__(self, credentials: Source, user: str | None, patience: float) -> None:
@@ -140,11 +145,15 @@ class Venue:
         self._timer_ids, self._number = itertools.count(), 1
         self._link: Live | Lockstep
         self._events: Iterator[Event]
-        self._guard, self._is_closed, self._has_ended = Guard(), False, False
+        # Protects the orders, the timers, the next number and the link.
+        self._guard = Guard()
+        # Held during `close`, and during a step of a replay. It is taken before the guard.
+        self._driver = threading.RLock()
+        self._is_closed = self._has_ended = False
         # Events that are applied already, so that the books are full from the start.
         opening: list[Event] = []
         if descriptor := os.environ.get("RIALTO_LOCKSTEP"):
-            self._link, self.books = Lockstep(descriptor), Books()
+            self._link, self.books = Lockstep(descriptor, self._guard.lock), Books()
             for kind, _, message in self._link.opening:
                 if kind == FEED:
                     self.books.apply(event := itch.decode(message))
@@ -152,7 +161,8 @@ class Venue:
                 else:
                     opening.append(self._learn(message))
             # Ctrl-C ends the replay too, so no event pays for the guard.
-            self._events = itertools.chain(filter(None, self._run(opening)), self._after_run())
+            self._replay = self._run(opening)
+            self._events = iter(self._next_of_replay, None)
         else:
             self._link = live = Live(credentials, user, patience, self._unanswered, self._guard)
             self.books = self._link.feed.books
@@ -161,7 +171,7 @@ class Venue:
                 self._learn_unseen(message)
             steps = live.watched(self._run(opening))
             self._events = Events(steps, lambda: live.wait(self._timers), self._guard)
-            self._guard.install()
+            self._guard.lock.install_handlers()
         self._items = self._link.items(self._timers)
         # The venue's time of the current event's arrival, in nanoseconds since midnight.
         self.now = self._link.start
@@ -217,11 +227,16 @@ class Venue:
         display, more = b"N" if hidden else b"Y", _appendage(options)
         shares = _whole("shares", shares, 1_000_000)
         terms = side.encode(), shares, symbol.encode().ljust(8), self._to_ouch(symbol, price)
-        request = _ENTER.pack(
-            b"O", self._number, *terms, lasts, display, flags, b" " * 14, len(more)
-        )
-        order = Order(self._number, side, symbol, price, shares, _terms=(lasts, display, options))
-        return self._send(order, request + more)
+        # The venue ignores a number below one that it has seen, so taking the number and sending
+        # the request are one step.
+        with self._guard.lock:
+            self._check_open()
+            number = self._number
+            request = _ENTER.pack(b"O", number, *terms, lasts, display, flags, b" " * 14, len(more))
+            order = Order(number, side, symbol, price, shares, _terms=(lasts, display, options))
+            self._send(order, request + more)
+        self._link.deliver()
+        return order
 
     def replace(
         self, order: Order, shares: int, price: int | _Price, *, stop_price: int | None = None
@@ -246,32 +261,40 @@ class Venue:
             warnings.warn("stop_price is ignored: this is no waiting stop order", stacklevel=2)
         more = _appendage({**options, _KEEP_ORIGINAL: b"Y", _KEEP_PLACE: b"Y"})
         terms = _whole("shares", shares, 1_000_000), self._to_ouch(order.symbol, limit), lasts
-        request = _REPLACE.pack(
-            b"U", order.number, self._number, *terms, display, b"N", b" " * 14, len(more)
-        )
-        new = Order(self._number, order.side, order.symbol, limit, 0)
-        new._terms = lasts, display, options
-        if order._successor and order._successor.open and order.open:
-            raise ValueError("this order is being replaced; replace its successor")
-        new._chain = chain = order._chain
-        chain[:] = [it for it in chain or [order] if it.open]
-        if not order.open or shares <= order.filled:
-            return new
-        new.open = shares - order.filled
-        return self._send(new, request + more, order)
+        with self._guard.lock:
+            if order._successor and order._successor.open and order.open:
+                raise ValueError("this order is being replaced; replace its successor")
+            new = Order(self._number, order.side, order.symbol, limit, 0)
+            new._terms = lasts, display, options
+            new._chain = chain = order._chain
+            chain[:] = [it for it in chain or [order] if it.open]
+            if not order.open or shares <= order.filled:
+                return new
+            self._check_open()
+            request = _REPLACE.pack(
+                b"U", order.number, new.number, *terms, display, b"N", b" " * 14, len(more)
+            )
+            new.open = shares - order.filled
+            self._send(new, request + more, order)
+        self._link.deliver()
+        return new
 
     def cancel(self, order: Order) -> None:
         """Cancels the rest of an order. It may trade until the cancel arrives.
 
         An order and its successors are one: it ends whether or not a replace is accepted.
         """
-        # The venue ignores the cancels of the numbers that the order does not have.
-        if possible := [it for it in order._chain or [order] if it.open and not it.is_canceling]:
+        with self._guard.lock:
+            # The venue ignores the cancels of the numbers that the order does not have.
+            possible = [it for it in order._chain or [order] if it.open and not it.is_canceling]
+            if not possible:
+                return
+            self._check_open()
             with self._guard:
                 for it in possible:
                     it.is_canceling, it._canceled_before = True, self._number
                     self._link.send(self.now, _CANCEL.pack(b"X", it.number, 0))
-            self._deliver()
+        self._link.deliver()
 
     def after(self, seconds: float, tag: object = None) -> None:
         """Asks for a `Timer` after so much of the venue's time, counted from `now`.
@@ -279,7 +302,8 @@ class Venue:
         Live, it fires only after the answers to all earlier requests, so an outage delays it.
         """
         due = self.now + max(round(seconds * 1e9), 1)
-        heapq.heappush(self._timers, (due, next(self._timer_ids), tag))
+        with self._guard.lock:
+            heapq.heappush(self._timers, (due, next(self._timer_ids), tag))
 
     def close(self) -> None:
         """Waits for the last answers, applies them to `orders` and `positions`, and logs out.
@@ -287,24 +311,39 @@ class Venue:
         Raises `RialtoError` with the requests that are in doubt after `patience` seconds. Those
         that came too late for the day or the record have had no effect, and a warning names them.
         Open orders stay, unless the port cancels on disconnect.
+
+        From then on, a request or a wait for an event raises `RialtoError`, in every thread.
         """
-        if self._is_closed:
-            return
-        self._is_closed = True
-        if unknown := self.books.keys() - {it.symbol for it in self.books.by_locate.values()}:
-            logging.getLogger("rialto").warning("the feed never listed %s", sorted(unknown))
         try:
-            if isinstance(self._link, Live):
-                self._link.settle(self._learn_unseen, self._has_open_orders)
-                self._has_ended = self._link.session.has_ended and not self._guard.failure
+            # A second thread waits here until the first has closed the venue.
+            with self._driver:
+                if not self._is_closed:
+                    self._close()
+        finally:
+            # Only the main thread can do this, and it may come second.
+            self._guard.lock.restore_handlers()
+
+    def _close(self) -> None:
+        link = self._link
+        try:
+            # From here on no other thread adds a request, or takes an answer.
+            with self._guard.lock:
+                self._is_closed = True
+                if isinstance(link, Live) and isinstance(self._events, Events):
+                    self._events.stop(None if link.session.has_ended else CLOSED)
+            listed = {it.symbol for it in self.books.by_locate.values()}
+            if unknown := self.books.copy().keys() - listed:
+                logging.getLogger("rialto").warning("the feed never listed %s", sorted(unknown))
+            if isinstance(link, Live):
+                link.settle(self._learn_unseen, self._has_open_orders)
+                self._has_ended = link.session.has_ended and not self._guard.failure
             elif not self._has_ended:
                 self._settle_replay()
             if self._has_ended:
                 self._end_late_requests()
         finally:
             self._forget()
-            self._guard.uninstall()
-            self._link.close()
+            link.close()
 
     def __enter__(self) -> "Venue":  # noqa: PYI034 (Python 3.10 lacks Self)
         return self
@@ -318,6 +357,8 @@ class Venue:
     def _run(self, opening: list[Event]) -> Iterator[Event | None]:
         yield from opening
         timers, decode, apply = self._timers, itch.decode, self.books.apply
+        # Live, the caller holds the lock. In a replay, only steps that touch orders or timers do.
+        lock = self._guard.lock
         for kind, time, message in self._items:
             if kind == IDLE:
                 yield None
@@ -327,19 +368,33 @@ class Venue:
                 apply(event := decode(message))
                 yield event
             elif kind == OUCH:
-                yield self._learn(message)
+                with lock:
+                    answer = self._learn(message)
+                yield answer
                 self._forget()
             elif kind == TIMER:
-                yield Timer(time, heapq.heappop(timers)[2])
+                with lock:
+                    _, _, tag = heapq.heappop(timers)
+                yield Timer(time, tag)
             elif kind == END:
                 self._has_ended = True
-                self._end_late_requests()
+                with lock:
+                    self._end_late_requests()
                 return
 
-    def _after_run(self) -> Iterator[Event]:
-        if not self._has_ended:
-            raise RialtoError("an exception has interrupted the replay; start it again")
-        yield from ()
+    def _next_of_replay(self) -> Event | None:
+        """None at the end of the record."""
+        with self._driver:
+            if not self._is_closed and (event := next(self._replay, None)):
+                return event
+        if self._has_ended:
+            return None
+        self._check_open()
+        raise RialtoError("an exception has interrupted the replay; start it again")
+
+    def _check_open(self) -> None:
+        if self._is_closed:
+            raise RialtoError(CLOSED)
 
     def _has_open_orders(self) -> bool:
         return any(it.open for it in self.orders.values())
@@ -366,11 +421,7 @@ class Venue:
                 self._leave(order, 0)
         self._forget()
 
-    def _deliver(self) -> None:
-        if isinstance(self._link, Live):
-            self._link.reconnect()
-
-    def _send(self, order: Order, request: bytes, original: Order | None = None) -> Order:
+    def _send(self, order: Order, request: bytes, original: Order | None = None) -> None:
         with self._guard:
             if original:
                 original._successor = order
@@ -378,8 +429,6 @@ class Venue:
             self.orders[order.number], order._request = order, request
             self._number += 1
             self._link.send(self.now, request)
-        self._deliver()
-        return order
 
     def _unanswered(self) -> list[bytes]:
         """In the order of their first sending, which decides what trades with what."""
@@ -406,7 +455,7 @@ class Venue:
         return int(units)
 
     def _to_feed(self, symbol: str, price: int) -> int:
-        scale = 0 if price == _MARKET else self._link.scale(symbol)
+        scale = 0 if price == _MARKET else self._link.known_scale(symbol)
         return int(price * 10 ** max(-scale, 0) // 10 ** max(scale, 0)) if scale else price
 
     def _learn_unseen(self, message: bytes) -> None:
@@ -471,5 +520,7 @@ class Venue:
             ended.open, ended = 0, ended._successor
 
     def _forget(self) -> None:
-        while self._ended:
-            self.orders.pop(self._ended.pop(), None)
+        if self._ended:
+            with self._guard.lock:
+                while self._ended:
+                    self.orders.pop(self._ended.pop(), None)
