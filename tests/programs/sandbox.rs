@@ -82,6 +82,12 @@ fn each_fault_reaches_the_client() {
     user.bids(1, "SALT", "21.00");
     must_say(&fails(&mut fault("halt NOSUCH")), &["rialto: "]);
 
+    succeeds(&mut fault("phase closed silk"));
+    user.buys(1, "SILK", "130.00");
+    assert_eq!(user.hears(), "rejected #5 0x2E");
+    must_say(&fails(&mut fault("phase closed SILK")), &["SILK is already in the phase closed"]);
+    succeeds(&mut fault("open"));
+
     succeeds(&mut fault("delay user 200"));
     let start = Instant::now();
     user.bids(1, "SILK", "130.00");
@@ -110,6 +116,11 @@ fn the_example_suite_of_a_bot_passes() {
 #[test]
 fn python_starts_sandboxes_as_fixtures() {
     pytest("tests/programs/python/fixture.py");
+}
+
+#[test]
+fn threads_share_a_python_venue() {
+    pytest("tests/programs/python/threads.py");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 //! can jump. Both can change with the file. A new schedule applies from the next day on.
 
 use std::fmt;
+use std::ops::Range;
 
 use rialto_protocol::types::command::{Calendar, CommandHeader, PriceBand};
 use rialto_protocol::types::event::{CalendarSet, PriceBandSet};
@@ -48,6 +49,14 @@ impl Market {
         })
     }
 
+    /// The calendar's break that includes `now`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn break_at(&self, now: Nanos) -> Option<Range<Nanos>> {
+        let (date, _) = self.zone.today(now);
+        self.calendar.as_ref()?.breaks_of(date, &self.zone).find(|pause| pause.contains(&now))
+    }
+
     /// The break or the schedule that keeps instruments from continuous trading at `now`.
     #[doc(hidden)]
     #[must_use]
@@ -55,8 +64,7 @@ impl Market {
         let (date, midnight) = self.zone.today(now);
         let local = |moment: Nanos| clock(moment.since(midnight).second());
         let zone = self.zone.name();
-        let mut breaks = self.calendar.iter().flat_map(|it| it.breaks_of(date, &self.zone));
-        if let Some(pause) = breaks.find(|pause| pause.contains(&now)) {
+        if let Some(pause) = self.break_at(now) {
             return Some(format!("the market has a break until {} ({zone})", local(pause.end)));
         }
         let todays = self.calendar.as_ref().map(|it| it.schedules_in(date, &self.zone));

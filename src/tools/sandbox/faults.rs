@@ -16,6 +16,7 @@ use rialto_lab::local::error::Result;
 use rialto_lab::local::operate;
 use rialto_protocol::types::{PortName, Symbol};
 
+use super::phases::{self, Phase};
 use super::proxy::Connections;
 use super::relay::Subscribers;
 
@@ -50,6 +51,16 @@ enum Fault {
     Resume {
         #[arg(value_parser = symbol)]
         symbol: String,
+    },
+    /// Begin continuous trading: outside the market's hours, in a break, or after the day's end.
+    Open,
+    /// Put the market into a phase, which starts or ends an auction.
+    Phase {
+        /// The phase.
+        phase: Phase,
+        /// Only this instrument.
+        #[arg(value_parser = symbol)]
+        symbol: Option<String>,
     },
     /// Undo the trade with this match number.
     Bust { match_number: u64 },
@@ -91,6 +102,10 @@ pub(super) fn request(args: &FaultArgs) -> Result<()> {
         Fault::Delay { port, milliseconds } => format!("delay {port} {milliseconds}"),
         Fault::Halt { symbol } => format!("halt {symbol}"),
         Fault::Resume { symbol } => format!("resume {symbol}"),
+        Fault::Open => "open".to_owned(),
+        Fault::Phase { phase, symbol } => {
+            format!("phase {} {}", phase.name(), symbol.as_deref().unwrap_or_default())
+        }
         Fault::Bust { match_number } => format!("bust {match_number}"),
         Fault::Failover => "failover".to_owned(),
     };
@@ -160,11 +175,15 @@ impl Control {
                 .into());
         }
         let mut words: Vec<_> = words.map(str::to_owned).collect();
-        if let [fault, symbol @ ..] = &words[..]
-            && symbol.len() > 1
-            && ["halt", "resume"].contains(&fault.as_str())
-        {
-            words = vec![fault.clone(), symbol.join(" ")];
+        // A symbol may have spaces, and is the rest of the line.
+        let symbol_at = match words.first().map(String::as_str) {
+            Some("halt" | "resume") => 1,
+            Some("phase") => 2,
+            _ => words.len(),
+        };
+        if symbol_at < words.len() {
+            let symbol = words.split_off(symbol_at).join(" ");
+            words.push(symbol);
         }
         if words == ["feed"] {
             self.subscribers.serve(stream)?;
@@ -198,6 +217,8 @@ impl Control {
             Fault::Resume { symbol } => {
                 operate(&self.dir, &["resume", &format!("--symbol={symbol}"), "--auction-ms=1000"])
             }
+            Fault::Open => phases::open(&self.dir),
+            Fault::Phase { phase, symbol } => phases::set(&self.dir, phase, symbol.as_deref()),
             Fault::Bust { match_number } => {
                 operate(&self.dir, &["bust", &format!("--match={match_number}"), "--yes"])
             }

@@ -10,6 +10,7 @@
 extern crate rialto_admin;
 
 mod faults;
+mod phases;
 mod proxy;
 mod relay;
 mod rules;
@@ -57,7 +58,8 @@ const CONTROL_PORT: (u16, u16) = (9_009, 9);
     rialto sandbox --rate 0 --listen 0.0.0.0         empty books, open to other hosts\n  \
     rialto sandbox --market market.toml --port-base 0\n  \
     rialto sandbox --replay day.itch.gz --speed 10\n  \
-    rialto sandbox fault --secret SECRET cut USER\n\n\
+    rialto sandbox fault --secret SECRET cut USER\n  \
+    rialto sandbox fault --secret SECRET phase closing-auction\n\n\
     It prints its addresses and credentials, then `ready`, and runs until SIGINT or SIGTERM. \
     Nothing is encrypted. docs/connecting/sandbox.md has the accounts and the faults.")]
 pub struct Args {
@@ -90,7 +92,7 @@ pub struct Args {
 
 #[derive(Debug, clap::Subcommand)]
 enum Command {
-    /// Cause a fault in a sandbox that runs.
+    /// Cause a fault in a sandbox that runs, or change its market's phase.
     Fault(FaultArgs),
 }
 
@@ -121,6 +123,9 @@ fn with_traders(args: &Args) -> Result<()> {
     }
     let (market, stop) = (traders_market(args)?, watch_for_stop(args)?);
     let (mut local, node, failovers) = open(args, &market, 0)?;
+    if market.begins_in_break && local.runs(Program::Days) {
+        phases::await_break(&mut local)?;
+    }
     // Whatever is traded stays in the logs and in the reporter's database, which is no larger.
     // Together they may take half of the free space.
     let room = free_bytes(&local.file(""))? / if local.runs(Program::Reporter) { 4 } else { 2 };

@@ -4,9 +4,11 @@ import json
 import os
 import re
 import select
+import shutil
 import socket
 import subprocess
 import sys
+import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -117,6 +119,105 @@ def test_a_market_that_has_not_opened_is_ready_with_a_warning(
     assert "scheduled from 40:00:00 to 41:00:00 (UTC)" in capsys.readouterr().err
 
 
+def market_in_a_break(folder: Path) -> Path:
+    """A market file in whose time zone it is about noon."""
+    (file := folder / "market.toml").write_text(f"""
+        time_zone = "Etc/GMT{time.gmtime().tm_hour - 12:+}"
+        calendar.weekdays = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"]
+        calendar.hours = ["07:00-17:30"]
+        calendar.breaks = ["11:00-14:00"]
+        {EURO_MARKET}
+    """)
+    return file
+
+
+def must_trade(sandbox: Sandbox) -> None:
+    with sandbox.connect() as venue:
+        if not venue.books["VINO"].ask:
+            until(venue, lambda _: venue.books["VINO"].ask)
+        order = venue.enter("B", 30, "VINO", 600_000)
+    assert order.filled == 30
+
+
+@pytest.mark.parametrize("hours", [("40:00:00", "41:00:00"), ("00:00:01", "00:00:02")])
+def test_a_market_opens_outside_its_hours_and_after_its_day(
+    tmp_path: Path, hours: tuple[str, str]
+) -> None:
+    schedule = 'schedule = [{{ open = "{}", close = "{}" }}]'.format(*hours)
+    (file := tmp_path / "market.toml").write_text(schedule + EURO_MARKET)
+    with Sandbox("--no-page", market=file, rate=20) as sandbox:
+        sandbox.open_market()
+        sandbox.open_market()
+        must_trade(sandbox)
+        command = [os.environ["RIALTO_PROGRAM"], "market", "day-end"]
+        subprocess.run([*command, f"--config={sandbox.directory}/node.toml"], check=True)
+        with pytest.raises(RialtoError, match="no trading day is open"):
+            sandbox.set_phase("continuous")
+        sandbox.open_market()
+        must_trade(sandbox)
+
+
+def test_a_market_opens_in_its_break(tmp_path: Path) -> None:
+    with Sandbox("--no-page", market=market_in_a_break(tmp_path), rate=20) as sandbox:
+        with pytest.raises(RialtoError, match="has a break"):
+            sandbox.set_phase("continuous")
+        sandbox.open_market()
+        must_trade(sandbox)
+
+
+def test_a_sandbox_without_the_program_for_its_calendar_says_so_at_its_start(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    program = shutil.copy(os.environ["RIALTO_PROGRAM"], tmp_path)
+    with Sandbox("--no-page", market=market_in_a_break(tmp_path), rate=0, program=program):
+        assert "rialto-venue is missing, so the market file's calendar" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("auction", "end", "liquidity"),
+    [("opening-auction", "continuous", "O"), ("closing-auction", "closed", "C")],
+)
+def test_an_auction_starts_and_ends_on_demand(auction: str, end: str, liquidity: str) -> None:
+    with Sandbox("--no-page", rate=0) as sandbox, sandbox.connect() as venue:
+        sandbox.set_phase(auction)
+        with sandbox.connect("USR2") as other:
+            other.enter("S", 10, "GLAS", 840_000)
+        order = venue.enter("B", 10, "GLAS", 840_000)
+        until(venue, lambda _: order.reference)
+        with pytest.raises(RialtoError, match=f"the market is already in the phase {auction}"):
+            sandbox.set_phase(auction)
+        sandbox.set_phase(end, "GLAS")
+        assert until(venue, lambda _: order.filled).liquidity == liquidity
+
+
+def test_a_phase_that_the_market_cannot_take_raises_the_reason(sandbox: Sandbox) -> None:
+    for phase, symbol, reason in [
+        ("lunch", None, "possible values: pre-open, opening-auction"),
+        ("closing auction", None, "one word"),
+        ("closed", "", "not blank"),
+        ("closed", "NOPE", "instrument NOPE does not exist"),
+        ("continuous", "GLAS", "GLAS is already in the phase continuous"),
+    ]:
+        with pytest.raises(RialtoError, match=reason):
+            sandbox.set_phase(phase, symbol)
+
+
+def test_a_market_beyond_a_limit_is_named_by_its_own_file(tmp_path: Path) -> None:
+    file = tmp_path / "mine.toml"
+    for old, new, cause in [
+        (
+            "limit =",
+            'firm = [{ code = "BIG", open_orders_max = 70000000 }]\nlimit =',
+            "open_orders",
+        ),
+        ("order_quantity_max = 90", "message_rate_max = 2000000", "must be below"),
+    ]:
+        file.write_text(EURO_MARKET.replace(old, new))
+        with pytest.raises(RialtoError, match=f"mine.toml: .*{cause}") as refusal:
+            Sandbox("--no-page", market=file)
+        assert "node.toml" not in str(refusal.value)
+
+
 def test_a_symbol_may_have_a_space(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (file := tmp_path / "market.toml").write_text(EURO_MARKET.replace("VINO", "VINO A"))
     with Sandbox(market=file, rate=1) as sandbox:
@@ -130,6 +231,7 @@ def test_a_symbol_may_have_a_space(tmp_path: Path, monkeypatch: pytest.MonkeyPat
             f"--secrets={sandbox.directory}/secrets",
         ]
         assert b"executed" in subprocess.check_output([*command, "buy", "30", "VINO A", "52"])
+        sandbox.set_phase("closing-auction", "VINO A")
         assert sandbox.fault("halt VINO A").startswith("halt")
         monkeypatch.setenv("http_proxy", f"http://{given['faults']['address']}")
         monkeypatch.setenv("no_proxy", "")

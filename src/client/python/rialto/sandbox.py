@@ -28,6 +28,7 @@ class Sandbox:
     `options` are further words of the command. `program` is the path of `rialto`: by default that
     in RIALTO_PROGRAM, or else the one on the PATH.
 
+    Its warnings go to standard error: those of the start at once, and later ones at `close`.
     It ends with `close`, or with this process, even if that is killed.
     """
 
@@ -53,17 +54,23 @@ class Sandbox:
             command.append(f"--rate={rate}")
         with tempfile.TemporaryDirectory(prefix="rialto-") as folder:
             file = Path(folder, "venue.json")
+            # A file, and no pipe, so that it can be read at any time without waiting.
+            errors = Path(folder, "stderr")
+            errors.touch()
+            self._errors = errors.open(errors="replace")
             try:
-                # Ctrl-C must not reach it, so that a strategy can still wind down.
-                self._process = subprocess.Popen(
-                    [*command, f"--credentials={file}"],
-                    stdin=subprocess.PIPE,
-                    stdout=subprocess.PIPE,
-                    stderr=subprocess.PIPE,
-                    errors="replace",
-                    start_new_session=True,
-                )
+                with errors.open("a") as stderr:
+                    # Ctrl-C must not reach it, so that a strategy can still wind down.
+                    self._process = subprocess.Popen(
+                        [*command, f"--credentials={file}"],
+                        stdin=subprocess.PIPE,
+                        stdout=subprocess.PIPE,
+                        stderr=stderr,
+                        errors="replace",
+                        start_new_session=True,
+                    )
             except OSError as why:
+                self._errors.close()
                 raise RialtoError(
                     f"cannot run {program}: {why.strerror}; put the program rialto on the PATH, "
                     "or set RIALTO_PROGRAM to its path"
@@ -76,6 +83,7 @@ class Sandbox:
                 self.directory = Path(self._given.text("sandbox", "directory"))
                 self.credentials = self.directory / file.name
                 shutil.move(file, self.credentials)
+                sys.stderr.write(self._errors.read())
             except BaseException:
                 self._stop()
                 raise
@@ -90,20 +98,44 @@ class Sandbox:
         link.close()
         return answer
 
+    def open_market(self) -> None:
+        """Begins continuous trading: outside the market's hours, in a break, or after a day's end.
+
+        The collected orders trade in an auction first. A symbol's own halt stays.
+        """
+        self.fault("open")
+
+    def set_phase(self, phase: str, symbol: str | None = None) -> None:
+        """Puts a symbol into a phase, or else all symbols that are not halted.
+
+        The phases are pre-open, opening-auction, continuous, volatility-auction, halted,
+        reopening-auction, closing-auction and closed. An auction trades when `continuous` follows
+        it, and the closing auction when `closed` does.
+
+        Raises `RialtoError` with the reason if the market cannot take the phase.
+        """
+        if len(phase.split()) != 1 or (symbol is not None and not symbol.strip()):
+            raise RialtoError(
+                f"a phase is one word and a symbol is not blank: {phase!r}, {symbol!r}"
+            )
+        self.fault("phase", phase, *filter(None, [symbol]))
+
     def close(self) -> None:
         """Stops the exchange, removes its temporary files, and prints its warnings and errors."""
         sys.stderr.write(self._stop())
 
     def _stop(self) -> str:
-        """Returns the standard error."""
-        if self._process.returncode is not None:
+        """Returns the standard error that has not been read yet."""
+        if self._errors.closed:
             return ""
-        self._process.terminate()
-        try:
-            return self._process.communicate(timeout=_PATIENCE_SECONDS)[1]
-        except subprocess.TimeoutExpired:
-            self._process.kill()
-            return self._process.communicate()[1]
+        with self._errors:
+            self._process.terminate()
+            try:
+                self._process.communicate(timeout=_PATIENCE_SECONDS)
+            except subprocess.TimeoutExpired:
+                self._process.kill()
+                self._process.communicate()
+            return self._errors.read()
 
     def __enter__(self) -> "Sandbox":  # noqa: PYI034 (Python 3.10 lacks Self)
         return self

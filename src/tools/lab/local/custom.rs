@@ -65,9 +65,15 @@ impl Market {
                        highest reference price; raise that tick, or split those shares";
             Error::in_file(path, why)
         })?;
-        if let Some(pause) = given.pause_at(real_time()) {
-            warn(format_args!("{pause}, so orders may wait or be rejected now"));
+        let now = real_time();
+        if let Some(pause) = given.pause_at(now) {
+            warn(format_args!(
+                "{pause}, so orders may wait or be rejected now; `rialto sandbox fault open` begins \
+                 continuous trading"
+            ));
         }
+        market.has_calendar = given.calendar().is_some();
+        market.begins_in_break = given.break_at(now).is_some();
         market.custom_ports = given.port_names().map(|port| port.text()).collect();
         Ok(market)
     }

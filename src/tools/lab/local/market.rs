@@ -44,6 +44,9 @@ pub struct Market {
     pub capacity: Capacity,
     /// The ports that a user's own market file defines.
     pub custom_ports: Vec<String>,
+    /// Whether the market's calendar has a break now.
+    pub begins_in_break: bool,
+    pub(super) has_calendar: bool,
     pub(super) feed_decimals: u8,
     pub(super) first_symbol: String,
 }
@@ -75,6 +78,8 @@ impl Market {
             file: None,
             capacity,
             custom_ports: Vec::new(),
+            begins_in_break: false,
+            has_calendar: false,
             feed_decimals: itch::PRICE_DECIMALS,
             first_symbol: symbols.first().cloned().unwrap_or_default(),
         }

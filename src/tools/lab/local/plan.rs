@@ -5,6 +5,7 @@ use std::{env, io};
 
 use rialto_config::venue::Program;
 use rialto_control_plane::programs::{API, DESK, FIX, METRICS, REPORTER, VENUE};
+use rialto_manual::help::warn;
 
 use super::keys::KEYS;
 use super::market::{Market, WEB};
@@ -55,6 +56,12 @@ impl Plan<'_> {
             let is_installed = this.with_file_name(file).exists();
             if !is_installed && matches!(program, Program::Api | Program::Fix) {
                 eprintln!("{file} is missing; to build it: make build");
+            }
+            if !is_installed && *program == Program::Days && self.market.has_calendar {
+                warn(format_args!(
+                    "{file} is missing, so the market file's calendar does not apply: there are no \
+                     breaks, and the day does not end; to build it: make build"
+                ));
             }
             is_installed
         });
