@@ -57,6 +57,15 @@ fn a_dpdk_card_needs_a_usable_address_of_its_own() {
 }
 
 #[test]
+fn a_setting_beyond_its_limit_is_named_with_the_users_file() {
+    let folder = with_market(SMALL_MARKET);
+    fs::write(folder.join("mine.toml"), "[capacity]\rorders = 1\r").unwrap();
+    let output = init(&folder, "--directory venue --settings mine.toml").output().unwrap();
+    must_say(&String::from_utf8_lossy(&output.stderr), &["mine.toml", "capacity.orders = 1: must"]);
+    assert!(!output.status.success() && !folder.join("venue").exists());
+}
+
+#[test]
 fn the_steps_that_bind_a_card_come_before_the_first_start() {
     let folder = with_market(SMALL_MARKET);
     let said = succeeds(&mut init(&folder, "--directory venue --dpdk 0000:81:00.0@10.9.5.1/24"));
