@@ -240,7 +240,7 @@ fn a_script_is_entered_whole_or_fails_with_the_cause() {
         assert!(said.contains(&format!("nothing was sent: {cause}")), "{said}");
         let (succeeded, entered, said) = piped(&node, &script);
         assert_eq!((succeeded, entered), (false, vec![1]), "{said}");
-        assert!(said.contains(&format!("stops there: {cause}")), "{said}");
+        assert!(said.contains(&format!("no later line was sent: {cause}")), "{said}");
     }
 
     // The stream of an ended day can be read, but takes no order.

@@ -188,7 +188,7 @@ const fn limit_of(action: &Action) -> Option<Limit> {
 
 /// The error for a bad line in the file on standard input.
 fn refused_file(why: &str) -> CliError {
-    invalid(format!("standard input has a bad line, so nothing was sent: {why}"))
+    invalid(format!("standard input: nothing was sent: {why}"))
 }
 
 fn invalid(message: String) -> CliError {

@@ -109,7 +109,7 @@ impl<'a, W: Write> Terminal<'a, W> {
             self.exchange.client.logout()?;
         }
         if let Some(why) = bad_line {
-            return Err(invalid(format!("standard input has a bad line, and stops there: {why}")));
+            return Err(invalid(format!("standard input: no later line was sent: {why}")));
         }
         // A person at a terminal has seen the refusals. Scripts need the exit status.
         let is_person = matches!(input, Input::Terminal);
