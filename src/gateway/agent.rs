@@ -15,7 +15,7 @@ use rialto_runtime::log::info;
 
 use super::GatewayCounters;
 use super::core::Core;
-use super::feed::{Embargo, Relay};
+use super::feed::{FeedFirstGate, FeedRelay};
 use super::sampler::Sampler;
 use super::with_arrivals::WithArrivals;
 
@@ -30,9 +30,9 @@ const PAST_FRAMES_PER_CYCLE_MAX: usize = 1_024;
 pub struct Gateway<T: Transport> {
     pub(super) transport: WithArrivals<T>,
     /// The feed, if it leaves through this gateway's device.
-    pub(super) relay: Option<Relay>,
+    pub(super) relay: Option<FeedRelay>,
     /// `None` if reports do not wait for the feed.
-    pub(super) embargo: Option<Embargo>,
+    pub(super) feed_gate: Option<FeedFirstGate>,
     pub(super) progress: Arc<Progress>,
     pub(super) tail: Reader,
     pub(super) core: Core,
@@ -52,7 +52,7 @@ impl<T: Transport> Gateway<T> {
     fn publish(&mut self, now: Nanos) {
         self.transport.publish(now);
         if self.published.is_due(now) {
-            self.core.counters.ring_lines = self.core.commands.ring_lines() as u64;
+            self.core.counters.ring_lines = self.core.window.ring_lines() as u64;
             self.core.counters.publish(&mut self.published);
             if let Some((rejects, block)) = &mut self.core.rejects {
                 block.rewind();
@@ -90,18 +90,19 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
         let serves = self.core.leadership.serves();
         let frames_max = if serves { FRAMES_PER_CYCLE_MAX } else { PAST_FRAMES_PER_CYCLE_MAX };
         // Other answers leave before the feed, so that they do not wait for its send.
-        let trade_waits = serves && self.embargo.as_ref().is_some_and(|embargo| embargo.holds);
+        let trade_waits =
+            serves && self.feed_gate.as_ref().is_some_and(|feed_gate| feed_gate.holds);
         let relayed = if trade_waits { self.relay_feed() } else { 0 };
         for _ in 0..frames_max {
-            let embargo = self.embargo.as_mut().filter(|_| serves);
+            let feed_gate = self.feed_gate.as_mut().filter(|_| serves);
             let may_pass = |it: &Frame<'_>| {
-                embargo.is_none_or(|embargo| embargo.lets_pass(it, &self.progress))
+                feed_gate.is_none_or(|feed_gate| feed_gate.lets_pass(it, &self.progress))
             };
             let Some(frame) = self.tail.next_frame_if(may_pass)? else {
                 is_all = true;
                 break;
             };
-            self.core.take_frame(&frame, &mut self.transport, now);
+            self.core.on_frame(&frame, &mut self.transport, now);
             if let Some(traces) = &self.core.traces {
                 traces.emitted(frame.header.index);
             }
@@ -134,8 +135,8 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
         self.core.send_datagrams(&mut self.transport);
         work += self.transport.flush(now);
         self.publish(now);
-        self.core.commands.advance(&self.progress, self.tail.position(), || self.tail.committed());
-        self.core.follow_networks(&mut self.transport);
+        self.core.window.advance(&self.progress, self.tail.position(), || self.tail.committed());
+        self.core.refresh_networks(&mut self.transport);
         // Reading the network comes last, so that a new order reaches the ring, and the next stage,
         // without other work in between.
         if let Some(traces) = &mut self.core.traces {
@@ -175,14 +176,14 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
 
 impl<T: Transport + std::fmt::Debug> Leads for Gateway<T> {
     fn lead(&mut self, term: u32) {
-        self.relay.iter_mut().for_each(Relay::clear);
+        self.relay.iter_mut().for_each(FeedRelay::clear);
         self.core.leadership.lead(term);
     }
 
     fn follow(&mut self) {
         self.core.leave_all(&mut self.transport);
         self.transport.shut();
-        self.relay.iter_mut().for_each(Relay::clear);
-        self.embargo = self.embargo.take().map(|_| Embargo::default());
+        self.relay.iter_mut().for_each(FeedRelay::clear);
+        self.feed_gate = self.feed_gate.take().map(|_| FeedFirstGate::default());
     }
 }

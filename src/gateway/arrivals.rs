@@ -10,11 +10,11 @@ use std::collections::VecDeque;
 use rialto_protocol::types::{Connection, DownReason, Epoch, Nanos, PortId};
 
 /// Places for all sessions. Beyond them a session still gets one, so that none starves.
-const PLACES_MAX: usize = 65_536;
+const ENTRIES_MAX: usize = 65_536;
 /// Places that any session may take while they are free.
-const SHARED_PLACES: usize = PLACES_MAX / 4;
+const SHARED_ENTRIES: usize = ENTRIES_MAX / 4;
 /// Places of one session beyond that: more than a TCP window of cancels, each in its own segment.
-const OWN_PLACES: u16 = 2_048;
+const OWN_ENTRIES: u16 = 2_048;
 /// Bytes of datagrams that any session may take while they are free: some 10,000 orders.
 const SHARED_DATAGRAM_BYTES: usize = 512 * 1024;
 /// Bytes of datagrams for which a session has room, whatever the others send.
@@ -22,7 +22,7 @@ pub(super) const OWN_DATAGRAM_BYTES: usize = 8 * 1024;
 
 /// A place in the queue.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Place {
+pub(super) struct Entry {
     /// The time of arrival.
     pub(super) time: Nanos,
     pub(super) item: Item,
@@ -46,7 +46,7 @@ pub(super) struct Input {
     read: u32,
     /// Bytes from there on that are known to have arrived.
     pub(super) unread: u32,
-    pub(super) places: u16,
+    pub(super) entries: u16,
 }
 
 impl Input {
@@ -63,8 +63,8 @@ impl Input {
 
 /// The places, oldest first.
 #[derive(Debug)]
-pub(super) struct Arrivals {
-    places: VecDeque<Place>,
+pub(super) struct ArrivalQueue {
+    entries: VecDeque<Entry>,
     /// The unread bytes of all datagrams, in the order of their places.
     datagrams: VecDeque<u8>,
     /// The time of the place that is being read.
@@ -74,13 +74,13 @@ pub(super) struct Arrivals {
     released_at: Nanos,
 }
 
-impl Arrivals {
+impl ArrivalQueue {
     /// Allocates all that the queue needs, with room for so many sessions over UDP.
     pub(super) fn new(peers: usize) -> Self {
         let bytes = peers.min(1) * SHARED_DATAGRAM_BYTES + peers * OWN_DATAGRAM_BYTES;
-        let places = VecDeque::with_capacity(PLACES_MAX + rialto_net::stack::CONNECTIONS_MAX);
+        let entries = VecDeque::with_capacity(ENTRIES_MAX + rialto_net::stack::CONNECTIONS_MAX);
         Self {
-            places,
+            entries,
             datagrams: VecDeque::with_capacity(bytes),
             reading: None,
             released: 0,
@@ -96,39 +96,39 @@ impl Arrivals {
     /// The time of the next place to read.
     #[inline]
     pub(super) fn oldest(&self) -> Option<Nanos> {
-        self.places.front().filter(|_| self.released > 0).map(|place| place.time)
+        self.entries.front().filter(|_| self.released > 0).map(|place| place.time)
     }
 
     /// The time of the first place that is not released.
     #[inline]
     pub(super) fn oldest_held(&self) -> Option<Nanos> {
-        self.places.get(self.released).map(|place| place.time)
+        self.entries.get(self.released).map(|place| place.time)
     }
 
     /// Releases the places up to `cutoff`, with at least the time `date`. Their times never fall,
     /// or two gateways could wait for each other.
     #[inline]
     pub(super) fn release(&mut self, cutoff: Nanos, date: Nanos) {
-        while let Some(place) = self.places.get_mut(self.released).filter(|it| it.time <= cutoff) {
+        while let Some(place) = self.entries.get_mut(self.released).filter(|it| it.time <= cutoff) {
             place.time = place.time.max(date).max(self.released_at);
             (self.released, self.released_at) = (self.released + 1, place.time);
         }
     }
 
-    fn push_front(&mut self, place: Place) {
-        self.places.push_front(place);
+    fn push_front(&mut self, place: Entry) {
+        self.entries.push_front(place);
         self.released += 1;
     }
 
     pub(super) fn clear(&mut self) {
-        self.places.clear();
+        self.entries.clear();
         self.datagrams.clear();
         self.released = 0;
     }
 
-    fn has_place_for(&self, input: &Input) -> bool {
-        let most = if input.places < OWN_PLACES { PLACES_MAX } else { SHARED_PLACES };
-        input.places == 0 || self.places.len() < most
+    fn has_room_for(&self, input: &Input) -> bool {
+        let most = if input.entries < OWN_ENTRIES { ENTRIES_MAX } else { SHARED_ENTRIES };
+        input.entries == 0 || self.entries.len() < most
     }
 
     /// Gives the first `bytes` unread bytes of a connection the last place. If the session has too
@@ -141,10 +141,10 @@ impl Arrivals {
         bytes: u32,
         time: Nanos,
     ) {
-        if self.has_place_for(input) {
-            input.places += 1;
+        if self.has_room_for(input) {
+            input.entries += 1;
             let end = input.read.wrapping_add(bytes);
-            self.places.push_back(Place { time, item: Item::Bytes { of, end } });
+            self.entries.push_back(Entry { time, item: Item::Bytes { of, end } });
         }
     }
 
@@ -158,13 +158,13 @@ impl Arrivals {
     ) -> bool {
         let is_own = input.unread as usize + datagram.len() <= OWN_DATAGRAM_BYTES;
         let most = if is_own { self.datagrams.capacity() } else { SHARED_DATAGRAM_BYTES };
-        let fits = self.datagrams.len() + datagram.len() <= most && self.has_place_for(input);
+        let fits = self.datagrams.len() + datagram.len() <= most && self.has_room_for(input);
         if fits {
             let bytes = length(datagram.len());
-            input.places += 1;
+            input.entries += 1;
             input.unread += bytes;
             self.datagrams.extend(datagram);
-            self.places.push_back(Place { time, item: Item::Datagram { of, bytes } });
+            self.entries.push_back(Entry { time, item: Item::Datagram { of, bytes } });
         }
         fits
     }
@@ -172,16 +172,16 @@ impl Arrivals {
     /// Queues the end of a session: at the place of the message that ended it, or else last.
     pub(super) fn push_departure(&mut self, item: Item, now: Nanos) {
         match self.reading {
-            Some(time) => self.push_front(Place { time, item }),
-            None => self.places.push_back(Place { time: now, item }),
+            Some(time) => self.push_front(Entry { time, item }),
+            None => self.entries.push_back(Entry { time: now, item }),
         }
     }
 
-    /// Takes the first place. [`Arrivals::finish`] must follow.
+    /// Takes the first place. [`ArrivalQueue::finish`] must follow.
     #[inline]
-    pub(super) fn begin(&mut self) -> Option<Place> {
+    pub(super) fn begin(&mut self) -> Option<Entry> {
         self.released = self.released.checked_sub(1)?;
-        let place = self.places.pop_front()?;
+        let place = self.entries.pop_front()?;
         self.reading = Some(place.time);
         Some(place)
     }
@@ -190,8 +190,8 @@ impl Arrivals {
     #[inline]
     pub(super) fn finish(&mut self, left: Option<Item>) {
         if let Some((time, item)) = self.reading.take().zip(left) {
-            self.push_front(Place { time, item });
-        } else if self.places.is_empty() {
+            self.push_front(Entry { time, item });
+        } else if self.entries.is_empty() {
             // Starts again at the front of the memory, which is in the cache.
             self.clear();
         }
@@ -226,26 +226,26 @@ mod tests {
 
     #[test]
     fn sessions_that_send_single_bytes_leave_every_other_session_a_place() {
-        let mut arrivals = Arrivals::new(0);
-        let capacity = arrivals.places.capacity();
+        let mut arrivals = ArrivalQueue::new(0);
+        let capacity = arrivals.entries.capacity();
         let mut places = |count| {
             let mut input = Input::default();
             for bytes in 1..=count {
                 arrivals.push_bytes(OF, &mut input, bytes, Nanos::ZERO);
             }
-            input.places as usize
+            input.entries as usize
         };
-        assert_eq!(places(100_000), SHARED_PLACES);
+        assert_eq!(places(100_000), SHARED_ENTRIES);
         for _ in 0..24 {
-            assert_eq!(places(3_000), OWN_PLACES as usize);
+            assert_eq!(places(3_000), OWN_ENTRIES as usize);
         }
         assert_eq!((places(3_000), places(1)), (1, 1));
-        assert_eq!(arrivals.places.capacity(), capacity);
+        assert_eq!(arrivals.entries.capacity(), capacity);
     }
 
     #[test]
     fn datagrams_stay_whole_in_a_full_queue_and_a_flood_leaves_others_their_room() {
-        let mut arrivals = Arrivals::new(2);
+        let mut arrivals = ArrivalQueue::new(2);
         let [mut flood, mut other] = [Input::default(); 2];
         let datagram = |number: u32| number.to_be_bytes().repeat(251);
         let mut next = 0;
@@ -262,7 +262,7 @@ mod tests {
             arrivals.finish(None);
         }
         while arrivals.push_datagram(OF, &mut other, &datagram(0), Nanos::ZERO) {}
-        assert_eq!(other.places, 8);
+        assert_eq!(other.entries, 8);
     }
 
     #[test]

@@ -31,19 +31,20 @@ impl Core {
             let Some(connection) = &mut self.connections[slot as usize] else { continue };
             connection.turn = Turn::None;
             let LoginState::Up { port, .. } = connection.login else { continue };
-            for is_again in [false, true] {
-                match self.send_missed(slot, port, is_again, transport) {
+            for is_retransmission in [false, true] {
+                match self.send_missed(slot, port, is_retransmission, transport) {
                     Ok(done) => work += done,
                     Err(error) => self.end_unreadable(slot, &error, transport),
                 }
             }
-            let again = self.peers.again(slot).is_some_and(|it| it.is_due() && !it.cursor.is_lent);
-            let Some(ClientConnection { outbound, turn, .. }) = &self.connections[slot as usize]
+            let again =
+                self.peers.retransmission(slot).is_some_and(|it| it.is_due() && !it.cursor.is_lent);
+            let Some(ClientConnection { cursor, turn, .. }) = &self.connections[slot as usize]
             else {
                 continue;
             };
-            let goes_on = (again || !(outbound.live || outbound.is_lent)) && *turn != Turn::Parked;
-            if outbound.live {
+            let goes_on = (again || !(cursor.is_live || cursor.is_lent)) && *turn != Turn::Parked;
+            if cursor.is_live {
                 self.end_session(slot, transport);
             }
             if goes_on {
@@ -58,9 +59,9 @@ impl Core {
         if let Err(error) = job.outcome {
             return self.end_unreadable(slot, &error.into(), transport);
         }
-        match (self.peers.again(slot), &mut self.connections[slot as usize]) {
-            (Some(again), _) if job.is_again => again.cursor.take_back(job.replay),
-            (_, Some(connection)) => connection.outbound.take_back(job.replay),
+        match (self.peers.retransmission(slot), &mut self.connections[slot as usize]) {
+            (Some(again), _) if job.is_retransmission => again.cursor.take_back(job.replay),
+            (_, Some(connection)) => connection.cursor.take_back(job.replay),
             (_, None) => {}
         }
         self.lag(slot);
@@ -74,7 +75,7 @@ impl Core {
             self.day_before = None;
         } else if let LoginState::Up { port, .. } = connection.login {
             self.counters.unreadable += 1;
-            if self.lines.alarms.has_room(self.now) {
+            if self.log_limits.alarms.has_room(self.now) {
                 let name = connection.port_name(&self.ports).map(display);
                 error!(
                     name, %port, %error,
@@ -85,12 +86,12 @@ impl Core {
         self.disconnect(slot, DownReason::Lost, transport);
     }
 
-    /// One turn of the session's stream or, with `is_again`, of its retransmission request.
+    /// One turn of the session's stream or, with `is_retransmission`, of its retransmission request.
     fn send_missed<T: Transport>(
         &mut self,
         slot: u32,
         port: PortId,
-        is_again: bool,
+        is_retransmission: bool,
         transport: &mut T,
     ) -> WorkResult {
         let Some(connection) = &mut self.connections[slot as usize] else { return Ok(0) };
@@ -102,12 +103,13 @@ impl Core {
             None => return Err("the day before is no longer in the log".into()),
         };
         // The link needs the peers meanwhile. An error ends the session, and its request with it.
-        let again = self.peers.again(slot).filter(|again| is_again && again.is_due());
+        let again =
+            self.peers.retransmission(slot).filter(|again| is_retransmission && again.is_due());
         let mut again = again.map(|again| (std::mem::take(&mut again.cursor), again.end));
         let (cursor, end, count) = match &mut again {
             Some((cursor, end)) => (cursor, *end, &mut self.counters.messages_retransmitted),
-            None if is_again => return Ok(0),
-            None => (&mut connection.outbound, u32::MAX, &mut self.counters.messages_replayed),
+            None if is_retransmission => return Ok(0),
+            None => (&mut connection.cursor, u32::MAX, &mut self.counters.messages_replayed),
         };
         let (day_start, mut sent, mut steps, mut has_room) = (ports.day_start, 0, 0, true);
         while sent < MESSAGES_PER_TURN_MAX
@@ -124,7 +126,7 @@ impl Core {
                 let (lines, event) = (message.lines(), LogEvent::parse(message.lines())?);
                 let of = EventHeader::view(lines).map_or(PortId::NONE, |header| header.port);
                 let form = ports.form_for(port, of);
-                let packet = self.out.event(form, (lines, message.stamp), &event, midnight);
+                let packet = self.encoder.encode(form, (lines, message.stamp), &event, midnight);
                 has_room = connection.link.send(next, &packet, &mut self.peers, transport);
                 if !has_room {
                     break;
@@ -133,13 +135,13 @@ impl Core {
                 connection.session.note_sent(self.now);
                 (cursor.next, sent, *count) = (next + 1, sent + 1, *count + 1);
             } else if self.history.is_cold(replay) {
-                self.history.lend(connection.token, is_again, cursor.lend());
+                self.history.lend(connection.token, is_retransmission, cursor.lend());
             } else {
                 replay.step(&mut self.history.log)?;
                 steps += 1;
             }
         }
-        if let Some(((cursor, _), again)) = again.zip(self.peers.again(slot)) {
+        if let Some(((cursor, _), again)) = again.zip(self.peers.retransmission(slot)) {
             again.cursor = cursor;
         }
         if !has_room {

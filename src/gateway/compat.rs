@@ -10,7 +10,7 @@ use rialto_runtime::agent::Progress;
 use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::ring;
 
-use super::feed::Embargo;
+use super::feed::FeedFirstGate;
 use super::merge::{Merge, MergePosition};
 use super::{Gateway, GatewayConfig, GatewayParts, OldEventsReader};
 
@@ -45,7 +45,7 @@ impl<T: Transport> Gateway<T> {
             samples: None,
         };
         // No feed shares this `Progress`, so reports that waited for the feed would wait forever.
-        Self { embargo: None, ..Self::assemble(parts, tail) }
+        Self { feed_gate: None, ..Self::assemble(parts, tail) }
     }
 
     /// Continues from a known state instead of reading the event log from its start. `standing`
@@ -62,7 +62,7 @@ impl<T: Transport> Gateway<T> {
     #[doc(hidden)]
     #[must_use]
     pub fn following(self, progress: Arc<Progress>) -> Self {
-        Self { embargo: Embargo::of(self.core.config.serves), progress, ..self }
+        Self { feed_gate: FeedFirstGate::of(self.core.config.serves), progress, ..self }
     }
 
     /// Sets [`GatewayParts::merge`]. Must be called after [`Gateway::following`].

@@ -9,7 +9,7 @@ use rialto_protocol::wire::soup::LoginRequest;
 use super::arrivals::Input;
 use super::link::Link;
 use super::ports::Ports;
-use super::replay::Outbound;
+use super::replay::Cursor;
 use super::session::Session;
 use super::throttle::Throttle;
 
@@ -26,14 +26,14 @@ pub(super) struct ClientConnection {
     /// Times that its throttle has held it back.
     pub(super) throttled: u32,
     pub(super) login: LoginState,
-    pub(super) outbound: Outbound,
-    /// The session's trading day has ended: the connection is closed once the rest of its stream is
+    pub(super) cursor: Cursor,
+    /// The session's trading day has has_peer_closed: the connection is closed once the rest of its stream is
     /// sent.
-    pub(super) ending: bool,
+    pub(super) is_ending: bool,
     /// It reads the rest of the day before.
     pub(super) reads_day_before: bool,
     /// The participant has closed its sending direction.
-    pub(super) ended: bool,
+    pub(super) has_peer_closed: bool,
     pub(super) input: Input,
     /// When the session reads on in the log.
     pub(super) turn: Turn,
@@ -84,10 +84,10 @@ impl ClientConnection {
             throttle,
             throttled: 0,
             login: LoginState::None,
-            outbound: Outbound::default(),
-            ending: false,
+            cursor: Cursor::default(),
+            is_ending: false,
             reads_day_before: false,
-            ended: false,
+            has_peer_closed: false,
             input: Input::default(),
             turn: Turn::None,
         }
@@ -106,6 +106,6 @@ impl ClientConnection {
 
     /// Whether it has input in the queue, or waits for its rate limit.
     pub(super) fn has_backlog(&self) -> bool {
-        self.input.places > 0 || self.throttle.left_unread()
+        self.input.entries > 0 || self.throttle.is_held_back()
     }
 }

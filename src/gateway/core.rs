@@ -16,18 +16,18 @@ use rialto_runtime::log::info;
 use rialto_runtime::log::tracing::field::display;
 use rialto_runtime::ring;
 
-use super::admission::Admission;
-use super::arrivals::{Arrivals, Item};
+use super::arrivals::{ArrivalQueue, Item};
 use super::connection::{ClientConnection, LoginState, Turn};
 use super::history::History;
 use super::inbound::Market;
 use super::intake::shard_and_slot;
 use super::leadership::Leadership;
-use super::lines::Lines;
 use super::link::Link;
+use super::log_limits::LogLimits;
+use super::login_guard::LoginGuard;
 use super::merge::Merge;
-use super::operators::Asked;
-use super::outbound::Outgoing;
+use super::operators::PendingCommands;
+use super::outbound::Encoder;
 use super::peers::Peers;
 use super::ports::Ports;
 use super::session::Due;
@@ -39,25 +39,25 @@ use super::{GatewayConfig, GatewayCounters};
 /// Timers handled in one duty cycle.
 const TIMERS_PER_CYCLE_MAX: usize = 64;
 /// How often a throttled session is checked for room in its limit.
-const UNREAD_LOOK_INTERVAL: Nanos = Nanos::from_millis(50);
+const THROTTLE_CHECK_INTERVAL: Nanos = Nanos::from_millis(50);
 
 /// The gateway's state except for the transport and the log's tail, which can thus be borrowed
 /// while the state changes.
 #[derive(Debug)]
 pub(super) struct Core {
     pub(super) config: GatewayConfig,
-    pub(super) commands: Window,
+    pub(super) window: Window,
     pub(super) history: History,
     pub(super) ports: Ports,
-    pub(super) admission: Admission,
+    pub(super) login_guard: LoginGuard,
     pub(super) stopped: StoppedFirms,
     /// One gateway counts those of all, because each reads the whole log.
     pub(super) rejects: Option<(Rejects, CounterBlock)>,
     pub(super) traces: Option<Traces>,
     /// Limits for lines about participants in the node's log.
-    pub(super) lines: Lines,
+    pub(super) log_limits: LogLimits,
     /// Operators' commands that await their result.
-    pub(super) asked: Asked,
+    pub(super) pending_commands: PendingCommands,
     pub(super) day: Option<Day>,
     /// The day before it with its streams, if this gateway has seen it.
     pub(super) day_before: Option<(Day, Ports)>,
@@ -67,7 +67,7 @@ pub(super) struct Core {
     pub(super) connections: Vec<Option<ClientConnection>>,
     /// The participants that send datagrams.
     pub(super) peers: Peers,
-    pub(super) arrivals: Arrivals,
+    pub(super) arrivals: ArrivalQueue,
     pub(super) merge: Merge,
     /// Sessions that read the log to catch up, or that end once they have caught up. Each at most
     /// once; tokens of closed connections are skipped.
@@ -80,7 +80,7 @@ pub(super) struct Core {
     timers: Wheel,
     /// The time of this duty cycle.
     pub(super) now: Nanos,
-    pub(super) out: Outgoing,
+    pub(super) encoder: Encoder,
     pub(super) command: [Line; RECORD_LINES_MAX],
     pub(super) counters: GatewayCounters,
 }
@@ -104,15 +104,15 @@ impl Core {
         let peers = Peers::new(config.ufo_sessions_max);
         let slots = peers.slots() as usize;
         Self {
-            admission: Admission::new(config.networks.take()),
+            login_guard: LoginGuard::new(config.networks.take()),
             traces: config.traces.take(),
             stopped: StoppedFirms::default(),
             rejects: rejects.map(|block| (Rejects::default(), block)),
-            lines: Lines::new(),
-            asked: Asked::default(),
+            log_limits: LogLimits::new(),
+            pending_commands: PendingCommands::default(),
             leadership: Leadership::new(config.term, config.day),
             config,
-            commands: Window::new(commands),
+            window: Window::new(commands),
             history: History::new(history),
             ports: Ports::default(),
             day: None,
@@ -120,13 +120,13 @@ impl Core {
             market: Market::default(),
             connections: std::iter::repeat_with(|| None).take(slots).collect(),
             peers,
-            arrivals: Arrivals::new(slots),
+            arrivals: ArrivalQueue::new(slots),
             merge,
             lagging: VecDeque::new(),
             awaits_day,
             timers: Wheel::new(slots, Nanos::ZERO),
             now: Nanos::ZERO,
-            out: Outgoing::new(),
+            encoder: Encoder::new(),
             command: [Line::ZERO; RECORD_LINES_MAX],
             counters: GatewayCounters::default(),
         }
@@ -159,7 +159,7 @@ impl Core {
         }
         self.arrivals.clear();
         self.lagging.clear();
-        self.commands.clear();
+        self.window.clear();
     }
 
     /// Starts to serve.
@@ -182,24 +182,24 @@ impl Core {
     }
 
     /// Takes over a change of the ports' networks, and ends the sessions that it excludes.
-    pub(super) fn follow_networks<T: Transport>(&mut self, transport: &mut T) {
-        if self.admission.follow() {
+    pub(super) fn refresh_networks<T: Transport>(&mut self, transport: &mut T) {
+        if self.login_guard.follow() {
             for slot in self.slots() {
-                self.expel_stranger(slot, transport);
+                self.expel_if_excluded(slot, transport);
             }
         }
     }
 
     /// Ends a session whose port may no longer log in from its address. Sessions over UDP also end
     /// if nobody may connect from that address; for TCP connections the transport checks that.
-    pub(super) fn expel_stranger<T: Transport>(&mut self, slot: u32, transport: &mut T) {
+    pub(super) fn expel_if_excluded<T: Transport>(&mut self, slot: u32, transport: &mut T) {
         let Some(connection) = &self.connections[slot as usize] else { return };
         let LoginState::Up { port, .. } = connection.login else { return };
         let source = *connection.peer.ip();
         let is_shut_out =
-            matches!(connection.link, Link::Udp(..)) && !self.admission.lets_in(source);
+            matches!(connection.link, Link::Udp(..)) && !self.login_guard.permits_any(source);
         let name = self.ports.get(port).map(|port| port.name);
-        if is_shut_out || name.is_some_and(|name| !self.admission.permits(name, source)) {
+        if is_shut_out || name.is_some_and(|name| !self.login_guard.permits(name, source)) {
             self.counters.expelled += 1;
             self.disconnect(slot, DownReason::Lost, transport);
         }
@@ -215,7 +215,7 @@ impl Core {
         {
             port.slot = None;
         }
-        if self.lines.sessions.has_room(self.now) {
+        if self.log_limits.sessions.has_room(self.now) {
             let name = connection.port_name(&self.ports).map(display);
             info!(peer = %connection.peer, name, %port, ?reason, "session ended");
         }
@@ -239,10 +239,10 @@ impl Core {
     pub(super) fn arm(&mut self, slot: u32) {
         let Some(connection) = &self.connections[slot as usize] else { return };
         let mut due_at = connection.session.due_at();
-        if connection.throttle.left_unread() {
-            due_at = due_at.min(self.now.after(UNREAD_LOOK_INTERVAL));
+        if connection.throttle.is_held_back() {
+            due_at = due_at.min(self.now.after(THROTTLE_CHECK_INTERVAL));
             // The timer may be late.
-            self.merge.throttled_until = due_at.after(UNREAD_LOOK_INTERVAL);
+            self.merge.throttled_until = due_at.after(THROTTLE_CHECK_INTERVAL);
         }
         if let LoginState::Held { not_before, .. } = connection.login {
             due_at = due_at.min(not_before);
@@ -262,7 +262,7 @@ impl Core {
             self.counters.timers += 1;
             let Some(connection) = &mut self.connections[slot as usize] else { continue };
             // A participant whose messages wait for the exchange is not silent.
-            if connection.input.places > 0 {
+            if connection.input.entries > 0 {
                 connection.session.note_received(now);
             }
             let probes = self.peers.probe(slot).is_some_and(|probe| probe.take(now))
@@ -270,11 +270,11 @@ impl Core {
             match connection.session.due(now).or(probes.then_some(Due::Heartbeat)) {
                 None => {}
                 Some(Due::Heartbeat) => {
-                    let next = connection.outbound.next;
+                    let next = connection.cursor.next;
                     connection.session.note_sent(now);
                     match connection.link {
                         Link::Udp(slot, _) if self.peers.has_ended(slot) => {
-                            self.end_again(slot, transport);
+                            self.repeat_end(slot, transport);
                         }
                         link => link.heartbeat(next, &mut self.peers, transport),
                     }
@@ -287,7 +287,7 @@ impl Core {
             }
             let Some(connection) = &self.connections[slot as usize] else { continue };
             let is_login_due = matches!(connection.login, LoginState::Held { not_before, .. } if not_before <= now);
-            if is_login_due || connection.throttle.may_read_on(now) {
+            if is_login_due || connection.throttle.may_resume(now) {
                 self.queue(slot);
             }
             self.arm(slot);
@@ -300,7 +300,7 @@ impl Core {
     }
 
     /// The slot of a connection, if the gateway still has it.
-    pub(super) fn current(&self, id: ConnectionId) -> Option<u32> {
+    pub(super) fn slot_of_id(&self, id: ConnectionId) -> Option<u32> {
         let slot = self.slot_of(id);
         let connection = self.connections.get(slot as usize)?.as_ref()?;
         (connection.link == Link::Tcp(id)).then_some(slot)
@@ -333,7 +333,7 @@ impl Core {
     /// transport reports room, which it does after each refused message.
     pub(super) fn park(&mut self, slot: u32) {
         let Some(connection) = &mut self.connections[slot as usize] else { return };
-        connection.outbound.live = false;
+        connection.cursor.is_live = false;
         if connection.turn != Turn::Queued {
             connection.turn = Turn::Parked;
         }

@@ -21,7 +21,7 @@ use super::stopped::TOO_MANY_REQUESTS;
 use super::throttle::Throttle;
 
 /// Messages sent again for one request.
-const AGAIN_PER_REQUEST_MAX: u32 = 512;
+const RETRANSMITTED_PER_REQUEST_MAX: u32 = 512;
 
 impl Core {
     /// Queues the transport's next datagram, or counts why not; `false` if there is none.
@@ -101,18 +101,18 @@ impl Core {
     ) -> Option<Item> {
         let slot = self.slot_of_token(of);
         self.counters.datagrams_of_strangers += u64::from(slot.is_none());
-        let left = slot.and_then(|slot| self.read_upstream(slot, bytes, time, transport));
+        let left = slot.and_then(|slot| self.read_ufo_message(slot, bytes, time, transport));
         let left = left.unwrap_or(0);
         self.arrivals.consume_datagram(bytes - left);
         let slot = self.slot_of_token(of)?;
         let input = &mut self.connections[slot as usize].as_mut()?.input;
         input.consume(bytes - left);
-        input.places -= u16::from(left == 0);
+        input.entries -= u16::from(left == 0);
         (left > 0).then_some(Item::Datagram { of, bytes: left })
     }
 
     /// Returns the bytes after the message; `None` if the rest of the datagram is dropped.
-    fn read_upstream<T: Transport>(
+    fn read_ufo_message<T: Transport>(
         &mut self,
         slot: u32,
         bytes: u32,
@@ -144,7 +144,7 @@ impl Core {
             Upstream::Heartbeat => connection.session.note_heartbeat(now),
             Upstream::Retransmission(request) => {
                 connection.session.note_received(now);
-                self.ask_again(slot, port, request, now);
+                self.request_retransmission(slot, port, request, now);
             }
             Upstream::Unsequenced(message)
                 if !self.stopped.take(port, message, &self.ports, now) =>
@@ -154,7 +154,7 @@ impl Core {
             }
             Upstream::Unsequenced(message) => {
                 connection.session.note_received(now);
-                let sender = self.ports.get_mut(port).filter(|_| !connection.ending);
+                let sender = self.ports.get_mut(port).filter(|_| !connection.is_ending);
                 let command = sender.map(|sender| {
                     let (market, lines) = (&self.market, &mut self.command);
                     inbound::command(sender, message, (epoch, time), market, lines)
@@ -197,13 +197,19 @@ impl Core {
             return;
         }
         connection.session.note_received(now);
-        let next = connection.outbound.next;
+        let next = connection.cursor.next;
         connection.link.accept(session, next, &mut self.peers, transport);
     }
 
     /// Handles a peer's request to send messages again. They are read from the log in the session's
     /// turns.
-    fn ask_again(&mut self, slot: u32, port: PortId, request: RetransmissionRequest, now: Nanos) {
+    fn request_retransmission(
+        &mut self,
+        slot: u32,
+        port: PortId,
+        request: RetransmissionRequest,
+        now: Nanos,
+    ) {
         let Some(port) = self.ports.get(port) else { return };
         let stream = self.ports.stream_of(port);
         let RetransmissionRequest { sequence, count } = request;
@@ -212,12 +218,12 @@ impl Core {
             self.counters.sequence_alarms += u64::from(sequence > next);
             return;
         }
-        let Some(again) = self.peers.again(slot) else { return };
+        let Some(again) = self.peers.retransmission(slot) else { return };
         if !again.limit.has_room(now) {
             self.counters.retransmissions_refused += 1;
             return;
         }
-        let count = u32::from(count).min(AGAIN_PER_REQUEST_MAX).min(next - sequence);
+        let count = u32::from(count).min(RETRANSMITTED_PER_REQUEST_MAX).min(next - sequence);
         again.limit.spend(count.into(), now);
         again.cursor.start(sequence, stream);
         again.total = again.total.saturating_add(count);

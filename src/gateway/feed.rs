@@ -17,7 +17,7 @@ const REFUSED_TIME_MAX: Nanos = Nanos::from_millis(20);
 
 /// Sends the publisher's datagrams through the device of a gateway.
 #[derive(Debug)]
-pub(super) struct Relay {
+pub(super) struct FeedRelay {
     datagrams: Consumer,
     /// When the device first refused a datagram of the present backlog.
     refused_since: Option<Nanos>,
@@ -25,7 +25,7 @@ pub(super) struct Relay {
     is_bypassed: bool,
 }
 
-impl Relay {
+impl FeedRelay {
     pub(super) const fn new(datagrams: Consumer) -> Self {
         Self { datagrams, refused_since: None, is_bypassed: false }
     }
@@ -83,12 +83,12 @@ impl Relay {
 
 /// Decides whether a gateway may report the events of a frame.
 #[derive(Debug, Default)]
-pub(super) struct Embargo {
+pub(super) struct FeedFirstGate {
     /// Whether the log's next frame has a trade that the feed lacked at the last look.
     pub(super) holds: bool,
 }
 
-impl Embargo {
+impl FeedFirstGate {
     /// The gate of a gateway for this kind of port. Operators do not trade, so theirs has none.
     pub(super) fn of(serves: PortKind) -> Option<Self> {
         (serves != PortKind::Admin).then(Self::default)
@@ -120,7 +120,7 @@ mod tests {
         let config = StackConfig::new([10, 9, 0, 1].into(), 24, 9_001);
         let mut stack = Stack::new(config, near, CounterBlock::none()).unwrap();
         let (mut publisher, datagrams) = ring(64, DATAGRAM_LINES_MAX);
-        let (mut relay, progress) = (Relay::new(datagrams), Progress::default());
+        let (mut relay, progress) = (FeedRelay::new(datagrams), Progress::default());
         let mut encode = |position| {
             let group = "239.9.9.9:9100".parse().unwrap();
             publisher.push(Datagram::new().fill(group, b"trade")).unwrap();

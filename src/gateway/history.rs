@@ -33,7 +33,7 @@ pub(super) struct History {
 pub(super) struct Job {
     pub(super) of: Connection,
     /// Whether it is for a retransmission request, and not for the session's stream.
-    pub(super) is_again: bool,
+    pub(super) is_retransmission: bool,
     pub(super) replay: Box<Replay>,
     pub(super) outcome: Result<(), StoreError>,
 }
@@ -71,9 +71,9 @@ impl History {
         self.worker.is_some() && replay.needs().is_some_and(|position| position < self.horizon)
     }
 
-    pub(super) fn lend(&mut self, of: Connection, is_again: bool, replay: Box<Replay>) {
+    pub(super) fn lend(&mut self, of: Connection, is_retransmission: bool, replay: Box<Replay>) {
         let worker = self.worker.as_mut().expect("without a thread nothing is cold");
-        worker.give(Job { of, is_again, replay, outcome: Ok(()) });
+        worker.give(Job { of, is_retransmission, replay, outcome: Ok(()) });
         self.lent += 1;
     }
 

@@ -34,6 +34,6 @@ impl Core {
                 Answer::Instrument { symbol, price_decimals }
             }
         };
-        connection.link.tell(&answer, transport);
+        connection.link.send_text(&answer, transport);
     }
 }

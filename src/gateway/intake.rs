@@ -16,7 +16,7 @@ use rialto_protocol::wire::soup::LoginRequest;
 use rialto_runtime::log::tracing::field::display;
 use rialto_runtime::log::{debug, warn};
 
-use super::arrivals::{Item, Place, length};
+use super::arrivals::{Entry, Item, length};
 use super::connection::{ClientConnection, LoginState};
 use super::core::Core;
 use super::inbound;
@@ -75,7 +75,7 @@ impl Core {
 
     #[inline]
     fn arrived(&mut self, id: ConnectionId, unread: usize, time: Nanos) {
-        let Some(slot) = self.current(id).filter(|_| unread > 0) else { return };
+        let Some(slot) = self.slot_of_id(id).filter(|_| unread > 0) else { return };
         if let Some(connection) = &mut self.connections[slot as usize] {
             connection.input.unread = length(unread);
             self.place(slot, time);
@@ -93,13 +93,13 @@ impl Core {
                 self.arrived(connection, transport.received(connection).len(), self.now);
             }
             NetEvent::Writable(id) => {
-                if let Some(slot) = self.current(id) {
+                if let Some(slot) = self.slot_of_id(id) {
                     self.unpark(slot);
                 }
             }
             NetEvent::Ended(id) => self.ended(id),
             NetEvent::Closed(id) => {
-                if let Some(slot) = self.current(id) {
+                if let Some(slot) = self.slot_of_id(id) {
                     self.depart(slot, DownReason::Lost);
                 }
             }
@@ -120,9 +120,9 @@ impl Core {
 
     /// Whole packets received before a close or a reset still count; the session ends after them.
     fn ended(&mut self, id: ConnectionId) {
-        let Some(slot) = self.current(id) else { return };
+        let Some(slot) = self.slot_of_id(id) else { return };
         if let Some(connection) = &mut self.connections[slot as usize] {
-            connection.ended = true;
+            connection.has_peer_closed = true;
             self.queue(slot);
         }
     }
@@ -135,7 +135,7 @@ impl Core {
         let ClientConnection { token, input, login, .. } = connection;
         let bytes = match login {
             LoginState::Up { .. } => input.unread,
-            _ if input.places > 0 => return,
+            _ if input.entries > 0 => return,
             _ => input.unread.min(length(PACKET_BYTES_MAX)),
         };
         self.arrivals.push_bytes(*token, input, bytes, time);
@@ -143,7 +143,7 @@ impl Core {
 
     /// Lets a session join the queue again, unless it is in it.
     pub(super) fn queue(&mut self, slot: u32) {
-        if self.connections[slot as usize].as_ref().is_some_and(|it| it.input.places == 0) {
+        if self.connections[slot as usize].as_ref().is_some_and(|it| it.input.entries == 0) {
             self.place(slot, self.now);
         }
     }
@@ -154,7 +154,7 @@ impl Core {
         self.merge.release(&mut self.arrivals, self.now);
         while !self.arrivals.is_empty()
             && self.may_read(work)
-            && let Some(Place { time, item }) = self.arrivals.begin()
+            && let Some(Entry { time, item }) = self.arrivals.begin()
         {
             work += 1;
             let left = match item {
@@ -167,7 +167,7 @@ impl Core {
                 Item::Departure { port, epoch, reason } => {
                     let header = CommandHeader::new::<PortDown>(port, epoch, time);
                     let down = PortDown { header, reason: reason.byte(), reserved: [0; 39] };
-                    self.commands.push(down.lines());
+                    self.window.push(down.lines());
                     None
                 }
             };
@@ -175,13 +175,13 @@ impl Core {
             // The session may have joined the queue again.
             self.merge.release(&mut self.arrivals, self.now);
         }
-        self.counters.ring_full += u64::from(!self.arrivals.is_empty() && !self.commands.is_open());
+        self.counters.ring_full += u64::from(!self.arrivals.is_empty() && !self.window.is_open());
         work
     }
 
     #[inline]
     fn may_read(&self, work: usize) -> bool {
-        work < MESSAGES_PER_CYCLE_MAX && self.commands.is_open()
+        work < MESSAGES_PER_CYCLE_MAX && self.window.is_open()
     }
 
     /// Reads a connection's bytes before the offset `end`, which arrived at `time`.
@@ -202,17 +202,17 @@ impl Core {
         };
         let Some(connection) = &mut self.connections[slot as usize] else { return read };
         let input = &mut connection.input;
-        input.places -= 1;
-        let (Read::All, 0, Link::Tcp(id)) = (read, input.places, connection.link) else {
+        input.entries -= 1;
+        let (Read::All, 0, Link::Tcp(id)) = (read, input.entries, connection.link) else {
             return read;
         };
         input.unread = length(transport.unread_bytes(id, input.unread as usize));
         if input.unread > input.before(end) {
             self.place(slot, self.now);
-        } else if connection.ended {
+        } else if connection.has_peer_closed {
             self.disconnect(slot, DownReason::Lost, transport);
         } else {
-            connection.throttle.has_read_all();
+            connection.throttle.note_all_read();
         }
         read
     }
@@ -341,9 +341,9 @@ impl Core {
             traces.parsed(port, transport.first_stamp(), time, self.now);
         }
         if self.config.serves == PortKind::Admin {
-            self.asked.note(port, &self.command[..lines]);
+            self.pending_commands.note(port, &self.command[..lines]);
         }
-        self.commands.push(&self.command[..lines]);
+        self.window.push(&self.command[..lines]);
         self.counters.messages_in += 1;
     }
 
@@ -352,12 +352,12 @@ impl Core {
     #[cold]
     pub(super) fn end_flood<T: Transport>(&mut self, slot: u32, why: &str, transport: &mut T) {
         let Some(connection) = &self.connections[slot as usize] else { return };
-        if self.lines.about(connection).has_room(self.now) {
+        if self.log_limits.about(connection).has_room(self.now) {
             let name = connection.port_name(&self.ports).map(display);
             warn!(peer = %connection.peer, name, "disconnected: {why}");
         }
         self.counters.floods += 1;
-        connection.link.tell(&why, transport);
+        connection.link.send_text(&why, transport);
         self.disconnect(slot, DownReason::Violation, transport);
     }
 
@@ -368,7 +368,7 @@ impl Core {
         transport: &mut T,
     ) -> Read {
         if let Some(connection) = &self.connections[slot as usize]
-            && self.lines.about(connection).has_room(self.now)
+            && self.log_limits.about(connection).has_room(self.now)
         {
             let name = connection.port_name(&self.ports).map(display);
             warn!(peer = %connection.peer, name, %violation, "disconnected");

@@ -25,7 +25,6 @@
 //! [dpdk]: rialto_net::StackConfig
 //! [kernel]: rialto_net::KernelConfig::bytes_per_connection
 
-mod admission;
 mod agent;
 mod arrivals;
 mod catch_up;
@@ -39,8 +38,9 @@ mod inbound;
 mod inquiries;
 mod intake;
 mod leadership;
-mod lines;
 mod link;
+mod log_limits;
+mod login_guard;
 mod logins;
 mod merge;
 mod open;

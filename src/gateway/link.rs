@@ -67,7 +67,7 @@ impl Link {
                 if let Ok(Some((soup::Packet::Debug(text), _))) = after
                     && Question::parse(text) == Some(Question::Refusal)
                 {
-                    self.tell(&refusal.for_participant(), transport);
+                    self.send_text(&refusal.for_participant(), transport);
                 }
                 transport.close(id);
             }
@@ -78,7 +78,7 @@ impl Link {
     }
 
     /// Sends text outside the stream, if there is room for it. UFO has no packet for text.
-    pub(super) fn tell<T: Transport>(self, what: &impl Display, transport: &mut T) {
+    pub(super) fn send_text<T: Transport>(self, what: &impl Display, transport: &mut T) {
         let Self::Tcp(id) = self else { return };
         let mut packet = [0; TEXT_PACKET_BYTES_MAX];
         if let Some(size) = soup::Packet::Debug(what.to_string().as_bytes()).emit(&mut packet) {

@@ -10,10 +10,10 @@ use rialto_runtime::log::{info, warn};
 use zerocopy::FromZeros as _;
 
 use super::PROBE_SESSION;
-use super::admission::Unheard;
 use super::connection::{ClientConnection, LoginState};
 use super::core::Core;
 use super::link::Link;
+use super::login_guard::Denial;
 use super::ports::Port;
 use super::refusal::Refusal;
 
@@ -43,15 +43,15 @@ impl Core {
         // Over UDP, wrong secrets neither count nor are logged: with forged source addresses
         // anybody could lock out other participants or fill the node's log.
         let connected = matches!(connection.link, Link::Tcp(_));
-        let unheard = self.admission.hear(login.name, source, now).err();
+        let unheard = self.login_guard.hear(login.name, source, now).err();
         // Operators log in from this machine, where one of them could lock out all others.
         if let Some(unheard) = unheard.filter(|_| serves != PortKind::Admin) {
             let refusal = match unheard {
-                Unheard::BackOff(wait) => {
+                Denial::BackOff(wait) => {
                     self.counters.logins_backed_off += 1;
                     Refusal::TooManyFailures(wait)
                 }
-                Unheard::Elsewhere => {
+                Denial::Elsewhere => {
                     self.counters.logins_elsewhere += 1;
                     Refusal::Elsewhere
                 }
@@ -61,11 +61,11 @@ impl Core {
         let known = self.authorized(login);
         let Some(port) = known.and_then(|id| self.ports.get(id)) else {
             if connected {
-                self.admission.refused(login.name, source, now);
+                self.login_guard.refused(login.name, source, now);
             }
             return self.refuse_login(slot, login.name, Refusal::NotAuthorized, transport);
         };
-        self.admission.accepted(login.name, source);
+        self.login_guard.accepted(login.name, source);
         if Some(login.session) == SessionId::new(PROBE_SESSION) {
             if let Some(connection) = self.take_connection(slot) {
                 connection.link.reject(Refusal::NoDay(None), transport);
@@ -124,7 +124,7 @@ impl Core {
             }
             return self.arm(slot);
         }
-        if is_unread && !port.epoch.is_none() && self.lines.sessions.has_room(now) {
+        if is_unread && !port.epoch.is_none() && self.log_limits.sessions.has_room(now) {
             warn!(name = %port.name, "a login ends a session that may have unread messages");
         }
         let up = PortUp {
@@ -136,7 +136,7 @@ impl Core {
             ..PortUp::new_zeroed()
         };
         self.stopped.count_login(id, &self.ports, now);
-        self.commands.push(up.for_parked(is_for_parked).lines());
+        self.window.push(up.for_parked(is_for_parked).lines());
         connection.login = LoginState::Sequencing { port: port.id, sequence: login.sequence };
     }
 
@@ -189,8 +189,8 @@ impl Core {
             Ok(asked) => asked,
         };
         connection.login = LoginState::Up { port, epoch: Epoch::NONE };
-        connection.outbound.start(next, stream);
-        (connection.ending, connection.reads_day_before) = (true, reads_day_before);
+        connection.cursor.start(next, stream);
+        (connection.is_ending, connection.reads_day_before) = (true, reads_day_before);
         self.welcome(slot, port, next, transport, now);
     }
 
@@ -207,10 +207,10 @@ impl Core {
         let peer = connection.peer;
         let (lines, now) = match refusal.letter() {
             _ if matches!(refusal, Refusal::NoDay(_)) => {
-                (&mut self.lines.nights, Nanos(self.now.0 / 60))
+                (&mut self.log_limits.between_days, Nanos(self.now.0 / 60))
             }
-            LoginReject::NotAuthorized => (&mut self.lines.strangers, self.now),
-            LoginReject::SessionNotAvailable => (&mut self.lines.sessions, self.now),
+            LoginReject::NotAuthorized => (&mut self.log_limits.before_login, self.now),
+            LoginReject::SessionNotAvailable => (&mut self.log_limits.sessions, self.now),
         };
         // The source address of a datagram can be forged, so over UDP a refusal is only logged if
         // the secret was correct.

@@ -10,7 +10,7 @@ use rialto_net::Dating;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::{Hold, Progress, Watermarks};
 
-use super::arrivals::Arrivals;
+use super::arrivals::ArrivalQueue;
 
 /// The position of a gateway among a node's gateways for brokers.
 #[doc(hidden)]
@@ -76,7 +76,7 @@ impl Merge {
 
     /// Releases the new arrivals that no frame in another gateway's device can precede.
     #[inline]
-    pub(super) fn release(&mut self, arrivals: &mut Arrivals, now: Nanos) {
+    pub(super) fn release(&mut self, arrivals: &mut ArrivalQueue, now: Nanos) {
         let Some(oldest) = arrivals.oldest_held() else { return };
         let mut cutoff = Nanos::MAX;
         let mut time_min = Nanos::ZERO;
@@ -99,7 +99,13 @@ impl Merge {
     /// The transport has reported all that arrived up to `watermark`. `is_idle` says that this duty
     /// cycle has neither received nor read anything.
     #[inline]
-    pub(super) fn publish(&self, arrivals: &Arrivals, watermark: Nanos, is_idle: bool, now: Nanos) {
+    pub(super) fn publish(
+        &self,
+        arrivals: &ArrivalQueue,
+        watermark: Nanos,
+        is_idle: bool,
+        now: Nanos,
+    ) {
         let Some(marks) = self.own_marks() else { return };
         if self.position.is_some_and(MergePosition::is_shard) {
             // With receive timestamps, input that is still in a socket will be dated back, at most

@@ -11,7 +11,7 @@ use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::ring;
 
 use super::core::{Core, Day};
-use super::feed::{Embargo, Relay};
+use super::feed::{FeedFirstGate, FeedRelay};
 use super::merge::{Merge, MergePosition};
 use super::ports::Ports;
 use super::sampler::{Sampler, Samples};
@@ -107,8 +107,8 @@ impl<T: Transport> Gateway<T> {
         Self {
             transport,
             tail,
-            relay: parts.feed.map(Relay::new),
-            embargo: Embargo::of(config.serves),
+            relay: parts.feed.map(FeedRelay::new),
+            feed_gate: FeedFirstGate::of(config.serves),
             core: Core::new(config, commands, events, merge, rejects, awaits_day),
             progress,
             sampler: Sampler::new(parts.samples),

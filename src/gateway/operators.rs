@@ -14,7 +14,7 @@ const WAITING_MAX: usize = 4_096;
 
 /// Commands of operators that await their result.
 #[derive(Debug, Default)]
-pub(super) struct Asked(VecDeque<Question>);
+pub(super) struct PendingCommands(VecDeque<Question>);
 
 #[derive(Debug)]
 struct Question {
@@ -24,7 +24,7 @@ struct Question {
     subject: String,
 }
 
-impl Asked {
+impl PendingCommands {
     /// Remembers a command from `port`.
     pub(super) fn note(&mut self, port: PortId, lines: &[Line]) {
         // Programs write the registry all the time, and record it themselves.

@@ -8,7 +8,7 @@ use super::tokens::Tokens;
 
 /// Buffers for the packet that is being built.
 #[derive(Debug)]
-pub(super) struct Outgoing {
+pub(super) struct Encoder {
     message: [u8; ouch::OUT_MAX],
     message42: [u8; ouch42::OUT_MAX],
     packet: [u8; PACKET_BYTES_MAX],
@@ -39,7 +39,7 @@ pub(super) enum Form<'a> {
     CopyOf(PortName),
 }
 
-impl Outgoing {
+impl Encoder {
     pub(super) fn new() -> Self {
         let (message, message42) = ([0; ouch::OUT_MAX], [0; ouch42::OUT_MAX]);
         Self { message, message42, packet: [0; PACKET_BYTES_MAX] }
@@ -50,7 +50,7 @@ impl Outgoing {
     /// An event without an OUCH form becomes an empty message. Sequence numbers are implicit on the
     /// wire, so leaving a message out would shift all later numbers.
     #[inline]
-    pub(super) fn event(
+    pub(super) fn encode(
         &mut self,
         form: Form<'_>,
         (lines, (sequence, time)): (&[Line], (u64, Nanos)),

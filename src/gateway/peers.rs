@@ -11,7 +11,7 @@ use rialto_protocol::wire::ufo::PacketBuilder;
 
 use super::arrivals::OWN_DATAGRAM_BYTES;
 use super::connection::ClientConnection;
-use super::replay::Outbound;
+use super::replay::Cursor;
 
 /// Logins of peers without a session that are checked, per second and at once. Each check costs a
 /// keyed hash.
@@ -19,8 +19,8 @@ const LOGINS_PER_SECOND_MAX: u64 = 20_000;
 const LOGIN_BURST_MAX: u64 = 2_000;
 /// Messages that one session gets again on request, per second and at once. Without this limit,
 /// somebody with a port's secret could forge the source address of a login and flood that address.
-const AGAIN_PER_SECOND_MAX: u64 = 50_000;
-const AGAIN_BURST_MAX: u64 = 16_384;
+const RETRANSMITTED_PER_SECOND_MAX: u64 = 50_000;
+const RETRANSMITTED_BURST_MAX: u64 = 16_384;
 
 /// The peers, by slot and by address.
 #[derive(Debug)]
@@ -43,7 +43,7 @@ struct Peer {
     packet: PacketBuilder,
     /// Whether the slot is in the queue `unsent`.
     is_unsent: bool,
-    again: Again,
+    retransmission: Retransmission,
     probe: TailProbe,
     /// When the peer was first told that its stream is complete.
     ended_at: Option<Nanos>,
@@ -56,8 +56,8 @@ const _: () = assert!(
 
 /// Messages that a peer asked to get again.
 #[derive(Debug)]
-pub(super) struct Again {
-    pub(super) cursor: Outbound,
+pub(super) struct Retransmission {
+    pub(super) cursor: Cursor,
     /// The number after the last of these messages.
     pub(super) end: u32,
     pub(super) limit: RateLimit,
@@ -65,10 +65,10 @@ pub(super) struct Again {
     pub(super) total: u32,
 }
 
-impl Again {
+impl Retransmission {
     fn nothing() -> Self {
-        let limit = RateLimit::new(AGAIN_PER_SECOND_MAX, AGAIN_BURST_MAX);
-        Self { cursor: Outbound::default(), end: 0, limit, total: 0 }
+        let limit = RateLimit::new(RETRANSMITTED_PER_SECOND_MAX, RETRANSMITTED_BURST_MAX);
+        Self { cursor: Cursor::default(), end: 0, limit, total: 0 }
     }
 
     /// Whether some of the messages are still to be sent.
@@ -85,7 +85,7 @@ impl Peers {
             generation: 0,
             packet: PacketBuilder::new(),
             is_unsent: false,
-            again: Again::nothing(),
+            retransmission: Retransmission::nothing(),
             probe: TailProbe::NONE,
             ended_at: None,
         };
@@ -125,15 +125,15 @@ impl Peers {
         self.by_address.remove(&peer.address);
         peer.generation = peer.generation.wrapping_add(1);
         peer.packet.clear();
-        peer.again = Again::nothing();
+        peer.retransmission = Retransmission::nothing();
         peer.probe = TailProbe::NONE;
         peer.ended_at = None;
         self.free.push(slot);
     }
 
     /// Messages that a peer asked to get again.
-    pub(super) fn again(&mut self, slot: u32) -> Option<&mut Again> {
-        self.by_slot.get_mut(slot as usize).map(|peer| &mut peer.again)
+    pub(super) fn retransmission(&mut self, slot: u32) -> Option<&mut Retransmission> {
+        self.by_slot.get_mut(slot as usize).map(|peer| &mut peer.retransmission)
     }
 
     /// The early heartbeats of a slot, if it is a peer's.

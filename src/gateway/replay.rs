@@ -14,11 +14,11 @@ pub(super) const COPIES_MAX: usize = 128;
 
 /// A session's position in its port's stream.
 #[derive(Debug, Default)]
-pub(super) struct Outbound {
+pub(super) struct Cursor {
     /// The number of the next message to send.
     pub(super) next: u32,
     /// Whether the next message is the next one that the log will get.
-    pub(super) live: bool,
+    pub(super) is_live: bool,
     /// Whether the history thread has the replay.
     pub(super) is_lent: bool,
     /// Kept for its memory while the session is live.
@@ -53,11 +53,11 @@ pub(super) struct Replay {
     passed: Vec<(u32, Position)>,
 }
 
-impl Outbound {
+impl Cursor {
     /// Begins to send from message `next` of `stream`.
     pub(super) fn start(&mut self, next: u32, stream: &Stream) {
         self.next = next;
-        self.live = next > stream.last_sequence();
+        self.is_live = next > stream.last_sequence();
     }
 
     /// The replay that leads to the next message; `None` if the session has caught up.
@@ -67,7 +67,7 @@ impl Outbound {
         day_start: Position,
     ) -> Option<&mut Replay> {
         if self.next > stream.last_sequence() {
-            self.live = true;
+            self.is_live = true;
             return None;
         }
         let replay = self.replay.get_or_insert_default();
@@ -168,7 +168,7 @@ pub(super) fn read_all(
     log: &mut Reader,
     mut each: impl FnMut(&Message),
 ) -> Result<(), StoreError> {
-    let mut cursor = Outbound { next: 1, ..Outbound::default() };
+    let mut cursor = Cursor { next: 1, ..Cursor::default() };
     while let Some(replay) = cursor.replay(stream, day_start) {
         if let Some(message) = replay.first() {
             each(message);

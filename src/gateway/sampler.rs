@@ -98,7 +98,10 @@ fn sample(core: &mut Core, slot: u32, transport: &mut impl Transport) -> Option<
         Link::Tcp(id) => (true, transport.tcp_info(id)?),
         Link::Udp(..) => (
             false,
-            TcpInfo { retransmissions: core.peers.again(slot)?.total, ..TcpInfo::default() },
+            TcpInfo {
+                retransmissions: core.peers.retransmission(slot)?.total,
+                ..TcpInfo::default()
+            },
         ),
     };
     let (port, peer) = (connection.port_name(&core.ports), connection.peer);

@@ -99,7 +99,7 @@ impl Core {
                 && self.ports.named(login.name).is_some_and(|port| port.firm == firm)
                 && has_request(transport.received(id))
             {
-                link.tell(&SENT_WHILE_STOPPED, transport);
+                link.send_text(&SENT_WHILE_STOPPED, transport);
                 self.disconnect(slot, DownReason::Lost, transport);
             }
         }

@@ -27,7 +27,7 @@ use super::refusal::Refusal;
 const END_TIME: Nanos = Nanos::from_secs(15);
 
 impl Core {
-    pub(super) fn take_frame<T: Transport>(
+    pub(super) fn on_frame<T: Transport>(
         &mut self,
         frame: &Frame<'_>,
         transport: &mut T,
@@ -49,7 +49,7 @@ impl Core {
                 && let Some(port) = self.ports.get(of)
             {
                 if port.kind == PortKind::Admin {
-                    self.asked.hear(of, port.name, record.lines);
+                    self.pending_commands.hear(of, port.name, record.lines);
                 }
                 if port.slot.is_some() {
                     self.send_live(of, of, &record, &event, transport, now);
@@ -172,7 +172,7 @@ impl Core {
         };
         connection.login = LoginState::Up { port: up.header.port, epoch: up.epoch };
         let Some(port) = self.ports.get(up.header.port) else { return };
-        connection.outbound.start(next, self.ports.stream_of(port));
+        connection.cursor.start(next, self.ports.stream_of(port));
         let Some(port) = self.ports.get_mut(up.header.port) else { return };
         port.slot = Some(slot);
         self.welcome(slot, up.header.port, next, transport, now);
@@ -194,10 +194,10 @@ impl Core {
         connection.link.accept(session, next, &mut self.peers, transport);
         connection.session.accept(now);
         self.counters.logins += 1;
-        if self.lines.sessions.has_room(now) {
+        if self.log_limits.sessions.has_room(now) {
             let name = self.ports.get(port).map(|port| display(port.name));
-            let ClientConnection { peer, ending, .. } = connection;
-            if *ending {
+            let ClientConnection { peer, is_ending, .. } = connection;
+            if *is_ending {
                 info!(
                     %peer, name, %port, next, %session,
                     "login accepted to read the ended trading day"
@@ -210,7 +210,7 @@ impl Core {
         self.lag(slot);
         self.queue(slot);
         // The ports' networks may have changed since the login was checked.
-        self.expel_stranger(slot, transport);
+        self.expel_if_excluded(slot, transport);
     }
 
     /// Sends an event of port `of` to the session of port `reader`, if that session has caught up.
@@ -225,20 +225,20 @@ impl Core {
     ) {
         let Some(slot) = self.ports.get(reader).and_then(|port| port.slot) else { return };
         let Some(connection) = &mut self.connections[slot as usize] else { return };
-        if !connection.outbound.live {
+        if !connection.cursor.is_live {
             return;
         }
         let midnight = self.day.map_or(Nanos::ZERO, |day| day.midnight);
         let form = self.ports.form_for(reader, of);
-        let packet = self.out.event(
+        let packet = self.encoder.encode(
             form,
             (record.lines, (record.sequence, record.header.time)),
             event,
             midnight,
         );
-        let next = connection.outbound.next;
+        let next = connection.cursor.next;
         if connection.link.send(next, &packet, &mut self.peers, transport) {
-            connection.outbound.next += 1;
+            connection.cursor.next += 1;
             connection.session.note_sent(now);
             self.counters.messages_out += 1;
         } else {
@@ -261,7 +261,7 @@ impl Core {
                 self.refuse_login(slot, name, Refusal::NoDay(None), transport);
             }
             LoginState::Up { .. } => {
-                connection.ending = true;
+                connection.is_ending = true;
                 self.lag(slot);
             }
         }
@@ -272,17 +272,17 @@ impl Core {
     /// while, so that they can ask for messages that were lost.
     pub(super) fn end_session<T: Transport>(&mut self, slot: u32, transport: &mut T) {
         let Some(connection) = &self.connections[slot as usize] else { return };
-        if !connection.ending {
+        if !connection.is_ending {
             return;
         }
         match connection.link {
             Link::Udp(peer, _) => {
                 if !self.peers.has_ended(peer) {
-                    self.end_again(slot, transport);
+                    self.repeat_end(slot, transport);
                 }
             }
             link @ Link::Tcp(_) => {
-                if link.end_of_session(connection.outbound.next, &mut self.peers, transport) {
+                if link.end_of_session(connection.cursor.next, &mut self.peers, transport) {
                     self.disconnect(slot, DownReason::EndOfSession, transport);
                 } else {
                     self.lag(slot);
@@ -292,13 +292,13 @@ impl Core {
     }
 
     /// Repeats to a peer that its stream is complete, or closes its session after [`END_TIME`].
-    pub(super) fn end_again<T: Transport>(&mut self, slot: u32, transport: &mut T) {
+    pub(super) fn repeat_end<T: Transport>(&mut self, slot: u32, transport: &mut T) {
         let Some(connection) = &self.connections[slot as usize] else { return };
         let since = self.peers.ended_at(slot, self.now);
         if self.now.since(since) >= END_TIME {
             self.disconnect(slot, DownReason::EndOfSession, transport);
         } else {
-            connection.link.end_of_session(connection.outbound.next, &mut self.peers, transport);
+            connection.link.end_of_session(connection.cursor.next, &mut self.peers, transport);
         }
     }
 
@@ -306,11 +306,11 @@ impl Core {
     /// stream must not hear that it was complete.
     fn end_at_once<T: Transport>(&mut self, slot: u32, transport: &mut T) {
         let Some(connection) = &self.connections[slot as usize] else { return };
-        if !connection.ending {
+        if !connection.is_ending {
             return;
         }
-        if connection.outbound.live {
-            connection.link.end_of_session(connection.outbound.next, &mut self.peers, transport);
+        if connection.cursor.is_live {
+            connection.link.end_of_session(connection.cursor.next, &mut self.peers, transport);
         }
         self.disconnect(slot, DownReason::EndOfSession, transport);
     }

@@ -45,7 +45,7 @@ impl Throttle {
         if self.has_room(now) {
             return Verdict::Read;
         }
-        let first = !self.left_unread();
+        let first = !self.is_held_back();
         self.over_since = self.over_since.min(now);
         if now.since(self.over_since) >= OVER_TIME_MAX {
             Verdict::Disconnect
@@ -69,18 +69,18 @@ impl Throttle {
     }
 
     /// Notes that all input was read.
-    pub(super) fn has_read_all(&mut self) {
+    pub(super) fn note_all_read(&mut self) {
         self.over_since = Nanos::MAX;
     }
 
     /// Whether the session was left unread because of its limit.
-    pub(super) fn left_unread(&self) -> bool {
+    pub(super) fn is_held_back(&self) -> bool {
         self.over_since != Nanos::MAX
     }
 
     /// Whether the session was left unread and can be read again.
-    pub(super) fn may_read_on(&self, now: Nanos) -> bool {
-        self.left_unread() && self.has_room(now)
+    pub(super) fn may_resume(&self, now: Nanos) -> bool {
+        self.is_held_back() && self.has_room(now)
     }
 
     fn has_room(&self, now: Nanos) -> bool {
@@ -114,7 +114,7 @@ mod tests {
         assert_eq!(reads(&mut throttle, START), 1_000);
         assert_eq!(reads(&mut throttle, after(50)), 50);
         assert_eq!(reads(&mut throttle, after(50)), 0);
-        throttle.has_read_all();
+        throttle.note_all_read();
         assert_eq!(reads(&mut throttle, after(60_000)), 1_000);
     }
 
@@ -124,11 +124,11 @@ mod tests {
         throttle.spend(100, START);
         assert_eq!(throttle.verdict(START), Verdict::Leave { first: true });
         assert_eq!(throttle.verdict(START), Verdict::Leave { first: false });
-        assert!(!throttle.may_read_on(after(9)) && throttle.may_read_on(after(10)));
+        assert!(!throttle.may_resume(after(9)) && throttle.may_resume(after(10)));
         assert_eq!(throttle.verdict(after(10)), Verdict::Read);
         // All input was read, so the next excess counts as a new one.
-        throttle.has_read_all();
-        assert!(!throttle.may_read_on(after(10)), "nothing is left unread");
+        throttle.note_all_read();
+        assert!(!throttle.may_resume(after(10)), "nothing is left unread");
         throttle.spend(1, after(10));
         assert_eq!(throttle.verdict(after(10)), Verdict::Leave { first: true });
     }
@@ -150,7 +150,7 @@ mod tests {
             for millis in (0..30_000).step_by(50) {
                 reads(&mut throttle, after(millis));
                 if pauses && millis == 20_000 {
-                    throttle.has_read_all();
+                    throttle.note_all_read();
                 }
             }
             reads(&mut throttle, after(30_000));

@@ -63,6 +63,7 @@ const PREFIXES: &[(&str, &str)] = &[
     ("rialto_control_plane::supervisor", "rialto::cli::companions"),
     ("rialto_event_store::following::", "rialto::event_store::"),
     ("rialto_event_store::log::", "rialto::event_store::"),
+    ("rialto_gateway::log_limits", "rialto::gateway::lines"),
     ("rialto_node::administration::", "rialto::node::"),
     ("rialto_node::monitoring::", "rialto::node::"),
     ("rialto_node::network::", "rialto::node::"),

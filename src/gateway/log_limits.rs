@@ -9,44 +9,44 @@ use super::connection::{ClientConnection, LoginState};
 
 /// One token bucket for each kind of line, so that one kind never suppresses another.
 #[derive(Debug)]
-pub(super) struct Lines {
+pub(super) struct LogLimits {
     /// Lines about connections without a login.
-    pub(super) strangers: Bounded,
+    pub(super) before_login: LogLimit,
     /// Lines about sessions. The burst has room for the start of a day, when ten thousand
     /// participants log in.
-    pub(super) sessions: Bounded,
+    pub(super) sessions: LogLimit,
     /// Errors that need an operator.
-    pub(super) alarms: Bounded,
+    pub(super) alarms: LogLimit,
     /// Logins between two days, which clients repeat all night. Its clock counts minutes.
-    pub(super) nights: Bounded,
+    pub(super) between_days: LogLimit,
 }
 
 /// The limit of one kind of line.
 #[derive(Debug)]
-pub(super) struct Bounded {
+pub(super) struct LogLimit {
     limit: RateLimit,
     left_out: u64,
 }
 
-impl Lines {
+impl LogLimits {
     /// At most some 30 MB per day about connections without a login.
     pub(super) const fn new() -> Self {
         Self {
-            strangers: Bounded::new(1, 100),
-            sessions: Bounded::new(10, 20_000),
-            alarms: Bounded::new(1, 100),
-            nights: Bounded::new(1, 100),
+            before_login: LogLimit::new(1, 100),
+            sessions: LogLimit::new(10, 20_000),
+            alarms: LogLimit::new(1, 100),
+            between_days: LogLimit::new(1, 100),
         }
     }
 
     /// The limit that applies to a line about `connection`.
-    pub(super) const fn about(&mut self, connection: &ClientConnection) -> &mut Bounded {
+    pub(super) const fn about(&mut self, connection: &ClientConnection) -> &mut LogLimit {
         let is_up = matches!(connection.login, LoginState::Up { .. });
-        if is_up { &mut self.sessions } else { &mut self.strangers }
+        if is_up { &mut self.sessions } else { &mut self.before_login }
     }
 }
 
-impl Bounded {
+impl LogLimit {
     const fn new(per_second: u64, burst: u64) -> Self {
         Self { limit: RateLimit::new(per_second, burst), left_out: 0 }
     }
@@ -86,10 +86,10 @@ mod tests {
 
     #[test]
     fn a_flood_of_refusals_gets_100_lines_then_one_per_second_and_a_count_of_the_rest() {
-        let mut lines = Lines::new();
-        let say = |lines: &mut Lines, count, now| {
+        let mut lines = LogLimits::new();
+        let say = |lines: &mut LogLimits, count, now| {
             for _ in 0..count {
-                if lines.strangers.has_room(now) {
+                if lines.before_login.has_room(now) {
                     info!("refused");
                 }
             }

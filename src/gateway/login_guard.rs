@@ -15,7 +15,7 @@ use rialto_runtime::agent::Watch;
 
 /// Login attempts of the recent past, and the ports' networks.
 #[derive(Debug)]
-pub(super) struct Admission {
+pub(super) struct LoginGuard {
     networks: Arc<PortNetworks>,
     watch: Option<Watch<PortNetworks>>,
     /// Wrong secrets, by source address and port.
@@ -26,7 +26,7 @@ pub(super) struct Admission {
 
 /// Why a login is refused before its secret is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Unheard {
+pub(super) enum Denial {
     /// The port may not log in from this address.
     Elsewhere,
     /// Too many wrong secrets. The next secret is checked after this time.
@@ -68,7 +68,7 @@ const SOURCE_FAILURES: Rate = Rate::new(1, 256);
 /// Capacity of each table: pairs of source and port, and sources.
 const REMEMBERED_MAX: usize = 4_096;
 
-impl Admission {
+impl LoginGuard {
     /// Takes the ports' networks, and each later change of them, from `watch`. Without `watch`,
     /// ports may log in from any address.
     pub(super) fn new(watch: Option<Watch<PortNetworks>>) -> Self {
@@ -94,22 +94,22 @@ impl Admission {
     }
 
     /// Whether any port may log in from `source`.
-    pub(super) fn lets_in(&self, source: Ipv4Addr) -> bool {
+    pub(super) fn permits_any(&self, source: Ipv4Addr) -> bool {
         self.networks.let_in(source)
     }
 
     /// Decides whether a secret for `port` that arrives from `source` now is checked.
-    pub(super) fn hear(&self, port: PortName, source: Ipv4Addr, now: Nanos) -> Result<(), Unheard> {
+    pub(super) fn hear(&self, port: PortName, source: Ipv4Addr, now: Nanos) -> Result<(), Denial> {
         if !self.permits(port, source) {
-            return Err(Unheard::Elsewhere);
+            return Err(Denial::Elsewhere);
         }
         let last = self.failures.get(key(port, source)).copied().unwrap_or_default();
         let spent = self.spent.get(source_key(source)).copied().unwrap_or_default();
         if now < last.not_before {
-            Err(Unheard::BackOff(last.not_before.since(now)))
+            Err(Denial::BackOff(last.not_before.since(now)))
         } else if !SOURCE_FAILURES.take(&mut { spent.paid }, now) {
             // The source's bucket refills at one secret per second.
-            Err(Unheard::BackOff(Nanos::SECOND))
+            Err(Denial::BackOff(Nanos::SECOND))
         } else {
             Ok(())
         }
@@ -165,59 +165,59 @@ mod tests {
     }
 
     /// Number of secrets checked within `seconds`, if a client sends a wrong one every 10 ms.
-    fn guesses(admission: &mut Admission, port: PortName, seconds: u64) -> usize {
-        let looked_at = (0..seconds * 100).filter(|centis| {
+    fn guesses(login_guard: &mut LoginGuard, port: PortName, seconds: u64) -> usize {
+        let checked = (0..seconds * 100).filter(|centis| {
             let now = START.after(Nanos::from_millis(centis * 10));
-            let heard = admission.hear(port, STRANGER, now).is_ok();
+            let heard = login_guard.hear(port, STRANGER, now).is_ok();
             if heard {
-                admission.refused(port, STRANGER, now);
+                login_guard.refused(port, STRANGER, now);
             }
             heard
         });
-        looked_at.count()
+        checked.count()
     }
 
     #[test]
     fn each_wrong_secret_doubles_the_wait_of_its_source_only() {
-        let mut admission = Admission::new(None);
+        let mut login_guard = LoginGuard::new(None);
         let port = name("BRKR01");
         // Checked at 0, 0 and 0 s, then at 1, 3, 7, 15, 31 and 63 s, then every 64 s.
-        assert_eq!(guesses(&mut admission, port, 60), 8);
+        assert_eq!(guesses(&mut login_guard, port, 60), 8);
         // Secrets arrive every 10 ms, so each wait begins up to 10 ms after the previous one ended.
-        let wait = Err(Unheard::BackOff(Nanos::from_millis(3_020)));
-        assert_eq!(admission.hear(port, STRANGER, after(60)), wait);
-        assert_eq!(admission.hear(port, OWNER, after(60)), Ok(()));
-        assert_eq!(admission.hear(name("BRKR02"), STRANGER, after(60)), Ok(()));
+        let wait = Err(Denial::BackOff(Nanos::from_millis(3_020)));
+        assert_eq!(login_guard.hear(port, STRANGER, after(60)), wait);
+        assert_eq!(login_guard.hear(port, OWNER, after(60)), Ok(()));
+        assert_eq!(login_guard.hear(name("BRKR02"), STRANGER, after(60)), Ok(()));
         // Port names are case-insensitive.
-        assert_eq!(admission.hear(name("brkr01"), STRANGER, after(60)), wait);
-        assert!(guesses(&mut Admission::new(None), port, 3_600) < 70);
+        assert_eq!(login_guard.hear(name("brkr01"), STRANGER, after(60)), wait);
+        assert!(guesses(&mut LoginGuard::new(None), port, 3_600) < 70);
     }
 
     #[test]
     fn a_correct_secret_or_enough_time_resets_the_back_off() {
-        let mut admission = Admission::new(None);
+        let mut login_guard = LoginGuard::new(None);
         let port = name("BRKR01");
-        guesses(&mut admission, port, 2);
-        admission.accepted(port, STRANGER);
-        assert_eq!(guesses(&mut admission, port, 1), 3);
+        guesses(&mut login_guard, port, 2);
+        login_guard.accepted(port, STRANGER);
+        assert_eq!(guesses(&mut login_guard, port, 1), 3);
         let later = after(2_000);
-        admission.refused(port, STRANGER, later);
-        assert_eq!(admission.hear(port, STRANGER, later), Ok(()));
+        login_guard.refused(port, STRANGER, later);
+        assert_eq!(login_guard.hear(port, STRANGER, later), Ok(()));
     }
 
     #[test]
     fn a_source_that_tries_many_port_names_is_limited_too() {
-        let mut admission = Admission::new(None);
-        let mut looked_at = 0;
+        let mut login_guard = LoginGuard::new(None);
+        let mut checked = 0;
         for number in 0..10_000 {
             let port = name(&format!("P{number:05}"));
-            if admission.hear(port, STRANGER, START).is_ok() {
-                admission.refused(port, STRANGER, START);
-                looked_at += 1;
+            if login_guard.hear(port, STRANGER, START).is_ok() {
+                login_guard.refused(port, STRANGER, START);
+                checked += 1;
             }
         }
-        assert_eq!(looked_at, 256);
-        assert_eq!(admission.hear(name("P00999"), OWNER, START), Ok(()));
-        assert_eq!(admission.hear(name("P00999"), STRANGER, after(2)), Ok(()));
+        assert_eq!(checked, 256);
+        assert_eq!(login_guard.hear(name("P00999"), OWNER, START), Ok(()));
+        assert_eq!(login_guard.hear(name("P00999"), STRANGER, after(2)), Ok(()));
     }
 }
