@@ -1,12 +1,13 @@
-//! The gateway's agent: connects sessions with the command ring and the event log.
+//! The gateway's duty cycle: connects sessions with the command ring and the event log.
 //!
 //! Messages of sessions become commands in the ring. Events of a port are sent to the port's
 //! session. The event log is the only buffer: a session that cannot take its next message now gets
 //! it from the log later. Nothing is sent before the start of this node's term is in the event log.
 
+use std::io;
 use std::sync::Arc;
 
-use rialto_event_store::{Frame, Reader};
+use rialto_event_store::{Frame, Reader, StoreError};
 use rialto_net::Transport;
 use rialto_protocol::types::{Nanos, PortKind};
 use rialto_runtime::agent::{Agent, AgentError, Leads, Progress, WorkResult};
@@ -34,45 +35,21 @@ pub struct Gateway<T: Transport> {
     /// `None` if reports do not wait for the feed.
     pub(super) feed_gate: Option<FeedFirstGate>,
     pub(super) progress: Arc<Progress>,
+    /// The event log, at the next frame to read.
     pub(super) tail: Reader,
     pub(super) core: Core,
     pub(super) sampler: Sampler,
     pub(super) published: CounterBlock,
 }
 
-impl<T: Transport> Gateway<T> {
-    /// Ends a duty cycle that has done `work`.
-    fn sample(&mut self, work: usize) -> usize {
-        if self.core.now > self.sampler.due_at {
-            self.sampler.step(&mut self.core, &mut self.transport, work == 0);
-        }
-        work
-    }
-
-    fn publish(&mut self, now: Nanos) {
-        self.transport.publish(now);
-        if self.published.is_due(now) {
-            self.core.counters.ring_lines = self.core.window.ring_lines() as u64;
-            self.core.counters.publish(&mut self.published);
-            if let Some((rejects, block)) = &mut self.core.rejects {
-                block.rewind();
-                rejects.counters(now).into_iter().for_each(|value| block.put(value));
-            }
-        }
-    }
-
-    /// The counters' values now.
-    #[must_use]
-    pub fn counters(&self) -> &GatewayCounters {
-        &self.core.counters
-    }
-
-    fn relay_feed(&mut self) -> usize {
-        let Self { transport, relay: Some(relay), progress, tail, core, .. } = self else {
-            return 0;
-        };
-        relay.send(transport, progress, tail.position(), core.now)
-    }
+/// The result of [`Gateway::read_events`].
+#[derive(Clone, Copy, Debug, Default)]
+struct EventsRead {
+    frames: usize,
+    /// Datagrams of the feed that were sent first, because a trade waited for them.
+    datagrams: usize,
+    /// Whether the log has no further frame that may be read now.
+    is_at_end: bool,
 }
 
 impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
@@ -84,77 +61,24 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
     }
 
     fn do_work(&mut self, now: Nanos) -> WorkResult {
-        let (mut work, mut is_all) = (0, false);
         self.core.now = now;
-        self.core.history.advance(self.tail.position(), now);
-        let serves = self.core.leadership.serves();
-        let frames_max = if serves { FRAMES_PER_CYCLE_MAX } else { PAST_FRAMES_PER_CYCLE_MAX };
-        // Other answers leave before the feed, so that they do not wait for its send.
-        let trade_waits =
-            serves && self.feed_gate.as_ref().is_some_and(|feed_gate| feed_gate.holds);
-        let relayed = if trade_waits { self.relay_feed() } else { 0 };
-        for _ in 0..frames_max {
-            let feed_gate = self.feed_gate.as_mut().filter(|_| serves);
-            let may_pass = |it: &Frame<'_>| {
-                feed_gate.is_none_or(|feed_gate| feed_gate.lets_pass(it, &self.progress))
-            };
-            let Some(frame) = self.tail.next_frame_if(may_pass)? else {
-                is_all = true;
-                break;
-            };
-            self.core.on_frame(&frame, &mut self.transport, now);
-            if let Some(traces) = &self.core.traces {
-                traces.emitted(frame.header.index);
-            }
-            work += 1;
+
+        let events = self.read_events(now)?;
+        if !self.core.leadership.serves() && !self.try_to_serve(events)? {
+            self.transport.stand_by(now);
+            self.sample_connections(events.frames);
+            return Ok(events.frames);
         }
-        if !self.core.leadership.serves() {
-            // The definitions of the market follow the start of a day, so the log must be read to
-            // its end.
-            let day = self.core.day.map(|day| day.session);
-            if !(is_all && self.core.leadership.may_serve(day)) {
-                self.transport.stand_by(now);
-                return Ok(self.sample(work));
-            }
-            self.transport.open()?;
-            self.core.begin_to_serve();
-        }
-        if work > 0 {
-            // In a cluster, new events show that a majority followed this leader a moment ago.
-            self.transport.confirm();
-            // Send answers before reading any new input.
-            self.core.send_datagrams(&mut self.transport);
-            self.transport.flush(now);
-        }
-        if let Some(traces) = &mut self.core.traces {
-            traces.flushed(now, |stamp| self.transport.arrival(stamp));
-        }
-        work += self.core.catch_up(&mut self.transport);
-        work += relayed + self.relay_feed();
-        self.core.run_timers(&mut self.transport, now);
-        self.core.send_datagrams(&mut self.transport);
-        work += self.transport.flush(now);
-        self.publish(now);
-        self.core.window.advance(&self.progress, self.tail.position(), || self.tail.committed());
-        self.core.refresh_networks(&mut self.transport);
-        // Reading the network comes last, so that a new order reaches the ring, and the next stage,
-        // without other work in between.
-        if let Some(traces) = &mut self.core.traces {
-            traces.look(now);
-        }
-        self.core.merge.publish_heartbeat(now);
-        let received = self.transport.poll(now);
-        if received > 0
-            && let Some(traces) = &mut self.core.traces
-        {
-            traces.received();
-        }
-        work += received;
-        work += self.core.take_input(&mut self.transport);
-        let read = self.core.read_arrivals(&mut self.transport);
-        let is_idle = received + read == 0;
-        self.core.merge.publish(&self.core.arrivals, self.transport.watermark(), is_idle, now);
-        Ok(self.sample(work + read))
+        // Answers leave before all other output, so that they wait for none of it.
+        self.send_answers(events, now);
+        let output = self.send_other_output(now);
+        self.run_housekeeping(now);
+        // Input comes last, so that the next stage takes a new order with no other work in between.
+        let input = self.receive_orders(now);
+
+        let work = events.frames + events.datagrams + output + input;
+        self.sample_connections(work);
+        Ok(work)
     }
 
     fn on_close(&mut self) -> Result<(), AgentError> {
@@ -167,23 +91,157 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
             self.progress.public.set(u64::MAX);
         }
         self.transport.flush(self.core.now);
-        self.publish(Nanos::MAX);
+        self.publish_counters(Nanos::MAX);
         info!(gateway = self.name(), transport = ?self.transport, "transport closed");
         info!(gateway = self.name(), counters = ?self.core.counters, "gateway closed");
         Ok(())
     }
 }
 
+/// The five steps of a duty cycle, in their order.
+impl<T: Transport> Gateway<T> {
+    /// Step 1: reads new frames of the event log, and queues their messages on the connections.
+    #[inline]
+    fn read_events(&mut self, now: Nanos) -> Result<EventsRead, StoreError> {
+        self.core.history.advance(self.tail.position(), now);
+        let serves = self.core.leadership.serves();
+        let mut read = EventsRead::default();
+
+        // The feed goes first only if a trade waits for it. Other answers leave before the feed.
+        if serves && self.feed_gate.as_ref().is_some_and(FeedFirstGate::is_holding) {
+            read.datagrams = self.relay_feed();
+        }
+
+        let frames_max = if serves { FRAMES_PER_CYCLE_MAX } else { PAST_FRAMES_PER_CYCLE_MAX };
+        while read.frames < frames_max {
+            let may_pass = |frame: &Frame<'_>| match &mut self.feed_gate {
+                Some(gate) if serves => gate.lets_pass(frame, &self.progress),
+                _ => true,
+            };
+            let Some(frame) = self.tail.next_frame_if(may_pass)? else {
+                read.is_at_end = true;
+                break;
+            };
+            self.core.on_frame(&frame, &mut self.transport);
+            self.core.tracing.frame_emitted(frame.header.index);
+            read.frames += 1;
+        }
+        Ok(read)
+    }
+
+    /// Step 2: puts the messages for the events that were just read on the wire.
+    #[inline]
+    fn send_answers(&mut self, events: EventsRead, now: Nanos) {
+        if events.frames > 0 {
+            // In a cluster, new events show that a majority followed this leader a moment ago.
+            self.transport.confirm();
+            self.core.send_datagrams(&mut self.transport);
+            self.transport.flush(now);
+        }
+        self.core.tracing.answers_sent(&mut self.transport, now);
+    }
+
+    /// Step 3: sends replays, the feed and heartbeats. Returns the amount of work done.
+    #[inline]
+    fn send_other_output(&mut self, now: Nanos) -> usize {
+        let replayed = self.core.catch_up(&mut self.transport);
+        let feed = self.relay_feed();
+        self.core.run_timers(&mut self.transport);
+        self.core.send_datagrams(&mut self.transport);
+        let flushed = self.transport.flush(now);
+        replayed + feed + flushed
+    }
+
+    /// Step 4: publishes counters, and updates the two things that decide whose input is read next:
+    /// the window of unanswered commands, and the networks from which ports may log in.
+    #[inline]
+    fn run_housekeeping(&mut self, now: Nanos) {
+        self.publish_counters(now);
+        self.core.window.advance(&self.progress, self.tail.position(), || self.tail.committed());
+        self.core.refresh_networks(&mut self.transport);
+    }
+
+    /// Step 5: polls the network, queues what has arrived, and turns the oldest messages into
+    /// commands in the ring. Returns the amount of work done.
+    #[inline]
+    fn receive_orders(&mut self, now: Nanos) -> usize {
+        self.core.tracing.poll_begins(now);
+        self.core.merge.publish_heartbeat(now);
+        let received = self.transport.poll(now);
+        self.core.tracing.poll_ended(received);
+
+        let queued = self.core.take_input(&mut self.transport);
+        let read = self.core.read_arrivals(&mut self.transport);
+
+        // The watermarks let the sequencer pass this gateway, so they follow its commands.
+        let is_idle = received == 0 && read == 0;
+        self.core.merge.publish(&self.core.arrivals, self.transport.watermark(), is_idle, now);
+        received + queued + read
+    }
+}
+
+impl<T: Transport> Gateway<T> {
+    /// The counters' values now.
+    #[must_use]
+    pub fn counters(&self) -> &GatewayCounters {
+        &self.core.counters
+    }
+
+    /// Starts to serve if this node leads, and the log has its term and day. Returns whether it did.
+    fn try_to_serve(&mut self, events: EventsRead) -> io::Result<bool> {
+        let day = self.core.day.map(|day| day.session);
+        // The definitions of the market follow the start of a day, so the log must be read to its
+        // end.
+        if !events.is_at_end || !self.core.leadership.may_serve(day) {
+            return Ok(false);
+        }
+        self.transport.open()?;
+        self.core.begin_to_serve();
+        Ok(true)
+    }
+
+    /// Sends the feed's waiting datagrams, if this gateway sends the feed. Returns their number.
+    fn relay_feed(&mut self) -> usize {
+        let Some(relay) = &mut self.relay else { return 0 };
+        relay.send(&mut self.transport, &self.progress, self.tail.position(), self.core.now)
+    }
+
+    fn publish_counters(&mut self, now: Nanos) {
+        self.transport.publish(now);
+        if self.published.is_due(now) {
+            self.core.counters.ring_lines = self.core.window.ring_lines() as u64;
+            self.core.counters.publish(&mut self.published);
+            if let Some(rejects) = &mut self.core.rejects {
+                rejects.publish(now);
+            }
+        }
+    }
+
+    /// Samples the state of some connections if that is due, after a duty cycle that did `work`.
+    #[inline]
+    fn sample_connections(&mut self, work: usize) {
+        if self.core.now > self.sampler.due_at {
+            self.sampler.step(&mut self.core, &mut self.transport, work == 0);
+        }
+    }
+}
+
 impl<T: Transport + std::fmt::Debug> Leads for Gateway<T> {
     fn lead(&mut self, term: u32) {
-        self.relay.iter_mut().for_each(FeedRelay::clear);
+        if let Some(relay) = &mut self.relay {
+            relay.clear();
+        }
         self.core.leadership.lead(term);
     }
 
     fn follow(&mut self) {
-        self.core.leave_all(&mut self.transport);
+        self.core.stop_serving(&mut self.transport);
         self.transport.shut();
-        self.relay.iter_mut().for_each(FeedRelay::clear);
-        self.feed_gate = self.feed_gate.take().map(|_| FeedFirstGate::default());
+        if let Some(relay) = &mut self.relay {
+            relay.clear();
+        }
+        if let Some(gate) = &mut self.feed_gate {
+            *gate = FeedFirstGate::default();
+        }
     }
 }

@@ -1,26 +1,28 @@
-//! The queue of arrivals: all that participants have sent and the gateway has not read, in the
-//! order in which it came.
+//! The arrival queue: all that participants have sent and the gateway has not read, in the order in
+//! which it came.
 //!
-//! Bytes of TCP stay in their connection, and a place says how far the stream had come.
-//! So a message is read at the place of its last byte, and nothing sent before it reserves a better
-//! one. Datagrams are copied, because the transport cannot keep them.
+//! Bytes of TCP stay in their connection, and an entry says how far the stream had come. So a
+//! message is read at the entry of its last byte, and sending its first bytes early gains nothing.
+//! Datagrams are copied, because the transport cannot keep them.
+//!
+//! A new entry is held, and can be read only once `merge` has released it.
 
 use std::collections::VecDeque;
 
 use rialto_protocol::types::{Connection, DownReason, Epoch, Nanos, PortId};
 
-/// Places for all sessions. Beyond them a session still gets one, so that none starves.
+/// Entries of all sessions together. Beyond them a session still gets one, so that none starves.
 const ENTRIES_MAX: usize = 65_536;
-/// Places that any session may take while they are free.
+/// Entries that any session may take while they are free.
 const SHARED_ENTRIES: usize = ENTRIES_MAX / 4;
-/// Places of one session beyond that: more than a TCP window of cancels, each in its own segment.
+/// Entries of one session beyond that: more than a TCP window of cancels, each in its own segment.
 const OWN_ENTRIES: u16 = 2_048;
 /// Bytes of datagrams that any session may take while they are free: some 10,000 orders.
 const SHARED_DATAGRAM_BYTES: usize = 512 * 1024;
 /// Bytes of datagrams for which a session has room, whatever the others send.
 pub(super) const OWN_DATAGRAM_BYTES: usize = 8 * 1024;
 
-/// A place in the queue.
+/// An entry of the queue.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Entry {
     /// The time of arrival.
@@ -28,13 +30,13 @@ pub(super) struct Entry {
     pub(super) item: Item,
 }
 
-/// What waits at a place. Its connection may be gone by its turn.
+/// The input that an entry stands for. Its connection may be gone by its turn.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Item {
     /// A connection's bytes before the offset `end`, or its undecided login.
-    Bytes { of: Connection, end: u32 },
+    Bytes { token: Connection, end: u32 },
     /// The unread `bytes` of a datagram.
-    Datagram { of: Connection, bytes: u32 },
+    Datagram { token: Connection, bytes: u32 },
     /// The end of a session. It may cancel orders, so it passes no earlier message either.
     Departure { port: PortId, epoch: Epoch, reason: DownReason },
 }
@@ -46,6 +48,7 @@ pub(super) struct Input {
     read: u32,
     /// Bytes from there on that are known to have arrived.
     pub(super) unread: u32,
+    /// The number of its entries in the queue.
     pub(super) entries: u16,
 }
 
@@ -55,29 +58,32 @@ impl Input {
         end.wrapping_sub(self.read).cast_signed().max(0).cast_unsigned()
     }
 
+    /// Notes that this many bytes were read.
     pub(super) const fn consume(&mut self, bytes: u32) {
         self.read = self.read.wrapping_add(bytes);
         self.unread = self.unread.saturating_sub(bytes);
     }
 }
 
-/// The places, oldest first.
+/// The entries, oldest first.
 #[derive(Debug)]
 pub(super) struct ArrivalQueue {
     entries: VecDeque<Entry>,
-    /// The unread bytes of all datagrams, in the order of their places.
+    /// The unread bytes of all datagrams, in the order of their entries.
     datagrams: VecDeque<u8>,
-    /// The time of the place that is being read.
+    /// The time of the entry that is being read.
     reading: Option<Nanos>,
-    /// So many of the first places may be read, and the last of them has this time.
+    /// This many of the first entries may be read.
     released: usize,
+    /// The time of the last entry that was released.
     released_at: Nanos,
 }
 
 impl ArrivalQueue {
-    /// Allocates all that the queue needs, with room for so many sessions over UDP.
+    /// Allocates all that the queue needs, with room for this many sessions over UDP.
     pub(super) fn new(peers: usize) -> Self {
-        let bytes = peers.min(1) * SHARED_DATAGRAM_BYTES + peers * OWN_DATAGRAM_BYTES;
+        let shared_bytes = if peers > 0 { SHARED_DATAGRAM_BYTES } else { 0 };
+        let bytes = shared_bytes + peers * OWN_DATAGRAM_BYTES;
         let entries = VecDeque::with_capacity(ENTRIES_MAX + rialto_net::stack::CONNECTIONS_MAX);
         Self {
             entries,
@@ -93,30 +99,34 @@ impl ArrivalQueue {
         self.released == 0
     }
 
-    /// The time of the next place to read.
+    /// The time of the next entry to read.
     #[inline]
     pub(super) fn oldest(&self) -> Option<Nanos> {
-        self.entries.front().filter(|_| self.released > 0).map(|place| place.time)
+        self.entries.front().filter(|_| self.released > 0).map(|entry| entry.time)
     }
 
-    /// The time of the first place that is not released.
+    /// The time of the first entry that is not released.
     #[inline]
     pub(super) fn oldest_held(&self) -> Option<Nanos> {
-        self.entries.get(self.released).map(|place| place.time)
+        self.entries.get(self.released).map(|entry| entry.time)
     }
 
-    /// Releases the places up to `cutoff`, with at least the time `date`. Their times never fall,
-    /// or two gateways could wait for each other.
+    /// Releases the entries up to the time `cutoff`, and raises their times to `time_min`. Released
+    /// times never fall, or two gateways could wait for each other.
     #[inline]
-    pub(super) fn release(&mut self, cutoff: Nanos, date: Nanos) {
-        while let Some(place) = self.entries.get_mut(self.released).filter(|it| it.time <= cutoff) {
-            place.time = place.time.max(date).max(self.released_at);
-            (self.released, self.released_at) = (self.released + 1, place.time);
+    pub(super) fn release(&mut self, cutoff: Nanos, time_min: Nanos) {
+        while let Some(entry) = self.entries.get_mut(self.released)
+            && entry.time <= cutoff
+        {
+            entry.time = entry.time.max(time_min).max(self.released_at);
+            self.released_at = entry.time;
+            self.released += 1;
         }
     }
 
-    fn push_front(&mut self, place: Entry) {
-        self.entries.push_front(place);
+    /// Adds an entry that is released, and read next.
+    fn push_front(&mut self, entry: Entry) {
+        self.entries.push_front(entry);
         self.released += 1;
     }
 
@@ -131,12 +141,12 @@ impl ArrivalQueue {
         input.entries == 0 || self.entries.len() < most
     }
 
-    /// Gives the first `bytes` unread bytes of a connection the last place. If the session has too
-    /// many, they wait for a later one.
+    /// Adds an entry for the first `bytes` unread bytes of a connection. If the session has too many
+    /// entries, the bytes wait for a later one.
     #[inline]
     pub(super) fn push_bytes(
         &mut self,
-        of: Connection,
+        token: Connection,
         input: &mut Input,
         bytes: u32,
         time: Nanos,
@@ -144,14 +154,14 @@ impl ArrivalQueue {
         if self.has_room_for(input) {
             input.entries += 1;
             let end = input.read.wrapping_add(bytes);
-            self.entries.push_back(Entry { time, item: Item::Bytes { of, end } });
+            self.entries.push_back(Entry { time, item: Item::Bytes { token, end } });
         }
     }
 
-    /// Gives a datagram the last place; `false` if there is no room for it.
+    /// Adds an entry for a datagram; `false` if there is no room for it.
     pub(super) fn push_datagram(
         &mut self,
-        of: Connection,
+        token: Connection,
         input: &mut Input,
         datagram: &[u8],
         time: Nanos,
@@ -164,12 +174,12 @@ impl ArrivalQueue {
             input.entries += 1;
             input.unread += bytes;
             self.datagrams.extend(datagram);
-            self.entries.push_back(Entry { time, item: Item::Datagram { of, bytes } });
+            self.entries.push_back(Entry { time, item: Item::Datagram { token, bytes } });
         }
         fits
     }
 
-    /// Queues the end of a session: at the place of the message that ended it, or else last.
+    /// Queues the end of a session: in the place of the message that ended it, or else last.
     pub(super) fn push_departure(&mut self, item: Item, now: Nanos) {
         match self.reading {
             Some(time) => self.push_front(Entry { time, item }),
@@ -177,21 +187,25 @@ impl ArrivalQueue {
         }
     }
 
-    /// Takes the first place. [`ArrivalQueue::finish`] must follow.
+    /// Takes the first entry, if it is released. [`ArrivalQueue::finish`] must follow.
     #[inline]
     pub(super) fn begin(&mut self) -> Option<Entry> {
+        debug_assert!(self.reading.is_none(), "one entry is read at a time");
+        debug_assert!(self.released <= self.entries.len(), "only queued entries are released");
         self.released = self.released.checked_sub(1)?;
-        let place = self.entries.pop_front()?;
-        self.reading = Some(place.time);
-        Some(place)
+        let entry = self.entries.pop_front()?;
+        self.reading = Some(entry.time);
+        Some(entry)
     }
 
-    /// Ends the reading of a place. What is `left` of it stays first.
+    /// Ends the reading of an entry. Its unread `rest` stays first in the queue.
     #[inline]
-    pub(super) fn finish(&mut self, left: Option<Item>) {
-        if let Some((time, item)) = self.reading.take().zip(left) {
+    pub(super) fn finish(&mut self, rest: Option<Item>) {
+        let time = self.reading.take().expect("an entry is being read");
+        if let Some(item) = rest {
             self.push_front(Entry { time, item });
         } else if self.entries.is_empty() {
+            debug_assert!(self.datagrams.is_empty(), "each datagram has an entry");
             // Starts again at the front of the memory, which is in the cache.
             self.clear();
         }
@@ -212,7 +226,7 @@ impl ArrivalQueue {
     }
 }
 
-/// The length of something in a buffer.
+/// A number of buffered bytes, in the 32 bits that the queue has for it.
 #[inline]
 pub(super) fn length(bytes: usize) -> u32 {
     u32::try_from(bytes).unwrap_or(u32::MAX)
@@ -222,24 +236,24 @@ pub(super) fn length(bytes: usize) -> u32 {
 mod tests {
     use super::*;
 
-    const OF: Connection = Connection(1);
+    const TOKEN: Connection = Connection(1);
 
     #[test]
-    fn sessions_that_send_single_bytes_leave_every_other_session_a_place() {
+    fn sessions_that_send_single_bytes_leave_every_other_session_an_entry() {
         let mut arrivals = ArrivalQueue::new(0);
         let capacity = arrivals.entries.capacity();
-        let mut places = |count| {
+        let mut entries = |count| {
             let mut input = Input::default();
             for bytes in 1..=count {
-                arrivals.push_bytes(OF, &mut input, bytes, Nanos::ZERO);
+                arrivals.push_bytes(TOKEN, &mut input, bytes, Nanos::ZERO);
             }
             input.entries as usize
         };
-        assert_eq!(places(100_000), SHARED_ENTRIES);
+        assert_eq!(entries(100_000), SHARED_ENTRIES);
         for _ in 0..24 {
-            assert_eq!(places(3_000), OWN_ENTRIES as usize);
+            assert_eq!(entries(3_000), OWN_ENTRIES as usize);
         }
-        assert_eq!((places(3_000), places(1)), (1, 1));
+        assert_eq!((entries(3_000), entries(1)), (1, 1));
         assert_eq!(arrivals.entries.capacity(), capacity);
     }
 
@@ -250,7 +264,7 @@ mod tests {
         let datagram = |number: u32| number.to_be_bytes().repeat(251);
         let mut next = 0;
         for first in 0..2_000 {
-            while arrivals.push_datagram(OF, &mut flood, &datagram(next), Nanos::ZERO) {
+            while arrivals.push_datagram(TOKEN, &mut flood, &datagram(next), Nanos::ZERO) {
                 next += 1;
             }
             assert_eq!((next - first) as usize, SHARED_DATAGRAM_BYTES / 1_004);
@@ -261,7 +275,7 @@ mod tests {
             flood.consume(bytes);
             arrivals.finish(None);
         }
-        while arrivals.push_datagram(OF, &mut other, &datagram(0), Nanos::ZERO) {}
+        while arrivals.push_datagram(TOKEN, &mut other, &datagram(0), Nanos::ZERO) {}
         assert_eq!(other.entries, 8);
     }
 

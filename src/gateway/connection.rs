@@ -26,16 +26,18 @@ pub(super) struct ClientConnection {
     /// Times that its throttle has held it back.
     pub(super) throttled: u32,
     pub(super) login: LoginState,
+    /// The next message to send.
     pub(super) cursor: Cursor,
     /// The session's trading day has has_peer_closed: the connection is closed once the rest of its stream is
     /// sent.
     pub(super) is_ending: bool,
-    /// It reads the rest of the day before.
+    /// The session reads the stream of the day before, not that of the latest day.
     pub(super) reads_day_before: bool,
     /// The participant has closed its sending direction.
     pub(super) has_peer_closed: bool,
+    /// The session's share of the arrival queue.
     pub(super) input: Input,
-    /// When the session reads on in the log.
+    /// When the session next reads missed messages from the log.
     pub(super) turn: Turn,
 }
 
@@ -57,7 +59,7 @@ pub(super) enum LoginState {
     Up { port: PortId, epoch: Epoch },
 }
 
-/// When a session that has fallen behind reads on in the log.
+/// When a session that has fallen behind next reads from the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Turn {
     /// The session has nothing to read.
@@ -108,4 +110,25 @@ impl ClientConnection {
     pub(super) fn has_backlog(&self) -> bool {
         self.input.entries > 0 || self.throttle.is_held_back()
     }
+}
+
+/// The bits of a slot's generation that a connection's token has.
+const GENERATION_MASK: u32 = 0x00FF_FFFF;
+
+/// Identifies a connection in the log: the shard in the top byte, then 24 bits of the slot's
+/// generation, then 32 bits of the slot.
+pub(super) fn connection_token(shard: u8, slot: u32, generation: u32) -> types::Connection {
+    let generation = u64::from(generation & GENERATION_MASK);
+    types::Connection(u64::from(shard) << 56 | generation << 32 | u64::from(slot))
+}
+
+/// The shard in a [`connection_token`].
+pub(super) const fn shard_in(token: types::Connection) -> u8 {
+    token.0.to_be_bytes()[0]
+}
+
+/// The slot in a [`connection_token`].
+pub(super) const fn slot_in(token: types::Connection) -> u32 {
+    let bytes = token.0.to_be_bytes();
+    u32::from_be_bytes([bytes[4], bytes[5], bytes[6], bytes[7]])
 }

@@ -1,7 +1,7 @@
 //! The state of a gateway, its timers, and how sessions end.
 //!
-//! `tail` changes this state according to the event log, `intake` and `datagrams` according to what
-//! participants send.
+//! `tail` changes this state according to the event log, `intake` and `datagrams` according to the
+//! input of participants.
 
 use std::collections::VecDeque;
 
@@ -17,10 +17,9 @@ use rialto_runtime::log::tracing::field::display;
 use rialto_runtime::ring;
 
 use super::arrivals::{ArrivalQueue, Item};
-use super::connection::{ClientConnection, LoginState, Turn};
+use super::connection::{ClientConnection, LoginState, Turn, slot_in};
 use super::history::History;
 use super::inbound::Market;
-use super::intake::shard_and_slot;
 use super::leadership::Leadership;
 use super::link::Link;
 use super::log_limits::LogLimits;
@@ -32,7 +31,7 @@ use super::peers::Peers;
 use super::ports::Ports;
 use super::session::Due;
 use super::stopped::StoppedFirms;
-use super::traces::Traces;
+use super::traces::Tracing;
 use super::window::Window;
 use super::{GatewayConfig, GatewayCounters};
 
@@ -46,50 +45,86 @@ const THROTTLE_CHECK_INTERVAL: Nanos = Nanos::from_millis(50);
 #[derive(Debug)]
 pub(super) struct Core {
     pub(super) config: GatewayConfig,
-    pub(super) window: Window,
-    pub(super) history: History,
+    pub(super) leadership: Leadership,
+    /// The time of this duty cycle.
+    pub(super) now: Nanos,
+
+    // The state that the event log defines.
     pub(super) ports: Ports,
-    pub(super) login_guard: LoginGuard,
-    pub(super) stopped: StoppedFirms,
-    /// One gateway counts those of all, because each reads the whole log.
-    pub(super) rejects: Option<(Rejects, CounterBlock)>,
-    pub(super) traces: Option<Traces>,
-    /// Limits for lines about participants in the node's log.
-    pub(super) log_limits: LogLimits,
-    /// Operators' commands that await their result.
-    pub(super) pending_commands: PendingCommands,
-    pub(super) day: Option<Day>,
-    /// The day before it with its streams, if this gateway has seen it.
-    pub(super) day_before: Option<(Day, Ports)>,
     /// The part of the market definition that is needed to read orders.
     pub(super) market: Market,
+    pub(super) stopped: StoppedFirms,
+    /// The latest trading day.
+    pub(super) day: Option<Day>,
+    /// The day before it, if this gateway has seen it.
+    pub(super) day_before: Option<PastDay>,
+    /// Whether events are skipped until a day starts, because the log begins in the middle of a day
+    /// whose definitions were removed.
+    pub(super) awaits_day: bool,
+
+    // Sessions.
     /// By slot: first the slots of `peers`, then those of the transport's connections.
     pub(super) connections: Vec<Option<ClientConnection>>,
     /// The participants that send datagrams.
     pub(super) peers: Peers,
+    pub(super) login_guard: LoginGuard,
+    /// The sessions' timers, by slot.
+    timers: Wheel,
+
+    // The way in.
     pub(super) arrivals: ArrivalQueue,
     pub(super) merge: Merge,
+    /// The buffer for the command that is being built.
+    pub(super) command: [Line; RECORD_LINES_MAX],
+    pub(super) window: Window,
+
+    // The way out.
+    pub(super) encoder: Encoder,
     /// Sessions that read the log to catch up, or that end once they have caught up. Each at most
     /// once; tokens of closed connections are skipped.
     pub(super) lagging: VecDeque<types::Connection>,
-    pub(super) leadership: Leadership,
-    /// Whether events are skipped until a day starts, because the log begins in the middle of a day
-    /// whose definitions were removed.
-    pub(super) awaits_day: bool,
-    /// The sessions' timers, by slot.
-    timers: Wheel,
-    /// The time of this duty cycle.
-    pub(super) now: Nanos,
-    pub(super) encoder: Encoder,
-    pub(super) command: [Line; RECORD_LINES_MAX],
+    pub(super) history: History,
+
+    // Monitoring.
     pub(super) counters: GatewayCounters,
+    /// One gateway counts the rejects of all, because each reads the whole log.
+    pub(super) rejects: Option<RejectCounters>,
+    pub(super) tracing: Tracing,
+    pub(super) log_limits: LogLimits,
+    /// Operators' commands that await their result.
+    pub(super) pending_commands: PendingCommands,
 }
 
+/// A trading day.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Day {
     pub(super) session: SessionId,
+    /// The time from which the timestamps of messages count.
     pub(super) midnight: Nanos,
     pub(super) open: bool,
+}
+
+/// A trading day that another has followed, with the ports and streams that it had at its end.
+#[derive(Debug)]
+pub(super) struct PastDay {
+    pub(super) day: Day,
+    pub(super) ports: Ports,
+}
+
+/// The counts of the engine's rejects, and the block in which they are published.
+#[derive(Debug)]
+pub(super) struct RejectCounters {
+    pub(super) counts: Rejects,
+    block: CounterBlock,
+}
+
+impl RejectCounters {
+    pub(super) fn publish(&mut self, now: Nanos) {
+        self.block.rewind();
+        for value in self.counts.counters(now) {
+            self.block.put(value);
+        }
+    }
 }
 
 impl Core {
@@ -103,50 +138,56 @@ impl Core {
     ) -> Self {
         let peers = Peers::new(config.ufo_sessions_max);
         let slots = peers.slots() as usize;
+        let login_guard = LoginGuard::new(config.networks.take());
+        let tracing = Tracing::new(config.traces.take());
+        let leadership = Leadership::new(config.term, config.day);
         Self {
-            login_guard: LoginGuard::new(config.networks.take()),
-            traces: config.traces.take(),
-            stopped: StoppedFirms::default(),
-            rejects: rejects.map(|block| (Rejects::default(), block)),
-            log_limits: LogLimits::new(),
-            pending_commands: PendingCommands::default(),
-            leadership: Leadership::new(config.term, config.day),
             config,
-            window: Window::new(commands),
-            history: History::new(history),
+            leadership,
+            now: Nanos::ZERO,
             ports: Ports::default(),
+            market: Market::default(),
+            stopped: StoppedFirms::default(),
             day: None,
             day_before: None,
-            market: Market::default(),
+            awaits_day,
             connections: std::iter::repeat_with(|| None).take(slots).collect(),
             peers,
+            login_guard,
+            timers: Wheel::new(slots, Nanos::ZERO),
             arrivals: ArrivalQueue::new(slots),
             merge,
-            lagging: VecDeque::new(),
-            awaits_day,
-            timers: Wheel::new(slots, Nanos::ZERO),
-            now: Nanos::ZERO,
-            encoder: Encoder::new(),
             command: [Line::ZERO; RECORD_LINES_MAX],
+            window: Window::new(commands),
+            encoder: Encoder::new(),
+            lagging: VecDeque::new(),
+            history: History::new(history),
             counters: GatewayCounters::default(),
+            rejects: rejects.map(|block| RejectCounters { counts: Rejects::default(), block }),
+            tracing,
+            log_limits: LogLimits::new(),
+            pending_commands: PendingCommands::default(),
         }
     }
 
-    /// Takes over the state that the log had at the position from which it is read on.
+    /// Takes over the state of a snapshot.
     pub(super) fn resume(&mut self, standing: &Standing, is_day_over: bool) {
-        let Standing { session, midnight, version, symbols, price_decimals, .. } = standing;
-        let (session, midnight) = (*session, *midnight);
         self.ports = Ports::resume(standing);
+        let symbols = standing.symbols.iter().copied();
         self.market = Market {
-            price_decimals: symbols.iter().copied().zip(price_decimals.iter().copied()).collect(),
-            rules: Rules::of(*version),
+            price_decimals: symbols.zip(standing.price_decimals.iter().copied()).collect(),
+            rules: Rules::of(standing.version),
         };
-        self.day = Some(Day { session, midnight, open: !is_day_over });
+        self.day = Some(Day {
+            session: standing.session,
+            midnight: standing.midnight,
+            open: !is_day_over,
+        });
         self.awaits_day = false;
     }
 
     /// Resets all connections and forgets their sessions, because this node no longer leads.
-    pub(super) fn leave_all<T: Transport>(&mut self, transport: &mut T) {
+    pub(super) fn stop_serving<T: Transport>(&mut self, transport: &mut T) {
         self.leadership.follow();
         for slot in self.slots() {
             let Some(connection) = self.take_connection(slot) else { continue };
@@ -169,6 +210,7 @@ impl Core {
         info!(term, serves = ?self.config.serves, "gateway ready");
     }
 
+    /// Closes a connection, and ends its session.
     pub(super) fn disconnect<T: Transport>(
         &mut self,
         slot: u32,
@@ -183,7 +225,7 @@ impl Core {
 
     /// Takes over a change of the ports' networks, and ends the sessions that it excludes.
     pub(super) fn refresh_networks<T: Transport>(&mut self, transport: &mut T) {
-        if self.login_guard.follow() {
+        if self.login_guard.refresh_networks() {
             for slot in self.slots() {
                 self.expel_if_excluded(slot, transport);
             }
@@ -196,8 +238,7 @@ impl Core {
         let Some(connection) = &self.connections[slot as usize] else { return };
         let LoginState::Up { port, .. } = connection.login else { return };
         let source = *connection.peer.ip();
-        let is_shut_out =
-            matches!(connection.link, Link::Udp(..)) && !self.login_guard.permits_any(source);
+        let is_shut_out = !connection.link.is_tcp() && !self.login_guard.permits_any(source);
         let name = self.ports.get(port).map(|port| port.name);
         if is_shut_out || name.is_some_and(|name| !self.login_guard.permits(name, source)) {
             self.counters.expelled += 1;
@@ -236,12 +277,12 @@ impl Core {
 
     /// Sets a session's timer. Must be called after anything that may make its next deadline
     /// earlier.
-    pub(super) fn arm(&mut self, slot: u32) {
+    pub(super) fn arm_timer(&mut self, slot: u32) {
         let Some(connection) = &self.connections[slot as usize] else { return };
         let mut due_at = connection.session.due_at();
         if connection.throttle.is_held_back() {
             due_at = due_at.min(self.now.after(THROTTLE_CHECK_INTERVAL));
-            // The timer may be late.
+            // One interval more, because the timer may be late.
             self.merge.throttled_until = due_at.after(THROTTLE_CHECK_INTERVAL);
         }
         if let LoginState::Held { not_before, .. } = connection.login {
@@ -256,72 +297,88 @@ impl Core {
     }
 
     /// Runs the timers that are due. Idle sessions cost nothing between their heartbeats.
-    pub(super) fn run_timers<T: Transport>(&mut self, transport: &mut T, now: Nanos) {
+    pub(super) fn run_timers<T: Transport>(&mut self, transport: &mut T) {
         for _ in 0..TIMERS_PER_CYCLE_MAX {
-            let Some(slot) = self.timers.due(now) else { break };
+            let Some(slot) = self.timers.due(self.now) else { break };
             self.counters.timers += 1;
-            let Some(connection) = &mut self.connections[slot as usize] else { continue };
-            // A participant whose messages wait for the exchange is not silent.
-            if connection.input.entries > 0 {
-                connection.session.note_received(now);
-            }
-            let probes = self.peers.probe(slot).is_some_and(|probe| probe.take(now))
-                && matches!(connection.login, LoginState::Up { .. });
-            match connection.session.due(now).or(probes.then_some(Due::Heartbeat)) {
-                None => {}
-                Some(Due::Heartbeat) => {
-                    let next = connection.cursor.next;
-                    connection.session.note_sent(now);
-                    match connection.link {
-                        Link::Udp(slot, _) if self.peers.has_ended(slot) => {
-                            self.repeat_end(slot, transport);
-                        }
-                        link => link.heartbeat(next, &mut self.peers, transport),
-                    }
-                }
-                Some(Due::Dead) => {
-                    self.counters.silent += 1;
-                    self.disconnect(slot, DownReason::Lost, transport);
-                    continue;
-                }
-            }
-            let Some(connection) = &self.connections[slot as usize] else { continue };
-            let is_login_due = matches!(connection.login, LoginState::Held { not_before, .. } if not_before <= now);
-            if is_login_due || connection.throttle.may_resume(now) {
-                self.queue(slot);
-            }
-            self.arm(slot);
+            self.on_timer(slot, transport);
         }
     }
 
-    /// The gateway's slot for a connection of the transport.
-    pub(super) fn slot_of(&self, id: ConnectionId) -> u32 {
+    /// A session has one timer for all its deadlines, so each of them is checked.
+    fn on_timer<T: Transport>(&mut self, slot: u32, transport: &mut T) {
+        let now = self.now;
+        let Some(connection) = &mut self.connections[slot as usize] else { return };
+        // A participant whose messages wait for the exchange is not silent.
+        if connection.input.entries > 0 {
+            connection.session.note_received(now);
+        }
+        // An early heartbeat lets a UDP peer notice that the last datagram was lost.
+        let is_probe_due = self.peers.probe(slot).is_some_and(|probe| probe.take(now));
+        let is_up = matches!(connection.login, LoginState::Up { .. });
+        match connection.session.due(now) {
+            Some(Due::Dead) => {
+                self.counters.silent += 1;
+                return self.disconnect(slot, DownReason::Lost, transport);
+            }
+            Some(Due::Heartbeat) => self.send_heartbeat(slot, transport),
+            None if is_probe_due && is_up => self.send_heartbeat(slot, transport),
+            None => {}
+        }
+
+        // `send_heartbeat` may have closed a UDP session whose stream is complete.
+        let Some(connection) = &self.connections[slot as usize] else { return };
+        let is_login_due = match connection.login {
+            LoginState::Held { not_before, .. } => not_before <= now,
+            _ => false,
+        };
+        if is_login_due || connection.throttle.may_resume(now) {
+            self.rejoin_queue(slot);
+        }
+        self.arm_timer(slot);
+    }
+
+    /// Sends a heartbeat. A UDP peer whose stream is complete is told that again instead.
+    fn send_heartbeat<T: Transport>(&mut self, slot: u32, transport: &mut T) {
+        let Some(connection) = &mut self.connections[slot as usize] else { return };
+        connection.session.note_sent(self.now);
+        if !connection.link.is_tcp() && self.peers.has_ended(slot) {
+            self.repeat_end(slot, transport);
+        } else {
+            connection.link.heartbeat(connection.cursor.next, &mut self.peers, transport);
+        }
+    }
+
+    /// The slot in which the gateway keeps a connection of the transport.
+    pub(super) fn slot_for(&self, id: ConnectionId) -> u32 {
         self.peers.slots() + id.slot
     }
 
     /// The slot of a connection, if the gateway still has it.
     pub(super) fn slot_of_id(&self, id: ConnectionId) -> Option<u32> {
-        let slot = self.slot_of(id);
+        let slot = self.slot_for(id);
         let connection = self.connections.get(slot as usize)?.as_ref()?;
         (connection.link == Link::Tcp(id)).then_some(slot)
     }
 
     /// The slot of the connection that the log knows by `token`, if the gateway still has it.
     pub(super) fn slot_of_token(&self, token: types::Connection) -> Option<u32> {
-        let (_, slot) = shard_and_slot(token);
+        let slot = slot_in(token);
         let connection = self.connections.get(slot as usize)?.as_ref()?;
         (connection.token == token).then_some(slot)
     }
 
+    /// Frees a slot, and returns its connection. Neither the peer nor the log is told.
     pub(super) fn take_connection(&mut self, slot: u32) -> Option<ClientConnection> {
         let connection = self.connections.get_mut(slot as usize)?.take()?;
-        if let Link::Udp(slot, _) = connection.link {
+        if !connection.link.is_tcp() {
             self.peers.release(slot);
         }
         Some(connection)
     }
 
-    pub(super) fn lag(&mut self, slot: u32) {
+    /// Gives a session a turn in [`Core::catch_up`], unless it waits for one.
+    pub(super) fn queue_turn(&mut self, slot: u32) {
         let Some(connection) = &mut self.connections[slot as usize] else { return };
         if connection.turn != Turn::Queued {
             connection.turn = Turn::Queued;
@@ -340,13 +397,15 @@ impl Core {
         self.counters.messages_refused += 1;
     }
 
+    /// Resumes sending to a session whose connection has room again.
     pub(super) fn unpark(&mut self, slot: u32) {
         let Some(connection) = &self.connections[slot as usize] else { return };
         if connection.turn == Turn::Parked {
-            self.lag(slot);
+            self.queue_turn(slot);
         }
     }
 
+    /// All slots, also the free ones.
     pub(super) fn slots(&self) -> std::ops::Range<u32> {
         0..u32::try_from(self.connections.len()).expect("slots are numbered in 32 bits")
     }

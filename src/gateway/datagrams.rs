@@ -12,10 +12,9 @@ use rialto_protocol::wire::soup;
 use rialto_protocol::wire::ufo::{LoginRequest, RetransmissionRequest, Upstream};
 
 use super::arrivals::{Item, length};
-use super::connection::{ClientConnection, LoginState};
+use super::connection::{ClientConnection, LoginState, connection_token};
 use super::core::Core;
-use super::inbound;
-use super::intake::connection_token;
+use super::inbound::{self, Origin};
 use super::link::Link;
 use super::stopped::TOO_MANY_REQUESTS;
 use super::throttle::Throttle;
@@ -32,18 +31,22 @@ impl Core {
         let Some((from, datagram)) = transport.next_datagram() else { return false };
         self.counters.datagrams_in += 1;
         self.counters.bytes_in += datagram.len() as u64;
-        match self.peers.slot_of(from).and_then(|slot| self.connections[slot as usize].as_mut()) {
-            Some(ClientConnection { token, input, login: LoginState::Up { .. }, .. }) => {
-                let is_queued = self.arrivals.push_datagram(*token, input, datagram, time);
-                self.counters.datagrams_unread += u64::from(!is_queued);
+        let slot = self.peers.slot_of(from);
+        let connection = slot.and_then(|slot| self.connections[slot as usize].as_mut());
+        if let Some(ClientConnection { token, input, login: LoginState::Up { .. }, .. }) =
+            connection
+        {
+            if !self.arrivals.push_datagram(*token, input, datagram, time) {
+                self.counters.datagrams_unread += 1;
             }
-            undecided => match Upstream::parse(datagram) {
-                Ok((Upstream::Login(_), _)) if undecided.is_some() => {
-                    self.counters.logins_dropped += 1;
-                }
-                Ok((Upstream::Login(login), _)) => self.log_in(from, login, transport, self.now),
-                _ => self.counters.datagrams_of_strangers += 1,
-            },
+            return true;
+        }
+        // The sender has no session, so only a login counts.
+        match Upstream::parse(datagram) {
+            // Its earlier login is still being decided.
+            Ok((Upstream::Login(_), _)) if slot.is_some() => self.counters.logins_dropped += 1,
+            Ok((Upstream::Login(login), _)) => self.log_in(from, login, transport),
+            _ => self.counters.datagrams_of_strangers += 1,
         }
         true
     }
@@ -52,66 +55,70 @@ impl Core {
     pub(super) fn send_datagrams<T: Transport>(&mut self, transport: &mut T) {
         for _ in 0..self.peers.unsent() {
             if let Some(slot) = self.peers.send_next(transport, self.now) {
-                self.arm(slot);
+                self.arm_timer(slot);
                 self.unpark(slot);
             }
         }
     }
 
-    /// Takes the login of a peer without a session. Only a correct secret gets a place in the
+    /// Takes the login of a peer without a session. Only a correct secret gets an entry in the
     /// queue; any other is refused at once.
-    fn log_in<T: Transport>(
-        &mut self,
-        from: SocketAddrV4,
-        login: LoginRequest,
-        transport: &mut T,
-        now: Nanos,
-    ) {
+    fn log_in<T: Transport>(&mut self, from: SocketAddrV4, login: LoginRequest, transport: &mut T) {
+        let now = self.now;
         if !self.peers.logins.take(now) {
             self.counters.logins_dropped += 1;
             return;
         }
-        let Some((slot, generation)) = self.peers.open(from) else {
+        let Some(slot) = self.peers.open(from) else {
             self.counters.logins_dropped += 1;
             return;
         };
-        let token = connection_token(self.config.shard, slot, generation);
+        let token = connection_token(self.config.shard, slot, self.peers.generation(slot));
         let throttle = Throttle::new(self.config.messages_per_second_max);
-        let mut connection =
-            ClientConnection::new(Link::Udp(slot, from), token, from, throttle, now);
+        let link = Link::Udp { slot, address: from };
+        let mut connection = ClientConnection::new(link, token, from, throttle, now);
         connection.session.note_login();
         let login = as_in_soup(login);
         connection.login = LoginState::Held { login, not_before: now };
         self.connections[slot as usize] = Some(connection);
         if self.authorized(&login).is_some() {
-            self.queue(slot);
-            self.arm(slot);
+            self.rejoin_queue(slot);
+            self.arm_timer(slot);
         } else {
-            self.decide_login(slot, &login, transport, now);
+            self.decide_login(slot, &login, now, transport);
         }
     }
 
-    /// Reads one message of the queue's first datagram, and returns what is left of that.
+    /// Reads one message of the queue's first datagram, and returns the datagram's unread rest.
     pub(super) fn read_datagram<T: Transport>(
         &mut self,
-        of: Connection,
+        token: Connection,
         bytes: u32,
         time: Nanos,
         transport: &mut T,
     ) -> Option<Item> {
-        let slot = self.slot_of_token(of);
-        self.counters.datagrams_of_strangers += u64::from(slot.is_none());
-        let left = slot.and_then(|slot| self.read_ufo_message(slot, bytes, time, transport));
-        let left = left.unwrap_or(0);
-        self.arrivals.consume_datagram(bytes - left);
-        let slot = self.slot_of_token(of)?;
+        let Some(slot) = self.slot_of_token(token) else {
+            // The session ended while its datagram waited.
+            self.counters.datagrams_of_strangers += 1;
+            self.arrivals.consume_datagram(bytes);
+            return None;
+        };
+        let rest = self.read_ufo_message(slot, bytes, time, transport).unwrap_or(0);
+        self.arrivals.consume_datagram(bytes - rest);
+
+        // The message may have ended the session, and a new one may have its slot.
+        let slot = self.slot_of_token(token)?;
         let input = &mut self.connections[slot as usize].as_mut()?.input;
-        input.consume(bytes - left);
-        input.entries -= u16::from(left == 0);
-        (left > 0).then_some(Item::Datagram { of, bytes: left })
+        input.consume(bytes - rest);
+        if rest == 0 {
+            input.entries -= 1;
+            return None;
+        }
+        Some(Item::Datagram { token, bytes: rest })
     }
 
-    /// Returns the bytes after the message; `None` if the rest of the datagram is dropped.
+    /// Carries out the first message in the queue's first datagram, which has `bytes` unread bytes.
+    /// Returns the number of bytes after that message; `None` if they are to be dropped.
     fn read_ufo_message<T: Transport>(
         &mut self,
         slot: u32,
@@ -119,9 +126,10 @@ impl Core {
         time: Nanos,
         transport: &mut T,
     ) -> Option<u32> {
-        let (connection, now) = (self.connections[slot as usize].as_mut()?, self.now);
+        let now = self.now;
+        let connection = self.connections[slot as usize].as_mut()?;
         let LoginState::Up { port, epoch } = connection.login else { return None };
-        if !connection.throttle.admits(time) {
+        if !connection.throttle.has_room(time) {
             self.counters.datagrams_throttled += 1;
             connection.throttled = connection.throttled.saturating_add(1);
             return None;
@@ -130,11 +138,11 @@ impl Core {
             self.counters.datagrams_refused += 1;
             return None;
         };
-        let left = length(rest.len());
+        let rest = length(rest.len());
         connection.throttle.spend(1, time);
         match message {
             Upstream::Login(login) => {
-                self.log_in_again(slot, port, login, transport, now);
+                self.log_in_again(slot, port, login, transport);
                 return None;
             }
             Upstream::Logoff => {
@@ -144,29 +152,34 @@ impl Core {
             Upstream::Heartbeat => connection.session.note_heartbeat(now),
             Upstream::Retransmission(request) => {
                 connection.session.note_received(now);
-                self.request_retransmission(slot, port, request, now);
-            }
-            Upstream::Unsequenced(message)
-                if !self.stopped.take(port, message, &self.ports, now) =>
-            {
-                self.end_flood(slot, TOO_MANY_REQUESTS, transport);
-                return None;
+                self.request_retransmission(slot, port, request);
             }
             Upstream::Unsequenced(message) => {
+                if !self.stopped.take(port, message, &self.ports, now) {
+                    self.end_flood(slot, TOO_MANY_REQUESTS, transport);
+                    return None;
+                }
                 connection.session.note_received(now);
-                let sender = self.ports.get_mut(port).filter(|_| !connection.is_ending);
-                let command = sender.map(|sender| {
-                    let (market, lines) = (&self.market, &mut self.command);
-                    inbound::command(sender, message, (epoch, time), market, lines)
-                });
-                let Some(Ok(lines)) = command else {
+                let origin = Origin { port, epoch, arrived: time };
+                // A malformed message does not end the session, because it may be forged.
+                if !connection.is_ending
+                    && let Some(port) = self.ports.get_mut(port)
+                    && let Ok(size) = inbound::write_command(
+                        port,
+                        message,
+                        origin,
+                        &self.market,
+                        &mut self.command,
+                    )
+                {
+                    self.admit(size, origin, transport);
+                } else {
                     self.counters.datagrams_refused += 1;
                     return None;
-                };
-                self.admit(port, lines, time, transport);
+                }
             }
         }
-        Some(left)
+        Some(rest)
     }
 
     /// Handles a login from a peer that has a session. A login for the session's port is accepted
@@ -179,8 +192,8 @@ impl Core {
         port: PortId,
         login: LoginRequest,
         transport: &mut T,
-        now: Nanos,
     ) {
+        let now = self.now;
         let Some(asked) = self.authorized(&as_in_soup(login)) else {
             self.counters.datagrams_refused += 1;
             return;
@@ -190,7 +203,7 @@ impl Core {
         if asked != port {
             let peer = connection.peer;
             self.depart(slot, DownReason::Lost);
-            return self.log_in(peer, login, transport, now);
+            return self.log_in(peer, login, transport);
         }
         if login.session != SessionId::BLANK && login.session != session {
             self.counters.datagrams_refused += 1;
@@ -203,32 +216,29 @@ impl Core {
 
     /// Handles a peer's request to send messages again. They are read from the log in the session's
     /// turns.
-    fn request_retransmission(
-        &mut self,
-        slot: u32,
-        port: PortId,
-        request: RetransmissionRequest,
-        now: Nanos,
-    ) {
+    fn request_retransmission(&mut self, slot: u32, port: PortId, request: RetransmissionRequest) {
+        let now = self.now;
         let Some(port) = self.ports.get(port) else { return };
         let stream = self.ports.stream_of(port);
         let RetransmissionRequest { sequence, count } = request;
         let next = stream.last_sequence() + 1;
         if sequence == 0 || count == 0 || sequence >= next {
-            self.counters.sequence_alarms += u64::from(sequence > next);
+            if sequence > next {
+                self.counters.sequence_alarms += 1;
+            }
             return;
         }
-        let Some(again) = self.peers.retransmission(slot) else { return };
-        if !again.limit.has_room(now) {
+        let Some(retransmission) = self.peers.retransmission(slot) else { return };
+        if !retransmission.limit.has_room(now) {
             self.counters.retransmissions_refused += 1;
             return;
         }
         let count = u32::from(count).min(RETRANSMITTED_PER_REQUEST_MAX).min(next - sequence);
-        again.limit.spend(count.into(), now);
-        again.cursor.start(sequence, stream);
-        again.total = again.total.saturating_add(count);
-        again.end = sequence + count;
-        self.lag(slot);
+        retransmission.limit.spend(count.into(), now);
+        retransmission.cursor.start(sequence, stream);
+        retransmission.total = retransmission.total.saturating_add(count);
+        retransmission.end = sequence + count;
+        self.queue_turn(slot);
     }
 }
 

@@ -1,5 +1,5 @@
-//! Public data first: sends the feed's datagrams, and holds the reports of a trade back until the
-//! feed has it. Otherwise one resting share would buy news of a trade ahead of the market.
+//! The feed goes first: sends the feed's datagrams, and holds the reports of a trade back until the
+//! feed has it. Otherwise the owner of one resting share would learn of a trade before the market.
 
 use rialto_event_store::Frame;
 use rialto_net::{Datagram, Transport};
@@ -39,7 +39,7 @@ impl FeedRelay {
     }
 
     /// Sends waiting datagrams, and tells all gateways how far the event log is public. This
-    /// gateway has `reported` the events before that position.
+    /// gateway has read the log up to `reported`. Returns the number of datagrams sent.
     pub(super) fn send<T: Transport>(
         &mut self,
         transport: &mut T,
@@ -49,43 +49,65 @@ impl FeedRelay {
     ) -> usize {
         // Read first: the datagrams of all events before it are in the ring by then.
         let encoded = progress.encoded.get();
-        let mut sent = 0;
-        while sent < DATAGRAMS_PER_CYCLE_MAX
-            && let Some(message) = self.datagrams.peek()
-            && Datagram::read(message).is_none_or(|(to, bytes)| transport.queue_datagram(to, bytes))
-        {
-            self.datagrams.pop();
-            sent += 1;
-        }
-        let is_all = self.datagrams.peek().is_none();
+        let sent = self.queue_datagrams(transport);
+        let has_backlog = self.datagrams.peek().is_some();
+        // The datagrams are on the wire before any gateway learns that their events are public.
         if sent > 0 {
             transport.flush(now);
         }
-        if is_all {
-            self.refused_since = None;
-        } else if sent < DATAGRAMS_PER_CYCLE_MAX
-            && now.since(*self.refused_since.get_or_insert(now)) >= REFUSED_TIME_MAX
-            && !std::mem::replace(&mut self.is_bypassed, true)
-        {
-            warn!("the feed's line is slow or down, so trades are reported before it: check it");
-            progress.public.set(u64::MAX);
+
+        if has_backlog {
+            let was_refused = sent < DATAGRAMS_PER_CYCLE_MAX;
+            if was_refused {
+                self.on_refused(progress, now);
+            }
+            return sent;
         }
-        if is_all && self.is_bypassed && encoded >= reported.0 {
+        self.refused_since = None;
+        if self.is_bypassed && encoded >= reported.0 {
             self.is_bypassed = false;
             info!("the feed has caught up, and has trades before their reports again");
         }
-        if is_all && !self.is_bypassed && progress.public.get() != encoded {
-            progress.public.set(encoded);
+        if !self.is_bypassed {
+            progress.public.update(encoded);
         }
         sent
     }
+
+    /// Hands datagrams to the transport until it refuses one. Returns their number.
+    #[inline]
+    fn queue_datagrams<T: Transport>(&mut self, transport: &mut T) -> usize {
+        let mut queued = 0;
+        while queued < DATAGRAMS_PER_CYCLE_MAX
+            && let Some(message) = self.datagrams.peek()
+        {
+            if let Some((to, payload)) = Datagram::read(message)
+                && !transport.queue_datagram(to, payload)
+            {
+                break;
+            }
+            self.datagrams.pop();
+            queued += 1;
+        }
+        queued
+    }
+
+    /// Opens the gates of all gateways if the transport has refused datagrams for too long.
+    #[cold]
+    fn on_refused(&mut self, progress: &Progress, now: Nanos) {
+        let since = *self.refused_since.get_or_insert(now);
+        if now.since(since) >= REFUSED_TIME_MAX && !self.is_bypassed {
+            self.is_bypassed = true;
+            warn!("the feed's line is slow or down, so trades are reported before it: check it");
+            progress.public.set(u64::MAX);
+        }
+    }
 }
 
-/// Decides whether a gateway may report the events of a frame.
+/// Keeps a gateway from reporting a frame with a trade before the feed has published it.
 #[derive(Debug, Default)]
 pub(super) struct FeedFirstGate {
-    /// Whether the log's next frame has a trade that the feed lacked at the last look.
-    pub(super) holds: bool,
+    is_holding: bool,
 }
 
 impl FeedFirstGate {
@@ -94,16 +116,26 @@ impl FeedFirstGate {
         (serves != PortKind::Admin).then(Self::default)
     }
 
+    /// Whether the log's next frame has a trade that the feed lacked at the last check.
+    pub(super) const fn is_holding(&self) -> bool {
+        self.is_holding
+    }
+
+    /// Whether the events of the log's next frame may be reported now.
     #[inline]
     pub(super) fn lets_pass(&mut self, frame: &Frame<'_>, progress: &Progress) -> bool {
-        let has_trade = || {
-            let mut records = frame.records().map_while(Result::ok);
-            records
-                .any(|it| EventHeader::view(it.lines).is_some_and(|it| it.kind == Executed::KIND))
-        };
-        self.holds = progress.public.get() < frame.end().0 && (self.holds || has_trade());
-        !self.holds
+        let is_public = progress.public.get() >= frame.end().0;
+        // A frame that is held already is not searched for a trade again.
+        self.is_holding = !is_public && (self.is_holding || has_trade(frame));
+        !self.is_holding
     }
+}
+
+#[inline]
+fn has_trade(frame: &Frame<'_>) -> bool {
+    frame.records().map_while(Result::ok).any(|record| {
+        EventHeader::view(record.lines).is_some_and(|header| header.kind == Executed::KIND)
+    })
 }
 
 #[cfg(test)]
@@ -120,7 +152,8 @@ mod tests {
         let config = StackConfig::new([10, 9, 0, 1].into(), 24, 9_001);
         let mut stack = Stack::new(config, near, CounterBlock::none()).unwrap();
         let (mut publisher, datagrams) = ring(64, DATAGRAM_LINES_MAX);
-        let (mut relay, progress) = (FeedRelay::new(datagrams), Progress::default());
+        let mut relay = FeedRelay::new(datagrams);
+        let progress = Progress::default();
         let mut encode = |position| {
             let group = "239.9.9.9:9100".parse().unwrap();
             publisher.push(Datagram::new().fill(group, b"trade")).unwrap();

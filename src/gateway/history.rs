@@ -1,5 +1,5 @@
-//! Keeps the disk off the order thread. That reads only the last seconds of the event log, which
-//! are in the page cache; a thread of the gateway's own reads all that is older.
+//! Keeps replays from making orders wait for the disk. The gateway's thread reads only the last
+//! second of the event log, which is in the page cache. A history thread reads all older events.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -8,16 +8,17 @@ use rialto_event_store::{Reader, StoreError};
 use rialto_protocol::types::{Connection, Nanos, Position};
 use rialto_runtime::agent::Worker;
 
-use super::replay::Replay;
+use super::replay::{Purpose, Replay};
 
 /// An event is recent for this long at least, and at most twice as long.
 const RECENT: Nanos = Nanos::from_millis(500);
 /// After this time the thread turns to the next session, so that a long replay delays no short one.
 const TIME_SLICE: Duration = Duration::from_millis(1);
 
+/// Reads past events for replays.
 #[derive(Debug)]
 pub(super) struct History {
-    /// The order thread's reader.
+    /// The reader of the gateway's thread.
     pub(super) log: Reader,
     /// Without it the caller's thread reads everything, as a deterministic test needs.
     worker: Option<Worker<Job>>,
@@ -25,15 +26,17 @@ pub(super) struct History {
     lent: usize,
     /// Events from here on are recent.
     horizon: Position,
-    /// The next horizon, and when it applies.
-    next: (Position, Nanos),
+    /// The horizon from `next_horizon_at` on.
+    next_horizon: Position,
+    next_horizon_at: Nanos,
 }
 
+/// A replay that is lent to the history thread.
 #[derive(Debug)]
 pub(super) struct Job {
-    pub(super) of: Connection,
-    /// Whether it is for a retransmission request, and not for the session's stream.
-    pub(super) is_retransmission: bool,
+    /// The connection that waits for it.
+    pub(super) token: Connection,
+    pub(super) purpose: Purpose,
     pub(super) replay: Box<Replay>,
     pub(super) outcome: Result<(), StoreError>,
 }
@@ -41,7 +44,14 @@ pub(super) struct Job {
 impl History {
     pub(super) fn new(log: Reader) -> Self {
         let end = log.committed();
-        Self { log, worker: None, lent: 0, horizon: end, next: (end, Nanos::ZERO) }
+        Self {
+            log,
+            worker: None,
+            lent: 0,
+            horizon: end,
+            next_horizon: end,
+            next_horizon_at: Nanos::ZERO,
+        }
     }
 
     pub(super) fn start_thread(&mut self) -> io::Result<()> {
@@ -59,26 +69,34 @@ impl History {
     /// Notes that the gateway has read the log up to `end`.
     #[inline]
     pub(super) fn advance(&mut self, end: Position, now: Nanos) {
-        if now >= self.next.1 {
-            self.horizon = self.horizon.max(self.next.0);
-            self.next = (end, now.after(RECENT));
+        if now >= self.next_horizon_at {
+            self.horizon = self.horizon.max(self.next_horizon);
+            self.next_horizon = end;
+            self.next_horizon_at = now.after(RECENT);
             self.log.assume_recent_from(self.horizon);
         }
     }
 
-    /// Whether the replay's next step is for the thread.
+    /// Whether the replay's next step is for the history thread.
     pub(super) fn is_cold(&self, replay: &Replay) -> bool {
         self.worker.is_some() && replay.needs().is_some_and(|position| position < self.horizon)
     }
 
-    pub(super) fn lend(&mut self, of: Connection, is_retransmission: bool, replay: Box<Replay>) {
+    /// Lets the history thread continue a replay that [`History::is_cold`].
+    pub(super) fn lend(&mut self, token: Connection, purpose: Purpose, replay: Box<Replay>) {
         let worker = self.worker.as_mut().expect("without a thread nothing is cold");
-        worker.give(Job { of, is_retransmission, replay, outcome: Ok(()) });
+        worker.give(Job { token, purpose, replay, outcome: Ok(()) });
         self.lent += 1;
     }
 
+    /// The next job that the history thread has finished.
     #[inline]
     pub(super) fn take_back(&mut self) -> Option<Job> {
-        self.worker.as_mut().filter(|_| self.lent > 0)?.take().inspect(|_| self.lent -= 1)
+        if self.lent == 0 {
+            return None;
+        }
+        let job = self.worker.as_mut()?.take()?;
+        self.lent -= 1;
+        Some(job)
     }
 }

@@ -18,7 +18,7 @@ use super::ports::Port;
 use super::session::Violation;
 use super::tokens::Tokens;
 
-/// What the gateway knows of the market to read an order.
+/// The part of the market definition that the gateway needs to read an order.
 #[derive(Debug, Default)]
 pub struct Market {
     /// Number of decimals of each instrument's prices.
@@ -27,24 +27,35 @@ pub struct Market {
     pub rules: Rules,
 }
 
+/// The session that sent a message, and when the message arrived. A command's header holds these.
+#[derive(Clone, Copy, Debug)]
+pub struct Origin {
+    /// The session's port.
+    pub port: PortId,
+    /// The session's epoch.
+    pub epoch: Epoch,
+    /// The time of arrival.
+    pub arrived: Nanos,
+}
+
 /// Writes the command for a port's `message` into `lines` and returns its size in lines. The size
 /// is 0 if the message is ignored without an answer.
 ///
 /// # Errors
 /// [`Violation::Message`] for a malformed message, [`Violation::ReadOnly`] for any message on a
 /// drop copy.
-pub(super) fn command(
+pub(super) fn write_command(
     port: &mut Port,
     message: &[u8],
-    (epoch, now): (Epoch, Nanos),
+    origin: Origin,
     market: &Market,
     lines: &mut [Line; RECORD_LINES_MAX],
 ) -> Result<usize, Violation> {
-    let id = port.id;
+    debug_assert_eq!(port.id, origin.port, "a message is read with its own port's state");
     match (port.kind, &mut port.tokens) {
-        (PortKind::Admin, _) => administration(message, id, (epoch, now), market.rules, lines),
-        (PortKind::OrderEntry, None) => order(message, id, (epoch, now), market, lines),
-        (PortKind::OrderEntry, Some(tokens)) => order42(message, tokens, id, epoch, now, lines),
+        (PortKind::Admin, _) => from_operator(message, origin, market.rules, lines),
+        (PortKind::OrderEntry, None) => from_ouch(message, origin, market, lines),
+        (PortKind::OrderEntry, Some(tokens)) => from_ouch42(message, tokens, origin, lines),
         (PortKind::DropCopy, _) => Err(Violation::ReadOnly),
     }
 }
@@ -54,20 +65,15 @@ pub(super) fn command(
 /// A new order with a token that was used before is a repetition and ignored, and so is a message
 /// for an unknown token. Once the port has used all tokens of the day, new orders are refused. A
 /// Replace is then refused as if it were a new order, and the original order stays as it is.
-fn order42(
+fn from_ouch42(
     message: &[u8],
     tokens: &mut Tokens,
-    port: PortId,
-    epoch: Epoch,
-    now: Nanos,
+    origin: Origin,
     lines: &mut [Line; RECORD_LINES_MAX],
 ) -> Result<usize, Violation> {
-    let mut put = |record: &[Line]| {
-        lines[..record.len()].copy_from_slice(record);
-        Ok(record.len())
-    };
+    let Origin { port, epoch, arrived } = origin;
     let refused = |tokens: &mut Tokens, enter: &ouch42::Enter| {
-        let mut order = enter.to_command(tokens.refuse(), port, epoch, now);
+        let mut order = enter.to_command(tokens.refuse(), port, epoch, arrived);
         order.header.form_error = RejectReason::Other.code();
         order
     };
@@ -77,10 +83,10 @@ fn order42(
                 return Ok(0);
             }
             if tokens.are_used_up() {
-                return put(refused(tokens, enter).lines());
+                return Ok(put(&refused(tokens, enter), lines));
             }
             let number = tokens.give(enter.token);
-            put(enter.to_command(number, port, epoch, now).lines())
+            Ok(put(&enter.to_command(number, port, epoch, arrived), lines))
         }
         ouch42::Inbound::Replace(replace) => {
             let Some(existing) = tokens.number_of(replace.existing) else { return Ok(0) };
@@ -88,21 +94,22 @@ fn order42(
                 return Ok(0);
             }
             if tokens.are_used_up() {
-                let (quantity, price) = (Quantity(replace.quantity.get()), replace.price.get());
-                let (side, symbol) = (Side::Buy, Symbol::BLANK);
-                let enter = ouch42::Enter::new(replace.token, side, quantity, symbol, price);
-                return put(refused(tokens, &enter).lines());
+                let quantity = Quantity(replace.quantity.get());
+                let price = replace.price.get();
+                let enter =
+                    ouch42::Enter::new(replace.token, Side::Buy, quantity, Symbol::BLANK, price);
+                return Ok(put(&refused(tokens, &enter), lines));
             }
             let number = tokens.give(replace.token);
-            put(replace.to_command(existing, number, port, epoch, now).lines())
+            Ok(put(&replace.to_command(existing, number, port, epoch, arrived), lines))
         }
         ouch42::Inbound::Cancel(cancel) => {
             let Some(number) = tokens.number_of(cancel.token) else { return Ok(0) };
-            put(cancel.to_command(number, port, epoch, now).lines())
+            Ok(put(&cancel.to_command(number, port, epoch, arrived), lines))
         }
         ouch42::Inbound::Modify(modify) => {
             let Some(number) = tokens.number_of(modify.token) else { return Ok(0) };
-            put(modify.to_command(number, port, epoch, now).lines())
+            Ok(put(&modify.to_command(number, port, epoch, arrived), lines))
         }
         ouch42::Inbound::TradeNow(_) => Ok(0),
     }
@@ -112,30 +119,26 @@ fn order42(
 #[doc(hidden)]
 pub fn command_of<'a>(
     message: &[u8],
-    port: PortId,
-    at: (Epoch, Nanos),
+    origin: Origin,
     market: &Market,
     lines: &'a mut [Line; RECORD_LINES_MAX],
 ) -> Option<&'a [Line]> {
-    let size = order(message, port, at, market, lines).ok()?;
+    let size = from_ouch(message, origin, market, lines).ok()?;
     Some(&lines[..size])
 }
 
+/// Converts a message of OUCH 5.0.
 #[inline(always)]
-fn order(
+fn from_ouch(
     message: &[u8],
-    port: PortId,
-    (epoch, now): (Epoch, Nanos),
+    origin: Origin,
     market: &Market,
     lines: &mut [Line; RECORD_LINES_MAX],
 ) -> Result<usize, Violation> {
-    let mut put = |record: &[Line]| {
-        lines[..record.len()].copy_from_slice(record);
-        record.len()
-    };
+    let Origin { port, epoch, arrived } = origin;
     Ok(match Inbound::parse(message).map_err(|_| Violation::Message)? {
         Inbound::Enter(enter, options) => {
-            let (mut command, client_order_id) = enter.with_identity(options, port, epoch, now);
+            let (mut command, client_order_id) = enter.with_identity(options, port, epoch, arrived);
             // The participant meant other price decimals than the instrument has. The engine
             // rejects unknown instruments.
             if let Some(taken) = taken_price_decimals(options)
@@ -144,68 +147,85 @@ fn order(
             {
                 command.header.form_error = RejectReason::InvalidPrice.code();
             }
-            put(command.lines());
-            identify(client_order_id, conditions_in(enter.time_in_force, options), market, lines)
+            put(&command, lines);
+            let conditions = conditions_in(enter.time_in_force, options);
+            add_identity(client_order_id, conditions, market.rules, lines)
         }
         Inbound::Replace(replace, options) => {
-            let (command, client_order_id) = replace.with_identity(options, port, epoch, now);
-            put(command
-                .keeping_place(command.keeps_place() && market.rules.has_conditions())
-                .lines());
-            identify(client_order_id, conditions_in(replace.time_in_force, options), market, lines)
+            let (command, client_order_id) = replace.with_identity(options, port, epoch, arrived);
+            // Under earlier rules, a replaced order always loses its priority.
+            let keeps_place = command.keeps_place() && market.rules.has_conditions();
+            put(&command.keeping_place(keeps_place), lines);
+            let conditions = conditions_in(replace.time_in_force, options);
+            add_identity(client_order_id, conditions, market.rules, lines)
         }
         Inbound::Cancel(cancel, options) => {
-            put(cancel.to_command(options, port, epoch, now).lines())
+            put(&cancel.to_command(options, port, epoch, arrived), lines)
         }
         Inbound::Modify(modify, options) => {
-            put(modify.to_command(options, port, epoch, now).lines())
+            put(&modify.to_command(options, port, epoch, arrived), lines)
         }
         Inbound::MassCancel(mass, options) => {
-            put(mass.to_command(options, port, epoch, now).lines())
+            put(&mass.to_command(options, port, epoch, arrived), lines)
         }
         Inbound::DisableEntry(switch, options) => {
-            put(switch.to_disable(options, port, epoch, now).lines())
+            put(&switch.to_disable(options, port, epoch, arrived), lines)
         }
         Inbound::EnableEntry(switch, options) => {
-            put(switch.to_enable(options, port, epoch, now).lines())
+            put(&switch.to_enable(options, port, epoch, arrived), lines)
         }
         Inbound::AccountQuery(options) => {
-            put(AccountQuery::to_command(options, port, epoch, now).lines())
+            put(&AccountQuery::to_command(options, port, epoch, arrived), lines)
         }
     })
 }
 
+/// Copies a command to the start of `lines`, and returns its size.
+#[inline(always)]
+fn put(command: &impl Record, lines: &mut [Line; RECORD_LINES_MAX]) -> usize {
+    let record = command.lines();
+    lines[..record.len()].copy_from_slice(record);
+    record.len()
+}
+
 /// Adds the client order id and the conditions to the command in `lines`, and returns the command's
-/// size. A command with a form error needs its id only for the rejection. Under version 1 of the
-/// rules an order with an id gets a form error: without its id it would be accepted as often as it
-/// is sent.
-fn identify(
+/// size. `conditions` is `None` if they are malformed.
+///
+/// A command with a form error needs its id only for the rejection. Under version 1 of the rules an
+/// order with an id gets a form error: without its id it would be accepted as often as it is sent.
+fn add_identity(
     mut id: ClientOrderId,
     conditions: Option<Conditions>,
-    market: &Market,
+    rules: Rules,
     lines: &mut [Line; RECORD_LINES_MAX],
 ) -> usize {
     let header = CommandHeader::view_mut(lines).expect("it was just written");
-    let is_new = market.rules.has_conditions();
-    if !is_new && id.text().iter().any(|byte| b"/:".contains(byte)) {
+    // These two characters are allowed only under the rules that brought conditions.
+    if !rules.has_conditions() && id.text().iter().any(|byte| b"/:".contains(byte)) {
         id = ClientOrderId::MALFORMED;
     }
-    match conditions {
-        _ if header.form_error != 0 => {}
-        Some(Conditions::NONE) if is_new => {}
-        Some(conditions) if is_new => {
-            let size = Identity::add(id, lines);
-            lines[size - 1] = Identity::line(id, conditions);
-            return size;
+
+    if header.form_error == 0 {
+        match conditions {
+            Some(Conditions::NONE) if rules.has_conditions() => {}
+            // Conditions share the line of the id, so that line is added even without an id.
+            Some(conditions) if rules.has_conditions() => {
+                let size = Identity::add(id, lines);
+                lines[size - 1] = Identity::line(id, conditions);
+                return size;
+            }
+            // Earlier rules know no stop price and no last date. They go by the lifetime in
+            // seconds, which an order with an expiry also has.
+            Some(Conditions { stop, last_date, .. })
+                if stop.0 == 0 && last_date == 0 && id != ClientOrderId::MALFORMED => {}
+            _ => header.form_error = RejectReason::Other.code(),
         }
-        // Earlier rules go by the lifetime in seconds, which an order with an expiry also has.
-        Some(it) if (it.stop.0, it.last_date) == (0, 0) && id != ClientOrderId::MALFORMED => {}
-        _ => header.form_error = RejectReason::Other.code(),
     }
-    if !id.is_none()
-        && (header.form_error == 0 || market.rules.rejections_have_ids() && id.is_sound())
-    {
-        if market.rules.orders_have_ids() {
+
+    let needs_id =
+        !id.is_none() && (header.form_error == 0 || (rules.rejections_have_ids() && id.is_sound()));
+    if needs_id {
+        if rules.orders_have_ids() {
             return Identity::add(id, lines);
         }
         header.form_error = RejectReason::Other.code();
@@ -214,21 +234,20 @@ fn identify(
 }
 
 /// Takes a command record from an operator and fills in port, session and time of receipt.
-fn administration(
+fn from_operator(
     message: &[u8],
-    port: PortId,
-    (epoch, now): (Epoch, Nanos),
+    origin: Origin,
     rules: Rules,
     lines: &mut [Line; RECORD_LINES_MAX],
 ) -> Result<usize, Violation> {
     let bytes = Line::bytes_mut(lines).get_mut(..message.len()).ok_or(Violation::Message)?;
     bytes.copy_from_slice(message);
     let count = message.len() / LINE_BYTES;
-    let whole = message.len().is_multiple_of(LINE_BYTES)
+    let is_one_record = message.len().is_multiple_of(LINE_BYTES)
         && split_record(&lines[..count]).is_ok_and(|(_, rest)| rest.is_empty());
     let command = AnyCommand::parse(&lines[..count]).map_err(|_| Violation::Message)?;
     let kind = AnyCommandKind::from_number(lines[0].0[0]).ok_or(Violation::Message)?;
-    let sound = match command {
+    let is_allowed = match command {
         AnyCommand::Released(command) => is_sound(&command),
         AnyCommand::Put(put) => put.is_sound(),
         AnyCommand::TickTableDefine(c) => c.reserved == [0; 39],
@@ -237,14 +256,15 @@ fn administration(
         AnyCommand::IssueDefine(_) => true,
         _ => false,
     };
-    if !whole || !sound || usize::from(kind.lines()) != count {
+    if !is_one_record || !is_allowed || usize::from(kind.lines()) != count {
         return Err(Violation::Message);
     }
     if !rules.have_any_command(&command) {
         return Err(Violation::Version);
     }
     let header = CommandHeader::view_mut(lines).expect("at least a line");
-    *header = CommandHeader { form_error: 0, port, epoch, receive_time: now, ..*header };
+    let Origin { port, epoch, arrived } = origin;
+    *header = CommandHeader { form_error: 0, port, epoch, receive_time: arrived, ..*header };
     Ok(count)
 }
 
@@ -321,9 +341,11 @@ mod tests {
     use super::*;
     use crate::tokens::TOKENS_MAX;
 
+    const ORIGIN: Origin = Origin { port: PortId(3), epoch: Epoch(7), arrived: Nanos(9) };
+
     fn given(message: &[u8]) -> Result<usize, Violation> {
         let mut lines = [Line::ZERO; RECORD_LINES_MAX];
-        administration(message, PortId(3), (Epoch(7), Nanos(9)), Rules::of(2), &mut lines)
+        from_operator(message, ORIGIN, Rules::of(2), &mut lines)
     }
 
     fn header<C: Record>() -> CommandHeader {
@@ -364,7 +386,7 @@ mod tests {
         // The size of the command and, for an order, its number, token and form error.
         let mut given = |message: &[u8]| {
             let mut lines = [Line::ZERO; RECORD_LINES_MAX];
-            let size = order42(message, &mut tokens, PortId(3), Epoch(7), Nanos(9), &mut lines);
+            let size = from_ouch42(message, &mut tokens, ORIGIN, &mut lines);
             let order = match Command::parse(&lines[..size.unwrap()]) {
                 Ok(Command::NewOrder(order)) => {
                     Some((order.user_ref_num.0, order.cl_ord_id, order.header.form_error))
@@ -404,8 +426,8 @@ mod tests {
                 None => enter.emit(&options, message.first_chunk_mut().unwrap()),
                 Some(taken) => emit_enter_of(&enter, &options, taken, &mut message),
             };
-            let (mut lines, at) = ([Line::ZERO; RECORD_LINES_MAX], (Epoch(7), Nanos(9)));
-            order(&message[..size], PortId(3), at, &market, &mut lines).unwrap();
+            let mut lines = [Line::ZERO; RECORD_LINES_MAX];
+            from_ouch(&message[..size], ORIGIN, &market, &mut lines).unwrap();
             CommandHeader::view(&lines).unwrap().form_error
         };
         assert_eq!(form_error(symbol, Some(4)), RejectReason::InvalidPrice.code());
@@ -428,8 +450,7 @@ mod tests {
             let sizes = (enter.emit(&options, &mut enters), replace.emit(&options, &mut replaces));
             [&enters[..sizes.0], &replaces[..sizes.1]].map(|message| {
                 let mut lines = [Line([7; LINE_BYTES]); RECORD_LINES_MAX];
-                let at = (Epoch(7), Nanos(9));
-                let size = order(message, PortId(3), at, &market, &mut lines).unwrap();
+                let size = from_ouch(message, ORIGIN, &market, &mut lines).unwrap();
                 let header = CommandHeader::view(&lines).unwrap();
                 assert_eq!(usize::from(header.lines), size);
                 let identity = Identity::view(&lines[..size]);
@@ -452,8 +473,8 @@ mod tests {
             let mut message = [0; ENTER_BYTES_MAX];
             let size = enter.emit(&Options { client_order_id, ..Options::default() }, &mut message);
             let market = Market { rules: Rules::of(version), ..Market::default() };
-            let (mut lines, at) = ([Line::ZERO; RECORD_LINES_MAX], (Epoch(7), Nanos(9)));
-            let size = order(&message[..size], PortId(3), at, &market, &mut lines).unwrap();
+            let mut lines = [Line::ZERO; RECORD_LINES_MAX];
+            let size = from_ouch(&message[..size], ORIGIN, &market, &mut lines).unwrap();
             let form_error = CommandHeader::view(&lines).unwrap().form_error;
             assert_eq!(form_error, RejectReason::InvalidQuantity.code());
             Identity::view(&lines[..size]).map(|line| line.id)
@@ -466,9 +487,9 @@ mod tests {
     #[test]
     fn suspension_reaches_the_log_only_from_version_3_on() {
         let given = |update: &AccountUpdate, version| {
-            let (mut lines, at) = ([Line::ZERO; RECORD_LINES_MAX], (Epoch(7), Nanos(9)));
+            let mut lines = [Line::ZERO; RECORD_LINES_MAX];
             let message = Line::bytes(update.lines());
-            administration(message, PortId(3), at, Rules::of(version), &mut lines)
+            from_operator(message, ORIGIN, Rules::of(version), &mut lines)
         };
         let mut update = AccountUpdate::of_suspension(Suspension::Compliance(AccountId(7)), true);
         assert_eq!([given(&update, 2), given(&update, 3)], [Err(Violation::Version), Ok(1)]);
@@ -486,8 +507,8 @@ mod tests {
         assert_eq!(given(define.as_bytes()), Ok(2));
         for command in [define.with_rules(rules).as_bytes(), name.as_bytes()] {
             assert_eq!(given(command), Err(Violation::Version));
-            let (mut lines, at) = ([Line::ZERO; RECORD_LINES_MAX], (Epoch(7), Nanos(9)));
-            assert!(administration(command, PortId(3), at, Rules::of(3), &mut lines).is_ok());
+            let mut lines = [Line::ZERO; RECORD_LINES_MAX];
+            assert!(from_operator(command, ORIGIN, Rules::of(3), &mut lines).is_ok());
         }
     }
 

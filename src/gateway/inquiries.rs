@@ -9,6 +9,7 @@ use super::connection::LoginState;
 use super::core::Core;
 
 impl Core {
+    /// Answers a question of a session that is up.
     pub(super) fn answer<T: Transport>(
         &mut self,
         slot: u32,

@@ -1,15 +1,17 @@
-//! Queues what arrives, and reads the queue in its order: messages become commands in the ring.
+//! An order's way in: queues what arrives, and reads the queue in its order. Messages become
+//! commands in the ring.
 //!
-//! Reading stops while the window is closed, so nothing passes the first place. Only a session that
-//! cannot be read for a reason of its own leaves the queue: its login is undecided, or it is over
-//! its rate limit. It joins again at the end.
+//! [`Core::take_input`] fills the queue, and [`Core::read_arrivals`] empties it. Reading stops
+//! while the window is closed, so nothing passes the first entry. Only a session that cannot be
+//! read for a reason of its own leaves the queue: its login is undecided, or it is over its rate
+//! limit. It joins again at the end.
 
 use std::net::SocketAddrV4;
 
 use rialto_net::{Arrival, ConnectionId, NetEvent, Transport};
 use rialto_protocol::types::command::{CommandHeader, PortDown};
 use rialto_protocol::types::{
-    self as types, DownReason, FRAME_COMMANDS_MAX, Nanos, PortId, PortKind, Record as _,
+    Connection, DownReason, FRAME_COMMANDS_MAX, Nanos, PortKind, Record as _,
 };
 use rialto_protocol::wire::inquiry::Question;
 use rialto_protocol::wire::soup::LoginRequest;
@@ -17,9 +19,9 @@ use rialto_runtime::log::tracing::field::display;
 use rialto_runtime::log::{debug, warn};
 
 use super::arrivals::{Entry, Item, length};
-use super::connection::{ClientConnection, LoginState};
+use super::connection::{ClientConnection, LoginState, connection_token};
 use super::core::Core;
-use super::inbound;
+use super::inbound::{self, Origin};
 use super::link::Link;
 use super::session::{PACKET_LENGTH_MAX, Received, Request, Violation};
 use super::stopped::TOO_MANY_REQUESTS;
@@ -31,22 +33,32 @@ pub(super) const NET_EVENTS_PER_CYCLE_MAX: usize = 256;
 /// Messages read in one duty cycle. A gateway on the sequencer's thread runs twice in each of its
 /// cycles, and so fills the frames that the sequencer writes at once.
 const MESSAGES_PER_CYCLE_MAX: usize = 2 * FRAME_COMMANDS_MAX;
-/// So many bytes of heartbeats or debug packets count as a message.
+/// This many bytes of heartbeats or debug packets count as a message.
 const BYTES_PER_MESSAGE: usize = 64;
 /// Size of the longest packet, with its length field.
 const PACKET_BYTES_MAX: usize = size_of::<u16>() + PACKET_LENGTH_MAX;
 
-/// What came of reading a message of a connection.
+/// The bytes of a TCP connection that one entry of the queue stands for.
+#[derive(Clone, Copy, Debug)]
+struct Span {
+    slot: u32,
+    /// The offset in the connection's stream at which they end.
+    end: u32,
+    arrived: Nanos,
+}
+
+/// The state of a [`Span`] after a message of it was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Read {
-    /// The place has more bytes.
+    /// It has more bytes.
     Partly,
-    /// The place has no further whole packet.
+    /// It has no further whole packet.
     All,
-    /// The session has left the queue.
+    /// Its session has left the queue, or has ended.
     Left,
 }
 
+/// Filling the queue.
 impl Core {
     /// Queues the input of the last poll in the order of the wire, and handles the transport's
     /// events. Returns the number of events and datagrams.
@@ -57,7 +69,7 @@ impl Core {
             // Arrivals come before events: the end of a connection must not pass its last bytes.
             while let Some((arrival, time)) = transport.next_arrival() {
                 match arrival {
-                    Arrival::Bytes(id, unread) => self.arrived(id, unread, time),
+                    Arrival::Bytes(id, unread) => self.on_bytes(id, unread, time),
                     Arrival::Datagram => {
                         datagrams += usize::from(self.take_datagram(transport, time));
                     }
@@ -73,12 +85,15 @@ impl Core {
         events + datagrams
     }
 
+    /// Queues a connection on which bytes arrived at `time`, so that it now has `unread` bytes.
     #[inline]
-    fn arrived(&mut self, id: ConnectionId, unread: usize, time: Nanos) {
-        let Some(slot) = self.slot_of_id(id).filter(|_| unread > 0) else { return };
-        if let Some(connection) = &mut self.connections[slot as usize] {
+    fn on_bytes(&mut self, id: ConnectionId, unread: usize, time: Nanos) {
+        if unread > 0
+            && let Some(slot) = self.slot_of_id(id)
+            && let Some(connection) = &mut self.connections[slot as usize]
+        {
             connection.input.unread = length(unread);
-            self.place(slot, time);
+            self.enqueue(slot, time);
         }
     }
 
@@ -88,16 +103,16 @@ impl Core {
             // Its bytes were reported as an arrival.
             NetEvent::Readable(_) => {}
             NetEvent::Opened { connection, peer } => {
-                self.opened(connection, peer, self.now);
+                self.on_opened(connection, peer);
                 // Arrivals before this event found no session.
-                self.arrived(connection, transport.received(connection).len(), self.now);
+                self.on_bytes(connection, transport.received(connection).len(), self.now);
             }
             NetEvent::Writable(id) => {
                 if let Some(slot) = self.slot_of_id(id) {
                     self.unpark(slot);
                 }
             }
-            NetEvent::Ended(id) => self.ended(id),
+            NetEvent::Ended(id) => self.on_peer_closed(id),
             NetEvent::Closed(id) => {
                 if let Some(slot) = self.slot_of_id(id) {
                     self.depart(slot, DownReason::Lost);
@@ -106,31 +121,31 @@ impl Core {
         }
     }
 
-    fn opened(&mut self, id: ConnectionId, peer: SocketAddrV4, now: Nanos) {
-        let slot = self.slot_of(id);
+    fn on_opened(&mut self, id: ConnectionId, peer: SocketAddrV4) {
+        let slot = self.slot_for(id);
         self.grow(slot);
         let token = connection_token(self.config.shard, slot, id.generation);
         let throttle = Throttle::new(self.config.messages_per_second_max);
-        let connection = ClientConnection::new(Link::Tcp(id), token, peer, throttle, now);
+        let connection = ClientConnection::new(Link::Tcp(id), token, peer, throttle, self.now);
         self.connections[slot as usize] = Some(connection);
-        self.arm(slot);
+        self.arm_timer(slot);
         self.counters.connections += 1;
         debug!(%peer, "connected");
     }
 
     /// Whole packets received before a close or a reset still count; the session ends after them.
-    fn ended(&mut self, id: ConnectionId) {
+    fn on_peer_closed(&mut self, id: ConnectionId) {
         let Some(slot) = self.slot_of_id(id) else { return };
         if let Some(connection) = &mut self.connections[slot as usize] {
             connection.has_peer_closed = true;
-            self.queue(slot);
+            self.rejoin_queue(slot);
         }
     }
 
-    /// Gives a connection's unread bytes the last place. Before its login is accepted it has one
-    /// place for one packet, so that strangers cannot make the queue long.
+    /// Adds a connection's unread bytes to the end of the queue. Until its login is accepted it has
+    /// one entry for one packet, so that unknown peers cannot make the queue long.
     #[inline]
-    fn place(&mut self, slot: u32, time: Nanos) {
+    fn enqueue(&mut self, slot: u32, time: Nanos) {
         let Some(connection) = &mut self.connections[slot as usize] else { return };
         let ClientConnection { token, input, login, .. } = connection;
         let bytes = match login {
@@ -141,15 +156,21 @@ impl Core {
         self.arrivals.push_bytes(*token, input, bytes, time);
     }
 
-    /// Lets a session join the queue again, unless it is in it.
-    pub(super) fn queue(&mut self, slot: u32) {
-        if self.connections[slot as usize].as_ref().is_some_and(|it| it.input.entries == 0) {
-            self.place(slot, self.now);
+    /// Adds a session to the end of the queue, unless it has an entry.
+    pub(super) fn rejoin_queue(&mut self, slot: u32) {
+        let Some(connection) = &self.connections[slot as usize] else { return };
+        if connection.input.entries == 0 {
+            self.enqueue(slot, self.now);
         }
     }
+}
 
-    /// Reads the queue from its first place on, as far as the duty cycle and the window allow.
+/// Reading the queue.
+impl Core {
+    /// Reads the queue from its first entry on, as far as the duty cycle and the window allow.
+    /// Returns the number of messages read.
     pub(super) fn read_arrivals<T: Transport>(&mut self, transport: &mut WithArrivals<T>) -> usize {
+        debug_assert!(self.leadership.serves(), "only the leader's gateways make commands");
         let mut work = 0;
         self.merge.release(&mut self.arrivals, self.now);
         while !self.arrivals.is_empty()
@@ -157,13 +178,14 @@ impl Core {
             && let Some(Entry { time, item }) = self.arrivals.begin()
         {
             work += 1;
-            let left = match item {
-                Item::Bytes { of, end } => {
-                    let slot = self.slot_of_token(of);
-                    let read = slot.map(|it| self.read_bytes(it, end, time, &mut work, transport));
-                    (read == Some(Read::Partly)).then_some(item)
+            let rest = match item {
+                Item::Bytes { token, end } => {
+                    let read = self.read_bytes(token, end, time, &mut work, transport);
+                    (read == Read::Partly).then_some(item)
                 }
-                Item::Datagram { of, bytes } => self.read_datagram(of, bytes, time, transport),
+                Item::Datagram { token, bytes } => {
+                    self.read_datagram(token, bytes, time, transport)
+                }
                 Item::Departure { port, epoch, reason } => {
                     let header = CommandHeader::new::<PortDown>(port, epoch, time);
                     let down = PortDown { header, reason: reason.byte(), reserved: [0; 39] };
@@ -171,110 +193,138 @@ impl Core {
                     None
                 }
             };
-            self.arrivals.finish(left);
+            self.arrivals.finish(rest);
             // The session may have joined the queue again.
             self.merge.release(&mut self.arrivals, self.now);
         }
-        self.counters.ring_full += u64::from(!self.arrivals.is_empty() && !self.window.is_open());
+        if !self.arrivals.is_empty() && !self.window.is_open() {
+            self.counters.ring_full += 1;
+        }
         work
     }
 
+    /// Whether a further message may be read after `work` others. Each makes at most one command.
     #[inline]
     fn may_read(&self, work: usize) -> bool {
         work < MESSAGES_PER_CYCLE_MAX && self.window.is_open()
     }
 
-    /// Reads a connection's bytes before the offset `end`, which arrived at `time`.
+    /// Reads the messages in a connection's bytes before the offset `end`. The caller has counted
+    /// the first of them in `work`.
     fn read_bytes<T: Transport>(
         &mut self,
-        slot: u32,
+        token: Connection,
         end: u32,
-        time: Nanos,
+        arrived: Nanos,
         work: &mut usize,
         transport: &mut WithArrivals<T>,
     ) -> Read {
-        let read = loop {
-            match self.read_message(slot, end, time, work, transport) {
-                Read::Partly if self.may_read(*work) => *work += 1,
-                Read::Partly => return Read::Partly,
-                read => break read,
+        let Some(slot) = self.slot_of_token(token) else { return Read::Left };
+        let span = Span { slot, end, arrived };
+        loop {
+            let read = self.read_message(span, work, transport);
+            if read != Read::Partly {
+                self.finish_span(span, read, transport);
+                return read;
             }
-        };
-        let Some(connection) = &mut self.connections[slot as usize] else { return read };
+            if !self.may_read(*work) {
+                return Read::Partly;
+            }
+            *work += 1;
+        }
+    }
+
+    /// Ends a session's entry in the queue. After its last entry, decides what the session does
+    /// next.
+    #[inline]
+    fn finish_span<T: Transport>(
+        &mut self,
+        span: Span,
+        read: Read,
+        transport: &mut WithArrivals<T>,
+    ) {
+        let Some(connection) = &mut self.connections[span.slot as usize] else { return };
         let input = &mut connection.input;
+        debug_assert!(input.entries > 0, "a session counts its entries in the queue");
         input.entries -= 1;
-        let (Read::All, 0, Link::Tcp(id)) = (read, input.entries, connection.link) else {
-            return read;
-        };
+        if read != Read::All || input.entries > 0 {
+            return;
+        }
+        let Link::Tcp(id) = connection.link else { return };
         input.unread = length(transport.unread_bytes(id, input.unread as usize));
-        if input.unread > input.before(end) {
-            self.place(slot, self.now);
+        if input.unread > input.before(span.end) {
+            // Later bytes have no entry, because the session had too many or was not logged in.
+            self.enqueue(span.slot, self.now);
         } else if connection.has_peer_closed {
-            self.disconnect(slot, DownReason::Lost, transport);
+            self.disconnect(span.slot, DownReason::Lost, transport);
         } else {
             connection.throttle.note_all_read();
         }
-        read
     }
 
+    /// Reads the packets of a span up to the first request, and carries that out.
     #[inline]
     fn read_message<T: Transport>(
         &mut self,
-        slot: u32,
-        end: u32,
-        time: Nanos,
+        span: Span,
         work: &mut usize,
         transport: &mut T,
     ) -> Read {
+        let Span { slot, end, arrived } = span;
         let now = self.now;
         let Some(connection) = &mut self.connections[slot as usize] else { return Read::Left };
         let id = match (connection.login, connection.link) {
             (LoginState::Up { .. } | LoginState::None, Link::Tcp(id)) => id,
             (LoginState::Held { login, not_before }, _) if now >= not_before => {
-                return self.read_login(slot, &login, time, transport);
+                return self.read_login(slot, &login, arrived, transport);
             }
+            // The bytes after a login stay unread until it is accepted.
             _ => return Read::Left,
         };
-        // By the time of arrival, so that a wait in the queue makes no burst of a steady session.
-        match connection.throttle.verdict(time) {
+
+        // The throttle goes by the time of arrival. Otherwise a wait in the queue would make a
+        // steady session look like a burst.
+        match connection.throttle.verdict(arrived) {
             Verdict::Read => {}
-            Verdict::Leave { .. }
-                if let LoginState::Up { port, .. } = connection.login
-                    && self.stopped.contains(port, &self.ports) =>
-            {
-                self.end_flood(slot, TOO_MANY_REQUESTS, transport);
-                return Read::Left;
-            }
-            // The session's timer lets it join again.
-            Verdict::Leave { first } => {
-                self.counters.throttled += u64::from(first);
-                connection.throttled = connection.throttled.saturating_add(1);
-                self.arm(slot);
-                return Read::Left;
-            }
-            Verdict::Disconnect => {
-                self.end_flood(slot, OVER_TOO_LONG, transport);
-                return Read::Left;
-            }
+            Verdict::Leave { first } => return self.hold_back(slot, first, transport),
+            Verdict::Disconnect => return self.end_flood_in_queue(slot, OVER_TOO_LONG, transport),
         }
-        let (bytes, placed) = (transport.received(id), connection.input.before(end) as usize);
-        let bytes = &bytes[..bytes.len().min(placed).min(PACKET_BYTES_MAX)];
+
+        // Bytes beyond the span arrived later, and wait for their own entry.
+        let span_bytes = connection.input.before(end) as usize;
+        let bytes = transport.received(id);
+        let bytes = &bytes[..bytes.len().min(span_bytes).min(PACKET_BYTES_MAX)];
         let Received { consumed, packets, request } = match connection.session.receive(now, bytes) {
             Ok(Received { consumed: 0, .. }) => return Read::All,
             Ok(received) => received,
-            Err(violation) => return self.violated(slot, violation, transport),
+            Err(violation) => return self.end_violation(slot, violation, transport),
         };
-        connection.throttle.spend(packets, time);
+        connection.throttle.spend(packets, arrived);
         connection.input.consume(length(consumed));
         self.counters.bytes_in += consumed as u64;
+        // Heartbeats and debug packets are work too, or a flood of them would prolong the cycle.
         if packets > 1 || request.is_none() {
             *work += consumed / BYTES_PER_MESSAGE;
         }
+
         match request {
             None => {}
+            Some(Request::Message(message)) => {
+                if let LoginState::Up { port, epoch } = connection.login {
+                    if !self.stopped.take(port, message, &self.ports, now) {
+                        return self.end_flood_in_queue(slot, TOO_MANY_REQUESTS, transport);
+                    }
+                    let origin = Origin { port, epoch, arrived };
+                    match self.make_command(message, origin) {
+                        Ok(size) => self.admit(size, origin, transport),
+                        Err(violation) => return self.end_violation(slot, violation, transport),
+                    }
+                }
+            }
             Some(Request::Login(login)) => {
+                // Consumed first, because a refusal reads the packet after the login.
                 transport.consume(id, consumed);
-                return self.read_login(slot, &login, time, transport);
+                return self.read_login(slot, &login, arrived, transport);
             }
             Some(Request::Logout) => {
                 self.disconnect(slot, DownReason::Logout, transport);
@@ -285,66 +335,90 @@ impl Core {
                     self.answer(slot, question, transport);
                 }
             }
-            Some(Request::Message(message))
-                if let LoginState::Up { port, .. } = connection.login
-                    && !self.stopped.take(port, message, &self.ports, now) =>
-            {
-                self.end_flood(slot, TOO_MANY_REQUESTS, transport);
-                return Read::Left;
-            }
-            // Without an epoch the trading day has ended, and orders are ignored.
-            Some(Request::Message(message)) => {
-                if let LoginState::Up { port, epoch } = connection.login
-                    && !epoch.is_none()
-                    && let Some(sender) = self.ports.get_mut(port)
-                {
-                    let (market, lines) = (&self.market, &mut self.command);
-                    match inbound::command(sender, message, (epoch, time), market, lines) {
-                        Ok(lines) => self.admit(port, lines, time, transport),
-                        Err(violation) => return self.violated(slot, violation, transport),
-                    }
-                }
-            }
         }
         transport.consume(id, consumed);
-        if consumed == placed { Read::All } else { Read::Partly }
+        if consumed == span_bytes { Read::All } else { Read::Partly }
     }
 
-    /// What follows a login stays unread until that is accepted.
+    /// Writes the command for a message into `self.command`, and returns its size in lines. The
+    /// size is 0 if the message is ignored.
+    #[inline]
+    fn make_command(&mut self, message: &[u8], origin: Origin) -> Result<usize, Violation> {
+        // A session without an epoch only reads a trading day that has ended.
+        if origin.epoch.is_none() {
+            return Ok(0);
+        }
+        let Some(port) = self.ports.get_mut(origin.port) else { return Ok(0) };
+        inbound::write_command(port, message, origin, &self.market, &mut self.command)
+    }
+
+    /// Hands the first `size` lines of `self.command` to the sequencer; none for an ignored message.
+    #[inline]
+    pub(super) fn admit<T: Transport>(&mut self, size: usize, origin: Origin, transport: &T) {
+        if size == 0 {
+            return;
+        }
+        let command = &self.command[..size];
+        debug_assert!(
+            CommandHeader::view(command).is_some_and(|header| {
+                header.port == origin.port
+                    && header.epoch == origin.epoch
+                    && usize::from(header.lines) == size
+            }),
+            "a command has the port and epoch of its session, and states its own size"
+        );
+        // The trace must exist before another thread can take the command from the ring.
+        self.tracing.command_admitted(origin, transport, self.now);
+        if self.config.serves == PortKind::Admin {
+            self.pending_commands.note(origin.port, command);
+        }
+        self.window.push(command);
+        self.counters.messages_in += 1;
+    }
+
+    /// Decides a login. The session stays in the queue only if it is up at once.
     fn read_login<T: Transport>(
         &mut self,
         slot: u32,
         login: &LoginRequest,
-        time: Nanos,
+        arrived: Nanos,
         transport: &mut T,
     ) -> Read {
-        self.decide_login(slot, login, transport, time);
-        match self.connections[slot as usize].as_ref().map(|connection| connection.login) {
-            Some(LoginState::Up { .. }) => Read::Partly,
+        self.decide_login(slot, login, arrived, transport);
+        match self.connections[slot as usize] {
+            Some(ClientConnection { login: LoginState::Up { .. }, .. }) => Read::Partly,
             _ => Read::Left,
         }
     }
+}
 
-    /// Hands the first `lines` of `self.command` to the sequencer; none for an ignored message.
-    #[inline]
-    pub(super) fn admit<T: Transport>(
+/// Sessions that send too much, or break the protocol.
+impl Core {
+    /// Takes a session that is over its rate limit out of the queue; its timer lets it join again.
+    /// `is_first` says that it was within the limit until now.
+    #[cold]
+    fn hold_back<T: Transport>(&mut self, slot: u32, is_first: bool, transport: &mut T) -> Read {
+        let Some(connection) = &mut self.connections[slot as usize] else { return Read::Left };
+        // The input of a stopped firm must not wait, because it could outlast the stop.
+        if let LoginState::Up { port, .. } = connection.login
+            && self.stopped.contains(port, &self.ports)
+        {
+            return self.end_flood_in_queue(slot, TOO_MANY_REQUESTS, transport);
+        }
+        self.counters.throttled += u64::from(is_first);
+        connection.throttled = connection.throttled.saturating_add(1);
+        self.arm_timer(slot);
+        Read::Left
+    }
+
+    fn end_flood_in_queue<T: Transport>(
         &mut self,
-        port: PortId,
-        lines: usize,
-        time: Nanos,
-        transport: &T,
-    ) {
-        if lines == 0 {
-            return;
-        }
-        if let Some(traces) = &mut self.traces {
-            traces.parsed(port, transport.first_stamp(), time, self.now);
-        }
-        if self.config.serves == PortKind::Admin {
-            self.pending_commands.note(port, &self.command[..lines]);
-        }
-        self.window.push(&self.command[..lines]);
-        self.counters.messages_in += 1;
+        slot: u32,
+        why: &str,
+        transport: &mut T,
+    ) -> Read {
+        self.end_flood(slot, why, transport);
+        Read::Left
     }
 
     /// Ends a session that sends too much, and drops its unread input. The connection is closed in
@@ -361,7 +435,9 @@ impl Core {
         self.disconnect(slot, DownReason::Violation, transport);
     }
 
-    fn violated<T: Transport>(
+    /// Ends a session that has broken the protocol.
+    #[cold]
+    fn end_violation<T: Transport>(
         &mut self,
         slot: u32,
         violation: Violation,
@@ -378,17 +454,3 @@ impl Core {
         Read::Left
     }
 }
-
-/// Identifies a connection in the log: the shard in the top byte, then 24 bits of the slot's
-/// generation, then 32 bits of the slot.
-pub(super) fn connection_token(shard: u8, slot: u32, generation: u32) -> types::Connection {
-    let generation = u64::from(generation & GENERATION_MASK);
-    types::Connection(u64::from(shard) << 56 | generation << 32 | u64::from(slot))
-}
-
-pub(super) fn shard_and_slot(token: types::Connection) -> (u8, u32) {
-    let bytes = token.0.to_be_bytes();
-    (bytes[0], u32::from_be_bytes([bytes[4], bytes[5], bytes[6], bytes[7]]))
-}
-
-const GENERATION_MASK: u32 = 0x00FF_FFFF;

@@ -70,7 +70,11 @@ impl Leadership {
     }
 
     /// Starts to serve in the term that has begun, and returns it.
-    pub(super) const fn serve(&mut self) -> u32 {
+    pub(super) fn serve(&mut self) -> u32 {
+        assert!(
+            matches!(self.phase, Phase::Starts { term, .. } if term == self.begun),
+            "a gateway serves only in its node's term"
+        );
         self.phase = Phase::Serves { term: self.begun };
         self.begun
     }

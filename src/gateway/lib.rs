@@ -1,29 +1,25 @@
 //! The gateway: connects sessions of participants with the command log and the event log.
 //!
 //! A gateway serves one kind of port: order entry for brokers on the trading network, or
-//! administration for operators on loopback. `session` implements the protocol's rules without I/O;
-//! `agent` connects sessions with the ring and the logs.
+//! administration for operators on loopback. `docs/reference/memory.md` has its memory limits.
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 //!
-//! # Memory
+//! # Modules
 //!
-//! | for each | at most |
+//! Start with `do_work` in `agent`, which has the five steps of a duty cycle.
+//!
+//! | subject | modules |
 //! |---|---|
-//! | TCP connection over DPDK | [`StackConfig::bytes_per_connection`][dpdk], by default 84 KiB |
-//! | TCP connection over kernel sockets | [`KernelConfig::bytes_per_connection`][kernel] |
-//! | session | [`SESSION_BYTES_MAX`], 74 KiB, of which 64 KiB only once it had to catch up |
-//! | session over UDP | 10 KiB more, in place of a connection |
-//! | gateway | 4 MiB for its queue of arrivals |
-//! | OUCH 4.2 port | [`TOKENS_BYTES_MAX`], 8 MiB, for its tokens |
-//!
-//! Connections and peers get their memory at the start, so connection attempts allocate nothing. An
-//! OUCH 4.2 port gets the memory for a whole day's tokens when its session starts, or with the
-//! day's first event about one of its orders. TLS needs more for each connection, which its module
-//! states. Ten thousand sessions of OUCH 5.0 take at most 1.7 GB.
-//!
-//! [dpdk]: rialto_net::StackConfig
-//! [kernel]: rialto_net::KernelConfig::bytes_per_connection
+//! | the stage | `open` builds it, `agent` runs it, `core` has its state, `leadership` its phase |
+//! | an order's way in | `intake` or `datagrams`, `arrivals`, [`session`], `inbound`, `window` |
+//! | an answer's way out | `feed`, `tail`, `outbound`, `link` |
+//! | missed messages | `catch_up`, `replay`, `history` |
+//! | ports and sessions | `ports`, `tokens`, `connection`, `peers`, `inquiries` |
+//! | logins | `logins`, `login_guard`, `refusal` |
+//! | fairness and limits | `merge`, `throttle`, `stopped` |
+//! | monitoring | `traces`, `sampler`, `operators`, `log_limits` |
+//! | programs that use the library | `compat`, `with_arrivals` |
 
 mod agent;
 mod arrivals;
@@ -62,7 +58,7 @@ mod with_arrivals;
 
 pub use agent::Gateway;
 #[doc(hidden)]
-pub use inbound::{Market, command_of};
+pub use inbound::{Market, Origin, command_of};
 #[doc(hidden)]
 pub use merge::MergePosition;
 #[doc(hidden)]

@@ -23,16 +23,20 @@ const TEXT_PACKET_BYTES_MAX: usize = 200;
 pub(super) enum Link {
     /// A TCP connection.
     Tcp(ConnectionId),
-    /// Datagrams to this address. The number is the peer's slot.
-    Udp(u32, SocketAddrV4),
+    /// Datagrams to this address. The slot is the same among the peers and the connections.
+    Udp { slot: u32, address: SocketAddrV4 },
 }
 
 impl Link {
+    pub(super) const fn is_tcp(self) -> bool {
+        matches!(self, Self::Tcp(_))
+    }
+
     /// The code for this kind of link in `PortUp`.
     pub(super) fn transport_code(self) -> u8 {
         match self {
             Self::Tcp(_) => b'T',
-            Self::Udp(..) => b'U',
+            Self::Udp { .. } => b'U',
         }
     }
 
@@ -49,10 +53,11 @@ impl Link {
                 let accepted = soup::LoginAccepted { session, sequence: next.into() };
                 transport.send(id, &accepted.emit());
             }
-            Self::Udp(slot, to) => {
+            Self::Udp { slot, address } => {
+                // Earlier messages leave first, or the peer would take them for lost.
                 peers.send_packet(slot, transport);
                 let accepted = ufo::LoginAccepted { session, sequence: next };
-                transport.send_datagram(to, &accepted.emit());
+                transport.send_datagram(address, &accepted.emit());
             }
         }
     }
@@ -71,17 +76,17 @@ impl Link {
                 }
                 transport.close(id);
             }
-            Self::Udp(_, to) => {
-                transport.send_datagram(to, &ufo::login_rejected(refusal.letter()));
+            Self::Udp { address, .. } => {
+                transport.send_datagram(address, &ufo::login_rejected(refusal.letter()));
             }
         }
     }
 
     /// Sends text outside the stream, if there is room for it. UFO has no packet for text.
-    pub(super) fn send_text<T: Transport>(self, what: &impl Display, transport: &mut T) {
+    pub(super) fn send_text<T: Transport>(self, text: &impl Display, transport: &mut T) {
         let Self::Tcp(id) = self else { return };
         let mut packet = [0; TEXT_PACKET_BYTES_MAX];
-        if let Some(size) = soup::Packet::Debug(what.to_string().as_bytes()).emit(&mut packet) {
+        if let Some(size) = soup::Packet::Debug(text.to_string().as_bytes()).emit(&mut packet) {
             transport.send(id, &packet[..size]);
         }
     }
@@ -96,7 +101,7 @@ impl Link {
     ) -> bool {
         match self {
             Self::Tcp(id) => transport.send(id, packet.in_soup()),
-            Self::Udp(slot, _) => peers.send(slot, sequence, packet.message(), transport),
+            Self::Udp { slot, .. } => peers.send(slot, sequence, packet.message(), transport),
         }
     }
 
@@ -106,9 +111,10 @@ impl Link {
             Self::Tcp(id) => {
                 transport.send(id, &soup::SERVER_HEARTBEAT);
             }
-            Self::Udp(slot, to) => {
+            Self::Udp { slot, address } => {
+                // Earlier messages leave first, or the peer would take them for lost.
                 peers.send_packet(slot, transport);
-                transport.send_datagram(to, &ufo::heartbeat(next));
+                transport.send_datagram(address, &ufo::heartbeat(next));
             }
         }
     }
@@ -123,9 +129,10 @@ impl Link {
     ) -> bool {
         match self {
             Self::Tcp(id) => transport.send(id, &soup::END_OF_SESSION),
-            Self::Udp(slot, to) => {
+            Self::Udp { slot, address } => {
                 peers.send_packet(slot, transport)
-                    && transport.send_datagram(to, &ufo::end_of_session(next.saturating_sub(1)))
+                    && transport
+                        .send_datagram(address, &ufo::end_of_session(next.saturating_sub(1)))
             }
         }
     }
@@ -135,7 +142,7 @@ impl Link {
     pub(super) fn abort<T: Transport>(self, transport: &mut T) {
         match self {
             Self::Tcp(id) => transport.abort(id),
-            Self::Udp(..) => {}
+            Self::Udp { .. } => {}
         }
     }
 
@@ -143,9 +150,9 @@ impl Link {
     pub(super) fn close<T: Transport>(self, transport: &mut T) {
         match self {
             Self::Tcp(id) => transport.close(id),
-            Self::Udp(_, to) => {
+            Self::Udp { address, .. } => {
                 let over = ufo::login_rejected(soup::LoginReject::SessionNotAvailable);
-                transport.send_datagram(to, &over);
+                transport.send_datagram(address, &over);
             }
         }
     }

@@ -1,30 +1,33 @@
 //! Limits how many lines about participants the node's log gets per second. Otherwise anybody who
-//! can connect could fill the operator's disk. Counters also count what is not logged.
+//! can connect could fill the operator's disk. Counters include the suppressed cases.
 
 use rialto_net::RateLimit;
 use rialto_protocol::types::Nanos;
+use rialto_protocol::wire::soup::LoginReject;
 use rialto_runtime::log::warn;
 
 use super::connection::{ClientConnection, LoginState};
+use super::refusal::Refusal;
 
 /// One token bucket for each kind of line, so that one kind never suppresses another.
 #[derive(Debug)]
 pub(super) struct LogLimits {
     /// Lines about connections without a login.
-    pub(super) before_login: LogLimit,
+    before_login: LogLimit,
     /// Lines about sessions. The burst has room for the start of a day, when ten thousand
     /// participants log in.
     pub(super) sessions: LogLimit,
     /// Errors that need an operator.
     pub(super) alarms: LogLimit,
-    /// Logins between two days, which clients repeat all night. Its clock counts minutes.
-    pub(super) between_days: LogLimit,
+    /// Logins between two days, which clients repeat all night. Its rate is per minute.
+    between_days: LogLimit,
 }
 
 /// The limit of one kind of line.
 #[derive(Debug)]
 pub(super) struct LogLimit {
     limit: RateLimit,
+    /// Lines suppressed since the last one that was written.
     left_out: u64,
 }
 
@@ -43,6 +46,18 @@ impl LogLimits {
     pub(super) const fn about(&mut self, connection: &ClientConnection) -> &mut LogLimit {
         let is_up = matches!(connection.login, LoginState::Up { .. });
         if is_up { &mut self.sessions } else { &mut self.before_login }
+    }
+
+    /// Whether a line about a refused login may be written.
+    pub(super) fn has_room_for_refusal(&mut self, refusal: Refusal, now: Nanos) -> bool {
+        if let Refusal::NoDay(_) = refusal {
+            // A clock that is 60 times slower makes a rate per second one per minute.
+            return self.between_days.has_room(Nanos(now.0 / 60));
+        }
+        match refusal.letter() {
+            LoginReject::NotAuthorized => self.before_login.has_room(now),
+            LoginReject::SessionNotAvailable => self.sessions.has_room(now),
+        }
     }
 }
 

@@ -21,7 +21,7 @@ pub(super) struct LoginGuard {
     /// Wrong secrets, by source address and port.
     failures: Recent<Failures>,
     /// Wrong secrets for all ports together, by source address.
-    spent: Recent<Spent>,
+    source_buckets: Recent<SourceBucket>,
 }
 
 /// Why a login is refused before its secret is checked.
@@ -33,15 +33,18 @@ pub(super) enum Denial {
     BackOff(Nanos),
 }
 
+/// Wrong secrets of one source address for one port, and the end of the wait that they caused.
 #[derive(Clone, Copy, Debug, Default)]
 struct Failures {
     count: u32,
     not_before: Nanos,
 }
 
+/// The token bucket for wrong secrets of one source address.
 #[derive(Clone, Copy, Debug, Default)]
-struct Spent {
-    paid: Nanos,
+struct SourceBucket {
+    /// When the bucket is full again.
+    full_at: Nanos,
 }
 
 impl Lasting for Failures {
@@ -50,9 +53,9 @@ impl Lasting for Failures {
     }
 }
 
-impl Lasting for Spent {
+impl Lasting for SourceBucket {
     fn until(&self) -> Nanos {
-        self.paid
+        self.full_at
     }
 }
 
@@ -76,13 +79,13 @@ impl LoginGuard {
             networks: Arc::default(),
             watch,
             failures: Recent::new(REMEMBERED_MAX),
-            spent: Recent::new(REMEMBERED_MAX),
+            source_buckets: Recent::new(REMEMBERED_MAX),
         }
     }
 
     /// Takes over a change of the ports' networks, if there is one; returns whether there was.
     #[inline]
-    pub(super) fn follow(&mut self) -> bool {
+    pub(super) fn refresh_networks(&mut self) -> bool {
         let Some(changed) = self.watch.as_mut().and_then(Watch::changed) else { return false };
         self.networks = changed;
         true
@@ -99,15 +102,16 @@ impl LoginGuard {
     }
 
     /// Decides whether a secret for `port` that arrives from `source` now is checked.
-    pub(super) fn hear(&self, port: PortName, source: Ipv4Addr, now: Nanos) -> Result<(), Denial> {
+    pub(super) fn check(&self, port: PortName, source: Ipv4Addr, now: Nanos) -> Result<(), Denial> {
         if !self.permits(port, source) {
             return Err(Denial::Elsewhere);
         }
         let last = self.failures.get(key(port, source)).copied().unwrap_or_default();
-        let spent = self.spent.get(source_key(source)).copied().unwrap_or_default();
+        // A copy, because only a wrong secret takes a token.
+        let mut bucket = self.source_buckets.get(source_key(source)).copied().unwrap_or_default();
         if now < last.not_before {
             Err(Denial::BackOff(last.not_before.since(now)))
-        } else if !SOURCE_FAILURES.take(&mut { spent.paid }, now) {
+        } else if !SOURCE_FAILURES.take(&mut bucket.full_at, now) {
             // The source's bucket refills at one secret per second.
             Err(Denial::BackOff(Nanos::SECOND))
         } else {
@@ -116,8 +120,8 @@ impl LoginGuard {
     }
 
     /// Counts a wrong secret for `port` from `source`.
-    pub(super) fn refused(&mut self, port: PortName, source: Ipv4Addr, now: Nanos) {
-        SOURCE_FAILURES.take(&mut self.spent.entry(source_key(source)).paid, now);
+    pub(super) fn note_failure(&mut self, port: PortName, source: Ipv4Addr, now: Nanos) {
+        SOURCE_FAILURES.take(&mut self.source_buckets.entry(source_key(source)).full_at, now);
         let failures = self.failures.entry(key(port, source));
         if now >= failures.until() {
             *failures = Failures::default();
@@ -131,7 +135,7 @@ impl LoginGuard {
     }
 
     /// Forgets the wrong secrets for `port` from `source`, because a correct one arrived.
-    pub(super) fn accepted(&mut self, port: PortName, source: Ipv4Addr) {
+    pub(super) fn note_success(&mut self, port: PortName, source: Ipv4Addr) {
         if self.failures.get(key(port, source)).is_some() {
             *self.failures.entry(key(port, source)) = Failures::default();
         }
@@ -154,7 +158,7 @@ mod tests {
 
     const START: Nanos = Nanos::from_secs(1_000_000);
     const OWNER: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 2);
-    const STRANGER: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 66);
+    const GUESSER: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 66);
 
     fn name(text: &str) -> PortName {
         PortName::new(text).unwrap()
@@ -168,11 +172,11 @@ mod tests {
     fn guesses(login_guard: &mut LoginGuard, port: PortName, seconds: u64) -> usize {
         let checked = (0..seconds * 100).filter(|centis| {
             let now = START.after(Nanos::from_millis(centis * 10));
-            let heard = login_guard.hear(port, STRANGER, now).is_ok();
-            if heard {
-                login_guard.refused(port, STRANGER, now);
+            let is_checked = login_guard.check(port, GUESSER, now).is_ok();
+            if is_checked {
+                login_guard.note_failure(port, GUESSER, now);
             }
-            heard
+            is_checked
         });
         checked.count()
     }
@@ -185,11 +189,11 @@ mod tests {
         assert_eq!(guesses(&mut login_guard, port, 60), 8);
         // Secrets arrive every 10 ms, so each wait begins up to 10 ms after the previous one ended.
         let wait = Err(Denial::BackOff(Nanos::from_millis(3_020)));
-        assert_eq!(login_guard.hear(port, STRANGER, after(60)), wait);
-        assert_eq!(login_guard.hear(port, OWNER, after(60)), Ok(()));
-        assert_eq!(login_guard.hear(name("BRKR02"), STRANGER, after(60)), Ok(()));
+        assert_eq!(login_guard.check(port, GUESSER, after(60)), wait);
+        assert_eq!(login_guard.check(port, OWNER, after(60)), Ok(()));
+        assert_eq!(login_guard.check(name("BRKR02"), GUESSER, after(60)), Ok(()));
         // Port names are case-insensitive.
-        assert_eq!(login_guard.hear(name("brkr01"), STRANGER, after(60)), wait);
+        assert_eq!(login_guard.check(name("brkr01"), GUESSER, after(60)), wait);
         assert!(guesses(&mut LoginGuard::new(None), port, 3_600) < 70);
     }
 
@@ -198,11 +202,11 @@ mod tests {
         let mut login_guard = LoginGuard::new(None);
         let port = name("BRKR01");
         guesses(&mut login_guard, port, 2);
-        login_guard.accepted(port, STRANGER);
+        login_guard.note_success(port, GUESSER);
         assert_eq!(guesses(&mut login_guard, port, 1), 3);
         let later = after(2_000);
-        login_guard.refused(port, STRANGER, later);
-        assert_eq!(login_guard.hear(port, STRANGER, later), Ok(()));
+        login_guard.note_failure(port, GUESSER, later);
+        assert_eq!(login_guard.check(port, GUESSER, later), Ok(()));
     }
 
     #[test]
@@ -211,13 +215,13 @@ mod tests {
         let mut checked = 0;
         for number in 0..10_000 {
             let port = name(&format!("P{number:05}"));
-            if login_guard.hear(port, STRANGER, START).is_ok() {
-                login_guard.refused(port, STRANGER, START);
+            if login_guard.check(port, GUESSER, START).is_ok() {
+                login_guard.note_failure(port, GUESSER, START);
                 checked += 1;
             }
         }
         assert_eq!(checked, 256);
-        assert_eq!(login_guard.hear(name("P00999"), OWNER, START), Ok(()));
-        assert_eq!(login_guard.hear(name("P00999"), STRANGER, after(2)), Ok(()));
+        assert_eq!(login_guard.check(name("P00999"), OWNER, START), Ok(()));
+        assert_eq!(login_guard.check(name("P00999"), GUESSER, after(2)), Ok(()));
     }
 }

@@ -10,7 +10,7 @@ use rialto_runtime::agent::Progress;
 use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::ring;
 
-use super::core::{Core, Day};
+use super::core::{Core, Day, PastDay};
 use super::feed::{FeedFirstGate, FeedRelay};
 use super::merge::{Merge, MergePosition};
 use super::ports::Ports;
@@ -130,7 +130,7 @@ impl<T: Transport> Gateway<T> {
         }
         if let Ok(ports) = Ports::of_ended_day(self.tail.clone(), frame.start, started.session) {
             let day = Day { session: started.session, midnight: started.midnight, open: false };
-            self.core.day_before = Some((day, ports));
+            self.core.day_before = Some(PastDay { day, ports });
         }
     }
 

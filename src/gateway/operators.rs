@@ -14,10 +14,10 @@ const WAITING_MAX: usize = 4_096;
 
 /// Commands of operators that await their result.
 #[derive(Debug, Default)]
-pub(super) struct PendingCommands(VecDeque<Question>);
+pub(super) struct PendingCommands(VecDeque<Pending>);
 
 #[derive(Debug)]
-struct Question {
+struct Pending {
     port: PortId,
     request: u64,
     kind: AnyCommandKind,
@@ -27,25 +27,28 @@ struct Question {
 impl PendingCommands {
     /// Remembers a command from `port`.
     pub(super) fn note(&mut self, port: PortId, lines: &[Line]) {
-        // Programs write the registry all the time, and record it themselves.
-        let kind =
-            AnyCommandKind::from_number(lines[0].0[0]).filter(|&kind| kind != AnyCommandKind::Put);
-        if let (Some(kind), Ok(command), Some(header)) =
-            (kind, AnyCommand::parse(lines), AdminHeader::view(lines))
-        {
-            if self.0.len() == WAITING_MAX {
-                self.0.pop_front();
-            }
-            let (request, subject) = (header.request, command.subject());
-            self.0.push_back(Question { port, request, kind, subject });
+        let Some(kind) = AnyCommandKind::from_number(lines[0].0[0]) else { return };
+        // Programs write the registry all the time, and record that themselves.
+        if kind == AnyCommandKind::Put {
+            return;
         }
+        let Ok(command) = AnyCommand::parse(lines) else { return };
+        let Some(header) = AdminHeader::view(lines) else { return };
+        if self.0.len() == WAITING_MAX {
+            self.0.pop_front();
+        }
+        self.0.push_back(Pending {
+            port,
+            request: header.request,
+            kind,
+            subject: command.subject(),
+        });
     }
 
-    /// Logs the result of a command, if the event in `lines` is that result.
-    pub(super) fn hear(&mut self, port: PortId, name: PortName, lines: &[Line]) {
-        let Ok(event) = LogEvent::parse(lines) else { return };
+    /// Logs the result of a command, if this event of the operator's port is that result.
+    pub(super) fn log_result(&mut self, port: PortId, name: PortName, event: &LogEvent<'_>) {
         let refused = match event {
-            LogEvent::Refused(refused) => Some((refused.request, refused.reason)),
+            LogEvent::Refused(refused) => Some(refused),
             events! {
                 TermStarted DayStarted DayEnded TimePassed SystemMessage VenueLimitsSet
                 StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined
@@ -58,19 +61,20 @@ impl PendingCommands {
                 ActionNoted IssueDefined
             } => None,
         };
-        let Some(request) = refused.map(|refused| refused.0).or_else(|| event.answers()) else {
+        let Some(request) = refused.map(|refused| refused.request).or_else(|| event.answers())
+        else {
             return;
         };
-        let is_it = |asked: &Question| (asked.port, asked.request) == (port, request);
-        let Some(place) = self.0.iter().position(is_it) else { return };
-        let Some(Question { kind, subject, .. }) = self.0.remove(place) else { return };
-        match refused {
+        let is_answered = |pending: &Pending| pending.port == port && pending.request == request;
+        let Some(index) = self.0.iter().position(is_answered) else { return };
+        let Some(Pending { kind, subject, .. }) = self.0.remove(index) else { return };
+        match refused.map(|refused| refused.reason) {
             None => info!(operator = %name, request, command = ?kind, %subject, "command done"),
             // `rialto market day-start` learns the market's zone in this way, and asks again.
-            Some((_, reason)) if reason == Refusal::TimeZone.byte() => {
+            Some(reason) if reason == Refusal::TimeZone.byte() => {
                 info!(operator = %name, request, command = ?kind, "market's time zone sent");
             }
-            Some((_, reason)) => {
+            Some(reason) => {
                 let why = Refusal::from_byte(reason).map_or("refused", Refusal::why);
                 warn!(operator = %name, request, command = ?kind, %subject, why, "command refused");
             }

@@ -1,5 +1,6 @@
 //! Converts events to the packets that sessions get.
 
+use rialto_event_store::LogRecord;
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{LINE_BYTES, Line, Nanos, PortName, RECORD_LINES_MAX};
 use rialto_protocol::wire::{ouch, ouch42, soup, ufo};
@@ -26,6 +27,20 @@ pub(super) struct Sequenced<'a> {
     packet: &'a [u8],
 }
 
+/// The sequence and the time of an event in the log, which its message repeats.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LogStamp {
+    pub(super) sequence: u64,
+    pub(super) time: Nanos,
+}
+
+impl LogStamp {
+    #[inline]
+    pub(super) fn of(record: &LogRecord<'_>) -> Self {
+        Self { sequence: record.sequence, time: record.header.time }
+    }
+}
+
 /// The form in which a session gets an event.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Form<'a> {
@@ -41,11 +56,14 @@ pub(super) enum Form<'a> {
 
 impl Encoder {
     pub(super) fn new() -> Self {
-        let (message, message42) = ([0; ouch::OUT_MAX], [0; ouch42::OUT_MAX]);
-        Self { message, message42, packet: [0; PACKET_BYTES_MAX] }
+        Self {
+            message: [0; ouch::OUT_MAX],
+            message42: [0; ouch42::OUT_MAX],
+            packet: [0; PACKET_BYTES_MAX],
+        }
     }
 
-    /// Builds the packet for an event.
+    /// Builds the packet for an event, whose record is `lines`. Timestamps count from `midnight`.
     ///
     /// An event without an OUCH form becomes an empty message. Sequence numbers are implicit on the
     /// wire, so leaving a message out would shift all later numbers.
@@ -53,11 +71,13 @@ impl Encoder {
     pub(super) fn encode(
         &mut self,
         form: Form<'_>,
-        (lines, (sequence, time)): (&[Line], (u64, Nanos)),
+        lines: &[Line],
         event: &LogEvent<'_>,
+        logged: LogStamp,
         midnight: Nanos,
     ) -> Sequenced<'_> {
-        let timestamp = time.since(midnight).0;
+        let sequence = logged.sequence;
+        let timestamp = logged.time.since(midnight).0;
         let copy_of = if let Form::CopyOf(port) = form { Some(port) } else { None };
         let message = match form {
             Form::Record => Line::bytes(lines),

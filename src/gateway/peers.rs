@@ -1,4 +1,4 @@
-//! Participants that send datagrams (UFO): the slot of each address, and what is to be sent to it.
+//! Participants that send datagrams (UFO): the slot of each address, and its pending datagram.
 //!
 //! All memory is allocated at the start. The caller checks a peer's login.
 
@@ -61,12 +61,12 @@ pub(super) struct Retransmission {
     /// The number after the last of these messages.
     pub(super) end: u32,
     pub(super) limit: RateLimit,
-    /// The messages of all its requests.
+    /// The number of messages in all of the peer's requests so far.
     pub(super) total: u32,
 }
 
 impl Retransmission {
-    fn nothing() -> Self {
+    fn none() -> Self {
         let limit = RateLimit::new(RETRANSMITTED_PER_SECOND_MAX, RETRANSMITTED_BURST_MAX);
         Self { cursor: Cursor::default(), end: 0, limit, total: 0 }
     }
@@ -85,7 +85,7 @@ impl Peers {
             generation: 0,
             packet: PacketBuilder::new(),
             is_unsent: false,
-            retransmission: Retransmission::nothing(),
+            retransmission: Retransmission::none(),
             probe: TailProbe::NONE,
             ended_at: None,
         };
@@ -109,23 +109,27 @@ impl Peers {
         self.by_address.get(&address).copied()
     }
 
-    /// Gives a free slot to an address that has none, and returns the slot and its generation;
-    /// `None` if there is no free slot.
-    pub(super) fn open(&mut self, address: SocketAddrV4) -> Option<(u32, u32)> {
+    /// Gives a free slot to an address that has none, and returns it; `None` if no slot is free.
+    pub(super) fn open(&mut self, address: SocketAddrV4) -> Option<u32> {
+        debug_assert!(self.slot_of(address).is_none(), "an address has one slot");
         let slot = self.free.pop()?;
-        let peer = &mut self.by_slot[slot as usize];
-        peer.address = address;
+        self.by_slot[slot as usize].address = address;
         self.by_address.insert(address, slot);
-        Some((slot, peer.generation))
+        Some(slot)
     }
 
-    /// Frees a slot, and forgets what was not sent.
+    /// How many peers had this slot before.
+    pub(super) fn generation(&self, slot: u32) -> u32 {
+        self.by_slot[slot as usize].generation
+    }
+
+    /// Frees a slot, and drops its unsent messages.
     pub(super) fn release(&mut self, slot: u32) {
         let Some(peer) = self.by_slot.get_mut(slot as usize) else { return };
         self.by_address.remove(&peer.address);
         peer.generation = peer.generation.wrapping_add(1);
         peer.packet.clear();
-        peer.retransmission = Retransmission::nothing();
+        peer.retransmission = Retransmission::none();
         peer.probe = TailProbe::NONE;
         peer.ended_at = None;
         self.free.push(slot);
@@ -160,14 +164,17 @@ impl Peers {
         message: &[u8],
         transport: &mut T,
     ) -> bool {
-        let taken = self.by_slot[slot as usize].packet.push(sequence, message)
-            || (self.send_packet(slot, transport)
-                && self.by_slot[slot as usize].packet.push(sequence, message));
+        let mut is_taken = self.by_slot[slot as usize].packet.push(sequence, message);
+        if !is_taken && self.send_packet(slot, transport) {
+            is_taken = self.by_slot[slot as usize].packet.push(sequence, message);
+        }
+        // Also if the message was not taken: sending the pending datagram resumes the session.
         let peer = &mut self.by_slot[slot as usize];
-        if !std::mem::replace(&mut peer.is_unsent, true) {
+        if !peer.is_unsent {
+            peer.is_unsent = true;
             self.unsent.push_back(slot);
         }
-        taken
+        is_taken
     }
 
     /// Sends the peer's pending datagram, if any; `false` if the transport cannot take it now.
@@ -192,13 +199,14 @@ impl Peers {
     /// take it now, the slot goes to the end of the queue and `None` is returned.
     pub(super) fn send_next<T: Transport>(&mut self, transport: &mut T, now: Nanos) -> Option<u32> {
         let slot = self.unsent.pop_front()?;
-        let sent = self.send_packet(slot, transport);
-        self.by_slot[slot as usize].is_unsent = !sent;
-        if sent {
-            self.by_slot[slot as usize].probe = TailProbe::after(now);
-        } else {
+        if !self.send_packet(slot, transport) {
             self.unsent.push_back(slot);
+            return None;
         }
-        sent.then_some(slot)
+        let peer = &mut self.by_slot[slot as usize];
+        debug_assert!(peer.is_unsent, "the queue holds a slot once");
+        peer.is_unsent = false;
+        peer.probe = TailProbe::after(now);
+        Some(slot)
     }
 }

@@ -1,5 +1,5 @@
-//! What a gateway knows about ports: who may log in, and where the messages of each port's and each
-//! firm's stream are in the event log. All of it is learned from events.
+//! A gateway's table of ports: their secrets and sessions, and where the messages of each port's and
+//! each firm's stream are in the event log. All of it is learned from events.
 
 use std::collections::HashMap;
 use std::mem;
@@ -36,8 +36,22 @@ pub(super) struct Ports {
     firms: Vec<Firm>,
     /// Where resumed streams begin in the log, at the earliest.
     pub(super) day_start: Position,
-    /// The start of the day is its operator's first message, and precedes that port's definition.
-    starter: Option<(PortId, Position)>,
+    day_starter: Option<DayStarter>,
+}
+
+/// The operator's port that started the day, while it is not defined yet. The start of the day is
+/// its first message, and comes before the definitions of all ports.
+#[derive(Clone, Copy, Debug)]
+struct DayStarter {
+    port: PortId,
+    position: Position,
+}
+
+/// A message of a stream, and the position of its event in the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Located {
+    pub(super) sequence: u32,
+    pub(super) position: Position,
 }
 
 /// A firm's stream for drop copies.
@@ -58,6 +72,7 @@ pub(super) struct Port {
     pub(super) firm: FirmId,
     /// The tokens of its orders, if the port speaks OUCH 4.2.
     pub(super) tokens: Option<Box<Tokens>>,
+    /// The keyed hash with which the port's secret is checked.
     pub(super) verifier: [u8; 32],
     /// What happens to the port's open orders `grace_ms` after its session ended.
     pub(super) disconnect: DisconnectPolicy,
@@ -94,8 +109,17 @@ pub(super) struct Stream {
 pub(super) struct Links {
     lane: Lane,
     /// Messages whose record does not hold the distance to the previous message because it is too
-    /// large, each with the previous message's position.
-    jumps: Vec<(u32, Position)>,
+    /// large.
+    jumps: Vec<Jump>,
+}
+
+/// A link that is too long for a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Jump {
+    /// The number of the message from which it leads back.
+    from: u32,
+    /// The position of the message before that.
+    to: Position,
 }
 
 /// Selects the sequence numbers and distances in an event's header that belong to a stream.
@@ -106,12 +130,29 @@ enum Lane {
     Firm,
 }
 
+/// The fields of an event's header for one [`Lane`].
+#[derive(Clone, Copy, Debug)]
+struct LaneFields {
+    /// The number of the port or the firm.
+    owner: u32,
+    sequence: u32,
+    /// Lines back to the stream's previous message; 0 = too many, or there is none.
+    distance: u32,
+}
+
 impl Lane {
-    /// An event's port or firm, its number in that stream, and the distance to the one before.
-    fn of(self, header: &EventHeader) -> (u32, u32, u32) {
+    fn of(self, header: &EventHeader) -> LaneFields {
         match self {
-            Self::Port => (header.port.0, header.port_sequence, header.port_distance),
-            Self::Firm => (header.firm.0.into(), header.firm_sequence, header.firm_distance),
+            Self::Port => LaneFields {
+                owner: header.port.0,
+                sequence: header.port_sequence,
+                distance: header.port_distance,
+            },
+            Self::Firm => LaneFields {
+                owner: header.firm.0.into(),
+                sequence: header.firm_sequence,
+                distance: header.firm_distance,
+            },
         }
     }
 }
@@ -134,13 +175,14 @@ impl Ports {
     }
 
     /// The ports at the end of a day that began in the frame at `day_start`. Every stream ends with
-    /// a system message, so no order is read.
+    /// a system message, so reading the rare events is enough.
     pub(super) fn of_ended_day(
         mut log: Reader,
         day_start: Position,
         session: SessionId,
     ) -> Result<Self, StoreError> {
-        let (mut ports, mut is_within) = (Self { day_start, ..Self::default() }, false);
+        let mut ports = Self { day_start, ..Self::default() };
+        let mut is_within = false;
         log.seek(day_start)?;
         log.read_rare(log.committed(), &mut |LogRecord { lines, position, .. }| {
             match LogEvent::parse(lines) {
@@ -158,24 +200,33 @@ impl Ports {
                     TickTableDefined InstrumentNamed ActionNoted IssueDefined
                 }) | Err(_) => {}
             }
-            let Some(header) = EventHeader::view(lines).filter(|_| is_within) else { return };
-            let up_to = |lane, sequence| Stream::resume(lane, StreamEnd { sequence, position });
-            if let Some(port) = ports.get_mut(header.port).filter(|_| header.port_sequence != 0) {
-                port.stream = up_to(Lane::Port, header.port_sequence);
-            }
-            if header.firm_sequence != 0 {
-                ports.firm_mut(header.firm).stream = up_to(Lane::Firm, header.firm_sequence);
+            if is_within && let Some(header) = EventHeader::view(lines) {
+                ports.end_streams_at(header, position);
             }
         })?;
         ports.recall_tokens(&mut log)?;
         Ok(ports)
     }
 
+    /// Makes an event the last message of its streams, whose earlier messages are not known.
+    fn end_streams_at(&mut self, header: &EventHeader, position: Position) {
+        if header.port_sequence != 0
+            && let Some(port) = self.get_mut(header.port)
+        {
+            let end = StreamEnd { sequence: header.port_sequence, position };
+            port.stream = Stream::resume(Lane::Port, end);
+        }
+        if header.firm_sequence != 0 {
+            let end = StreamEnd { sequence: header.firm_sequence, position };
+            self.firm_mut(header.firm).stream = Stream::resume(Lane::Firm, end);
+        }
+    }
+
     /// Reads the tokens of resumed ports from their streams.
     pub(super) fn recall_tokens(&mut self, history: &mut Reader) -> Result<(), StoreError> {
         for Port { tokens, stream, .. } in &mut self.by_number {
             let Some(tokens) = tokens else { continue };
-            read_all((stream, self.day_start), history, |message| {
+            read_all(stream, self.day_start, history, |message| {
                 if let Ok(event) = LogEvent::parse(message.lines()) {
                     tokens.learn(&event);
                 }
@@ -193,7 +244,8 @@ impl Ports {
         if index < self.by_number.len() {
             let known = &mut self.by_number[index];
             known.verifier = event.verifier;
-            (known.disconnect, known.grace_ms) = (disconnect, event.grace_ms);
+            known.disconnect = disconnect;
+            known.grace_ms = event.grace_ms;
             return;
         }
         debug_assert_eq!(
@@ -207,8 +259,8 @@ impl Ports {
             firm.copies.push(event.port);
         }
         let mut stream = Stream::of(Lane::Port);
-        if let Some((_, position)) = self.starter.take_if(|(port, _)| *port == event.port) {
-            stream.note(1, position, 0);
+        if let Some(starter) = self.day_starter.take_if(|starter| starter.port == event.port) {
+            stream.note(1, starter.position, 0);
         }
         self.by_number.push(Port {
             id: event.port,
@@ -250,8 +302,12 @@ impl Ports {
             stream: mem::replace(&mut firm.stream, Stream::of(Lane::Firm)),
             copies: Vec::new(),
         });
-        let (by_number, firms) = (ports.collect(), firms.collect());
-        Self { by_number, firms, day_start: self.day_start, ..Self::default() }
+        Self {
+            by_number: ports.collect(),
+            firms: firms.collect(),
+            day_start: self.day_start,
+            ..Self::default()
+        }
     }
 
     /// Remembers the event's position in its streams, and what it says about a token.
@@ -265,7 +321,7 @@ impl Ports {
                 tokens.learn(event);
             }
         } else if header.port_sequence == 1 {
-            self.starter = Some((header.port, position));
+            self.day_starter = Some(DayStarter { port: header.port, position });
         }
         if header.firm_sequence != 0 {
             let stream = &mut self.firm_mut(header.firm).stream;
@@ -313,14 +369,14 @@ impl Ports {
         self.firm_mut(firm).stream.prepare();
     }
 
-    /// The form in which the session of port `reader` gets an event of port `of`.
+    /// The form in which the session of port `reader` gets an event of port `owner`.
     #[inline]
-    pub(super) fn form_for(&self, reader: PortId, of: PortId) -> Form<'_> {
+    pub(super) fn form_for(&self, reader: PortId, owner: PortId) -> Form<'_> {
         let Some(port) = self.get(reader) else { return Form::Message };
         match (port.kind, &port.tokens) {
             (PortKind::Admin, _) => Form::Record,
             (PortKind::DropCopy, _) => {
-                Form::CopyOf(self.get(of).map_or(PortName::BLANK, |port| port.name))
+                Form::CopyOf(self.get(owner).map_or(PortName::BLANK, |port| port.name))
             }
             (PortKind::OrderEntry, Some(tokens)) => Form::Message42(tokens),
             (PortKind::OrderEntry, None) => Form::Message,
@@ -365,7 +421,7 @@ impl Stream {
     fn note(&mut self, sequence: u32, position: Position, distance: u32) {
         debug_assert_eq!(sequence, self.last_sequence + 1, "the engine numbers without gaps");
         if distance == 0 && sequence > 1 {
-            self.links.jumps.push((sequence, self.last_position));
+            self.links.jumps.push(Jump { from: sequence, to: self.last_position });
         }
         self.last_sequence = sequence;
         self.last_position = position;
@@ -379,24 +435,28 @@ impl Stream {
         self.last_sequence
     }
 
-    /// Number and position of the first message at or after `sequence` whose position is known. A
-    /// replay walks back from there. `None` if there is no message `sequence` yet.
-    pub(super) fn anchor(&self, sequence: u32) -> Option<(u32, Position)> {
+    /// The first message at or after `sequence` whose position is known. A replay walks back from
+    /// there. `None` if there is no message `sequence` yet.
+    pub(super) fn anchor(&self, sequence: u32) -> Option<Located> {
         if sequence == 0 || sequence > self.last_sequence {
             return None;
         }
-        let checkpoints = (1..).map(|nth| nth * CHECKPOINT_INTERVAL).zip(&self.checkpoints);
-        let first = sequence.div_ceil(CHECKPOINT_INTERVAL) as usize - 1;
-        let known = checkpoints.skip(first).find(|&(_, &position)| position != UNKNOWN);
-        Some(known.map_or((self.last_sequence, self.last_position), |(nth, &at)| (nth, at)))
+        let first = sequence.div_ceil(CHECKPOINT_INTERVAL);
+        let later = self.checkpoints.iter().skip(first as usize - 1);
+        for (nth, &position) in (first..).zip(later) {
+            if position != UNKNOWN {
+                return Some(Located { sequence: nth * CHECKPOINT_INTERVAL, position });
+            }
+        }
+        Some(Located { sequence: self.last_sequence, position: self.last_position })
     }
 
     /// Remembers the checkpoints and links that a walk has found, so that the next one is shorter.
-    pub(super) fn learn(&mut self, passed: impl IntoIterator<Item = (u32, Position)>, by: &Links) {
-        for (sequence, position) in passed {
+    pub(super) fn learn(&mut self, checkpoints: impl IntoIterator<Item = Located>, links: &Links) {
+        for Located { sequence, position } in checkpoints {
             self.checkpoints[(sequence / CHECKPOINT_INTERVAL) as usize - 1] = position;
         }
-        for jump in &by.jumps {
+        for jump in &links.jumps {
             if !self.links.jumps.contains(jump) {
                 self.links.jumps.push(*jump);
             }
@@ -408,35 +468,44 @@ impl Links {
     /// The position of the message before the one with this header and position. `None` if they are
     /// more than 256 GiB apart, and both from before the gateway's start.
     pub(super) fn before(&self, header: &EventHeader, position: Position) -> Option<Position> {
-        match self.lane.of(header) {
-            (_, sequence, 0) => self.jumps.iter().find(|it| it.0 == sequence).map(|it| it.1),
-            (.., lines) => Some(Position(position.0 - u64::from(lines) * LINE_BYTES as u64)),
+        let LaneFields { sequence, distance, .. } = self.lane.of(header);
+        if distance == 0 {
+            return self.jumps.iter().find(|jump| jump.from == sequence).map(|jump| jump.to);
         }
+        Some(Position(position.0 - u64::from(distance) * LINE_BYTES as u64))
     }
 
-    /// Reads the next frame of `log` in search of the message that [`Links::before`] does not know.
+    /// Reads the next frame of `log` in search of the message that [`Links::before`] does not know
+    /// for this header and position.
     pub(super) fn search(
         &mut self,
-        (header, position): (&EventHeader, Position),
+        header: &EventHeader,
+        position: Position,
         log: &mut Reader,
     ) -> Result<(), StoreError> {
-        let (owner, sequence, _) = self.lane.of(header);
+        let later = self.lane.of(header);
         let frame = log.next_frame()?.filter(|frame| frame.header.start < position);
-        let records = frame.ok_or(StoreError::NoRecord { position })?.records();
+        let frame = frame.ok_or(StoreError::NoRecord { position })?;
         let mut found = None;
-        for record in records.map_while(Result::ok) {
+        for record in frame.records().map_while(Result::ok) {
             // The day's first frame may begin with messages of the day before.
-            found.take_if(|_| record.lines[0].0[0] == DayStarted::KIND);
-            let place = EventHeader::view(record.lines).map(|other| self.lane.of(other));
-            if place.is_some_and(|it| (it.0, it.1) == (owner, sequence - 1)) {
-                found = Some((sequence, record.position));
+            if record.lines[0].0[0] == DayStarted::KIND {
+                found = None;
+            }
+            let Some(other) = EventHeader::view(record.lines) else { continue };
+            let other = self.lane.of(other);
+            if other.owner == later.owner && other.sequence == later.sequence - 1 {
+                found = Some(record.position);
             }
         }
-        self.jumps.extend(found);
+        if let Some(to) = found {
+            self.jumps.push(Jump { from: later.sequence, to });
+        }
         Ok(())
     }
 }
 
+/// The index of a port in the table; ports are numbered from 1.
 fn index(port: PortId) -> usize {
     (port.0 as usize).saturating_sub(1)
 }
@@ -450,11 +519,17 @@ mod tests {
 
     use super::*;
 
+    /// A message of a stream in which each takes one line.
+    fn located(sequence: u32) -> Located {
+        Located { sequence, position: Position(u64::from(sequence) * 64) }
+    }
+
     #[test]
     fn a_resumed_stream_finds_messages_that_are_too_far_apart_for_a_link() {
         let directory = tempfile::tempdir().unwrap();
         let options = Options::new(LogKind::Events, 1 << 20);
-        let (mut log, mut own) = (Writer::open(directory.path(), options).unwrap().0, Vec::new());
+        let mut log = Writer::open(directory.path(), options).unwrap().0;
+        let mut own = Vec::new();
         // Thirty ports take turns, and no message has a distance.
         for index in 0..120_u32 {
             let (port, port_sequence) = (PortId(index % 30 + 1), index / 30 + 1);
@@ -469,8 +544,10 @@ mod tests {
         }
         let mut stream = Stream::resume(Lane::Port, StreamEnd { sequence: 4, position: own[3] });
         let mut found = Vec::new();
-        read_all((&mut stream, Position::FIRST), &mut log.reader(), |it| found.push(it.stamp.0))
-            .unwrap();
+        read_all(&mut stream, Position::FIRST, &mut log.reader(), |it| {
+            found.push(it.stamp.sequence);
+        })
+        .unwrap();
         assert_eq!(found, [20, 50, 80, 110]);
     }
 
@@ -480,11 +557,11 @@ mod tests {
         for sequence in 1..=10_000 {
             stream.note(sequence, Position(u64::from(sequence) * 64), 1);
         }
-        assert_eq!(stream.anchor(1), Some((4096, Position(4096 * 64))));
-        assert_eq!(stream.anchor(4096), Some((4096, Position(4096 * 64))));
-        assert_eq!(stream.anchor(4097), Some((8192, Position(8192 * 64))));
-        assert_eq!(stream.anchor(8193), Some((10_000, Position(10_000 * 64))));
-        assert_eq!(stream.anchor(10_000), Some((10_000, Position(10_000 * 64))));
+        assert_eq!(stream.anchor(1), Some(located(4096)));
+        assert_eq!(stream.anchor(4096), Some(located(4096)));
+        assert_eq!(stream.anchor(4097), Some(located(8192)));
+        assert_eq!(stream.anchor(8193), Some(located(10_000)));
+        assert_eq!(stream.anchor(10_000), Some(located(10_000)));
         assert_eq!(stream.anchor(10_001), None);
         assert_eq!(stream.anchor(0), None);
     }
@@ -494,15 +571,15 @@ mod tests {
         let at = |sequence: u32| Position(u64::from(sequence) * 64);
         let end = StreamEnd { sequence: 10_000, position: at(10_000) };
         let mut stream = Stream::resume(Lane::Port, end);
-        assert_eq!(stream.anchor(1), Some((10_000, at(10_000))));
+        assert_eq!(stream.anchor(1), Some(located(10_000)));
         for sequence in 10_001..=12_288 {
             stream.note(sequence, at(sequence), 1);
         }
-        assert_eq!(stream.anchor(1), Some((12_288, at(12_288))));
-        stream.learn([(8192, at(8192))], &Links::default());
-        assert_eq!(stream.anchor(1), Some((8192, at(8192))));
-        assert_eq!(stream.anchor(8193), Some((12_288, at(12_288))));
-        stream.learn([(4096, at(4096))], &Links::default());
-        assert_eq!(stream.anchor(1), Some((4096, at(4096))));
+        assert_eq!(stream.anchor(1), Some(located(12_288)));
+        stream.learn([located(8192)], &Links::default());
+        assert_eq!(stream.anchor(1), Some(located(8192)));
+        assert_eq!(stream.anchor(8193), Some(located(12_288)));
+        stream.learn([located(4096)], &Links::default());
+        assert_eq!(stream.anchor(1), Some(located(4096)));
     }
 }

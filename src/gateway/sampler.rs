@@ -11,9 +11,9 @@ use rialto_runtime::sys::tcp::TcpInfo;
 use super::core::Core;
 use super::link::Link;
 
-/// The time for each slot. A sample of a kernel socket takes three system calls.
+/// The time between the samples of two slots. A sample of a kernel socket takes three system calls.
 const SLOT_TIME: Nanos = Nanos::from_micros(500);
-/// Slots of one idle duty cycle, after the thread has slept.
+/// Most slots sampled in one idle duty cycle, to catch up after the thread has slept.
 const SLOTS_MAX: u64 = 32;
 /// Duty cycles with work that a due sample lets pass, so that a single order never waits for it.
 const BUSY_CYCLES: u32 = 8;
@@ -34,7 +34,7 @@ struct Sample {
 pub struct Samples(Arc<Mutex<Vec<Sample>>>);
 
 impl Samples {
-    /// `None` while the gateway replaces them.
+    /// One row for each connection; `None` while the gateway replaces them.
     #[must_use]
     pub fn rows(&self) -> Option<Vec<ConnectionRow>> {
         let samples = self.0.try_lock().ok()?.clone();
@@ -51,12 +51,14 @@ impl Samples {
     }
 }
 
+/// Walks over a gateway's slots, a few at a time.
 #[derive(Debug)]
 pub(super) struct Sampler {
     shared: Samples,
+    /// The samples of the unfinished pass.
     pass: Vec<Sample>,
     next_slot: u32,
-    /// Since the sample fell due.
+    /// Duty cycles with work since the next sample fell due.
     busy_cycles: u32,
     pub(super) due_at: Nanos,
 }
@@ -64,11 +66,12 @@ pub(super) struct Sampler {
 impl Sampler {
     /// Without `shared` it is never due.
     pub(super) fn new(shared: Option<Samples>) -> Self {
-        let due_at = shared.as_ref().map_or(Nanos::MAX, |_| Nanos::ZERO);
+        let due_at = if shared.is_some() { Nanos::ZERO } else { Nanos::MAX };
         let shared = shared.unwrap_or_default();
         Self { shared, pass: Vec::new(), next_slot: 0, busy_cycles: 0, due_at }
     }
 
+    /// Takes the samples that are due, and publishes the pass if it is complete.
     #[cold]
     pub(super) fn step(&mut self, core: &mut Core, transport: &mut impl Transport, is_idle: bool) {
         if !is_idle && self.busy_cycles < BUSY_CYCLES {
@@ -87,23 +90,26 @@ impl Sampler {
         {
             std::mem::swap(&mut *shared, &mut self.pass);
             self.pass.clear();
-            (self.next_slot, self.due_at) = (0, core.now.after(PAUSE));
+            self.next_slot = 0;
+            self.due_at = core.now.after(PAUSE);
         }
     }
 }
 
 fn sample(core: &mut Core, slot: u32, transport: &mut impl Transport) -> Option<Sample> {
     let connection = core.connections.get(slot as usize)?.as_ref()?;
-    let (is_tcp, info) = match connection.link {
-        Link::Tcp(id) => (true, transport.tcp_info(id)?),
-        Link::Udp(..) => (
-            false,
-            TcpInfo {
-                retransmissions: core.peers.retransmission(slot)?.total,
-                ..TcpInfo::default()
-            },
-        ),
+    let info = match connection.link {
+        Link::Tcp(id) => transport.tcp_info(id)?,
+        Link::Udp { .. } => {
+            let retransmissions = core.peers.retransmission(slot)?.total;
+            TcpInfo { retransmissions, ..TcpInfo::default() }
+        }
     };
-    let (port, peer) = (connection.port_name(&core.ports), connection.peer);
-    Some(Sample { port, peer, is_tcp, throttled: connection.throttled, info })
+    Some(Sample {
+        port: connection.port_name(&core.ports),
+        peer: connection.peer,
+        is_tcp: connection.link.is_tcp(),
+        throttled: connection.throttled,
+        info,
+    })
 }

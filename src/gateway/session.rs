@@ -115,7 +115,7 @@ pub enum Violation {
     ReadOnly,
 }
 
-/// What to do about silence on a connection.
+/// The action that is due because of silence on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Due {
     /// Send [`soup::SERVER_HEARTBEAT`].
@@ -143,7 +143,8 @@ impl Session {
     /// [`Violation`], after which the connection must be closed.
     #[inline]
     pub fn receive<'a>(&mut self, now: Nanos, bytes: &'a [u8]) -> Result<Received<'a>, Violation> {
-        let (mut consumed, mut packets) = (0, 0);
+        let mut consumed = 0;
+        let mut packets = 0;
         while matches!(self.state, State::AwaitingLogin | State::Established) {
             let Some((packet, size)) = soup::parse(&bytes[consumed..], PACKET_LENGTH_MAX)? else {
                 break;
@@ -154,14 +155,15 @@ impl Session {
                 Packet::ClientHeartbeat => self.note_heartbeat(now),
                 _ => self.note_received(now),
             }
-            if let Some(request) = self.take(packet, now)? {
+            if let Some(request) = self.request_in(packet, now)? {
                 return Ok(Received { consumed, packets, request: Some(request) });
             }
         }
         Ok(Received { consumed, packets, request: None })
     }
 
-    fn take<'a>(
+    /// Checks that a packet may come now, and returns its request, if it has one.
+    fn request_in<'a>(
         &mut self,
         packet: Packet<'a>,
         now: Nanos,
@@ -170,7 +172,8 @@ impl Session {
         match packet {
             Packet::LoginRequest(_) if established => Err(Violation::SecondLogin),
             Packet::LoginRequest(mut login) => {
-                (self.state, self.last_sent) = (State::LoginPending, now);
+                self.state = State::LoginPending;
+                self.last_sent = now;
                 self.asked_timeout = asked_timeout(login.heartbeat_timeout_ms);
                 login.name = login.name.upper();
                 login.secret.make_ascii_uppercase();
@@ -231,7 +234,7 @@ impl Session {
         self.last_sent = now;
     }
 
-    /// What silence requires now, if anything.
+    /// The action that silence requires now, if any.
     #[must_use]
     pub fn due(&self, now: Nanos) -> Option<Due> {
         if now < self.due_at() {

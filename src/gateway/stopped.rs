@@ -21,9 +21,11 @@ use super::session::PACKET_LENGTH_MAX;
 /// Why the session of a stopped firm is ended.
 pub(super) const TOO_MANY_REQUESTS: &str =
     "the firm is stopped and has sent too many requests; unread requests are dropped";
+/// Why a connection with a held login is closed when the stop ends.
 const SENT_WHILE_STOPPED: &str =
     "requests followed the login while the firm was stopped, and are dropped; log in again";
 
+/// The stopped firms, each with its token buckets.
 #[derive(Debug, Default)]
 pub(super) struct StoppedFirms(BTreeMap<FirmId, Buckets>);
 
@@ -31,7 +33,8 @@ pub(super) struct StoppedFirms(BTreeMap<FirmId, Buckets>);
 struct Buckets {
     /// Logins, and all messages but Account Queries.
     requests: RateLimit,
-    /// Apart, so that a flood of orders does not keep the firm from learning their state.
+    /// Account Queries have their own bucket, so that the firm can learn the state of its orders
+    /// even after a flood of them.
     queries: RateLimit,
 }
 
@@ -64,6 +67,7 @@ impl StoppedFirms {
             .is_some_and(|it| !it.requests.has_room(now) || !it.queries.has_room(now))
     }
 
+    /// Counts a login of the port as one of its firm's requests.
     pub(super) fn count_login(&mut self, port: PortId, ports: &Ports, now: Nanos) {
         if let Some(buckets) = self.buckets(port, ports) {
             buckets.requests.take(now);
@@ -75,21 +79,24 @@ impl StoppedFirms {
         if self.0.is_empty() {
             return None;
         }
-        self.0.get_mut(&ports.get(port).filter(|port| port.kind == PortKind::OrderEntry)?.firm)
+        let port = ports.get(port).filter(|port| port.kind == PortKind::OrderEntry)?;
+        self.0.get_mut(&port.firm)
     }
 }
 
 impl Core {
+    /// Notes whether a firm is stopped.
     pub(super) fn define_firm<T: Transport>(&mut self, event: &FirmDefined, transport: &mut T) {
         if event.is_stopped() {
             self.stopped.insert(event.firm);
         } else if self.stopped.0.remove(&event.firm).is_some() {
-            self.drop_requests_behind_logins(event.firm, transport);
+            self.drop_requests_after_held_logins(event.firm, transport);
         }
     }
 
-    /// Closes the firm's connections on which requests wait behind a login that is held.
-    fn drop_requests_behind_logins<T: Transport>(&mut self, firm: FirmId, transport: &mut T) {
+    /// Closes the firm's connections on which requests wait after a login that is held. They were
+    /// sent during the stop, and must not be accepted after it.
+    fn drop_requests_after_held_logins<T: Transport>(&mut self, firm: FirmId, transport: &mut T) {
         for slot in self.slots() {
             if let Some(ClientConnection {
                 login: LoginState::Held { login, .. },

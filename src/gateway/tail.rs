@@ -1,4 +1,5 @@
-//! Reads the event log: updates the gateway's state, and sends each session the events of its port.
+//! An answer's way out: reads the event log, updates the gateway's state, and sends each session
+//! the events of its port.
 //!
 //! The log is the only buffer. A session whose connection has no room is suspended, and reads the
 //! missed messages from the log once there is room. A session that has caught up gets messages as
@@ -8,7 +9,7 @@ use rialto_event_store::{Frame, LogRecord};
 use rialto_net::Transport;
 use rialto_protocol::events;
 use rialto_protocol::types::event::{
-    CancelRejected, DayStarted, EventHeader, LogEvent, PortWentUp, Rejected,
+    CancelRejected, DayStarted, EventHeader, LogEvent, PortWentDown, PortWentUp, Rejected,
 };
 use rialto_protocol::types::{
     DownReason, Epoch, Nanos, PortId, PortKind, PortName, Rules, SessionId,
@@ -17,117 +18,107 @@ use rialto_runtime::log::tracing::field::display;
 use rialto_runtime::log::{debug, info};
 
 use super::arrivals::Item;
-use super::connection::{ClientConnection, LoginState};
-use super::core::{Core, Day};
-use super::intake::shard_and_slot;
-use super::link::Link;
+use super::connection::{LoginState, shard_in};
+use super::core::{Core, Day, PastDay};
+use super::logins::first_to_send;
+use super::outbound::LogStamp;
 use super::refusal::Refusal;
 
-/// How long a peer over UDP hears that its stream is complete, before its session is closed.
+/// How long a peer over UDP is told that its stream is complete, before its session is closed.
 const END_TIME: Nanos = Nanos::from_secs(15);
 
 impl Core {
-    pub(super) fn on_frame<T: Transport>(
-        &mut self,
-        frame: &Frame<'_>,
-        transport: &mut T,
-        now: Nanos,
-    ) {
+    /// Handles the events of a frame: updates the gateway's state, and sends them to their sessions.
+    pub(super) fn on_frame<T: Transport>(&mut self, frame: &Frame<'_>, transport: &mut T) {
         for record in frame.records().map_while(Result::ok) {
             // Every event can be parsed, because the engine that wrote the log is not newer than
             // this program.
             let Ok(event) = LogEvent::parse(record.lines) else { continue };
-            self.awaits_day &= !matches!(event, LogEvent::DayStarted(_));
-            if self.awaits_day {
+            if self.awaits_day && !matches!(event, LogEvent::DayStarted(_)) {
                 continue;
             }
-            self.learn(&event, transport, now);
+            // The state changes first: an event may define the port, or start the day, to whose
+            // stream it belongs.
+            self.apply_event(&event, transport);
             let Some(header) = EventHeader::view(record.lines) else { continue };
             self.ports.note(header, &event, record.position);
-            let of = header.port;
-            if header.port_sequence != 0
-                && let Some(port) = self.ports.get(of)
-            {
-                if port.kind == PortKind::Admin {
-                    self.pending_commands.hear(of, port.name, record.lines);
-                }
-                if port.slot.is_some() {
-                    self.send_live(of, of, &record, &event, transport, now);
-                }
+            self.deliver(header, &record, &event, transport);
+        }
+    }
+
+    /// Sends an event to the session of its port, and to the drop copies of its firm.
+    #[inline]
+    fn deliver<T: Transport>(
+        &mut self,
+        header: &EventHeader,
+        record: &LogRecord<'_>,
+        event: &LogEvent<'_>,
+        transport: &mut T,
+    ) {
+        let owner = header.port;
+        // Sequence 0 means that the event is no part of that stream.
+        if header.port_sequence != 0
+            && let Some(port) = self.ports.get(owner)
+        {
+            if port.kind == PortKind::Admin {
+                self.pending_commands.log_result(owner, port.name, event);
             }
-            if header.firm_sequence != 0 {
-                for copy in 0..self.ports.copies_of(header.firm).len() {
-                    let reader = self.ports.copies_of(header.firm)[copy];
-                    self.send_live(reader, of, &record, &event, transport, now);
-                }
+            if port.slot.is_some() {
+                self.send_live(owner, owner, record, event, transport);
+            }
+        }
+        if header.firm_sequence != 0 {
+            for index in 0..self.ports.copies_of(header.firm).len() {
+                let drop_copy = self.ports.copies_of(header.firm)[index];
+                self.send_live(drop_copy, owner, record, event, transport);
             }
         }
     }
 
-    fn learn<T: Transport>(&mut self, event: &LogEvent<'_>, transport: &mut T, now: Nanos) {
+    /// Sends an event of port `owner` to the session of port `reader`, if that session has caught
+    /// up.
+    fn send_live<T: Transport>(
+        &mut self,
+        reader: PortId,
+        owner: PortId,
+        record: &LogRecord<'_>,
+        event: &LogEvent<'_>,
+        transport: &mut T,
+    ) {
+        let Some(slot) = self.ports.get(reader).and_then(|port| port.slot) else { return };
+        let Some(connection) = &mut self.connections[slot as usize] else { return };
+        if !connection.cursor.is_live {
+            return;
+        }
+        let midnight = self.day.map_or(Nanos::ZERO, |day| day.midnight);
+        let form = self.ports.form_for(reader, owner);
+        let packet = self.encoder.encode(form, record.lines, event, LogStamp::of(record), midnight);
+        if connection.link.send(connection.cursor.next, &packet, &mut self.peers, transport) {
+            connection.cursor.next += 1;
+            connection.session.note_sent(self.now);
+            self.counters.messages_out += 1;
+        } else {
+            self.park(slot);
+        }
+    }
+
+    /// Updates the gateway's state for an event.
+    fn apply_event<T: Transport>(&mut self, event: &LogEvent<'_>, transport: &mut T) {
         match event {
-            LogEvent::TermStarted(started) => {
-                self.leadership.note_term(started.term);
-            }
-            LogEvent::DayStarted(started) => {
-                let (session, midnight) = (started.session, started.midnight);
-                let before = self.day.replace(Day { session, midnight, open: true });
-                for slot in self.slots() {
-                    self.begin_end(slot, transport);
-                    self.end_at_once(slot, transport);
-                }
-                let ended = before.zip(Some(self.ports.start_day()));
-                self.day_before =
-                    ended.or(self.day_before.take()).filter(|_| !follows_loss(started));
-            }
-            LogEvent::DayEnded(_) => {
-                if let Some(day) = &mut self.day {
-                    day.open = false;
-                }
-                if self.config.serves != PortKind::Admin {
-                    for slot in self.slots() {
-                        self.begin_end(slot, transport);
-                    }
-                }
-            }
-            LogEvent::VersionActivated(active) => {
-                self.market.rules = Rules::of(active.version);
-            }
+            LogEvent::TermStarted(started) => self.leadership.note_term(started.term),
+            LogEvent::DayStarted(started) => self.on_day_started(started, transport),
+            LogEvent::DayEnded(_) => self.on_day_ended(transport),
+            LogEvent::VersionActivated(active) => self.market.rules = Rules::of(active.version),
             LogEvent::FirmDefined(firm) => self.define_firm(firm, transport),
-            LogEvent::Rejected(Rejected { header, .. })
-            | LogEvent::CancelRejected(CancelRejected { header, .. }) => {
-                if let Some((rejects, _)) =
-                    self.rejects.as_mut().filter(|_| self.leadership.serves())
-                    && let Some(port) = self.ports.get(header.port)
-                {
-                    rejects.note(port.name, now);
-                }
-            }
             LogEvent::PortDefined(defined) => self.ports.define(defined),
             LogEvent::InstrumentDefined(defined) => {
                 self.market.price_decimals.insert(defined.symbol, defined.price_decimals);
             }
-            LogEvent::PortWentUp(up) => self.port_went_up(up, transport, now),
-            LogEvent::PortWentDown(down) => {
-                let Some(port) = self.ports.get_mut(down.header.port) else { return };
-                if port.epoch != down.epoch {
-                    return;
-                }
-                port.epoch = Epoch::NONE;
-                if down.reason == DownReason::EndOfSession.byte() {
-                    if let Some(slot) = port.slot {
-                        self.begin_end(slot, transport);
-                    }
-                    return;
-                }
-                let Some(slot) = port.slot.take() else { return };
-                if let Some(connection) = self.take_connection(slot) {
-                    debug!(
-                        peer = %connection.peer, reason = down.reason,
-                        "session ended by the engine"
-                    );
-                    connection.link.close(transport);
-                }
+            LogEvent::PortWentUp(up) => self.on_port_up(up, transport),
+            LogEvent::PortWentDown(down) => self.on_port_down(down, transport),
+            LogEvent::Rejected(Rejected { header, .. })
+            | LogEvent::CancelRejected(CancelRejected { header, .. }) => {
+                self.count_reject(header.port);
             }
             events! {
                 TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed CurrencyDefined
@@ -141,63 +132,122 @@ impl Core {
         }
     }
 
-    fn port_went_up<T: Transport>(&mut self, up: &PortWentUp, transport: &mut T, now: Nanos) {
-        let Some(port) = self.ports.get_mut(up.header.port) else { return };
+    /// Counts a reject, unless it is one of the past that is read before the gateway serves.
+    fn count_reject(&mut self, port: PortId) {
+        if let Some(rejects) = &mut self.rejects
+            && self.leadership.serves()
+            && let Some(port) = self.ports.get(port)
+        {
+            rejects.counts.note(port.name, self.now);
+        }
+    }
+
+    /// Ends all sessions, because sequence numbers start again with the day.
+    fn on_day_started<T: Transport>(&mut self, started: &DayStarted, transport: &mut T) {
+        self.awaits_day = false;
+        let day = Day { session: started.session, midnight: started.midnight, open: true };
+        let previous = self.day.replace(day);
+        for slot in self.slots() {
+            self.begin_end(slot, transport);
+            self.end_at_once(slot, transport);
+        }
+        let ports = self.ports.start_day();
+        if follows_loss(started) {
+            self.day_before = None;
+        } else if let Some(day) = previous {
+            self.day_before = Some(PastDay { day, ports });
+        }
+    }
+
+    /// Begins to end the sessions of brokers. Operators stay logged in.
+    fn on_day_ended<T: Transport>(&mut self, transport: &mut T) {
+        if let Some(day) = &mut self.day {
+            day.open = false;
+        }
+        if self.config.serves != PortKind::Admin {
+            for slot in self.slots() {
+                self.begin_end(slot, transport);
+            }
+        }
+    }
+
+    /// Notes that a port's session has started, and accepts the login if it is this gateway's.
+    fn on_port_up<T: Transport>(&mut self, up: &PortWentUp, transport: &mut T) {
+        let id = up.header.port;
+        let is_own = shard_in(up.connection) == self.config.shard;
+        let Some(port) = self.ports.get_mut(id) else { return };
         port.epoch = up.epoch;
-        port.up_at = now;
-        let (shard, slot) = shard_and_slot(up.connection);
-        port.is_elsewhere = shard != self.config.shard && self.leadership.serves();
-        self.ports.prepare_streams_of(up.header.port);
-        if shard != self.config.shard {
+        port.up_at = self.now;
+        port.is_elsewhere = !is_own && self.leadership.serves();
+        self.ports.prepare_streams_of(id);
+        if !is_own {
             return;
         }
-        let expected = self.slot_of_token(up.connection);
-        let expected = expected.and_then(|slot| self.connections[slot as usize].as_mut());
-        let Some((connection, sequence)) = expected.and_then(|connection| match connection.login {
-            LoginState::Sequencing { port, sequence } if port == up.header.port => {
-                Some((connection, sequence))
+
+        if let Some(slot) = self.slot_of_token(up.connection)
+            && let Some(connection) = &mut self.connections[slot as usize]
+            && let LoginState::Sequencing { port: awaited, sequence } = connection.login
+            && awaited == id
+            && let Some(stream) = self.ports.stream_mut(id)
+        {
+            let next = first_to_send(sequence, up.next_sequence);
+            connection.login = LoginState::Up { port: id, epoch: up.epoch };
+            connection.cursor.start(next, stream);
+            if let Some(port) = self.ports.get_mut(id) {
+                port.slot = Some(slot);
             }
-            _ => None,
-        }) else {
+            self.accept_login(slot, id, next, transport);
+        } else if self.leadership.serves() {
             // The participant disconnected while its login was being written to the log.
-            if self.leadership.serves() {
-                let (port, epoch, reason) = (up.header.port, up.epoch, DownReason::Lost);
-                self.arrivals.push_departure(Item::Departure { port, epoch, reason }, now);
-            }
+            let departure = Item::Departure { port: id, epoch: up.epoch, reason: DownReason::Lost };
+            self.arrivals.push_departure(departure, self.now);
+        }
+    }
+
+    /// Notes that a port's session has ended, and ends its connection if this gateway has it.
+    fn on_port_down<T: Transport>(&mut self, down: &PortWentDown, transport: &mut T) {
+        let Some(port) = self.ports.get_mut(down.header.port) else { return };
+        if port.epoch != down.epoch {
             return;
-        };
-        let next = match u32::try_from(sequence) {
-            Ok(0) | Err(_) => up.next_sequence,
-            Ok(asked) => asked,
-        };
-        connection.login = LoginState::Up { port: up.header.port, epoch: up.epoch };
-        let Some(port) = self.ports.get(up.header.port) else { return };
-        connection.cursor.start(next, self.ports.stream_of(port));
-        let Some(port) = self.ports.get_mut(up.header.port) else { return };
-        port.slot = Some(slot);
-        self.welcome(slot, up.header.port, next, transport, now);
+        }
+        port.epoch = Epoch::NONE;
+        let Some(slot) = port.slot else { return };
+        if down.reason == DownReason::EndOfSession.byte() {
+            // The session keeps the port until it has the rest of its stream.
+            return self.begin_end(slot, transport);
+        }
+        port.slot = None;
+        if let Some(connection) = self.take_connection(slot) {
+            debug!(peer = %connection.peer, reason = down.reason, "session ended by the engine");
+            connection.link.close(transport);
+        }
     }
 
     /// Accepts a login and starts to send the stream from message `next` on.
-    pub(super) fn welcome<T: Transport>(
+    pub(super) fn accept_login<T: Transport>(
         &mut self,
         slot: u32,
         port: PortId,
         next: u32,
         transport: &mut T,
-        now: Nanos,
     ) {
         let Some(connection) = &mut self.connections[slot as usize] else { return };
-        let before =
-            self.day_before.as_ref().filter(|_| connection.reads_day_before).map(|it| it.0);
-        let session = before.or(self.day).map_or(SessionId::BLANK, |day| day.session);
+        debug_assert!(
+            matches!(connection.login, LoginState::Up { port: own, .. } if own == port),
+            "the session is up before the participant is told so"
+        );
+        let day = match &self.day_before {
+            Some(before) if connection.reads_day_before => Some(before.day),
+            _ => self.day,
+        };
+        let session = day.map_or(SessionId::BLANK, |day| day.session);
         connection.link.accept(session, next, &mut self.peers, transport);
-        connection.session.accept(now);
+        connection.session.accept(self.now);
         self.counters.logins += 1;
-        if self.log_limits.sessions.has_room(now) {
+        if self.log_limits.sessions.has_room(self.now) {
+            let peer = connection.peer;
             let name = self.ports.get(port).map(|port| display(port.name));
-            let ClientConnection { peer, is_ending, .. } = connection;
-            if *is_ending {
+            if connection.is_ending {
                 info!(
                     %peer, name, %port, next, %session,
                     "login accepted to read the ended trading day"
@@ -206,44 +256,12 @@ impl Core {
                 info!(%peer, name, %port, next, "login accepted");
             }
         }
-        self.arm(slot);
-        self.lag(slot);
-        self.queue(slot);
+        self.arm_timer(slot);
+        // The session may have missed messages, and may have sent some after its login.
+        self.queue_turn(slot);
+        self.rejoin_queue(slot);
         // The ports' networks may have changed since the login was checked.
         self.expel_if_excluded(slot, transport);
-    }
-
-    /// Sends an event of port `of` to the session of port `reader`, if that session has caught up.
-    fn send_live<T: Transport>(
-        &mut self,
-        reader: PortId,
-        of: PortId,
-        record: &LogRecord<'_>,
-        event: &LogEvent<'_>,
-        transport: &mut T,
-        now: Nanos,
-    ) {
-        let Some(slot) = self.ports.get(reader).and_then(|port| port.slot) else { return };
-        let Some(connection) = &mut self.connections[slot as usize] else { return };
-        if !connection.cursor.is_live {
-            return;
-        }
-        let midnight = self.day.map_or(Nanos::ZERO, |day| day.midnight);
-        let form = self.ports.form_for(reader, of);
-        let packet = self.encoder.encode(
-            form,
-            (record.lines, (record.sequence, record.header.time)),
-            event,
-            midnight,
-        );
-        let next = connection.cursor.next;
-        if connection.link.send(next, &packet, &mut self.peers, transport) {
-            connection.cursor.next += 1;
-            connection.session.note_sent(now);
-            self.counters.messages_out += 1;
-        } else {
-            self.park(slot);
-        }
     }
 
     /// Begins to end a session because the trading day, or the port's part in it, has ended. The
@@ -262,32 +280,30 @@ impl Core {
             }
             LoginState::Up { .. } => {
                 connection.is_ending = true;
-                self.lag(slot);
+                self.queue_turn(slot);
             }
         }
     }
 
     /// Sends the end of the session to a participant whose trading day has ended and that has
-    /// received everything. TCP connections are closed. Peers over UDP hear it repeatedly for a
+    /// received everything. TCP connections are closed. Peers over UDP get it repeatedly for a
     /// while, so that they can ask for messages that were lost.
-    pub(super) fn end_session<T: Transport>(&mut self, slot: u32, transport: &mut T) {
+    pub(super) fn end_if_day_is_over<T: Transport>(&mut self, slot: u32, transport: &mut T) {
         let Some(connection) = &self.connections[slot as usize] else { return };
         if !connection.is_ending {
             return;
         }
-        match connection.link {
-            Link::Udp(peer, _) => {
-                if !self.peers.has_ended(peer) {
-                    self.repeat_end(slot, transport);
-                }
+        if !connection.link.is_tcp() {
+            // The peer's timer repeats it from now on.
+            if !self.peers.has_ended(slot) {
+                self.repeat_end(slot, transport);
             }
-            link @ Link::Tcp(_) => {
-                if link.end_of_session(connection.cursor.next, &mut self.peers, transport) {
-                    self.disconnect(slot, DownReason::EndOfSession, transport);
-                } else {
-                    self.lag(slot);
-                }
-            }
+        } else if connection.link.end_of_session(connection.cursor.next, &mut self.peers, transport)
+        {
+            self.disconnect(slot, DownReason::EndOfSession, transport);
+        } else {
+            // The connection has no room for the packet now.
+            self.queue_turn(slot);
         }
     }
 
@@ -303,7 +319,7 @@ impl Core {
     }
 
     /// Ends a session because the next day starts. A participant that has not received all of its
-    /// stream must not hear that it was complete.
+    /// stream must not be told that it was complete.
     fn end_at_once<T: Transport>(&mut self, slot: u32, transport: &mut T) {
         let Some(connection) = &self.connections[slot as usize] else { return };
         if !connection.is_ending {
@@ -316,8 +332,9 @@ impl Core {
     }
 }
 
-/// A node starts a day by itself only if commands may be lost. The streams of the day before then
-/// have other messages under numbers that brokers have seen, so nobody may continue in them.
+/// Whether a day was started because commands may have been lost. Only then does a node start a day
+/// by itself. The streams of the day before may then have other messages under numbers that brokers
+/// have seen, so nobody may continue in them.
 pub(super) const fn follows_loss(started: &DayStarted) -> bool {
     started.header.port.is_none()
 }

@@ -23,7 +23,7 @@ pub(super) struct Throttle {
     over_since: Nanos,
 }
 
-/// What to do with a session at the first place of the queue.
+/// How to treat a session that is first in the arrival queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     /// Read from it.
@@ -35,12 +35,13 @@ pub(super) enum Verdict {
 }
 
 impl Throttle {
-    /// Allows so many packets per second; `None` = no limit.
+    /// Allows this many packets per second; `None` = no limit.
     pub(super) fn new(packets_per_second_max: Option<u32>) -> Self {
         let limit = packets_per_second_max.map(u64::from);
         Self { limit: limit.map(|rate| RateLimit::new(rate, rate)), over_since: Nanos::MAX }
     }
 
+    /// Decides whether a TCP session is read, and notes since when it is over its limit.
     pub(super) fn verdict(&mut self, now: Nanos) -> Verdict {
         if self.has_room(now) {
             return Verdict::Read;
@@ -56,8 +57,8 @@ impl Throttle {
 
     /// Whether the limit has room for a packet. Unlike [`Throttle::verdict`], this never
     /// disconnects: datagrams without room are dropped.
-    pub(super) fn admits(&self, now: Nanos) -> bool {
-        self.has_room(now)
+    pub(super) fn has_room(&self, now: Nanos) -> bool {
+        self.limit.is_none_or(|limit| limit.has_room(now))
     }
 
     /// Counts packets that were read. One read may take more packets than the limit had room for;
@@ -81,10 +82,6 @@ impl Throttle {
     /// Whether the session was left unread and can be read again.
     pub(super) fn may_resume(&self, now: Nanos) -> bool {
         self.is_held_back() && self.has_room(now)
-    }
-
-    fn has_room(&self, now: Nanos) -> bool {
-        self.limit.is_none_or(|limit| limit.has_room(now))
     }
 }
 

@@ -16,13 +16,13 @@ use rialto_protocol::wire::ouch42::Token;
 pub(super) const TOKENS_MAX: u32 = 200_000;
 
 /// The most memory that the tokens of an OUCH 4.2 port take.
-pub const TOKENS_BYTES_MAX: usize = TABLE_PLACES * (size_of::<(Token, UserRefNum)>() + 1)
+pub const TOKENS_BYTES_MAX: usize = TABLE_BUCKETS * (size_of::<(Token, UserRefNum)>() + 1)
     + TABLE_END_BYTES
     + TOKENS_MAX as usize * size_of::<Token>();
-/// Places of a hash table for all tokens: one in eight stays empty, and each has a byte of its
+/// Buckets of a hash table for all tokens: one in eight stays empty, and each has a byte of its
 /// hash.
-const TABLE_PLACES: usize = (TOKENS_MAX as usize * 8 / 7).next_power_of_two();
-/// What the table needs for the end of its control bytes and for alignment.
+const TABLE_BUCKETS: usize = (TOKENS_MAX as usize * 8 / 7).next_power_of_two();
+/// Bytes that the table needs for the end of its control bytes and for alignment.
 const TABLE_END_BYTES: usize = 64;
 
 /// The limit that the documentation states.
@@ -60,6 +60,7 @@ impl Tokens {
 
     /// Assigns the next number to a new token.
     pub(super) fn give(&mut self, token: Token) -> UserRefNum {
+        debug_assert!(!self.are_used_up(), "the table never grows");
         self.make_room();
         let number = UserRefNum(self.last() + 1);
         self.by_number.push(token);
@@ -105,10 +106,12 @@ impl Tokens {
             return;
         }
         self.make_room();
+        // The numbers that this event skips were never used.
         for given in self.answered + 1..number.0.min(self.last() + 1) {
             self.forget(given);
         }
         self.answered = self.answered.max(number.0);
+        // Another gateway or an earlier run may have assigned the number.
         if self.last() < number.0 {
             self.by_number.resize(number.0 as usize, Token::BLANK);
         }

@@ -27,10 +27,10 @@ pub(super) struct Window {
     batches: VecDeque<Awaits>,
 }
 
-/// What a batch waits for.
+/// The stage that a batch waits for.
 #[derive(Clone, Copy, Debug)]
 enum Awaits {
-    /// The sequencer, to take so many lines in all.
+    /// The sequencer, to take this many lines in all.
     Sequencer(usize),
     /// The engine, to apply the frame with this index.
     Engine(u64),
@@ -52,6 +52,7 @@ impl Window {
     /// Hands a command to the sequencer. The window must be open.
     #[inline]
     pub(super) fn push(&mut self, command: &[Line]) {
+        debug_assert!(self.batches.len() < BATCHES_MAX, "the window is open");
         self.ring.push(command).expect("the window is open");
         self.lines += command.len();
         self.commands += 1;

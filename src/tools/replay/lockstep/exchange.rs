@@ -182,8 +182,7 @@ impl Exchange {
             (self.sessions[session], [Line::new_zeroed(); RECORD_LINES_MAX]);
         let command = rialto_gateway::command_of(
             message,
-            port,
-            (epoch, self.log_time()),
+            rialto_gateway::Origin { port, epoch, arrived: self.log_time() },
             &self.gateway,
             &mut lines,
         );
