@@ -21,6 +21,11 @@ const OWN_ENTRIES: u16 = 2_048;
 const SHARED_DATAGRAM_BYTES: usize = 512 * 1024;
 /// Bytes of datagrams for which a session has room, whatever the others send.
 pub(super) const OWN_DATAGRAM_BYTES: usize = 8 * 1024;
+/// Entries for which memory is reserved: one beyond [`ENTRIES_MAX`] for each possible session.
+const ENTRIES_RESERVED: usize = ENTRIES_MAX + rialto_net::stack::CONNECTIONS_MAX;
+
+/// The limit for a gateway that the documentation states.
+const _: () = assert!(ENTRIES_RESERVED * size_of::<Entry>() + SHARED_DATAGRAM_BYTES <= 26 << 20);
 
 /// An entry of the queue.
 #[derive(Clone, Copy, Debug)]
@@ -84,7 +89,7 @@ impl ArrivalQueue {
     pub(super) fn new(peers: usize) -> Self {
         let shared_bytes = if peers > 0 { SHARED_DATAGRAM_BYTES } else { 0 };
         let bytes = shared_bytes + peers * OWN_DATAGRAM_BYTES;
-        let entries = VecDeque::with_capacity(ENTRIES_MAX + rialto_net::stack::CONNECTIONS_MAX);
+        let entries = VecDeque::with_capacity(ENTRIES_RESERVED);
         Self {
             entries,
             datagrams: VecDeque::with_capacity(bytes),
