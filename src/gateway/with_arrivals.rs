@@ -233,3 +233,116 @@ impl<T: fmt::Debug> fmt::Debug for WithArrivals<T> {
         self.inner.fmt(f)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::VecDeque;
+    use std::net::Ipv4Addr;
+
+    use super::*;
+
+    const PEER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 40_000);
+    const NOW: Nanos = Nanos::SECOND;
+
+    /// A library user's transport, on which each connection has five unread bytes.
+    #[derive(Default)]
+    struct EventsOnly {
+        events: VecDeque<NetEvent>,
+        datagrams: usize,
+    }
+
+    impl Transport for EventsOnly {
+        fn poll(&mut self, _: Nanos) -> usize {
+            0
+        }
+
+        fn next_event(&mut self) -> Option<NetEvent> {
+            self.events.pop_front()
+        }
+
+        fn received(&mut self, _: ConnectionId) -> &[u8] {
+            b"order"
+        }
+
+        fn next_datagram(&mut self) -> Option<(SocketAddrV4, &[u8])> {
+            self.datagrams = self.datagrams.checked_sub(1)?;
+            Some((PEER, b"order"))
+        }
+
+        fn send(&mut self, _: ConnectionId, _: &[u8]) -> bool {
+            false
+        }
+
+        fn send_room(&self, _: ConnectionId) -> usize {
+            0
+        }
+
+        fn send_datagram(&mut self, _: SocketAddrV4, _: &[u8]) -> bool {
+            false
+        }
+
+        fn flush(&mut self, _: Nanos) -> usize {
+            0
+        }
+
+        fn consume(&mut self, _: ConnectionId, _: usize) {}
+        fn close(&mut self, _: ConnectionId) {}
+        fn abort(&mut self, _: ConnectionId) {}
+        fn publish(&mut self, _: Nanos) {}
+    }
+
+    #[derive(Debug, PartialEq, Eq)]
+    enum Input {
+        Arrival(Arrival),
+        Event(NetEvent),
+    }
+
+    /// Polls, and takes all input as the gateway does.
+    fn poll(transport: &mut WithArrivals<EventsOnly>) -> Vec<Input> {
+        transport.poll(NOW);
+        let mut input = Vec::new();
+        loop {
+            while let Some((arrival, time)) = transport.next_arrival() {
+                assert_eq!(time, NOW);
+                if arrival != Arrival::Datagram || transport.next_datagram().is_some() {
+                    input.push(Input::Arrival(arrival));
+                }
+            }
+            let Some(event) = transport.next_event() else { return input };
+            input.push(Input::Event(event));
+        }
+    }
+
+    fn id(slot: u32) -> ConnectionId {
+        ConnectionId { slot, generation: 0 }
+    }
+
+    #[test]
+    fn derived_arrivals_keep_the_order_of_the_events_and_datagrams_follow() {
+        let events = [NetEvent::Closed(id(0)), NetEvent::Readable(id(1)), NetEvent::Ended(id(1))];
+        let inner = EventsOnly { events: events.into(), datagrams: 1 };
+        let expected = [
+            Input::Event(events[0]),
+            Input::Arrival(Arrival::Bytes(id(1), 5)),
+            Input::Event(events[1]),
+            Input::Event(events[2]),
+            Input::Arrival(Arrival::Datagram),
+        ];
+        assert_eq!(poll(&mut WithArrivals::new(inner, true)), expected);
+    }
+
+    #[test]
+    fn a_flood_of_events_leaves_datagrams_their_share_of_a_poll() {
+        let events = vec![NetEvent::Writable(id(0)); NET_EVENTS_PER_CYCLE_MAX + 1].into();
+        let inner = EventsOnly { events, datagrams: DATAGRAMS_PER_POLL_MAX + 1 };
+        let mut transport = WithArrivals::new(inner, true);
+        assert_eq!(poll(&mut transport).len(), NET_EVENTS_PER_CYCLE_MAX + DATAGRAMS_PER_POLL_MAX);
+        assert_eq!(poll(&mut transport).len(), 2);
+    }
+
+    #[test]
+    fn a_gateway_without_udp_takes_no_datagrams() {
+        let inner = EventsOnly { datagrams: 1, ..EventsOnly::default() };
+        assert_eq!(poll(&mut WithArrivals::new(inner, false)), []);
+    }
+}
