@@ -187,7 +187,7 @@ impl<T: Transport> Gateway<T> {
         &self.core.counters
     }
 
-    /// Starts to serve if this node leads, and the log has its term and day. Returns whether it did.
+    /// Starts to serve if this node leads, and the log has its term and day; `false` if not.
     fn try_to_serve(&mut self, events: EventsRead) -> io::Result<bool> {
         let day = self.core.day.map(|day| day.session);
         // The definitions of the market follow the start of a day, so the log must be read to its

@@ -146,8 +146,8 @@ impl ArrivalQueue {
         input.entries == 0 || self.entries.len() < most
     }
 
-    /// Adds an entry for the first `bytes` unread bytes of a connection. If the session has too many
-    /// entries, the bytes wait for a later one.
+    /// Adds an entry for the first `bytes` unread bytes of a connection. If the session has too
+    /// many entries, the bytes wait for a later one.
     #[inline]
     pub(super) fn push_bytes(
         &mut self,

@@ -28,7 +28,7 @@ pub(super) struct ClientConnection {
     pub(super) login: LoginState,
     /// The next message to send.
     pub(super) cursor: Cursor,
-    /// The session's trading day has has_peer_closed: the connection is closed once the rest of its stream is
+    /// The session's trading day has ended: the connection is closed once the rest of its stream is
     /// sent.
     pub(super) is_ending: bool,
     /// The session reads the stream of the day before, not that of the latest day.

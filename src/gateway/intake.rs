@@ -352,7 +352,7 @@ impl Core {
         inbound::write_command(port, message, origin, &self.market, &mut self.command)
     }
 
-    /// Hands the first `size` lines of `self.command` to the sequencer; none for an ignored message.
+    /// Hands the first `size` lines of `self.command` to the sequencer; 0 for an ignored message.
     #[inline]
     pub(super) fn admit<T: Transport>(&mut self, size: usize, origin: Origin, transport: &T) {
         if size == 0 {

@@ -1,5 +1,5 @@
-//! A gateway's table of ports: their secrets and sessions, and where the messages of each port's and
-//! each firm's stream are in the event log. All of it is learned from events.
+//! A gateway's table of ports: their secrets and sessions, and where the messages of each port's
+//! and each firm's stream are in the event log. All of it is learned from events.
 
 use std::collections::HashMap;
 use std::mem;

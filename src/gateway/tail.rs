@@ -28,7 +28,7 @@ use super::refusal::Refusal;
 const END_TIME: Nanos = Nanos::from_secs(15);
 
 impl Core {
-    /// Handles the events of a frame: updates the gateway's state, and sends them to their sessions.
+    /// Applies the events of a frame to the gateway's state, and sends them to their sessions.
     pub(super) fn on_frame<T: Transport>(&mut self, frame: &Frame<'_>, transport: &mut T) {
         for record in frame.records().map_while(Result::ok) {
             // Every event can be parsed, because the engine that wrote the log is not newer than

@@ -70,11 +70,15 @@ impl Window {
         end: impl Fn() -> Position,
     ) {
         for batch in &mut self.batches {
-            if matches!(*batch, Awaits::Sequencer(lines) if lines + self.ring.waiting() <= self.lines)
+            // A batch may pass several stages in one call.
+            if let Awaits::Sequencer(lines) = *batch
+                && lines + self.ring.waiting() <= self.lines
             {
                 *batch = Awaits::Engine(progress.sequenced.get());
             }
-            if matches!(*batch, Awaits::Engine(index) if index <= progress.applied.get()) {
+            if let Awaits::Engine(index) = *batch
+                && index <= progress.applied.get()
+            {
                 *batch = Awaits::Gateway(end());
             }
         }
