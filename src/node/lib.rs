@@ -257,11 +257,11 @@ impl Node {
         let key_ring = KeyRing::new(config, &booted.cluster_key, booted.engine.engine())?;
         see(booted.engine.engine());
         let exchange = Exchange::new(config, &mut booted)?;
-        let (role, requests, fitness, durability_switch) = match &booted.order {
-            boot::Order::Alone(it) => {
+        let (role, requests, fitness, durability_switch) = match &booted.sequencing {
+            boot::SequencingMode::Alone(it) => {
                 (None, Queue::default(), SharedFitness::default(), &it.durability_switch)
             }
-            boot::Order::Replicated(it) => (
+            boot::SequencingMode::Replicated(it) => (
                 Some(it.role.clone()),
                 it.requests.clone(),
                 it.peers.fitness.clone(),
@@ -458,7 +458,7 @@ impl Node {
                 return Ok(false);
             }
             thread::sleep(READY_POLL_INTERVAL);
-            self.look_after()?;
+            self.poll()?;
             if !waits && self.role.is_some() && Instant::now() > patient_until {
                 waits = true;
                 info!(
@@ -491,7 +491,7 @@ impl Node {
         let mut noted = Ok(());
         while noted.is_ok() && !stop.is_set() && !self.has_failed() {
             thread::sleep(STOP_POLL_INTERVAL);
-            noted = self.look_after();
+            noted = self.poll();
         }
         self.supervisor.stop_gateways();
         if !self.has_failed() {
@@ -501,7 +501,7 @@ impl Node {
         let stopped = stop_in_order(std::mem::take(&mut self.threads));
         (self.handler, self.scrub) = (None, None);
         self.latency.close();
-        self.devices.look(Nanos::MAX);
+        self.devices.poll(Nanos::MAX);
         if let Some(retention) = self.retention.take() {
             retention.stop();
         }

@@ -23,22 +23,22 @@ const SWITCH_DELAY: Duration = Duration::from_millis(500);
 const NOTED_FRAMES_MAX: usize = 16_384;
 
 impl Node {
-    pub(super) fn look_after(&mut self) -> Result<(), NodeError> {
+    pub(super) fn poll(&mut self) -> Result<(), NodeError> {
         if let Some(access) = &mut self.access {
-            access.look();
+            access.poll();
         }
-        self.latency.look();
-        self.devices.look(steady_time());
+        self.latency.poll();
+        self.devices.poll(steady_time());
         // A new process opens the port from the beginning, and shares its queues with no thread.
         #[cfg(feature = "dpdk")]
         if rialto_net::dpdk::Port::any_was_reset() {
             rialto_runtime::log::warn!("{}", NodeError::PortReset);
             return Err(NodeError::PortReset);
         }
-        self.duties.look();
+        self.duties.poll();
         self.errors.look();
         if let Some(observing) = &mut self.observing {
-            observing.look(&self.commands);
+            observing.poll(&self.commands);
         }
         self.note_days()?;
         if let Some(durability_switch) = &self.durability_switch {
@@ -46,16 +46,16 @@ impl Node {
                 .set(self.sync_commits_from.is_some_and(|from| from <= Instant::now()));
         }
         let leads = self.role.as_ref().is_none_or(|role| role.term() != 0);
-        self.reload.look(self.access.as_mut(), &self.supervisor, &self.devices);
-        self.disk.look(leads, &mut self.proposals);
+        self.reload.poll(self.access.as_mut(), &self.supervisor, &self.devices);
+        self.disk.poll(leads, &mut self.proposals);
         if let Some(key_ring) = &mut self.key_ring {
-            key_ring.look(leads, &mut self.proposals);
+            key_ring.poll(leads, &mut self.proposals);
         }
-        self.exchange.look(leads, &mut self.proposals)?;
+        self.exchange.poll(leads, &mut self.proposals)?;
         if self.health.is_due() {
             self.report_health();
         }
-        self.look_at_requests();
+        self.handle_requests();
         if self.background.is_none() {
             self.mark_durable()?;
         }
@@ -75,7 +75,7 @@ impl Node {
     }
 
     /// Carries out operators' requests if the node is in no cluster; otherwise the replica does.
-    fn look_at_requests(&mut self) {
+    fn handle_requests(&mut self) {
         while self.role.is_none()
             && let Some((request, responder)) = self.requests.take()
         {

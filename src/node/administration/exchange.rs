@@ -16,7 +16,7 @@ use rialto_runtime::log::{info, warn};
 use rialto_runtime::ring::Producer;
 use serde::Serialize;
 
-use crate::startup::boot::{Booted, Order};
+use crate::startup::boot::{Booted, SequencingMode};
 use crate::startup::days::zone_in;
 use crate::{MARKET_HALTED, NodeError};
 
@@ -90,7 +90,7 @@ impl Exchange {
             Some(identity) => exchange.keep(identity)?,
             None => Identity::forget(&exchange.copies[1]).map_err(NodeError::Identity)?,
         }
-        if let Order::Replicated(parts) = &mut booted.order {
+        if let SequencingMode::Replicated(parts) = &mut booted.sequencing {
             parts.node.set_identity(exchange.known.get());
             parts.peers.identity = exchange.known.clone();
         }
@@ -113,7 +113,7 @@ impl Exchange {
     }
 
     /// As the leader, proposes an identity for a log that began before there were any.
-    pub(crate) fn look(&mut self, leads: bool, proposals: &mut Producer) -> Result<(), NodeError> {
+    pub(crate) fn poll(&mut self, leads: bool, proposals: &mut Producer) -> Result<(), NodeError> {
         let lacks =
             self.rows.is_active() && self.rows.version(Table::EXCHANGE, Identity::ROW).is_none();
         if leads && lacks && self.proposed.is_none_or(|at| at.elapsed() >= PROPOSE_INTERVAL) {

@@ -22,7 +22,7 @@ use rialto_runtime::ring::Producer;
 
 use crate::administration::own_ports::OwnPorts;
 
-/// How often the node looks for a key that an operator has left, and repeats what has failed.
+/// How often the node checks for a key that an operator has left, and repeats what has failed.
 const INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug)]
@@ -96,7 +96,7 @@ impl KeyRing {
         }
     }
 
-    pub(crate) fn look(&mut self, leads: bool, proposals: &mut Producer) {
+    pub(crate) fn poll(&mut self, leads: bool, proposals: &mut Producer) {
         if !self.registry.is_active() {
             return;
         }
@@ -112,7 +112,7 @@ impl KeyRing {
             }
             self.failure = failure;
         }
-        self.ports.look(leads, proposals);
+        self.ports.poll(leads, proposals);
     }
 
     fn follow(&mut self) -> Result<(), RegistryError> {

@@ -81,7 +81,7 @@ impl OwnPorts {
     }
 
     /// Proposes what the log lacks, if this node may.
-    pub(crate) fn look(&mut self, may_propose: bool, proposals: &mut Producer) {
+    pub(crate) fn poll(&mut self, may_propose: bool, proposals: &mut Producer) {
         let is_right = |(name, wanted)| match self.defined.get(name) {
             Some(defined) => defined == wanted,
             None if OwnPort::named(*name) == Some(OwnPort::Api) => {

@@ -16,7 +16,7 @@ use crate::cluster::SharedSettings;
 use crate::monitoring::health::{RenewedCertificate, UpkeepCounters};
 use crate::network::access::{AccessFile, Renewal};
 use crate::network::devices::Devices;
-use crate::startup::boot::{Booted, Order};
+use crate::startup::boot::{Booted, SequencingMode};
 
 counter_set! {
     /// Counts the reloads.
@@ -50,9 +50,9 @@ impl Reload {
         Self {
             certificate: upkeep.renewed.clone(),
             source: None,
-            settings: match &booted.order {
-                Order::Alone(_) => None,
-                Order::Replicated(parts) => Some(parts.peers.settings.clone()),
+            settings: match &booted.sequencing {
+                SequencingMode::Alone(_) => None,
+                SequencingMode::Replicated(parts) => Some(parts.peers.settings.clone()),
             },
             counters: ReloadCounters::default(),
             published: booted.counters.block("node", ReloadCounters::NAMES),
@@ -60,7 +60,7 @@ impl Reload {
     }
 
     /// Reloads if the signal has come.
-    pub(crate) fn look(
+    pub(crate) fn poll(
         &mut self,
         access: Option<&mut AccessFile>,
         supervisor: &Supervisor,

@@ -28,8 +28,8 @@ use super::peers::{PeerCounters, Peers};
 use super::{ClusterMember, ConsensusNode, KeptControl, Role, link};
 use crate::administration::exchange;
 use crate::startup::boot::{
-    Booted, Order, books_to, check_place, first_commands, first_durability, landmarks, say_opened,
-    set_aside,
+    Booted, SequencingMode, books_to, check_place, first_commands, first_durability, landmarks,
+    say_opened, set_aside,
 };
 use crate::startup::days::{day_after_loss, first_day, used_by_now};
 use crate::startup::derived::{self, Derived};
@@ -169,7 +169,7 @@ pub(crate) fn boot(
     let mut peers = Peers::new(config, jump_limit, published);
     peers.tell(&mut node, moment.monotonic);
     let booted = Booted {
-        order: Order::Replicated(Box::new(ClusterMember {
+        sequencing: SequencingMode::Replicated(Box::new(ClusterMember {
             node,
             link,
             prefaults_heap: config.prefaults(),

@@ -13,7 +13,7 @@ use crate::wiring::cores::Cores;
 
 /// How often the kernel is asked for the times of the threads.
 const TIMES_INTERVAL: Nanos = Nanos::from_millis(250);
-/// A thread that wants so much of a core is busy, and stays so for [`RECENT`].
+/// A thread that wants this much of a core is busy, and stays so for [`RECENT`].
 const BUSY_PERCENT: u64 = 30;
 
 /// How long the longest cycle counts as recent, at least. It is then forgotten within as much time
@@ -131,7 +131,7 @@ impl Threads {
     }
 
     /// Publishes the numbers, if it is time.
-    pub(crate) fn look(&mut self) {
+    pub(crate) fn poll(&mut self) {
         let now = steady_time();
         if now.since(self.timed_at) >= TIMES_INTERVAL {
             let interval = now.since(std::mem::replace(&mut self.timed_at, now));

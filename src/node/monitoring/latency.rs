@@ -57,7 +57,7 @@ impl Latency {
     }
 
     /// Records new times, and publishes the histograms if it is time.
-    pub(crate) fn look(&mut self) {
+    pub(crate) fn poll(&mut self) {
         while let Some(line) = self.traces.peek().and_then(<[_]>::first) {
             let Times { stages, poll, wire_to_rx } = Traces::read(line);
             self.traces.pop();
@@ -73,7 +73,7 @@ impl Latency {
 
     /// Records the last times, and publishes the histograms once more.
     pub(crate) fn close(&mut self) {
-        self.look();
+        self.poll();
         self.publish(Nanos::MAX);
     }
 

@@ -12,7 +12,7 @@ use rialto_runtime::log::info;
 
 /// Interval between two checks, and between two log lines while the observer catches up; and
 /// between log lines once it has caught up.
-const LOOK_INTERVAL: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 const STEADY_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Logs the observer's position from time to time.
@@ -22,7 +22,7 @@ pub(crate) struct Observing {
     logs: PathBuf,
     /// The sequence and the hash of the last state that was compared since the start.
     equal: Option<(u64, u64)>,
-    looked: Instant,
+    polled_at: Instant,
     /// When the log last said that the observer has caught up; none if it has lagged since.
     steady: Option<Instant>,
 }
@@ -30,7 +30,7 @@ pub(crate) struct Observing {
 impl Observing {
     /// Observes the node with these logs.
     pub(crate) fn new(logs: PathBuf) -> Self {
-        Self { logs, equal: None, looked: Instant::now(), steady: None }
+        Self { logs, equal: None, polled_at: Instant::now(), steady: None }
     }
 
     /// Records that the state was compared and is equal. If it differed, the node would have
@@ -43,11 +43,11 @@ impl Observing {
     }
 
     /// Logs the position, if it is time.
-    pub(crate) fn look(&mut self, commands: &Reader) {
-        if self.looked.elapsed() < LOOK_INTERVAL {
+    pub(crate) fn poll(&mut self, commands: &Reader) {
+        if self.polled_at.elapsed() < POLL_INTERVAL {
             return;
         }
-        self.looked = Instant::now();
+        self.polled_at = Instant::now();
         let Ok(counters) = CounterReader::open(&self.logs) else { return };
         let count = |wanted: &str| {
             counters.counters().find_map(|(name, value)| (name == wanted).then_some(value))

@@ -43,7 +43,7 @@ pub(crate) struct AccessFile {
     /// Stamp of the file that was read last, and of the file at the last check.
     read: Option<Stamp>,
     seen: Option<Stamp>,
-    look_at: Instant,
+    poll_at: Instant,
     counters: AccessCounters,
     published: CounterBlock,
 }
@@ -89,7 +89,7 @@ impl AccessFile {
             ports: Publisher::new(PortNetworks::default()),
             read,
             seen: read,
-            look_at: Instant::now() + INTERVAL,
+            poll_at: Instant::now() + INTERVAL,
             counters: AccessCounters::default(),
             published,
         };
@@ -138,10 +138,10 @@ impl AccessFile {
 
     /// Applies a change of the file, if there is one. Called in each cycle; checks the file once
     /// per [`INTERVAL`].
-    pub(crate) fn look(&mut self) {
+    pub(crate) fn poll(&mut self) {
         let now = Instant::now();
-        let Some(path) = self.path.as_ref().filter(|_| now >= self.look_at) else { return };
-        self.look_at = now + INTERVAL;
+        let Some(path) = self.path.as_ref().filter(|_| now >= self.poll_at) else { return };
+        self.poll_at = now + INTERVAL;
         self.unpublished.take_if(|rules| clients::publish(&self.logs, rules).is_ok());
         let stamp = stamp(path);
         let settled = stamp == self.seen;

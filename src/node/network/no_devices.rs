@@ -18,7 +18,7 @@ impl Devices {
         Ok(())
     }
 
-    pub(crate) fn look(&self, _now: Nanos) {}
+    pub(crate) fn poll(&self, _now: Nanos) {}
 
     pub(crate) fn has_link(&self) -> bool {
         true

@@ -71,15 +71,15 @@ impl Addresses {
         if self.lease.is_none() && self.forwarders.is_empty() {
             return Ok(None);
         }
-        let look = move || self.look(role.as_ref().is_none_or(|it| it.serves(steady_time()) != 0));
-        Ticker::start("address", INTERVAL, look).map(Some)
+        let poll = move || self.poll(role.as_ref().is_none_or(|it| it.serves(steady_time()) != 0));
+        Ticker::start("address", INTERVAL, poll).map(Some)
     }
 
     /// Holds the address while the node leads. A failure is repeated at the next call.
-    fn look(&mut self, leads: bool) {
+    fn poll(&mut self, leads: bool) {
         let mut done = self.lease(leads);
         for forwarder in &mut self.forwarders {
-            done = done.and(forwarder.look(leads));
+            done = done.and(forwarder.poll(leads));
         }
         let was_failing = std::mem::replace(&mut self.is_failing, done.is_err());
         if let (Err(error), false) = (done, was_failing) {
@@ -102,12 +102,12 @@ impl Addresses {
 
 impl Drop for Addresses {
     fn drop(&mut self) {
-        self.look(false);
+        self.poll(false);
     }
 }
 
 impl Forwarder {
-    fn look(&mut self, leads: bool) -> io::Result<()> {
+    fn poll(&mut self, leads: bool) -> io::Result<()> {
         if !leads {
             self.listener = None;
             self.connections.drain(..).filter_map(|pair| pair.upgrade()).for_each(|p| close(&p));

@@ -40,7 +40,7 @@ use crate::{DurabilitySwitch, NodeError, Start, known_limits};
 
 /// The recovered parts from which the node's stages are made.
 pub(crate) struct Booted {
-    pub(crate) order: Order,
+    pub(crate) sequencing: SequencingMode,
     pub(crate) engine: RecoveredEngine,
     pub(crate) engine_blocks: EngineBlocks,
     /// Writes the books to a file when the engine stops, if the start asked for that.
@@ -63,15 +63,15 @@ pub(crate) struct Booted {
     pub(crate) session: Option<SessionId>,
 }
 
-/// The part of the node that orders commands.
-pub(crate) enum Order {
+/// How the node orders commands, with the recovered state for that.
+pub(crate) enum SequencingMode {
     /// The sequencer of a node without a cluster.
     Alone(Box<Alone>),
     /// The node's replica of the cluster's log.
     Replicated(Box<ClusterMember>),
 }
 
-/// What the sequencer of a node without a cluster starts with.
+/// The state with which the sequencer of a node without a cluster starts.
 pub(crate) struct Alone {
     pub(crate) log: Writer,
     pub(crate) syncer: Syncer,
@@ -214,7 +214,7 @@ pub(crate) fn boot(
         cluster_key,
         counters,
         session: day_begins,
-        order: Order::Alone(Box::new(Alone {
+        sequencing: SequencingMode::Alone(Box::new(Alone {
             log: commands,
             syncer,
             durability_switch,

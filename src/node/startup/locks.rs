@@ -9,7 +9,7 @@ use rialto_runtime::log::info;
 
 /// A node that was killed holds its locks until each thread has had a core to end on, which can
 /// take seconds on a busy host.
-const PATIENCE: Duration = Duration::from_secs(5);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) fn open_control(config: &Config) -> Result<ControlFile, ControlError> {
     let path = config.control().directory.join("control");
@@ -33,7 +33,7 @@ fn retry<T, E>(
     if opened.as_ref().is_err_and(is_locked) {
         info!("waiting for another process to release {what}");
     }
-    while opened.as_ref().is_err_and(is_locked) && start.elapsed() < PATIENCE {
+    while opened.as_ref().is_err_and(is_locked) && start.elapsed() < LOCK_TIMEOUT {
         thread::sleep(Duration::from_millis(20));
         opened = open();
     }

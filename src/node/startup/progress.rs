@@ -25,7 +25,7 @@ pub struct Progress {
 const DRAW_INTERVAL: Duration = Duration::from_millis(200);
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
 /// Steps for each reading of the clock, which costs as much as a small frame.
-const STEPS_PER_LOOK: u32 = 256;
+const STEPS_PER_CLOCK_READ: u32 = 256;
 
 impl Progress {
     /// Starts measuring the operation `what`. Short operations print nothing.
@@ -50,7 +50,7 @@ impl Progress {
     fn step(&mut self, done: Position, all: Position, records: Option<u64>) {
         let from = *self.from.get_or_insert(done);
         self.steps = self.steps.wrapping_add(1);
-        if !self.steps.is_multiple_of(STEPS_PER_LOOK) {
+        if !self.steps.is_multiple_of(STEPS_PER_CLOCK_READ) {
             return;
         }
         let now = Instant::now();

@@ -32,7 +32,7 @@ pub(crate) struct DiskGuard {
     refuses: bool,
     /// The used share of the disk at the last check, in percent.
     used: u64,
-    looked_at: Option<Instant>,
+    polled_at: Option<Instant>,
 }
 
 impl DiskGuard {
@@ -44,7 +44,7 @@ impl DiskGuard {
             leave_at: logs.hand_over_percent.into(),
             refuses,
             used: 0,
-            looked_at: None,
+            polled_at: None,
         }
     }
 
@@ -56,11 +56,11 @@ impl DiskGuard {
     }
 
     /// Checks the disk if it is time. If this node leads, puts a necessary switch into `proposals`.
-    pub(crate) fn look(&mut self, leads: bool, proposals: &mut Producer) {
-        if self.looked_at.is_some_and(|at| at.elapsed() < INTERVAL) {
+    pub(crate) fn poll(&mut self, leads: bool, proposals: &mut Producer) {
+        if self.polled_at.is_some_and(|at| at.elapsed() < INTERVAL) {
             return;
         }
-        self.looked_at = Some(Instant::now());
+        self.polled_at = Some(Instant::now());
         let used = match used_percent(&self.directory) {
             Ok(used) => used,
             Err(error) => {
@@ -111,7 +111,7 @@ impl DiskGuard {
 /// Proposes a switch for all firms. If the ring is full, the next check proposes it again.
 fn propose<T: Switch>(proposals: &mut Producer) {
     let switch = T::for_all(CommandHeader::internal::<T>(steady_time()));
-    let _waits_for_the_next_look = proposals.push(switch.lines());
+    let _repeated_at_the_next_poll = proposals.push(switch.lines());
 }
 
 /// A command that disables or enables order entry.
@@ -143,7 +143,7 @@ mod tests {
 
     fn guard(refuse_at: u64, leave_at: u64) -> DiskGuard {
         let directory = Path::new("/").to_owned();
-        DiskGuard { directory, refuse_at, leave_at, refuses: false, used: 0, looked_at: None }
+        DiskGuard { directory, refuse_at, leave_at, refuses: false, used: 0, polled_at: None }
     }
 
     #[test]
@@ -161,18 +161,18 @@ mod tests {
     fn the_leader_proposes_until_the_event_log_has_the_switch() {
         let mut guard = guard(0, 101);
         let (mut proposals, mut proposed) = ring(16, RECORD_LINES_MAX);
-        guard.look(false, &mut proposals);
+        guard.poll(false, &mut proposals);
         assert!(proposed.peek().is_none(), "a follower proposes nothing");
         for _ in 0..2 {
-            guard.looked_at = None;
-            guard.look(true, &mut proposals);
+            guard.polled_at = None;
+            guard.poll(true, &mut proposals);
             let command = Command::parse(proposed.peek().unwrap());
             assert!(matches!(command, Ok(Command::DisableEntry(d)) if d.header.port.is_none()));
             proposed.pop();
         }
         guard.note(&EntrySwitched { enabled: 0, ..EntrySwitched::new_zeroed() });
-        guard.looked_at = None;
-        guard.look(true, &mut proposals);
+        guard.polled_at = None;
+        guard.poll(true, &mut proposals);
         assert!(proposed.peek().is_none());
     }
 

@@ -1,4 +1,4 @@
-//! The threads and checks that look after the logs: durability, free space, retention and the
+//! The threads and checks that maintain the logs: durability, free space, retention and the
 //! scrub. None of them is on the order path.
 
 pub(crate) mod disk;

@@ -245,7 +245,7 @@ fn row(candle: &Candle) -> Row {
 
 /// # Panics
 /// The views differ from the simple pass.
-fn agree(follower: &mut Follower, exchange: &Exchange, story: &str) {
+fn agree(follower: &mut Follower, exchange: &Exchange, scenario: &str) {
     while follower.follow(100).unwrap() > 0 {}
     let naive = Naive::pass(exchange);
     let trades = follower.trades().unwrap();
@@ -257,14 +257,14 @@ fn agree(follower: &mut Follower, exchange: &Exchange, story: &str) {
             let all = Nanos::ZERO..Nanos::MAX;
             let candles = trades.candles(id, resolution, all).unwrap();
             let found: Vec<_> = candles.iter().map(row).collect();
-            assert_eq!(found, expected, "{} {resolution} after {story}", instrument.symbol);
+            assert_eq!(found, expected, "{} {resolution} after {scenario}", instrument.symbol);
             if resolution != Resolution::Day {
                 some_of_them(trades, id, resolution, &expected);
             }
         }
         let today = naive.trades(id).any(|(of, trade)| of == date && trade.stands());
         let today = naive.candles(id, Resolution::Day).pop().filter(|_| today);
-        assert_eq!(trades.day(id).as_ref().map(row), today, "{story}");
+        assert_eq!(trades.day(id).as_ref().map(row), today, "{scenario}");
 
         let of_session =
             |&(of, trade): &(u32, Trade)| of == date && trade.match_number.0 > naive.began;
@@ -272,9 +272,9 @@ fn agree(follower: &mut Follower, exchange: &Exchange, story: &str) {
         let newest: Vec<_> = newest.collect();
         let same = |trade: &Trade| (trade.match_number, trade.time, trade.price, trade.amended);
         let last = newest.iter().find(|trade| trade.stands());
-        assert_eq!(trades.last(id).map(same), last.map(same), "{story}");
+        assert_eq!(trades.last(id).map(same), last.map(same), "{scenario}");
         let tape: Vec<_> = trades.tape(id).map(same).collect();
-        assert_eq!(tape, newest.iter().take(64).map(same).collect::<Vec<_>>(), "{story}");
+        assert_eq!(tape, newest.iter().take(64).map(same).collect::<Vec<_>>(), "{scenario}");
     }
 }
 

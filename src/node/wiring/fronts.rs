@@ -36,7 +36,7 @@ use crate::network::access::AccessFile;
 #[cfg(feature = "dpdk")]
 use crate::network::capture::Capturing;
 use crate::network::devices::Devices;
-use crate::wiring::OPERATORS_LOOK_INTERVAL;
+use crate::wiring::OPERATORS_POLL_INTERVAL;
 use crate::wiring::entry_point::EntryPoint;
 
 /// The parts of a gateway, except its transport.
@@ -134,7 +134,7 @@ pub(crate) fn order_entry_local(
         connections_max: entry.connections_max as usize,
         // All programs connect from loopback.
         connections_per_source_max: entry.connections_max as usize,
-        look_interval: if alone { Nanos::ZERO } else { OPERATORS_LOOK_INTERVAL },
+        look_interval: if alone { Nanos::ZERO } else { OPERATORS_POLL_INTERVAL },
         shut: front.role.is_some(),
         ..KernelConfig::new(listen)
     };

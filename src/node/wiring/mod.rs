@@ -27,7 +27,7 @@ use crate::cluster::{LinkCounters, Replica, ReplicaCounters, ReplicaParts, Role}
 use crate::monitoring::latency::Latency;
 use crate::network::access::AccessFile;
 use crate::network::devices::Devices;
-use crate::startup::boot::{Alone, Booted, Order};
+use crate::startup::boot::{Alone, Booted, SequencingMode};
 use crate::wiring::fronts::{
     Front, led, order_entry, order_entry_local, order_entry_tls, shard_name,
 };
@@ -46,9 +46,9 @@ const HASH_RING_LINES: usize = 16;
 const PROPOSAL_RING_LINES: usize = 256;
 /// Interval between two checks of the operators' connections. Each check is a system call, which
 /// would delay orders on the same core if it happened in every duty cycle.
-pub(crate) const OPERATORS_LOOK_INTERVAL: Nanos = Nanos::from_micros(100);
+pub(crate) const OPERATORS_POLL_INTERVAL: Nanos = Nanos::from_micros(100);
 /// The same for operators alone, on a node that spins for the sake of its latency.
-const SPINNING_LOOK_INTERVAL: Nanos = Nanos::from_millis(1);
+const SPINNING_POLL_INTERVAL: Nanos = Nanos::from_millis(1);
 /// Maximum number of connected operators.
 const OPERATORS_MAX: usize = 16;
 /// The shard numbers of the operators' gateway, of the TLS gateway and of the gateway for this
@@ -149,7 +149,7 @@ pub(crate) fn wire(
     let (hashes_in, hashes) = ring(HASH_RING_LINES, RECORD_LINES_MAX);
     let (datagrams_in, datagrams) = ring(DATAGRAM_RING_LINES, DATAGRAM_LINES_MAX);
     let Booted {
-        order,
+        sequencing: order,
         engine,
         engine_blocks,
         on_close,
@@ -277,7 +277,9 @@ pub(crate) fn wire(
 /// Makes the stages of an observer, which serves no participants: the replica follows the log, and
 /// the engine checks it.
 pub(crate) fn wire_observer(booted: Booted) -> Stages {
-    let Booted { order, engine, engine_blocks, on_close, durability, mut counters, .. } = booted;
+    let Booted {
+        sequencing: order, engine, engine_blocks, on_close, durability, mut counters, ..
+    } = booted;
     let (hashes_in, hashes) = ring(HASH_RING_LINES, RECORD_LINES_MAX);
     let (proposals, proposed) = ring(PROPOSAL_RING_LINES, RECORD_LINES_MAX);
     let (_, times) = ring(TRACE_RING_LINES, 1);
@@ -305,7 +307,7 @@ pub(crate) fn wire_observer(booted: Booted) -> Stages {
     }
 }
 
-impl Order {
+impl SequencingMode {
     fn probes(&self) -> Option<Arc<Probes>> {
         let Self::Replicated(parts) = self else { return None };
         Some(Arc::clone(&parts.peers.probes))
@@ -327,14 +329,14 @@ struct Ordering {
 /// state hashes of `hashes`. `tracer` has the order that is being traced, and `alarm` the time of
 /// the engine's next timer.
 fn ordering(
-    order: Order,
+    order: SequencingMode,
     durability: Durability,
     (mut inputs, hashes): (Vec<Consumer>, Consumer),
     (tracer, alarm, progress): (&Tracer, &Alarm, &Arc<Progress>),
     counters: &mut CounterFile,
 ) -> Ordering {
     match order {
-        Order::Alone(alone) => {
+        SequencingMode::Alone(alone) => {
             let Alone { log, syncer, durability_switch, start, proposals, day } = *alone;
             let published = counters.block(Stage::Sequencer.name(), SequencerCounters::NAMES);
             inputs.push(hashes);
@@ -354,7 +356,7 @@ fn ordering(
             }));
             Ordering { agent, term: start.term, day, role: None }
         }
-        Order::Replicated(member) => {
+        SequencingMode::Replicated(member) => {
             let role = Some((member.role.clone(), member.stall_max));
             let agent = Box::new(Replica::open(ReplicaParts {
                 member: *member,
@@ -380,7 +382,7 @@ fn operators_transport(
     let spins = config.placement().idle == Idle::Spin;
     let loopback = KernelConfig {
         connections_max: OPERATORS_MAX,
-        look_interval: if spins { SPINNING_LOOK_INTERVAL } else { OPERATORS_LOOK_INTERVAL },
+        look_interval: if spins { SPINNING_POLL_INTERVAL } else { OPERATORS_POLL_INTERVAL },
         // All operators connect from loopback.
         connections_per_source_max: OPERATORS_MAX,
         shut,

@@ -40,7 +40,7 @@ pub(crate) use services::read_status;
 pub(crate) use upkeep::{RenewedCertificate, UpkeepCounters};
 
 use crate::NodeError;
-use crate::startup::boot::{Booted, Order};
+use crate::startup::boot::{Booted, SequencingMode};
 use crate::startup::time_jump;
 use crate::ticker::Ticker;
 
@@ -149,9 +149,9 @@ impl Health {
             confirmation_file: time_jump::confirmation_file(config),
             due: Instant::now(),
         };
-        let reachability = match &booted.order {
-            Order::Alone(_) => None,
-            Order::Replicated(it) => {
+        let reachability = match &booted.sequencing {
+            SequencingMode::Alone(_) => None,
+            SequencingMode::Replicated(it) => {
                 Reachability::new(config, it.peers.identity.clone(), Arc::clone(&it.peers.probes))
             }
         };

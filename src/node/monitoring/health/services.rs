@@ -49,7 +49,7 @@ struct Watched {
 }
 
 impl Watched {
-    fn look(&mut self) {
+    fn poll(&mut self) {
         let Lag { lag, still, is_stalled } =
             lags::read(&self.directory, self.name, since_boot()).unwrap_or_default();
         let catches_up = lag > READER_LAG.duration() && still < COMPANION_PROGRESS.duration();
@@ -123,12 +123,12 @@ impl Services {
         if probes.is_empty() {
             return Ok(None);
         }
-        Ticker::start("probes", round, move || probes.iter_mut().for_each(Probe::look)).map(Some)
+        Ticker::start("probes", round, move || probes.iter_mut().for_each(Probe::poll)).map(Some)
     }
 
     /// Publishes the lags and the status files.
-    pub(super) fn look(&mut self) {
-        self.readers.iter_mut().for_each(Watched::look);
+    pub(super) fn poll(&mut self) {
+        self.readers.iter_mut().for_each(Watched::poll);
         if let Some((directory, block)) = &mut self.rejects {
             block.rewind();
             for value in lags::rejects(directory, since_boot()) {
@@ -171,7 +171,7 @@ impl Probe {
         Self { program, address, waiting: None, rounds: 0, hangs, catches_up }
     }
 
-    fn look(&mut self) {
+    fn poll(&mut self) {
         let lives = self.catches_up.swap(false, Ordering::Relaxed) || self.is_answered();
         self.rounds = if lives { 0 } else { self.rounds.saturating_add(1) };
         let hangs = self.rounds >= PROBE_EVERY + COMPANION_SILENCE.seconds();
@@ -216,7 +216,7 @@ mod tests {
         let server = TcpListener::bind("127.0.0.1:0").unwrap();
         let mut probe = Probe::new(Program::Fix, server.local_addr().unwrap());
         let mut hangs_after = |rounds| {
-            (0..rounds).for_each(|_| probe.look());
+            (0..rounds).for_each(|_| probe.poll());
             probe.hangs.load(Ordering::Relaxed)
         };
         assert!(!hangs_after(PROBE_EVERY + COMPANION_SILENCE.seconds() - 1));
@@ -233,7 +233,7 @@ mod tests {
         let mut probe = Probe::new(Program::Api, server.local_addr().unwrap());
         for round in 0..100 {
             probe.catches_up.fetch_or(round <= 50, Ordering::Relaxed);
-            probe.look();
+            probe.poll();
             let is_overdue = round >= 50 + PROBE_EVERY + COMPANION_SILENCE.seconds();
             assert_eq!(probe.hangs.load(Ordering::Relaxed), is_overdue, "{round}");
         }

@@ -89,7 +89,7 @@ impl UpkeepCounters {
     }
 
     /// Without a snapshot or an archived day, the age is that of the log.
-    fn look(&mut self, commands: &mut Reader) {
+    fn poll(&mut self, commands: &mut Reader) {
         let publish = |block: &mut CounterBlock, values: &[u64]| {
             block.rewind();
             for value in values {
@@ -126,12 +126,12 @@ impl UpkeepCounters {
         }
         let (directory, mut round) = (config.logs().commands(), 0_u64);
         threads.push(Ticker::start("upkeep", ROUND, move || {
-            self.services.look();
+            self.services.poll();
             // A new reader each time shares no lock with a stage, and keeps no old segment.
             if round.is_multiple_of(FILES_EVERY)
                 && let Ok(mut commands) = Reader::open(&directory)
             {
-                self.look(&mut commands);
+                self.poll(&mut commands);
             }
             round += 1;
         })?);

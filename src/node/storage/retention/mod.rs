@@ -190,7 +190,7 @@ impl Keeper {
     fn run(mut self, stop: &StopFlag) {
         while !stop.is_set() {
             let begun = Instant::now();
-            match self.look(stop) {
+            match self.poll(stop) {
                 Ok(()) => self.said = None,
                 Err(why) => self.say(why.to_string()),
             }
@@ -207,7 +207,7 @@ impl Keeper {
     }
 
     /// Releases the segments that are not needed.
-    fn look(&mut self, stop: &StopFlag) -> Result<(), NotNow> {
+    fn poll(&mut self, stop: &StopFlag) -> Result<(), NotNow> {
         self.follow_days(stop)?;
         let reported = self.kept.reporter.then(|| self.reported()).transpose()?;
         let Some(below) = self.unneeded(reported)? else { return Ok(()) };
