@@ -76,9 +76,11 @@ impl Devices {
     /// queues with the names in `queues`.
     pub(crate) fn open(
         &mut self,
-        (config, port): (&Config, &PortSettings),
+        config: &Config,
+        port: &PortSettings,
+        network: &str,
+        queues: &[String],
         counters: &mut CounterFile,
-        (network, queues): (&str, &[String]),
     ) -> Result<Vec<DpdkDevice>, DpdkError> {
         let mut devices = open(config, port)?;
         if let Some(mut port) = devices[0].take_counters() {
@@ -94,7 +96,10 @@ impl Devices {
         if wanted.is_some() && self.capture.is_none() {
             warn!("dpdk.capture has no effect without a DPDK port: use tcpdump");
         }
-        self.capture.iter().try_for_each(|it| it.follow(wanted))
+        match &self.capture {
+            Some(capture) => capture.follow(wanted),
+            None => Ok(()),
+        }
     }
 
     /// Reads the links and publishes the counters if that is due; always at [`Nanos::MAX`].

@@ -7,7 +7,7 @@ use rialto_event_store::{
     CHECKED_AGAIN_BYTES, Landmark, LogKind, Options, Reader, Snapshots, StoreError, Writer,
 };
 use rialto_protocol::types::command::VenueLimits;
-use rialto_protocol::types::{Nanos, Position};
+use rialto_protocol::types::{Nanos, Position, ResumeState};
 use rialto_restart::{Restart, Resumed, lacks_beginning};
 use rialto_runtime::counters::CounterFile;
 use rialto_runtime::log::{info, warn};
@@ -16,7 +16,6 @@ use crate::NodeError;
 use crate::startup::boot::{open_log, set_aside};
 use crate::startup::progress::Progress;
 use crate::storage::retention::Held;
-use crate::wiring::entry_point::EntryPoint;
 
 /// The engine after the last committed command.
 pub(crate) struct Derived {
@@ -24,7 +23,8 @@ pub(crate) struct Derived {
     pub(crate) engine_blocks: EngineBlocks,
     /// A reader before the first event.
     pub(crate) events: Reader,
-    pub(crate) entry_point: EntryPoint,
+    /// Where gateways and feed begin in the event log, so that a start does not read all of it.
+    pub(crate) resume: ResumeState,
     pub(crate) held: Held,
 }
 
@@ -84,8 +84,10 @@ fn open_empty(config: &Config, segment_bytes: u64, now: Nanos) -> Result<Writer,
 /// session is served from them.
 pub(crate) fn recover(
     config: &Config,
-    (commands, mut events): (&Writer, Writer),
-    (limits, restart): (&VenueLimits, Restart),
+    commands: &Writer,
+    mut events: Writer,
+    limits: &VenueLimits,
+    restart: Restart,
     counters: &mut CounterFile,
     now: Nanos,
 ) -> Result<Derived, NodeError> {
@@ -98,13 +100,16 @@ pub(crate) fn recover(
         events = open_empty(config, limits.event_segment_bytes, now)?;
         existing = events.reader();
     }
-    let (reader, held) = (events.reader(), Held::new(commands, &events));
-    let entry_point = EntryPoint::of(&engine, &reader);
+    let reader = events.reader();
+    let held = Held::new(commands, &events);
+    // From the snapshot's engine, before later commands change it. Damage before the snapshot
+    // concerns only the sessions that ask for those messages.
+    let resume = engine.resume_state(reader.days_back().next().as_ref());
     let mut progress = Progress::new("applying commands");
     let logs = RecoveryParts { engine, commands: to_apply, existing_events: existing, events };
     let engine =
         RecoveredEngine::replay(logs, &mut |done| progress.at(done, commands.committed()))?;
     drop(progress);
     info!(replayed = ?engine.replayed(), "recovered");
-    Ok(Derived { engine, engine_blocks, events: reader, entry_point, held })
+    Ok(Derived { engine, engine_blocks, events: reader, resume, held })
 }

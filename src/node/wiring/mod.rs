@@ -1,9 +1,23 @@
-//! Connects the stages of the pipeline with rings and log readers.
+//! Makes the stages of the order path, and connects them with rings and log readers.
+//!
+//! ```text
+//!            rings                     command log              event log
+//! gateways --------> sequencer or replica --------> engine --+----------> gateways (answers)
+//!                      ^   ^                          |      |
+//!     the node's own   |   +------ state hashes ------+      +----------> market data
+//!     proposals -------+                                                      | ring
+//!                                              the first gateway <------------+ (datagrams)
+//! ```
+//!
+//! [`gateways`] lists the gateways that a configuration asks for, [`transports`] opens their
+//! sockets and DPDK ports, and [`threads`] runs the finished stages.
 
 pub(crate) mod cores;
-pub(crate) mod entry_point;
-pub(crate) mod fronts;
+#[cfg(feature = "dpdk")]
+mod dpdk_stacks;
+mod gateways;
 pub(crate) mod threads;
+mod transports;
 
 use std::sync::Arc;
 
@@ -11,31 +25,28 @@ use rialto_config::{Config, Service, Stage};
 use rialto_engine::order_manager::Instrument;
 use rialto_engine::{Engine, EngineAgent, EngineParts};
 use rialto_event_store::Durability;
-use rialto_gateway::{GatewayConfig, GatewayCounters, MergePosition, Samples, Traces};
+use rialto_gateway::{Samples, Traces};
 use rialto_market_data::{
     CapCounters, FeedCounters, FeedStart, MarketData, MarketDataParts, Publishes,
 };
-use rialto_net::{DATAGRAM_LINES_MAX, KernelConfig, KernelCounters, KernelTransport, Probes};
-use rialto_protocol::types::{Nanos, PortKind, Price, RECORD_LINES_MAX, Rules, SessionId};
+use rialto_net::DATAGRAM_LINES_MAX;
+use rialto_protocol::types::{Nanos, Price, RECORD_LINES_MAX, Rules, SessionId};
 use rialto_protocol::wire::itch::Listing;
-use rialto_runtime::agent::{Agent, Alarm, Idle, Progress, ReadyFlag, SystemClock, Tracer};
-use rialto_runtime::counters::{CounterFile, CounterSet as _, Rejects};
+use rialto_runtime::agent::{Agent, Alarm, Leads, Progress, ReadyFlag, SystemClock, Tracer};
+use rialto_runtime::counters::{CounterFile, CounterSet as _};
 use rialto_runtime::log::warn;
 use rialto_runtime::ring::{Consumer, Producer, ring};
+use rialto_sequencer::{Sequencer, SequencerCounters, SequencerParts};
 
-use crate::cluster::{LinkCounters, Replica, ReplicaCounters, ReplicaParts, Role};
+use self::gateways::{FirstGateway, GatewayFactory, GatewaySpec};
+use self::transports::Transports;
+use crate::cluster::{Led, LinkCounters, Replica, ReplicaCounters, ReplicaParts, Role};
 use crate::monitoring::latency::Latency;
 use crate::network::access::AccessFile;
 use crate::network::devices::Devices;
-use crate::startup::boot::{Alone, Booted, SequencingMode};
-use crate::wiring::fronts::{
-    Front, led, order_entry, order_entry_local, order_entry_tls, shard_name,
-};
+use crate::startup::boot::{Booted, SequencingMode};
 use crate::{Bench, NodeError};
-use rialto_sequencer::{Sequencer, SequencerCounters, SequencerParts};
 
-/// Lines of a gateway's command ring: space for at least 4,096 orders.
-const COMMAND_RING_LINES: usize = 16 * 1024;
 /// Lines of the ring for the feed's datagrams on their way to the device: 1 MiB.
 const DATAGRAM_RING_LINES: usize = 16 * 1024;
 /// Lines of the ring for the times of traced orders on their way to the histograms.
@@ -44,40 +55,284 @@ const TRACE_RING_LINES: usize = 1_024;
 const HASH_RING_LINES: usize = 16;
 /// Lines of the ring for commands that the node itself proposes, which are rare.
 const PROPOSAL_RING_LINES: usize = 256;
-/// Interval between two checks of the operators' connections. Each check is a system call, which
-/// would delay orders on the same core if it happened in every duty cycle.
-pub(crate) const OPERATORS_POLL_INTERVAL: Nanos = Nanos::from_micros(100);
-/// The same for operators alone, on a node that spins for the sake of its latency.
-const SPINNING_POLL_INTERVAL: Nanos = Nanos::from_millis(1);
-/// Maximum number of connected operators.
-const OPERATORS_MAX: usize = 16;
-/// The shard numbers of the operators' gateway, of the TLS gateway and of the gateway for this
-/// host's programs. Those of order entry start from 0.
-const ADMIN_SHARD: u8 = u8::MAX;
-const TLS_SHARD: u8 = u8::MAX - 1;
-const LOCAL_SHARD: u8 = u8::MAX - 2;
 
-/// The stages of a node. Each is taken once, by its thread.
+/// The connected stages of a node, which no thread runs yet.
 pub(crate) struct Stages {
-    agents: Vec<(Stage, Box<dyn Agent>)>,
+    /// A stage with several shards has one entry for each, in the order of the shards.
+    agents: Vec<StageAgent>,
     /// One flag for each stage that reads earlier events before it serves.
-    pub(crate) ready: Vec<ReadyFlag>,
-    pub(crate) latency: Latency,
-    pub(crate) devices: Devices,
+    ready: Vec<ReadyFlag>,
+    latency: Latency,
+    devices: Devices,
+    /// The ring for commands that the node itself proposes.
+    proposals: Producer,
+    counters: CounterFile,
     /// The connections of each gateway for brokers.
     pub(crate) samples: Vec<Samples>,
-    /// The ring for commands that the node itself proposes.
-    pub(crate) proposals: Producer,
 }
 
-impl Stages {
-    /// Takes the agent of `stage`; if there are several, the first that is left.
-    ///
-    /// # Panics
-    /// If none is left. A placement names each stage as often as it exists.
-    pub(crate) fn take(&mut self, stage: Stage) -> Box<dyn Agent> {
-        let place = self.agents.iter().position(|(placed, _)| *placed == stage);
-        self.agents.remove(place.expect("a placement names each stage as often as it exists")).1
+/// An agent, and the name by which the placement assigns it to a thread.
+struct StageAgent {
+    stage: Stage,
+    agent: Box<dyn Agent>,
+}
+
+/// Makes the stages of a node that serves participants.
+pub(crate) fn wire(
+    config: &Config,
+    service: &Service,
+    mut booted: Booted,
+    access: &AccessFile,
+    bench: Option<&Bench>,
+) -> Result<Stages, NodeError> {
+    warn_of_unfit_settings(booted.engine.engine(), service);
+    let counters = &mut booted.counters;
+    let specs = GatewaySpec::list(config, service);
+    let leadership = Leadership::of(&booted.sequencing);
+    let broker_gateways = specs.iter().filter(|spec| spec.serves_brokers()).count();
+    let signals = Signals {
+        progress: Arc::new(Progress::of_gateways(broker_gateways)),
+        tracer: Tracer::new(),
+        alarm: Alarm::default(),
+    };
+    let (datagrams_producer, datagrams) = ring(DATAGRAM_RING_LINES, DATAGRAM_LINES_MAX);
+    let (traces_producer, traces) = ring(TRACE_RING_LINES, 1);
+    let (hashes_producer, state_hashes) = ring(HASH_RING_LINES, RECORD_LINES_MAX);
+    let (proposals_producer, proposals) = ring(PROPOSAL_RING_LINES, RECORD_LINES_MAX);
+
+    // 1. The gateways turn the bytes of sessions into commands, each in a ring of its own.
+    let transports = Transports::open(config, service, &leadership, access, bench, counters)?;
+    let factory = GatewayFactory {
+        order_entry: &service.order_entry,
+        leadership: &leadership,
+        cluster_key: &booted.cluster_key,
+        access,
+        events: &booted.events,
+        resume: &booted.resume,
+        progress: &signals.progress,
+        bench,
+    };
+    let first =
+        FirstGateway { datagrams, traces: Traces::new(signals.tracer.clone(), traces_producer) };
+    let gateways = factory.open_all(&specs, transports, first, counters)?;
+
+    // 2. The sequencer merges those rings into the command log. In a cluster the replica does.
+    let mut commands = gateways.commands;
+    commands.push(proposals);
+    let inputs = SequencerInputs { commands, state_hashes };
+    let sequencer = sequencer(booted.sequencing, booted.durability, inputs, &signals, counters);
+
+    // 3. The engine applies committed commands, and writes the event log.
+    let engine = EngineAgent::open(EngineParts {
+        recovered: booted.engine,
+        state_hashes: hashes_producer,
+        alarm: signals.alarm,
+        progress: Arc::clone(&signals.progress),
+        tracer: signals.tracer,
+        published: booted.engine_blocks,
+        on_close: booted.on_close,
+    });
+
+    // 4. Market data turns the event log into the feed, as the gateways turn it into answers.
+    let feed_ready = ReadyFlag::default();
+    let market_data = MarketData::open(MarketDataParts {
+        group: service.feed.group,
+        price_decimals: service.feed.price_decimals,
+        events: booted.events,
+        start: FeedStart::resuming(&booted.resume),
+        publishes: Publishes::InTerm(leadership.term()),
+        ready: feed_ready.clone(),
+        datagrams: datagrams_producer,
+        progress: signals.progress,
+        published: counters.block(Stage::MarketData.name(), FeedCounters::NAMES),
+        published_caps: counters.block(Stage::MarketData.name(), CapCounters::NAMES),
+    })?;
+    let market_data = leadership.govern(market_data, AfterStall::Continue);
+
+    let mut agents = gateways.agents;
+    agents.push(StageAgent { stage: Stage::Sequencer, agent: sequencer });
+    agents.push(StageAgent { stage: Stage::Engine, agent: Box::new(engine) });
+    agents.push(StageAgent { stage: Stage::MarketData, agent: market_data });
+    let mut ready = gateways.ready;
+    ready.push(feed_ready);
+    Ok(Stages {
+        agents,
+        ready,
+        latency: Latency::new(traces, counters),
+        devices: gateways.devices,
+        proposals: proposals_producer,
+        counters: booted.counters,
+        samples: gateways.samples,
+    })
+}
+
+/// Makes the stages of an observer, which serves no participants: the replica follows the log, and
+/// the engine checks it.
+pub(crate) fn wire_observer(mut booted: Booted) -> Stages {
+    let counters = &mut booted.counters;
+    let signals = Signals::default();
+    let (hashes_producer, state_hashes) = ring(HASH_RING_LINES, RECORD_LINES_MAX);
+    let (proposals_producer, proposals) = ring(PROPOSAL_RING_LINES, RECORD_LINES_MAX);
+    // No gateway traces an order, so the latency histograms stay empty.
+    let (_, traces) = ring(TRACE_RING_LINES, 1);
+
+    let inputs = SequencerInputs { commands: vec![proposals], state_hashes };
+    let replica = sequencer(booted.sequencing, booted.durability, inputs, &signals, counters);
+    let engine = EngineAgent::open(EngineParts {
+        recovered: booted.engine,
+        state_hashes: hashes_producer,
+        alarm: signals.alarm,
+        progress: signals.progress,
+        tracer: signals.tracer,
+        published: booted.engine_blocks,
+        on_close: booted.on_close,
+    });
+    Stages {
+        agents: vec![
+            StageAgent { stage: Stage::Sequencer, agent: replica },
+            StageAgent { stage: Stage::Engine, agent: Box::new(engine) },
+        ],
+        ready: Vec::new(),
+        latency: Latency::new(traces, counters),
+        devices: Devices::new(counters),
+        proposals: proposals_producer,
+        counters: booted.counters,
+        samples: Vec::new(),
+    }
+}
+
+/// The few words of memory that stages share besides rings and logs.
+#[derive(Default)]
+struct Signals {
+    /// How far each stage has got, so that a faster one can wait for it.
+    progress: Arc<Progress>,
+    /// The order whose latency is being measured.
+    tracer: Tracer,
+    /// The time of the engine's next timer, at which an idle sequencer writes a tick.
+    alarm: Alarm,
+}
+
+/// The rings that the sequencer or the replica reads.
+struct SequencerInputs {
+    /// Those of the gateways, then that of the node's own proposals. With equal receive times, the
+    /// earlier ring goes first.
+    commands: Vec<Consumer>,
+    state_hashes: Consumer,
+}
+
+/// Makes the stage that writes the command log: the sequencer, or in a cluster the replica.
+fn sequencer(
+    mode: SequencingMode,
+    durability: Durability,
+    inputs: SequencerInputs,
+    signals: &Signals,
+    counters: &mut CounterFile,
+) -> Box<dyn Agent> {
+    let SequencerInputs { mut commands, state_hashes } = inputs;
+    match mode {
+        SequencingMode::Alone(alone) => {
+            // There is no other node to compare a hash with, so it is logged like any command.
+            commands.push(state_hashes);
+            Box::new(Sequencer::open(SequencerParts {
+                log: alone.log,
+                durability,
+                syncer: Some(alone.syncer),
+                durability_switch: alone.durability_switch,
+                start: alone.start,
+                proposals: alone.proposals,
+                inputs: commands,
+                system_clock: SystemClock::default(),
+                alarm: signals.alarm.clone(),
+                tracer: signals.tracer.clone(),
+                progress: Arc::clone(&signals.progress),
+                published: counters.block(Stage::Sequencer.name(), SequencerCounters::NAMES),
+            }))
+        }
+        SequencingMode::Replicated(member) => Box::new(Replica::open(ReplicaParts {
+            member: *member,
+            inputs: commands,
+            state_hashes,
+            alarm: signals.alarm.clone(),
+            tracer: signals.tracer.clone(),
+            progress: Arc::clone(&signals.progress),
+            published: counters.block("replica", ReplicaCounters::NAMES),
+            link_published: counters.block("link", LinkCounters::NAMES),
+        })),
+    }
+}
+
+/// When the gateways and the feed may send: only a leader talks to participants.
+enum Leadership {
+    /// A node without a cluster leads from its start.
+    Permanent {
+        term: u32,
+        /// The session of the trading day that starts with this term, if any.
+        day: Option<SessionId>,
+    },
+    /// A member of a cluster leads in the terms for which it is elected.
+    Elected {
+        role: Role,
+        /// After a stage has stood still for this long, another node may lead.
+        stall_max: Nanos,
+        /// Watch the trading network from the DPDK port.
+        #[cfg(feature = "dpdk")]
+        probes: Arc<rialto_net::Probes>,
+    },
+}
+
+/// How a stage of an elected leader goes on after it has stood still for an election timeout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum AfterStall {
+    /// It holds the service address, which the next leader may have taken by now.
+    StepDown,
+    /// Its late messages do no harm.
+    Continue,
+}
+
+impl Leadership {
+    fn of(mode: &SequencingMode) -> Self {
+        match mode {
+            SequencingMode::Alone(alone) => {
+                Self::Permanent { term: alone.start.term, day: alone.day }
+            }
+            SequencingMode::Replicated(member) => Self::Elected {
+                role: member.role.clone(),
+                stall_max: member.stall_max,
+                #[cfg(feature = "dpdk")]
+                probes: Arc::clone(&member.peers.probes),
+            },
+        }
+    }
+
+    /// The term that the node leads at its start; 0 for a member of a cluster, which follows.
+    const fn term(&self) -> u32 {
+        match self {
+            Self::Permanent { term, .. } => *term,
+            Self::Elected { .. } => 0,
+        }
+    }
+
+    /// The session of a trading day that starts with the node.
+    const fn day(&self) -> Option<SessionId> {
+        match self {
+            Self::Permanent { day, .. } => *day,
+            Self::Elected { .. } => None,
+        }
+    }
+
+    /// Whether the node starts as a follower, with its listeners closed.
+    const fn starts_as_follower(&self) -> bool {
+        matches!(self, Self::Elected { .. })
+    }
+
+    /// Makes `stage` lead and follow with the node.
+    fn govern<A: Leads + 'static>(&self, stage: A, after_stall: AfterStall) -> Box<dyn Agent> {
+        let Self::Elected { role, stall_max, .. } = self else { return Box::new(stage) };
+        let stall_max = match after_stall {
+            AfterStall::StepDown => *stall_max,
+            AfterStall::Continue => Nanos::MAX,
+        };
+        Box::new(Led::new(stage, role.clone(), stall_max))
     }
 }
 
@@ -110,284 +365,4 @@ fn warn_of_unfit_settings(engine: &Engine, service: &Service) {
              change feed.price_decimals"
         );
     }
-}
-
-/// Makes every stage:
-///
-/// ```text
-/// order_entry --ring--> sequencer --command log--> engine --event log--> order_entry, admin,
-/// admin -------ring-------^                                              market_data
-/// engine ------ring (state hashes)--> sequencer <--ring-- the node
-/// market_data --ring (datagrams)--> order_entry, which owns the device
-/// ```
-///
-/// Each shard of order entry has its own ring and reads the whole event log, so it knows all
-/// sessions. The first shard also sends the feed, and its orders are the ones that are traced. The
-/// TLS gateway and the gateway for this host's programs are further shards.
-///
-/// In a cluster, the replica takes the sequencer's place, and the engine reads only committed
-/// frames.
-#[allow(clippy::too_many_lines, reason = "it is the diagram above")]
-pub(crate) fn wire(
-    (config, service): (&Config, &Service),
-    booted: Booted,
-    bench: Option<&Bench>,
-    access: &AccessFile,
-) -> Result<Stages, NodeError> {
-    let entry = &service.order_entry;
-    let shards = entry.shards;
-    let (orders_in, mut inputs): (Vec<_>, Vec<_>) =
-        (0..shards).map(|_| ring(COMMAND_RING_LINES, RECORD_LINES_MAX)).unzip();
-    let (tls, local) = (entry.tls.as_ref(), config.network().local);
-    let [tls_in, local_in] = [tls.is_some(), local.is_some()].map(|is_there| {
-        let (commands, input) = is_there.then(|| ring(COMMAND_RING_LINES, RECORD_LINES_MAX))?;
-        inputs.push(input);
-        Some(commands)
-    });
-    let progress = &Arc::new(Progress::of_gateways(inputs.len()));
-    let (operators_in, operators) = ring(COMMAND_RING_LINES, RECORD_LINES_MAX);
-    let (hashes_in, hashes) = ring(HASH_RING_LINES, RECORD_LINES_MAX);
-    let (datagrams_in, datagrams) = ring(DATAGRAM_RING_LINES, DATAGRAM_LINES_MAX);
-    let Booted {
-        sequencing: order,
-        engine,
-        engine_blocks,
-        on_close,
-        events,
-        entry_point,
-        durability,
-        cluster_key,
-        mut counters,
-        ..
-    } = booted;
-    let (proposals, proposed) = ring(PROPOSAL_RING_LINES, RECORD_LINES_MAX);
-    inputs.extend([operators, proposed]);
-    let (tracer, alarm, probes) = (Tracer::new(), Alarm::default(), order.probes());
-    let Ordering { agent: sequencer, term, day, role } =
-        ordering(order, durability, (inputs, hashes), (&tracer, &alarm, progress), &mut counters);
-
-    let feed_ready = ReadyFlag::default();
-    let mut ready = vec![feed_ready.clone()];
-    let gateway = |serves, shard| GatewayConfig {
-        serves,
-        shard,
-        term,
-        day,
-        cluster_key: cluster_key.clone(),
-        // Operators have no message limit: they are few and trusted, and send a whole market file
-        // at once.
-        messages_per_second_max: (serves == PortKind::OrderEntry)
-            .then_some(entry.messages_per_second_max),
-        networks: (serves == PortKind::OrderEntry).then(|| access.ports()),
-        traces: None,
-        ufo_sessions_max: match entry.ufo_port {
-            Some(_) if shard < shards => entry.connections_max,
-            _ => 0,
-        },
-        ready: ReadyFlag::default(),
-    };
-    warn_of_unfit_settings(engine.engine(), service);
-    let entry_point = &entry_point;
-    let (times_in, times) = ring(TRACE_RING_LINES, 1);
-    let latency = Latency::new(times, &mut counters);
-    // The gateways are made in the order of their rings.
-    let (mut rings, mut samples) = (0..progress.gateways.len(), Vec::new());
-    let mut front = |config: GatewayConfig, commands, name: &str, role| {
-        ready.push(config.ready.clone());
-        let (events, published) = (events.clone(), counters.block(name, GatewayCounters::NAMES));
-        let merged = rings.next().map(|index| MergePosition { index, shards: shards.into() });
-        let own = (config.serves != PortKind::Admin).then(Samples::default);
-        samples.extend(own.clone());
-        Front {
-            samples: own,
-            probes: probes.clone(),
-            config,
-            commands,
-            merged,
-            datagrams: None,
-            rejects: None,
-            events,
-            entry_point,
-            progress,
-            published,
-            role,
-        }
-    };
-    let brokers = |shard| gateway(PortKind::OrderEntry, shard);
-    let fronts = (0..).zip(orders_in).map(|(shard, commands)| {
-        front(brokers(shard), commands, &shard_name(entry, shard), role.clone())
-    });
-    let mut fronts: Vec<_> = fronts.collect();
-    fronts[0].config.traces = Some(Traces::new(tracer.clone(), times_in));
-    fronts[0].datagrams = Some(datagrams);
-    let tls_name = Stage::OrderEntryTls.name();
-    let tls_front = tls_in.map(|to| front(brokers(TLS_SHARD), to, tls_name, role.clone()));
-    // Late messages to operators and subscribers do no harm. So only order entry, which has the
-    // service address, gives up the leadership after a stall.
-    let role = role.map(|(role, _)| (role, Nanos::MAX));
-    let own_front =
-        local_in.map(|to| front(brokers(LOCAL_SHARD), to, "order_entry_local", role.clone()));
-    let operators = gateway(PortKind::Admin, ADMIN_SHARD);
-    let back = front(operators, operators_in, Stage::Admin.name(), role.clone());
-    fronts[0].rejects = Some(counters.block("rejects.engine", Rejects::NAMES));
-    let operators_transport =
-        operators_transport((config, service), &mut counters, role.is_some())?;
-    let market_data = MarketData::open(MarketDataParts {
-        group: service.feed.group,
-        price_decimals: service.feed.price_decimals,
-        events,
-        start: FeedStart::resuming(&entry_point.state),
-        publishes: Publishes::InTerm(term),
-        ready: feed_ready,
-        datagrams: datagrams_in,
-        progress: Arc::clone(progress),
-        published: counters.block(Stage::MarketData.name(), FeedCounters::NAMES),
-        published_caps: counters.block(Stage::MarketData.name(), CapCounters::NAMES),
-    })?;
-    let (order_entry, devices) =
-        order_entry((config, service), fronts, &mut counters, bench, access)?;
-    let mut stages: Vec<(Stage, Box<dyn Agent>)> =
-        order_entry.into_iter().map(|shard| (Stage::OrderEntry, shard)).collect();
-    if let (Some(front), Some(tls)) = (tls_front, tls) {
-        let front = order_entry_tls(entry, tls, front, &mut counters, access)?;
-        stages.push((Stage::OrderEntryTls, front));
-    }
-    let mut admin = back.over(operators_transport)?;
-    if let (Some(front), Some(local)) = (own_front, local) {
-        admin = order_entry_local((config, entry), local, front, &mut counters, admin)?;
-    }
-    let engine = EngineAgent::open(EngineParts {
-        recovered: engine,
-        state_hashes: hashes_in,
-        alarm,
-        progress: Arc::clone(progress),
-        tracer,
-        published: engine_blocks,
-        on_close,
-    });
-    stages.extend([
-        (Stage::Sequencer, sequencer),
-        (Stage::Engine, Box::new(engine) as _),
-        (Stage::MarketData, led(market_data, role)),
-        (Stage::Admin, admin),
-    ]);
-    Ok(Stages { agents: stages, ready, latency, devices, samples, proposals })
-}
-
-/// Makes the stages of an observer, which serves no participants: the replica follows the log, and
-/// the engine checks it.
-pub(crate) fn wire_observer(booted: Booted) -> Stages {
-    let Booted {
-        sequencing: order, engine, engine_blocks, on_close, durability, mut counters, ..
-    } = booted;
-    let (hashes_in, hashes) = ring(HASH_RING_LINES, RECORD_LINES_MAX);
-    let (proposals, proposed) = ring(PROPOSAL_RING_LINES, RECORD_LINES_MAX);
-    let (_, times) = ring(TRACE_RING_LINES, 1);
-    let inputs = (vec![proposed], hashes);
-    let progress = Arc::default();
-    let watched = (&Tracer::default(), &Alarm::default(), &progress);
-    let Ordering { agent: replica, .. } =
-        ordering(order, durability, inputs, watched, &mut counters);
-    let engine = EngineAgent::open(EngineParts {
-        recovered: engine,
-        state_hashes: hashes_in,
-        alarm: Alarm::default(),
-        progress,
-        tracer: Tracer::default(),
-        published: engine_blocks,
-        on_close,
-    });
-    Stages {
-        agents: vec![(Stage::Sequencer, replica), (Stage::Engine, Box::new(engine))],
-        ready: Vec::new(),
-        samples: Vec::new(),
-        latency: Latency::new(times, &mut counters),
-        devices: Devices::new(&mut counters),
-        proposals,
-    }
-}
-
-impl SequencingMode {
-    fn probes(&self) -> Option<Arc<Probes>> {
-        let Self::Replicated(parts) = self else { return None };
-        Some(Arc::clone(&parts.peers.probes))
-    }
-}
-
-/// The stage that orders commands.
-struct Ordering {
-    agent: Box<dyn Agent>,
-    /// The term without a cluster; 0 in a cluster.
-    term: u32,
-    day: Option<SessionId>,
-    /// In a cluster: tells a stage which term the node leads, and how long the stage may stand
-    /// still.
-    role: Option<(Role, Nanos)>,
-}
-
-/// Makes the sequencer, or in a cluster the replica. It merges the commands of `inputs` and the
-/// state hashes of `hashes`. `tracer` has the order that is being traced, and `alarm` the time of
-/// the engine's next timer.
-fn ordering(
-    order: SequencingMode,
-    durability: Durability,
-    (mut inputs, hashes): (Vec<Consumer>, Consumer),
-    (tracer, alarm, progress): (&Tracer, &Alarm, &Arc<Progress>),
-    counters: &mut CounterFile,
-) -> Ordering {
-    match order {
-        SequencingMode::Alone(alone) => {
-            let Alone { log, syncer, durability_switch, start, proposals, day } = *alone;
-            let published = counters.block(Stage::Sequencer.name(), SequencerCounters::NAMES);
-            inputs.push(hashes);
-            let agent = Box::new(Sequencer::open(SequencerParts {
-                log,
-                durability,
-                syncer: Some(syncer),
-                durability_switch,
-                start,
-                proposals,
-                inputs,
-                system_clock: SystemClock::default(),
-                alarm: alarm.clone(),
-                tracer: tracer.clone(),
-                progress: Arc::clone(progress),
-                published,
-            }));
-            Ordering { agent, term: start.term, day, role: None }
-        }
-        SequencingMode::Replicated(member) => {
-            let role = Some((member.role.clone(), member.stall_max));
-            let agent = Box::new(Replica::open(ReplicaParts {
-                member: *member,
-                inputs,
-                state_hashes: hashes,
-                alarm: alarm.clone(),
-                tracer: tracer.clone(),
-                progress: Arc::clone(progress),
-                published: counters.block("replica", ReplicaCounters::NAMES),
-                link_published: counters.block("link", LinkCounters::NAMES),
-            }));
-            Ordering { agent, term: 0, day: None, role }
-        }
-    }
-}
-
-/// The listener for operators; in a cluster it is closed until the node leads.
-fn operators_transport(
-    (config, service): (&Config, &Service),
-    counters: &mut CounterFile,
-    shut: bool,
-) -> Result<KernelTransport, NodeError> {
-    let spins = config.placement().idle == Idle::Spin;
-    let loopback = KernelConfig {
-        connections_max: OPERATORS_MAX,
-        look_interval: if spins { SPINNING_POLL_INTERVAL } else { OPERATORS_POLL_INTERVAL },
-        // All operators connect from loopback.
-        connections_per_source_max: OPERATORS_MAX,
-        shut,
-        ..KernelConfig::new(service.admin.listen)
-    };
-    KernelTransport::new(&loopback, counters.block("admin.kernel", KernelCounters::NAMES))
-        .map_err(NodeError::admin)
 }
