@@ -1,95 +1,251 @@
-//! The periodic work of a node's main thread, which belongs to no stage.
+//! The periodic work of a node's main thread, which belongs to no stage. It follows the rare events
+//! of the event log, watches files and the disk, and proposes the commands that follow from them.
 
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use rialto_event_store::Control;
+use rialto_config::Config;
+use rialto_control_plane::requests::Queue;
+use rialto_control_plane::supervisor::Supervisor;
+use rialto_event_store::{Control, Digests, Reader};
 use rialto_protocol::events;
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{LINE_BYTES, Position};
 use rialto_runtime::agent::{real_time, steady_time};
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, ErrorsFile};
 use rialto_runtime::log::info;
+use rialto_runtime::ring::Producer;
+use rialto_runtime::sys::file::is_volatile;
 
 use crate::administration::alone;
+use crate::administration::exchange::Exchange;
+use crate::administration::key_ring::KeyRing;
+use crate::administration::reload::Reload;
 use crate::cluster::Role;
-use crate::monitoring::health::Seen;
-use crate::{Node, NodeError};
+use crate::monitoring::health::{Health, Seen};
+use crate::monitoring::observing::Observing;
+use crate::network::access::{AccessCounters, AccessFile};
+use crate::network::devices::Devices;
+use crate::startup::boot::Booted;
+use crate::storage::disk::DiskGuard;
+use crate::storage::durable::SharedControl;
+use crate::wiring::threads::Pipeline;
+use crate::{DurabilitySwitch, NodeError};
 
 /// Commands committed after the last record are checked or written again after a failure.
 const MARK_INTERVAL: Duration = Duration::from_secs(1);
 /// A day that follows at once, as in a market that never closes, must not wait for the disk.
 const SWITCH_DELAY: Duration = Duration::from_millis(500);
 /// Event frames that are read in one call, so that a stop is noticed in between.
-const NOTED_FRAMES_MAX: usize = 16_384;
+const FOLLOWED_FRAMES_MAX: usize = 16_384;
 
-impl Node {
-    pub(super) fn poll(&mut self) -> Result<(), NodeError> {
+/// The state of the main thread.
+#[derive(Debug)]
+pub(crate) struct PeriodicWork {
+    /// Whether the node leads; `None` without a cluster.
+    pub(crate) role: Option<Role>,
+    /// Whether the node started with a market file, and no trading day has started yet.
+    pub(crate) founds: bool,
+
+    // Operators and their files.
+    pub(crate) requests: Queue,
+    /// The access lists of order entry; `None` for an observer.
+    pub(crate) access: Option<AccessFile>,
+    /// Reads the node's files again at SIGHUP.
+    pub(crate) reload: Reload,
+
+    // The rare events, and the parts that follow them.
+    events: Reader,
+    digests: Digests,
+    /// Follows the identity of the exchange.
+    exchange: Exchange,
+    /// Follows the cluster keys and keeps the venue's own ports; `None` outside a venue.
+    key_ring: Option<KeyRing>,
+    /// Watches how full the disk is.
+    disk: DiskGuard,
+    /// Logs the position of an observer; `None` for other nodes.
+    observing: Option<Observing>,
+
+    // The reports of the node about itself.
+    pub(crate) health: Health,
+    /// Has the errors that were logged.
+    errors: ErrorsFile,
+    /// Publishes that the node is ready.
+    ready: CounterBlock,
+
+    // The durability of the command log.
+    pub(crate) control: SharedControl,
+    commands: Reader,
+    /// Whether the logs are in memory only.
+    pub(crate) is_volatile: bool,
+    /// Only a node with a background sync has one.
+    durability_switch: Option<DurabilitySwitch>,
+    /// Between two days: from when on commits wait for the disk.
+    sync_commits_from: Option<Instant>,
+    /// When the control file last got the durable position of the log.
+    marked_at: Instant,
+}
+
+impl PeriodicWork {
+    /// Begins with the recovered state. `founds` says whether the node starts with a market file.
+    pub(crate) fn new(
+        config: &Config,
+        booted: &mut Booted,
+        founds: bool,
+    ) -> Result<Self, NodeError> {
+        let key_ring = KeyRing::new(config, &booted.cluster_key, booted.engine.engine())?;
+        // Before the watchdog, whose probes carry the identity that this step finds.
+        let exchange = Exchange::new(config, booted)?;
+        let health = Health::start(config, booted)?;
+        let reload = Reload::new(config, booted);
+        let ready = booted.counters.block("node", &["ready"]);
+        let mut access = None;
+        if let Some(service) = config.service() {
+            let published = booted.counters.block("access", AccessCounters::NAMES);
+            let settings = reload.settings.clone();
+            access = Some(AccessFile::open(config, &service.order_entry, settings, published)?);
+        }
+
+        // The recovered engine has told these parts about all earlier events.
+        let mut events = booted.events.clone();
+        events.seek(events.committed())?;
+        let directory = &config.logs().directory;
+        let member = booted.sequencing.member();
+        let engine = booted.engine.engine();
+        let is_between_days = engine.day().is_none() && engine.last_session().is_some();
+        Ok(Self {
+            role: member.map(|member| member.role.clone()),
+            founds,
+            requests: member.map(|member| member.requests.clone()).unwrap_or_default(),
+            access,
+            reload,
+            digests: Digests::new(&events)?,
+            events,
+            exchange,
+            key_ring,
+            disk: DiskGuard::new(config.logs(), engine.refuses_orders()),
+            observing: config.service().is_none().then(|| Observing::new(directory.clone())),
+            health,
+            errors: ErrorsFile::new(directory),
+            ready,
+            control: booted.control.clone(),
+            commands: booted.commands.clone(),
+            is_volatile: is_volatile(directory)
+                .map_err(|source| NodeError::Examine { directory: directory.clone(), source })?,
+            durability_switch: booted.sequencing.durability_switch().cloned(),
+            sync_commits_from: is_between_days.then(Instant::now),
+            marked_at: Instant::now(),
+        })
+    }
+
+    /// One round of the main thread. Each part decides by itself whether it is due.
+    pub(crate) fn poll(
+        &mut self,
+        pipeline: &mut Pipeline,
+        supervisor: &Supervisor,
+    ) -> Result<(), NodeError> {
         if let Some(access) = &mut self.access {
             access.poll();
         }
-        self.latency.poll();
-        self.devices.poll(steady_time());
+        self.watch_pipeline(pipeline)?;
+        // Before the proposals, which compare the log's state with the wanted one.
+        self.follow_events()?;
+        if let Some(switch) = &self.durability_switch {
+            switch.set(self.sync_commits_from.is_some_and(|from| from <= Instant::now()));
+        }
+        self.reload.poll(self.access.as_mut(), supervisor, &pipeline.devices);
+        self.propose(&mut pipeline.proposals)?;
+        if self.health.is_due() {
+            self.report_health(&pipeline.devices);
+        }
+        self.handle_requests(&mut pipeline.proposals);
+        // A background sync records the durable position itself.
+        if self.durability_switch.is_none() {
+            self.mark_durable()?;
+        }
+        Ok(())
+    }
+
+    /// Publishes that the node serves, and its first health.
+    pub(crate) fn announce_ready(&mut self, devices: &Devices) -> Result<(), NodeError> {
+        self.follow_events()?;
+        self.ready.rewind();
+        self.ready.put(1);
+        self.report_health(devices);
+        self.health.check_now();
+        Ok(())
+    }
+
+    /// Records in the control file that the stopped stages have left both logs complete.
+    pub(crate) fn record_orderly_stop(&mut self) -> Result<(), NodeError> {
+        while self.events.position() < self.events.committed() {
+            self.follow_events()?;
+        }
+        let (durable, durable_sequence) = self.durable_end()?;
+        self.control.update(|state| Control { clean: true, durable, durable_sequence, ..state })?;
+        Ok(())
+    }
+
+    /// Publishes the figures that the stages have no time to compute.
+    #[cfg_attr(not(feature = "dpdk"), expect(clippy::unnecessary_wraps, reason = "DPDK can fail"))]
+    fn watch_pipeline(&mut self, pipeline: &mut Pipeline) -> Result<(), NodeError> {
+        pipeline.latency.poll();
+        pipeline.devices.poll(steady_time());
         // A new process opens the port from the beginning, and shares its queues with no thread.
         #[cfg(feature = "dpdk")]
         if rialto_net::dpdk::Port::any_was_reset() {
             rialto_runtime::log::warn!("{}", NodeError::PortReset);
             return Err(NodeError::PortReset);
         }
-        self.duties.poll();
+        pipeline.duty_cycles.poll();
         self.errors.look();
         if let Some(observing) = &mut self.observing {
             observing.poll(&self.commands);
         }
-        self.note_days()?;
-        if let Some(durability_switch) = &self.durability_switch {
-            durability_switch
-                .set(self.sync_commits_from.is_some_and(|from| from <= Instant::now()));
-        }
-        let leads = self.role.as_ref().is_none_or(|role| role.term() != 0);
-        self.reload.poll(self.access.as_mut(), &self.supervisor, &self.devices);
-        self.disk.poll(leads, &mut self.proposals);
-        if let Some(key_ring) = &mut self.key_ring {
-            key_ring.poll(leads, &mut self.proposals);
-        }
-        self.exchange.poll(leads, &mut self.proposals)?;
-        if self.health.is_due() {
-            self.report_health();
-        }
-        self.handle_requests();
-        if self.background.is_none() {
-            self.mark_durable()?;
-        }
         Ok(())
     }
 
-    pub(super) fn report_health(&mut self) {
+    /// Lets each part check its subject and, if the node leads, propose the commands that the log
+    /// lacks.
+    fn propose(&mut self, proposals: &mut Producer) -> Result<(), NodeError> {
+        let leads = self.role.as_ref().is_none_or(|role| role.term() != 0);
+        self.disk.poll(leads, proposals);
+        if let Some(key_ring) = &mut self.key_ring {
+            key_ring.poll(leads, proposals);
+        }
+        self.exchange.poll(leads, proposals)
+    }
+
+    fn report_health(&mut self, devices: &Devices) {
         self.health.report(Seen {
             disk_troubles: self.disk.troubles(),
             disk_percent: self.disk.used(),
             refuses_orders: self.disk.refuses(),
-            port_has_link: self.devices.has_link(),
-            syncs_behind: self.background.is_some(),
+            port_has_link: devices.has_link(),
+            syncs_behind: self.durability_switch.is_some(),
             overdue_before: self.exchange.overdue_before(real_time()),
             has_joined: self.role.as_ref().is_none_or(Role::has_joined),
         });
     }
 
     /// Carries out operators' requests if the node is in no cluster; otherwise the replica does.
-    fn handle_requests(&mut self) {
+    fn handle_requests(&mut self, proposals: &mut Producer) {
         while self.role.is_none()
             && let Some((request, responder)) = self.requests.take()
         {
             info!(?request, "operator's request");
-            responder.send(alone::carry_out(&request, &mut self.proposals));
+            responder.send(alone::carry_out(&request, proposals));
         }
     }
 
-    /// Records the session id of each new trading day in the control file, so that the loss of a
-    /// log does not lose it. A new day also ends the state "commits may be lost", because it has a
-    /// new session id.
-    pub(super) fn note_days(&mut self) -> Result<(), NodeError> {
+    /// Passes the rare events to the parts that follow them.
+    ///
+    /// The session id of each new trading day goes into the control file, so that the loss of a log
+    /// does not lose it. A new day also ends the state "commits may be lost", because it has a new
+    /// session id.
+    pub(crate) fn follow_events(&mut self) -> Result<(), NodeError> {
         let mut routine = Range::default();
-        for _ in 0..NOTED_FRAMES_MAX {
+        for _ in 0..FOLLOWED_FRAMES_MAX {
             self.events.skip_routine(&mut routine);
             let Some(frame) = self.events.next_frame()? else { break };
             for record in self.digests.rare_events(&frame) {
@@ -97,22 +253,25 @@ impl Node {
                     key_ring.learn(record.lines);
                 }
                 self.exchange.note(record.lines)?;
-                let day = match LogEvent::parse(record.lines) {
-                    Ok(LogEvent::DayStarted(day)) => day,
+                match LogEvent::parse(record.lines) {
+                    Ok(LogEvent::DayStarted(day)) => {
+                        self.founds = false;
+                        self.health.day_open = true;
+                        self.sync_commits_from = None;
+                        self.control.update(|state| {
+                            let session = state.session.max(day.session);
+                            Control { cut: false, session, ..state }
+                        })?;
+                    }
                     Ok(LogEvent::DayEnded(_)) => {
                         self.health.day_open = false;
                         self.sync_commits_from = Some(Instant::now() + SWITCH_DELAY);
-                        continue;
                     }
-                    Ok(LogEvent::EntrySwitched(switched)) => {
-                        self.disk.note(switched);
-                        continue;
-                    }
+                    Ok(LogEvent::EntrySwitched(switched)) => self.disk.note(switched),
                     Ok(LogEvent::StateConfirmed(confirmed)) => {
                         if let Some(observing) = &mut self.observing {
                             observing.note(confirmed);
                         }
-                        continue;
                     }
                     Ok(
                         events! {
@@ -128,13 +287,8 @@ impl Node {
                             IssueDefined
                         },
                     )
-                    | Err(_) => continue,
-                };
-                (self.founds, self.health.day_open, self.sync_commits_from) = (false, true, None);
-                self.control.update(|state| {
-                    let session = state.session.max(day.session);
-                    Control { cut: false, session, ..state }
-                })?;
+                    | Err(_) => {}
+                }
             }
         }
         Ok(())
@@ -155,9 +309,9 @@ impl Node {
 
     /// The end of the committed commands that are on this node's disk: its position, and the
     /// sequence of the next command. A log in memory is never durable.
-    pub(super) fn durable_end(&mut self) -> Result<(Position, u64), NodeError> {
+    fn durable_end(&mut self) -> Result<(Position, u64), NodeError> {
         let end = self.role.as_ref().map_or_else(|| self.commands.committed(), Role::durable);
-        if self.volatile || end == Position::FIRST {
+        if self.is_volatile || end == Position::FIRST {
             return Ok((Position::FIRST, 1));
         }
         let last = self.commands.frame_containing(Position(end.0 - LINE_BYTES as u64))?.header;

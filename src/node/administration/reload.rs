@@ -13,10 +13,10 @@ use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::{info, warn};
 
 use crate::cluster::SharedSettings;
-use crate::monitoring::health::{RenewedCertificate, UpkeepCounters};
+use crate::monitoring::health::RenewedCertificate;
 use crate::network::access::{AccessFile, Renewal};
 use crate::network::devices::Devices;
-use crate::startup::boot::{Booted, SequencingMode};
+use crate::startup::boot::Booted;
 
 counter_set! {
     /// Counts the reloads.
@@ -36,7 +36,8 @@ pub(crate) struct Reload {
     pub(crate) settings: Option<SharedSettings>,
     counters: ReloadCounters,
     published: CounterBlock,
-    certificate: RenewedCertificate,
+    /// The expiry of the certificates in force.
+    pub(crate) certificate: RenewedCertificate,
 }
 
 impl fmt::Debug for Reload {
@@ -46,14 +47,13 @@ impl fmt::Debug for Reload {
 }
 
 impl Reload {
-    pub(crate) fn new(booted: &mut Booted, upkeep: &UpkeepCounters) -> Self {
+    pub(crate) fn new(config: &Config, booted: &mut Booted) -> Self {
+        let certificate = RenewedCertificate::default();
+        certificate.note(config);
         Self {
-            certificate: upkeep.renewed.clone(),
+            certificate,
             source: None,
-            settings: match &booted.sequencing {
-                SequencingMode::Alone(_) => None,
-                SequencingMode::Replicated(parts) => Some(parts.peers.settings.clone()),
-            },
+            settings: booted.sequencing.member().map(|member| member.peers.settings.clone()),
             counters: ReloadCounters::default(),
             published: booted.counters.block("node", ReloadCounters::NAMES),
         }
@@ -82,7 +82,9 @@ impl Reload {
                 access.renew(renewal);
             }
             self.certificate.note(&config);
-            self.settings.iter().for_each(|settings| settings.reload(&config));
+            if let Some(settings) = &self.settings {
+                settings.reload(&config);
+            }
             Ok(())
         };
         match reload() {

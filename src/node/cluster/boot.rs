@@ -49,7 +49,7 @@ pub(crate) fn boot(
     cluster: &config::Cluster,
     start: Start,
     now: Nanos,
-) -> Result<(Booted, SharedControl), NodeError> {
+) -> Result<Booted, NodeError> {
     let logs = config.logs();
     let is_volatile = check_place(config)?;
     let has_received = logs.directory.join(INSTALLED).exists();
@@ -130,9 +130,8 @@ pub(crate) fn boot(
     let path = logs.counters();
     let mut counters = CounterFile::create(&path, id.host, now)
         .map_err(|source| NodeError::Counters { path, source })?;
-    let opened = (commands.writer(), events);
-    let Derived { engine, engine_blocks, events, entry_point, held } =
-        derived::recover(config, opened, (&limits, restart), &mut counters, now)?;
+    let Derived { engine, engine_blocks, events, resume, held } =
+        derived::recover(config, commands.writer(), events, &limits, restart, &mut counters, now)?;
     let on_close = start.books_out.map(|path| books_to(path, config));
     let after_loss = day_that_goes_on(config, &was, &engine, now)?;
     let control = SharedControl::new(file);
@@ -168,7 +167,7 @@ pub(crate) fn boot(
     let jump_limit = time_jump::limit(config, engine.engine(), node.log().chain().time, now);
     let mut peers = Peers::new(config, jump_limit, published);
     peers.tell(&mut node, moment.monotonic);
-    let booted = Booted {
+    Ok(Booted {
         sequencing: SequencingMode::Replicated(Box::new(ClusterMember {
             node,
             link,
@@ -188,15 +187,15 @@ pub(crate) fn boot(
         on_close,
         commands: commands_reader,
         events,
-        entry_point,
+        resume,
         held,
         durability,
         blocks: Some(blocks),
         cluster_key,
+        control,
         counters,
         session,
-    };
-    Ok((booted, control))
+    })
 }
 
 /// Fails if an existing log is not of a cluster's node, or if a market file would found the cluster

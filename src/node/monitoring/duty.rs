@@ -60,9 +60,9 @@ counter_set! {
     }
 }
 
-/// The threads of a node, in the order in which they get their agents.
+/// The duty cycles of the threads of a node, in the order in which they get their agents.
 #[derive(Debug)]
-pub(crate) struct Threads {
+pub(crate) struct DutyCycles {
     all: Vec<Thread>,
     due_at: Nanos,
     timed_at: Nanos,
@@ -86,7 +86,7 @@ struct Thread {
     agents: Vec<CounterBlock>,
 }
 
-impl Threads {
+impl DutyCycles {
     /// Adds the counters of all threads and agents.
     pub(crate) fn new(
         config: &Config,
@@ -143,7 +143,9 @@ impl Threads {
         }
         if now >= self.due_at {
             self.due_at = now.after(PUBLISH_INTERVAL);
-            self.all.iter_mut().for_each(|thread| thread.publish(now));
+            for thread in &mut self.all {
+                thread.publish(now);
+            }
         }
     }
 }
@@ -167,7 +169,8 @@ impl Thread {
             let waited = self.times.waiting.since(self.waited);
             self.counters.waiting_percent = 100 * waited.0 / now.since(self.recent_since).0;
             self.waited = self.times.waiting;
-            (self.recent, self.recent_since) = ([Nanos::ZERO, self.recent[0]], now);
+            self.recent = [Nanos::ZERO, self.recent[0]];
+            self.recent_since = now;
         }
         self.recent[0] = self.recent[0].max(duties.longest);
         let cycles = duties.cycles;

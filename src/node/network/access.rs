@@ -70,7 +70,8 @@ impl AccessFile {
     /// # Errors
     /// The file is invalid. A node does not start with other lists than configured.
     pub(crate) fn open(
-        (config, entry): (&Config, &OrderEntry),
+        config: &Config,
+        entry: &OrderEntry,
         settings: Option<SharedSettings>,
         published: CounterBlock,
     ) -> Result<Self, NodeError> {
@@ -99,7 +100,9 @@ impl AccessFile {
 
     fn apply(&mut self, mut rules: AccessRules) {
         self.counters.invalid = 0;
-        self.settings.as_ref().inspect(|settings| settings.note_access(&rules.to_string()));
+        if let Some(settings) = &self.settings {
+            settings.note_access(&rules.to_string());
+        }
         let theirs = self.gateways.delegate(&mut rules);
         self.unpublished = clients::publish(&self.logs, &theirs).err().map(|error| {
             warn!(%error, "cannot write beside the logs: FIX and the API keep their old blocklist");
@@ -128,7 +131,9 @@ impl AccessFile {
 
     /// Puts the files of a reload in force.
     pub(crate) fn renew(&mut self, renewal: Renewal) {
-        (self.path, self.allow, self.gateways) = (renewal.path, renewal.allow, renewal.gateways);
+        self.path = renewal.path;
+        self.allow = renewal.allow;
+        self.gateways = renewal.gateways;
         self.apply(renewal.rules);
         #[cfg(feature = "tls")]
         if let (Some(publisher), Some(identity)) = (&self.identity, renewal.identity) {

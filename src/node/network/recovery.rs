@@ -27,7 +27,7 @@ use crate::NodeError;
 
 /// The running threads.
 #[derive(Debug, Default)]
-pub(crate) struct Services {
+pub(crate) struct FeedRecovery {
     threads: Vec<JoinHandle<()>>,
     stop: StopFlag,
     /// `None` without a cluster.
@@ -36,7 +36,7 @@ pub(crate) struct Services {
 
 /// The counters of the services.
 #[derive(Debug)]
-pub(crate) struct ServiceCounters {
+pub(crate) struct FeedRecoveryCounters {
     requests: CounterBlock,
     snapshots: CounterBlock,
     /// If there is a snapshot server.
@@ -46,7 +46,7 @@ pub(crate) struct ServiceCounters {
     aeron: aeron::Counters,
 }
 
-impl ServiceCounters {
+impl FeedRecoveryCounters {
     pub(crate) fn new(config: &Config, counters: &mut CounterFile) -> Self {
         let snapshots = config.recovery().and_then(|recovery| recovery.snapshots);
         Self {
@@ -60,7 +60,7 @@ impl ServiceCounters {
     }
 }
 
-impl Services {
+impl FeedRecovery {
     /// Starts the configured services, each with its own reader of `events`. They first read the
     /// events of the day so far; the node's start does not wait for that.
     ///
@@ -69,7 +69,7 @@ impl Services {
     pub(crate) fn start(
         config: &Config,
         events: &Reader,
-        counters: ServiceCounters,
+        counters: FeedRecoveryCounters,
         caught_up: Option<ReadyFlag>,
     ) -> Result<Self, NodeError> {
         let mut services = Self { caught_up, ..Self::default() };
@@ -85,7 +85,7 @@ impl Services {
         &mut self,
         config: &Config,
         events: &Reader,
-        counters: ServiceCounters,
+        counters: FeedRecoveryCounters,
     ) -> Result<(), NodeError> {
         let Some(recovery) = config.recovery() else { return Ok(()) };
         #[cfg(feature = "aeron")]

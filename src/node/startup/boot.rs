@@ -12,7 +12,9 @@ use rialto_event_store::{
 use rialto_protocol::types::command::{
     ActivateVersion, AnyCommand, Command, CommandHeader, DayStart, TermStart, VenueLimits,
 };
-use rialto_protocol::types::{ClusterKey, Line, Nanos, Position, Record, SessionId, split_record};
+use rialto_protocol::types::{
+    ClusterKey, Line, Nanos, Position, Record, ResumeState, SessionId, split_record,
+};
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
 use rialto_restart::{Restart, index_seed, lacks_beginning};
 use rialto_runtime::counters::CounterFile;
@@ -35,7 +37,6 @@ use crate::startup::unsynced::{is_cache_lost, open_written_again};
 use crate::storage::durable::SharedControl;
 use crate::storage::retention::Held;
 use crate::storage::scrub::BlockClient;
-use crate::wiring::entry_point::EntryPoint;
 use crate::{DurabilitySwitch, NodeError, Start, known_limits};
 
 /// The recovered parts from which the node's stages are made.
@@ -49,14 +50,16 @@ pub(crate) struct Booted {
     pub(crate) commands: Reader,
     /// A reader before the first event, to be cloned.
     pub(crate) events: Reader,
-    pub(crate) entry_point: EntryPoint,
+    /// Where gateways and feed begin in the event log.
+    pub(crate) resume: ResumeState,
     /// Limits the retirement of old segments in both logs.
     pub(crate) held: Held,
-    /// That of the first commits.
+    /// The durability of the first commits.
     pub(crate) durability: Durability,
     /// For repairs from the other hosts.
     pub(crate) blocks: Option<BlockClient>,
     pub(crate) cluster_key: ClusterKey,
+    pub(crate) control: SharedControl,
     pub(crate) counters: CounterFile,
     /// The session id of a day that starts with the node. It is recorded as used right before the
     /// stages run, so that a start that fails earlier uses up none.
@@ -69,6 +72,24 @@ pub(crate) enum SequencingMode {
     Alone(Box<Alone>),
     /// The node's replica of the cluster's log.
     Replicated(Box<ClusterMember>),
+}
+
+impl SequencingMode {
+    /// The node as a member of its cluster; `None` without a cluster.
+    pub(crate) fn member(&self) -> Option<&ClusterMember> {
+        match self {
+            Self::Alone(_) => None,
+            Self::Replicated(member) => Some(member),
+        }
+    }
+
+    /// `None` if the durability never changes: commits always wait for the disk, or there is none.
+    pub(crate) fn durability_switch(&self) -> Option<&DurabilitySwitch> {
+        match self {
+            Self::Alone(alone) => alone.durability_switch.as_ref(),
+            Self::Replicated(member) => member.durability_switch.as_ref(),
+        }
+    }
 }
 
 /// The state with which the sequencer of a node without a cluster starts.
@@ -89,11 +110,7 @@ pub(crate) const TERM_GRACE_MS: u32 = 10_000;
 
 /// Recovers everything and begins a new term. The term is on disk before any command can carry it.
 #[allow(clippy::too_many_lines, reason = "a start is one sequence of steps")]
-pub(crate) fn boot(
-    config: &Config,
-    start: Start,
-    now: Nanos,
-) -> Result<(Booted, SharedControl), NodeError> {
+pub(crate) fn boot(config: &Config, start: Start, now: Nanos) -> Result<Booted, NodeError> {
     let directory = &config.logs().directory;
     let is_volatile = check_place(config)?;
     let mut control = open_control(config)?;
@@ -173,8 +190,8 @@ pub(crate) fn boot(
     let path = config.logs().counters();
     let mut counters = CounterFile::create(&path, node, now)
         .map_err(|source| NodeError::Counters { path, source })?;
-    let Derived { engine, engine_blocks, events, entry_point, held } =
-        derived::recover(config, (&commands, events), (&limits, restart), &mut counters, now)?;
+    let Derived { engine, engine_blocks, events, resume, held } =
+        derived::recover(config, &commands, events, &limits, restart, &mut counters, now)?;
     time_jump::check(config, engine.engine(), (commands.chain().time, now), time_jump::CONFIRM)?;
     if cut {
         // A control file that is new, or comes from a backup, knows nothing of the lost days.
@@ -201,17 +218,18 @@ pub(crate) fn boot(
     }
     .with_reopening_ms(config.outage().reopening_ms(now.since(commands.chain().time)));
     let syncer = Syncer::start(&config.logs().commands(), commands.chain().segment_bytes)?;
-    let booted = Booted {
+    Ok(Booted {
         engine,
         engine_blocks,
         on_close,
         commands: commands.reader(),
         events,
-        entry_point,
+        resume,
         held,
         durability,
         blocks: None,
         cluster_key,
+        control: SharedControl::new(control),
         counters,
         session: day_begins,
         sequencing: SequencingMode::Alone(Box::new(Alone {
@@ -222,8 +240,7 @@ pub(crate) fn boot(
             proposals,
             day: day_begins,
         })),
-    };
-    Ok((booted, SharedControl::new(control)))
+    })
 }
 
 /// The first commands of a log: its limits, the newest version of the rules, the market and the

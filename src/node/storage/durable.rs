@@ -4,15 +4,18 @@
 //! It keeps the usual priority. It maps files, and a starved thread that holds the process's
 //! `mmap_lock` stops the order thread at its next page fault.
 
-use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use rialto_event_store::{BackgroundSync, Control, ControlError, ControlFile, FailedSyncs};
+use rialto_config::Config;
+use rialto_event_store::{
+    BackgroundSync, BackgroundSyncParts, Control, ControlError, ControlFile, FailedSyncs, Reader,
+    Watermark,
+};
 use rialto_protocol::types::Position;
 use rialto_runtime::agent::StopFlag;
-use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::counters::{CounterBlock, counter_set};
 use rialto_runtime::sys::file::BootId;
 
 use crate::{DurabilitySwitch, NodeError};
@@ -91,6 +94,18 @@ impl SharedControl {
     }
 }
 
+/// All that the background sync needs.
+#[derive(Debug)]
+pub(crate) struct BackgroundParts {
+    /// How far the command log was durable when the node started.
+    pub(crate) durable: Watermark,
+    /// The reader that shares the sequencer's mapping of the log.
+    pub(crate) writers_reader: Reader,
+    pub(crate) control: SharedControl,
+    pub(crate) durability_switch: DurabilitySwitch,
+    pub(crate) published: CounterBlock,
+}
+
 /// The running background sync.
 #[derive(Debug)]
 pub(crate) struct Background {
@@ -99,16 +114,22 @@ pub(crate) struct Background {
 }
 
 impl Background {
-    pub(crate) fn start(
-        log: BackgroundSync,
-        (control, durability_switch): (SharedControl, DurabilitySwitch),
-        published: CounterBlock,
-    ) -> io::Result<Self> {
+    pub(crate) fn start(config: &Config, parts: BackgroundParts) -> Result<Self, NodeError> {
+        let BackgroundParts { durable, writers_reader, control, durability_switch, published } =
+            parts;
+        let log = BackgroundSync::open(BackgroundSyncParts {
+            // A reader of its own, as in another process: a stage must never wait for a lock that
+            // this thread holds while it opens a file.
+            reader: Reader::open(&config.logs().commands())?,
+            durable,
+            writers_reader: Some(&writers_reader),
+        })?;
         let stop = StopFlag::default();
         let asked = stop.clone();
         let thread = thread::Builder::new()
             .name("durable".to_owned())
-            .spawn(move || run(log, (&control, &durability_switch), published, &asked))?;
+            .spawn(move || run(log, &control, &durability_switch, published, &asked))
+            .map_err(NodeError::Thread)?;
         Ok(Self { thread, stop })
     }
 
@@ -126,11 +147,13 @@ impl Background {
 
 fn run(
     mut log: BackgroundSync,
-    (control, durability_switch): (&SharedControl, &DurabilitySwitch),
+    control: &SharedControl,
+    durability_switch: &DurabilitySwitch,
     mut published: CounterBlock,
     stop: &StopFlag,
 ) -> Result<(), NodeError> {
-    let (mut record_at, mut synced) = (Instant::now() + RECORD_INTERVAL, None);
+    let mut record_at = Instant::now() + RECORD_INTERVAL;
+    let mut synced = None;
     loop {
         let last = stop.is_set();
         let durable = if last || Instant::now() >= record_at {
@@ -148,9 +171,10 @@ fn run(
                 })
             })?;
             // The counters change as often as the control file.
-            published.rewind();
-            let (position, sequence) = (durable.position.0, durable.sequence);
-            DurableCounters { position, sequence }.publish(&mut published);
+            published.publish_now(&DurableCounters {
+                position: durable.position.0,
+                sequence: durable.sequence,
+            });
             durable
         } else {
             log.sync()?

@@ -24,7 +24,7 @@ use crate::administration::exchange::ExchangeCounters;
 use crate::administration::reload::ReloadCounters;
 use crate::cluster::{LinkCounters, PeerCounters, ReplicaCounters};
 use crate::monitoring::duty::ThreadCounters;
-use crate::monitoring::health::{AnswerCounters, HealthCounters, Services, UpkeepCounters};
+use crate::monitoring::health::{AnswerCounters, Companions, HealthCounters, UpkeepCounters};
 use crate::monitoring::host::HostCounters;
 use crate::network::access::AccessCounters;
 use crate::storage::durable::DurableCounters;
@@ -39,7 +39,7 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         ("replica", PeerCounters::NAMES.to_vec()),
         ("health", [HealthCounters::NAMES, AnswerCounters::NAMES].concat()),
         ("health", [UpkeepCounters::SNAPSHOTS, UpkeepCounters::ARCHIVE].concat()),
-        ("health", [UpkeepCounters::CERTIFICATES, Services::DAYS, Services::REPORTER].concat()),
+        ("health", [UpkeepCounters::CERTIFICATES, Companions::DAYS, Companions::REPORTER].concat()),
         ("health", crate::storage::scrub::ScrubCounters::NAMES.to_vec()),
         ("reader.api", rialto_event_store::freshness::Lag::NAMES.to_vec()),
         ("rejects.fix", rialto_runtime::counters::Rejects::NAMES.to_vec()),

@@ -35,12 +35,12 @@ use rialto_runtime::log::{info, warn};
 use rialto_runtime::sync::lock;
 use rialto_runtime::sys::interface;
 #[cfg(test)]
-pub(crate) use services::Services;
+pub(crate) use services::Companions;
 pub(crate) use services::read_status;
 pub(crate) use upkeep::{RenewedCertificate, UpkeepCounters};
 
 use crate::NodeError;
-use crate::startup::boot::{Booted, SequencingMode};
+use crate::startup::boot::Booted;
 use crate::startup::time_jump;
 use crate::ticker::Ticker;
 
@@ -128,37 +128,28 @@ pub(crate) struct Health {
     fitness: SharedFitness,
     confirmation_file: PathBuf,
     due: Instant,
+    /// `None` once the node stops.
+    watchdog: Option<Ticker>,
 }
 
 impl Health {
     /// Starts the watchdog, which waits for the first [`Health::report`].
-    pub(crate) fn start(
-        config: &Config,
-        fitness: SharedFitness,
-        booted: &mut Booted,
-    ) -> Result<(Self, Ticker), NodeError> {
+    pub(crate) fn start(config: &Config, booted: &mut Booted) -> Result<Self, NodeError> {
         let entry = config.service().map(|service| service.order_entry.clone());
         let unread = |error| NodeError::Counters {
             path: config.logs().counters(),
             source: std::io::Error::other(error),
         };
-        let health = Self {
-            day_open: booted.engine.engine().day().is_some(),
-            inputs: Arc::default(),
-            fitness: fitness.clone(),
-            confirmation_file: time_jump::confirmation_file(config),
-            due: Instant::now(),
-        };
-        let reachability = match &booted.sequencing {
-            SequencingMode::Alone(_) => None,
-            SequencingMode::Replicated(it) => {
-                Reachability::new(config, it.peers.identity.clone(), Arc::clone(&it.peers.probes))
-            }
-        };
+        let peers = booted.sequencing.member().map(|member| &member.peers);
+        let fitness = peers.map(|peers| peers.fitness.clone()).unwrap_or_default();
+        let reachability = peers.and_then(|peers| {
+            Reachability::new(config, peers.identity.clone(), Arc::clone(&peers.probes))
+        });
+        let inputs = Arc::default();
         let mut watchdog = Watchdog {
             reachability,
-            inputs: Arc::clone(&health.inputs),
-            fitness,
+            inputs: Arc::clone(&inputs),
+            fitness: fitness.clone(),
             entry: entry.filter(|entry| entry.backend == Backend::Kernel),
             leases_on: config.venue().and_then(|venue| Some(venue.lease.clone()?.0)),
             counters: CounterReader::open(&config.logs().directory).map_err(unread)?,
@@ -169,7 +160,26 @@ impl Health {
             published: [HealthCounters::NAMES, AnswerCounters::NAMES]
                 .map(|names| booted.counters.block("health", names)),
         };
-        Ok((health, Ticker::start("watchdog", INTERVAL, move || watchdog.check())?))
+        Ok(Self {
+            day_open: booted.engine.engine().day().is_some(),
+            inputs,
+            fitness,
+            confirmation_file: time_jump::confirmation_file(config),
+            due: Instant::now(),
+            watchdog: Some(Ticker::start("watchdog", INTERVAL, move || watchdog.check())?),
+        })
+    }
+
+    /// Runs the watchdog's check at once, on the caller's thread.
+    pub(crate) fn check_now(&self) {
+        if let Some(watchdog) = &self.watchdog {
+            watchdog.tick();
+        }
+    }
+
+    /// Ends the watchdog, so that the node's fitness is no longer renewed.
+    pub(crate) fn stop(&mut self) {
+        self.watchdog = None;
     }
 
     /// Makes the node's fitness depend on a companion.
@@ -315,7 +325,9 @@ impl Watchdog {
             *checks = if *last == reached { checks.saturating_add(is_due.into()) } else { 0 };
             *last = reached;
             // Checks are counted, not time, so that a pause of the whole process does not count.
-            hanging.extend((INTERVAL * *checks >= NODE_STALL.duration()).then_some(name));
+            if INTERVAL * *checks >= NODE_STALL.duration() {
+                hanging.push(name);
+            }
         }
         (!hanging.is_empty()).then(|| hanging.join(", "))
     }

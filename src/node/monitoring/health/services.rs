@@ -28,7 +28,7 @@ const STATUS_BYTES_MAX: u64 = 4_096;
 
 /// The companions of a node.
 #[derive(Debug, Default)]
-pub(crate) struct Services {
+pub(crate) struct Companions {
     probes: Vec<Probe>,
     statuses: Vec<(PathBuf, &'static [&'static str], CounterBlock)>,
     readers: Vec<Watched>,
@@ -59,7 +59,7 @@ impl Watched {
     }
 }
 
-impl Services {
+impl Companions {
     pub(crate) const DAYS: &[&str] = &[
         "calendar_due_s",
         "calendar_break",
@@ -123,12 +123,19 @@ impl Services {
         if probes.is_empty() {
             return Ok(None);
         }
-        Ticker::start("probes", round, move || probes.iter_mut().for_each(Probe::poll)).map(Some)
+        let poll_all = move || {
+            for probe in &mut probes {
+                probe.poll();
+            }
+        };
+        Ticker::start("probes", round, poll_all).map(Some)
     }
 
     /// Publishes the lags and the status files.
     pub(super) fn poll(&mut self) {
-        self.readers.iter_mut().for_each(Watched::poll);
+        for reader in &mut self.readers {
+            reader.poll();
+        }
         if let Some((directory, block)) = &mut self.rejects {
             block.rewind();
             for value in lags::rejects(directory, since_boot()) {

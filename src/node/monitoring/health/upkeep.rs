@@ -1,5 +1,5 @@
 //! Publishes the age of the newest snapshot and of the archive, and when certificates expire, and
-//! watches a venue's services. A thread of its own does it, so that a slow file system delays no
+//! watches a venue's companions. A thread of its own does it, so that a slow file system delays no
 //! hand-over.
 
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
 
 use super::Health;
-use super::services::Services;
+use super::services::Companions;
 use crate::NodeError;
 use crate::ticker::Ticker;
 
@@ -34,8 +34,8 @@ pub(crate) struct UpkeepCounters {
     archive: Option<(PathBuf, CounterBlock)>,
     /// With the files that API server and FIX gateway would read if they were restarted.
     certificates: Option<(Vec<PathBuf>, CounterBlock)>,
-    pub(crate) services: Services,
-    pub(crate) renewed: RenewedCertificate,
+    pub(crate) companions: Companions,
+    renewed: RenewedCertificate,
 }
 
 /// When the first of the certificates expires that were read at the start or by the last reload; 0
@@ -63,17 +63,22 @@ impl UpkeepCounters {
     pub(crate) const ARCHIVE: &[&str] = &["archive_age_s"];
     pub(crate) const CERTIFICATES: &[&str] = &["certificate_expires_s"];
 
-    pub(crate) fn new(config: &Config, health: &Health, counters: &mut CounterFile) -> Self {
+    pub(crate) fn new(
+        config: &Config,
+        health: &Health,
+        renewed: RenewedCertificate,
+        counters: &mut CounterFile,
+    ) -> Self {
         let venue = config.venue();
-        let services = venue
-            .map(|venue| Services::new(venue, config.cluster().is_some(), counters))
+        let companions = venue
+            .map(|venue| Companions::new(venue, config.cluster().is_some(), counters))
             .unwrap_or_default();
-        services.hanging().for_each(|(_, hangs)| health.watch(hangs));
+        for (_, hangs) in companions.hanging() {
+            health.watch(hangs);
+        }
         let mut block = |names| counters.block("health", names);
         let every = config.snapshots().every_commands;
         let snapshots = Snapshots::new(&config.snapshots().directory);
-        let renewed = RenewedCertificate::default();
-        renewed.note(config);
         let api = config.companions().api.as_deref().and_then(certificate_option);
         let servers = venue.into_iter().flat_map(|venue| [&venue.api.tls, &venue.fix.tls]);
         let reloaded: Vec<_> =
@@ -83,7 +88,7 @@ impl UpkeepCounters {
             archive: config.archive().map(|directory| (directory.into(), block(Self::ARCHIVE))),
             certificates: (renewed.expiry().is_some() || !reloaded.is_empty())
                 .then(|| (reloaded, block(Self::CERTIFICATES))),
-            services,
+            companions,
             renewed,
         }
     }
@@ -118,15 +123,15 @@ impl UpkeepCounters {
 
     /// Starts the threads that have anything to do. The probes have their own, which reads no file.
     pub(crate) fn start(mut self, config: &Config) -> Result<Vec<Ticker>, NodeError> {
-        let mut threads = Vec::from_iter(self.services.start_probes(ROUND)?);
-        if let Self { snapshots: None, archive: None, certificates: None, services, .. } = &self
-            && services.is_empty()
+        let mut threads = Vec::from_iter(self.companions.start_probes(ROUND)?);
+        if let Self { snapshots: None, archive: None, certificates: None, companions, .. } = &self
+            && companions.is_empty()
         {
             return Ok(threads);
         }
         let (directory, mut round) = (config.logs().commands(), 0_u64);
         threads.push(Ticker::start("upkeep", ROUND, move || {
-            self.services.poll();
+            self.companions.poll();
             // A new reader each time shares no lock with a stage, and keeps no old segment.
             if round.is_multiple_of(FILES_EVERY)
                 && let Ok(mut commands) = Reader::open(&directory)

@@ -14,7 +14,7 @@ use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
 use rialto_runtime::log::{info, warn};
 use twox_hash::XxHash3_64;
 
-use super::Services;
+use super::FeedRecovery;
 use crate::NodeError;
 
 /// The counters of the line.
@@ -28,7 +28,7 @@ impl Counters {
     }
 }
 
-impl Services {
+impl FeedRecovery {
     /// Starts the line if it is configured. Its thread idles as those of the pipeline do.
     pub(super) fn start_aeron(
         &mut self,

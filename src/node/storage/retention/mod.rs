@@ -60,20 +60,27 @@ pub(crate) struct Retention {
     stop: StopFlag,
 }
 
+/// All that retention needs.
+#[derive(Debug)]
+pub(crate) struct RetentionParts {
+    /// The frames to keep although no restart needs them.
+    pub(crate) kept: Kept,
+    pub(crate) held: Held,
+    pub(crate) control: SharedControl,
+    /// Whether commands can be committed before they are durable here; then `control` has the
+    /// durable position.
+    pub(crate) is_behind: bool,
+    /// Publishes how many bytes of events the reporter has not read.
+    pub(crate) published: CounterBlock,
+}
+
 impl Retention {
-    /// Starts retention for the logs of `config`; `kept` says what to keep. `is_behind` says
-    /// whether commands can be committed before they are durable; then `control` has the durable
-    /// position.
-    pub(crate) fn start(
-        config: &Config,
-        kept: Kept,
-        held: Held,
-        (control, is_behind): (SharedControl, bool),
-        published: CounterBlock,
-    ) -> Result<Self, NodeError> {
+    /// Starts retention for the logs of `config`.
+    pub(crate) fn start(config: &Config, parts: RetentionParts) -> Result<Self, NodeError> {
+        let RetentionParts { kept, held, control, is_behind, published } = parts;
         // With readers of its own, as in another process, so that it shares no lock with a stage.
-        let (commands, events) =
-            (Reader::open(&config.logs().commands())?, Reader::open(&config.logs().events())?);
+        let commands = Reader::open(&config.logs().commands())?;
+        let events = Reader::open(&config.logs().events())?;
         let venue = config.venue().filter(|venue| venue.runs(Program::Reporter));
         let is_load_test = config.is_load_test();
         if is_load_test {
@@ -102,8 +109,8 @@ impl Retention {
             durable_events: events.beginning().end,
             commands,
             events,
-            let_go: None,
-            said: None,
+            released: None,
+            logged_reason: None,
         };
         let stop = StopFlag::default();
         let asked = stop.clone();
@@ -124,7 +131,7 @@ impl Retention {
 
 /// Why nothing can be released now.
 #[derive(Debug, thiserror::Error)]
-enum NotNow {
+enum ReleaseError {
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error(transparent)]
@@ -165,9 +172,9 @@ struct Keeper {
     commands: Reader,
     events: Reader,
     /// The positions below which segments were released last.
-    let_go: Option<Below>,
+    released: Option<Below>,
     /// The last logged reason why nothing can be released.
-    said: Option<String>,
+    logged_reason: Option<String>,
 }
 
 /// Positions below which the logs are not needed.
@@ -191,23 +198,23 @@ impl Keeper {
         while !stop.is_set() {
             let begun = Instant::now();
             match self.poll(stop) {
-                Ok(()) => self.said = None,
-                Err(why) => self.say(why.to_string()),
+                Ok(()) => self.logged_reason = None,
+                Err(why) => self.log_once(why.to_string()),
             }
             thread::park_timeout(INTERVAL.saturating_sub(begun.elapsed()));
         }
     }
 
     /// Logs the reason why nothing can be released, unless it was the last reason logged.
-    fn say(&mut self, why: String) {
-        if self.said.as_ref() != Some(&why) {
+    fn log_once(&mut self, why: String) {
+        if self.logged_reason.as_ref() != Some(&why) {
             warn!(why, "cannot release old segments");
-            self.said = Some(why);
+            self.logged_reason = Some(why);
         }
     }
 
     /// Releases the segments that are not needed.
-    fn poll(&mut self, stop: &StopFlag) -> Result<(), NotNow> {
+    fn poll(&mut self, stop: &StopFlag) -> Result<(), ReleaseError> {
         self.follow_days(stop)?;
         let reported = self.kept.reporter.then(|| self.reported()).transpose()?;
         let Some(below) = self.unneeded(reported)? else { return Ok(()) };
@@ -215,7 +222,7 @@ impl Keeper {
         if below.commands <= begins[0] && below.events <= begins[1] {
             return Ok(());
         }
-        if self.let_go == Some(below) || !self.is_full()? {
+        if self.released == Some(below) || !self.is_full()? {
             return Ok(());
         }
         if below.commands > begins[0] {
@@ -223,7 +230,8 @@ impl Keeper {
         }
         if let Some(path) = &self.kept.archive {
             // The archiver may have named a day just now, or died before it synced the name.
-            sync_directory(path).map_err(|source| NotNow::Sync { path: path.clone(), source })?;
+            sync_directory(path)
+                .map_err(|source| ReleaseError::Sync { path: path.clone(), source })?;
         }
         if reported.is_some_and(|reported| below.min(reported) != below) {
             warn!(
@@ -234,7 +242,7 @@ impl Keeper {
         }
         self.held.commands.below(below.commands);
         self.held.events.below(below.events);
-        self.let_go = Some(below);
+        self.released = Some(below);
         info!(
             commands = below.commands.0,
             events = below.events.0,
@@ -260,7 +268,7 @@ impl Keeper {
     }
 
     /// The positions below which the logs are not needed; `None` as long as everything is needed.
-    fn unneeded(&mut self, reported: Option<Below>) -> Result<Option<Below>, NotNow> {
+    fn unneeded(&mut self, reported: Option<Below>) -> Result<Option<Below>, ReleaseError> {
         let Some(day_began) = self.days.last() else { return Ok(None) };
         let day_began = if self.is_load_test { self.day.position() } else { day_began };
         let Some(oldest) = self.oldest_snapshot()? else { return Ok(None) };
@@ -300,7 +308,7 @@ impl Keeper {
 
     /// The oldest kept snapshot, if there are as many as required and all are undamaged and belong
     /// to these logs.
-    fn oldest_snapshot(&mut self) -> Result<Option<SnapshotMark>, NotNow> {
+    fn oldest_snapshot(&mut self) -> Result<Option<SnapshotMark>, ReleaseError> {
         let files = self.snapshots.newest_first()?;
         self.proven.retain(|(path, _)| files.contains(path));
         for path in &files {
@@ -325,7 +333,7 @@ impl Keeper {
     }
 
     /// The positions below which the reporter has read the logs.
-    fn reported(&mut self) -> Result<Below, NotNow> {
+    fn reported(&mut self) -> Result<Below, ReleaseError> {
         let nothing = Below { commands: Position(0), events: Position(0) };
         let reported = reported(&self.reported_in, &mut self.commands, &mut self.events)?;
         let reported = reported.unwrap_or(nothing);
@@ -339,18 +347,18 @@ impl Keeper {
     }
 
     /// Whether the disk is full enough for segments to be released.
-    fn is_full(&self) -> Result<bool, NotNow> {
+    fn is_full(&self) -> Result<bool, ReleaseError> {
         Ok(self.used_percent()? >= u64::from(self.kept.disk_percent))
     }
 
-    fn used_percent(&self) -> Result<u64, NotNow> {
+    fn used_percent(&self) -> Result<u64, ReleaseError> {
         let path = &self.logs;
-        used_percent(path).map_err(|source| NotNow::Disk { path: path.clone(), source })
+        used_percent(path).map_err(|source| ReleaseError::Disk { path: path.clone(), source })
     }
 
     /// Makes the events durable up to the oldest snapshot, because they cannot be derived again
     /// without the commands. The shadow engine has done so, unless a start has derived them anew.
-    fn sync_events(&mut self) -> Result<(), NotNow> {
+    fn sync_events(&mut self) -> Result<(), ReleaseError> {
         let Some(oldest) = self.oldest_snapshot()? else { return Ok(()) };
         self.snapshots.sync_names()?;
         let (from, to) = (self.durable_events, oldest.events.end);

@@ -104,7 +104,7 @@ fn segment_at(log: &Reader, position: Position) -> SegmentScrub {
 }
 
 impl Scrub {
-    pub(crate) fn new(config: &Config, booted: &mut Booted, control: SharedControl) -> Self {
+    pub(crate) fn new(config: &Config, booted: &mut Booted) -> Self {
         let directory = &config.logs().directory;
         let socket = address(directory)
             .and_then(|address| UnixDatagram::bind_addr(&address))
@@ -115,7 +115,7 @@ impl Scrub {
         let (record, peers) = (ScrubRecord::load(directory.join(RECORD)), booted.blocks.take());
         let mut scrub = Self {
             logs: [booted.commands.clone(), booted.events.clone()],
-            control,
+            control: booted.control.clone(),
             socket: socket.ok(),
             repairer: Repairer { record, peers, hosts: Vec::new(), stopped: None },
             suspects: BTreeMap::new(),
