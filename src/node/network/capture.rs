@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use rialto_config as config;
 use rialto_net::{Capture, CaptureCounters};
-use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
 use rialto_runtime::log::{info, warn};
