@@ -86,13 +86,13 @@ fn run_pipeline(
     let (to_feed, events) = (open("commands", LogKind::Commands), open("events", LogKind::Events));
     let reader = events.reader();
     let engine = new_engine(commands);
-    let logs = RecoveryParts {
+    let parts = RecoveryParts {
         engine,
         commands: to_feed.reader(),
         existing_events: reader.clone(),
         events,
     };
-    let recovered = RecoveredEngine::replay(logs, &mut |_| ()).unwrap();
+    let recovered = RecoveredEngine::replay(parts, &mut |_| ()).unwrap();
     let engine = EngineAgent::open(EngineParts::standalone(recovered));
     let (datagrams_in, datagrams) = ring(16 * 1024, DATAGRAM_LINES_MAX);
     let group = "239.1.2.3:4567".parse().unwrap();
