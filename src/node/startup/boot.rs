@@ -111,6 +111,7 @@ pub(crate) const TERM_GRACE_MS: u32 = 10_000;
 /// Recovers everything and begins a new term. The term is on disk before any command can carry it.
 #[allow(clippy::too_many_lines, reason = "a start is one sequence of steps")]
 pub(crate) fn boot(config: &Config, start: Start, now: Nanos) -> Result<Booted, NodeError> {
+    // 1. Lock the control file, which says how the last run ended.
     let directory = &config.logs().directory;
     let is_volatile = check_place(config)?;
     let mut control = open_control(config)?;
@@ -120,15 +121,16 @@ pub(crate) fn boot(config: &Config, start: Start, now: Nanos) -> Result<Booted, 
     }
     let boot_id = boot_id().map_err(NodeError::BootId)?;
     let cache_lost = is_cache_lost(config, control.state(), boot_id)?;
+
+    // 2. Open the command log, and judge whether it has lost anything.
     let snapshots = Snapshots::new(&config.snapshots().directory);
     let (landmark, events_landmark) =
         landmarks(&snapshots)?.filter(|_| !cache_lost || control.has_synced_snapshots()).unzip();
     let configured = config.capacity().tables().limits(config.logs().event_segment_bytes);
     let seed = index_seed()?;
     let restart = Restart::begin(&snapshots, (&configured, seed))?;
-    let (log_state, known, mut commands, recovered) =
+    let OpenedCommands { log: mut commands, recovered, log_state, known } =
         open_commands(config, &start, &control, cache_lost, landmark)?;
-
     let term = known.term.max(recovered.chain.term) + 1;
     let is_empty = recovered.frames == 0;
     // Without a cluster, appended commands are committed.
@@ -139,6 +141,8 @@ pub(crate) fn boot(config: &Config, start: Start, now: Nanos) -> Result<Booted, 
     if is_empty {
         exchange::begin_empty(config)?;
     }
+
+    // 3. An empty log begins with the market. Any other has its limits already.
     let mut day_begins = None;
     let (limits, mut proposals) = match start.market {
         Some(_) if !is_empty => {
@@ -162,7 +166,8 @@ pub(crate) fn boot(config: &Config, start: Start, now: Nanos) -> Result<Booted, 
         }
     };
     let cluster_key = secrets::load_cluster_key(&config.control().cluster_key_file)?;
-    // The event log may have events of lost commands.
+
+    // 4. Open the event log, which may have events of lost commands.
     let is_whole = log_state == LogState::Whole;
     let has_snapshot =
         landmark.is_some_and(|it| it.end <= recovered.chain.end) && !start.new_incarnation;
@@ -176,6 +181,8 @@ pub(crate) fn boot(config: &Config, start: Start, now: Nanos) -> Result<Booted, 
         ..Options::new(LogKind::Events, limits.event_segment_bytes)
     };
     let events = derived::open(config, &commands, options, now)?;
+
+    // 5. Record the new term.
     if durability == Durability::Disk {
         // A new term implies that everything before it is on disk, even if the previous durability
         // was "memory".
@@ -186,13 +193,16 @@ pub(crate) fn boot(config: &Config, start: Start, now: Nanos) -> Result<Booted, 
     let leading = Control { term, node, boot_id, clean: false, cut, durability, ..known };
     control.begin(&leading, cache_lost)?;
 
-    // The logs belong to this process now, so it may replace the counters file.
+    // 6. Restore the engine. The logs belong to this process now, so it may replace the counters
+    // file.
     let path = config.logs().counters();
     let mut counters = CounterFile::create(&path, node, now)
         .map_err(|source| NodeError::Counters { path, source })?;
     let Derived { engine, engine_blocks, events, resume, held } =
         derived::recover(config, &commands, events, &limits, restart, &mut counters, now)?;
     time_jump::check(config, engine.engine(), (commands.chain().time, now), time_jump::CONFIRM)?;
+
+    // 7. If commits may be lost, the day continues under a new session id and generation.
     if cut {
         // A control file that is new, or comes from a backup, knows nothing of the lost days.
         let is_restored = start.new_incarnation || known.session == SessionId::BLANK;
@@ -202,12 +212,14 @@ pub(crate) fn boot(config: &Config, start: Start, now: Nanos) -> Result<Booted, 
             control.store(Control { session: used, ..leading })?;
         }
         if let Some((again, session)) = day_after_loss(engine.engine(), used, now) {
-            (proposals, day_begins) = (again, Some(session));
+            proposals = again;
+            day_begins = Some(session);
         }
         if let Some((_, logged)) = exchange::after_loss(config, engine.engine(), now)? {
             proposals.splice(..0, logged);
         }
     }
+
     let on_close = start.books_out.map(|path| books_to(path, config));
     let start = TermStart {
         header: CommandHeader::internal::<TermStart>(now),
@@ -328,6 +340,15 @@ pub(crate) fn check_place(config: &Config) -> Result<bool, NodeError> {
     Ok(volatile)
 }
 
+/// The command log of a node without a cluster, right after it was opened.
+struct OpenedCommands {
+    log: Writer,
+    recovered: Recovered,
+    log_state: LogState,
+    /// The control file's state, adjusted if a new incarnation begins.
+    known: Control,
+}
+
 /// Opens the command log, and judges from its contents whether anything was lost.
 fn open_commands(
     config: &Config,
@@ -335,7 +356,7 @@ fn open_commands(
     control: &ControlFile,
     cache_lost: bool,
     landmark: Option<Landmark>,
-) -> Result<(LogState, Control, Writer, Recovered), NodeError> {
+) -> Result<OpenedCommands, NodeError> {
     let known = control.state().copied();
     let evidence = |log_is_empty, cache_lost| Evidence {
         control: known.as_ref(),
@@ -365,8 +386,8 @@ fn open_commands(
         open_written_again(config, (known.as_ref(), control.failed_syncs(), cache_lost), open)?;
     let log_state = judged(recovered.frames == 0, cache_lost)?;
     let durable_sequence = if start.new_incarnation { 1 } else { was.durable_sequence };
-    let control = Control { incarnation, durable, durable_sequence, ..was };
-    Ok((log_state, control, writer, recovered))
+    let known = Control { incarnation, durable, durable_sequence, ..was };
+    Ok(OpenedCommands { log: writer, recovered, log_state, known })
 }
 
 /// Whether the command log of a stopped node has the start of a trading day, and therefore its
