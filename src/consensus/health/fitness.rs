@@ -49,9 +49,9 @@ impl Troubles {
         self.0 & other.0 != 0
     }
 
-    /// How long a leader tolerates these troubles before it hands over; `None` if they are no reason. A
-    /// hand-over disconnects all brokers, so it waits longer for troubles with which they can
-    /// trade.
+    /// How long a leader tolerates these troubles before it hands over; `None` if they are no
+    /// reason. A hand-over disconnects all brokers, so it waits longer for troubles with which they
+    /// can trade.
     pub(crate) const fn grace_period(self) -> Option<Nanos> {
         if self.has(Self::SERVES_NOBODY) {
             Some(Nanos::from_secs(2))

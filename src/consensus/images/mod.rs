@@ -33,7 +33,7 @@ pub struct Offer {
 /// The images of a node: those that it can send, and the one that it receives.
 pub trait Images: Debug + Send {
     /// Offers the newest image if it includes the frame with this index, and writes its description
-    /// into `description`. Its parts can be read from then on, as long as a node keeps reading them.
+    /// into `description`. Its parts can be read from then on, as long as a node reads them.
     fn offer(&mut self, now: Nanos, index: u64, description: &mut Vec<u8>) -> Option<Offer>;
 
     /// Writes a part of an offered image into `bytes`. Returns `false` if the part is not

@@ -123,8 +123,8 @@ impl<L: FrameLog> Storage for LogStorage<L> {
                     Err(StorageError::Unavailable) if context.can_async() => {
                         return Err(StorageError::LogTemporarilyUnavailable.into());
                     }
-                    // A leader has committed it ahead of its disk, so it changes no membership. Raft
-                    // wants to know no more of an entry that it does not send.
+                    // A leader has committed it ahead of its disk, so it changes no membership.
+                    // Raft needs nothing else of an entry that it does not send.
                     Err(StorageError::Unavailable)
                         if (self.committed_at_start + 1..=self.log.committed())
                             .contains(&index) =>

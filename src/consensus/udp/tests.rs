@@ -1,5 +1,5 @@
 //! Tests the transport between real sockets on loopback: loss, reordering and duplicates, and
-//! datagrams of strangers.
+//! datagrams of unknown peers.
 
 use std::net::{Ipv4Addr, UdpSocket};
 use std::thread;
