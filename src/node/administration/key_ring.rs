@@ -116,7 +116,8 @@ impl KeyRing {
     }
 
     fn follow(&mut self) -> Result<(), RegistryError> {
-        let (mut file, inbox) = (self.file.clone(), rotation::inbox(&self.path));
+        let mut file = self.file.clone();
+        let inbox = rotation::inbox(&self.path);
         let unusable = |error| RegistryError::File(format!("{}: {error}", inbox.display()));
         let left = match fs::read_to_string(&inbox) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
@@ -145,7 +146,8 @@ impl KeyRing {
 
     /// Tells the other hosts which keys this one has, from the first rotation on.
     fn confirm(&mut self, leads: bool) {
-        let (key, holding) = (Holding::key(self.host), Holding::of(&self.file));
+        let key = Holding::key(self.host);
+        let holding = Holding::of(&self.file);
         let row = self.registry.get::<Holding>(Table::KEY_RING, &key).ok().flatten();
         let is_known = match row {
             Some(row) => row.value == holding,

@@ -39,7 +39,8 @@ pub(crate) struct OwnPorts {
 impl OwnPorts {
     pub(crate) fn new(venue: &Venue, grant: &Grant, engine: &Engine) -> Self {
         let (wanted, defined) = Default::default();
-        let (api, runs_api) = (venue.api.port.map(PortName::upper), venue.runs(Program::Api));
+        let api = venue.api.port.map(PortName::upper);
+        let runs_api = venue.runs(Program::Api);
         let mut ports = Self {
             api,
             wanted,

@@ -154,7 +154,8 @@ impl Thread {
     /// Reads the thread's times, `interval` after the last reading. Returns its id.
     fn time(&mut self, now: Nanos, interval: Nanos) -> Option<u32> {
         let wanted = |times: &ThreadTimes| times.running.after(times.waiting);
-        let (id, before) = (self.duty.as_ref()?.thread()?, wanted(&self.times));
+        let id = self.duty.as_ref()?.thread()?;
+        let before = wanted(&self.times);
         self.times.update(std::process::id(), id)?;
         if 100 * wanted(&self.times).since(before).0 / interval.0 >= BUSY_PERCENT {
             self.busy_until = now.after(RECENT);

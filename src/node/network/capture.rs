@@ -32,8 +32,10 @@ pub(crate) struct Capturing {
 impl Capturing {
     pub(crate) fn start(capture: Capture, counters: &mut CounterFile) -> io::Result<Self> {
         let published = counters.block("capture", CaptureCounters::NAMES);
-        let (shared, stop) = (Arc::new(Mutex::new((capture, None))), StopFlag::default());
-        let (written, stopped) = (Arc::clone(&shared), stop.clone());
+        let shared = Arc::new(Mutex::new((capture, None)));
+        let stop = StopFlag::default();
+        let written = Arc::clone(&shared);
+        let stopped = stop.clone();
         let thread = thread::Builder::new().name("capture".to_owned());
         let thread = thread.spawn(move || write(&written, published, &stopped))?;
         Ok(Self { shared, stop, thread: Some(thread) })
@@ -66,7 +68,9 @@ impl Capturing {
     }
 
     fn wake(&self) {
-        self.thread.iter().for_each(|it| it.thread().unpark());
+        if let Some(thread) = &self.thread {
+            thread.thread().unpark();
+        }
     }
 }
 

@@ -38,7 +38,8 @@ fn cluster_port(config: &Config) -> Option<&Dpdk> {
 
 /// Opens a port of `config`. The first call starts EAL with the devices of all its ports.
 fn open(config: &Config, port: &PortSettings) -> Result<Vec<DpdkDevice>, DpdkError> {
-    let (network, cluster) = (config.network(), cluster_port(config));
+    let network = config.network();
+    let cluster = cluster_port(config);
     let of_cluster = cluster.map(Dpdk::port);
     let ports: Vec<_> = network.ports().chain(&of_cluster).collect();
     let brokers = config.service().filter(|_| network.port.is_some()).map(|service| &service.dpdk);

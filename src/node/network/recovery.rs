@@ -90,7 +90,8 @@ impl FeedRecovery {
         let Some(recovery) = config.recovery() else { return Ok(()) };
         #[cfg(feature = "aeron")]
         self.start_aeron(config, recovery, events, counters.aeron)?;
-        let (allow, price_decimals) = (recovery.allow.clone(), recovery.price_decimals);
+        let allow = recovery.allow.clone();
+        let price_decimals = recovery.price_decimals;
         if let Some(listen) = recovery.requests {
             let socket =
                 open_requests(listen.into()).map_err(taken("recovery.requests", listen))?;
@@ -100,7 +101,8 @@ impl FeedRecovery {
                 total_max: recovery.requests_per_second_max,
                 price_decimals,
             };
-            let (events, published) = (events.clone(), counters.requests);
+            let events = events.clone();
+            let published = counters.requests;
             self.spawn("feed requests", move |stop| {
                 Ok(Requests::new(socket, config, events, published)?.run(stop)?)
             })?;

@@ -110,7 +110,9 @@ impl Forwarder {
     fn poll(&mut self, leads: bool) -> io::Result<()> {
         if !leads {
             self.listener = None;
-            self.connections.drain(..).filter_map(|pair| pair.upgrade()).for_each(|p| close(&p));
+            for pair in self.connections.drain(..).filter_map(|pair| pair.upgrade()) {
+                close(&pair);
+            }
             return Ok(());
         }
         if self.listener.is_none() {
@@ -138,7 +140,8 @@ impl Forwarder {
 
 /// Copies one direction of a connection, including its end.
 fn copy(pair: &[TcpStream; 2], from: usize) {
-    let (mut source, mut sink) = (&pair[from], &pair[1 - from]);
+    let mut source = &pair[from];
+    let mut sink = &pair[1 - from];
     let copied = sink.set_nodelay(true).and_then(|()| io::copy(&mut source, &mut sink));
     if copied.and_then(|_| sink.shutdown(Shutdown::Write)).is_err() {
         close(pair);

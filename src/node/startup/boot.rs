@@ -446,7 +446,8 @@ pub(crate) fn open_log(
     config: &Config,
     options: Options,
 ) -> Result<(Writer, Recovered), NodeError> {
-    let (logs, kind) = (config.logs(), options.kind);
+    let logs = config.logs();
+    let kind = options.kind;
     let directory = match kind {
         LogKind::Commands => logs.commands(),
         LogKind::Events => logs.events(),

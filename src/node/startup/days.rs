@@ -18,7 +18,8 @@ pub(crate) fn first_day(market: &[Line], now: Nanos, used: SessionId) -> DayStar
 
 /// The time zone that the market's commands set.
 fn zone_of(market: &[Line]) -> Zone {
-    let (mut zone, mut rest) = (Zone::UTC, market);
+    let mut zone = Zone::UTC;
+    let mut rest = market;
     while let Ok((command, behind)) = split_record(rest) {
         if let Ok(Command::TimeZone(set)) = Command::parse(command) {
             zone = Zone::of_record(&set.name).unwrap_or(zone);
@@ -79,7 +80,9 @@ pub(crate) fn day_around(
     now: Nanos,
     inside: &[Line],
 ) -> Option<(Vec<Line>, SessionId)> {
-    let (now, zone, last) = (now.max(engine.log_time()), zone_in(engine), engine.last_session()?);
+    let now = now.max(engine.log_time());
+    let zone = zone_in(engine);
+    let last = engine.last_session()?;
     let date = match engine.day() {
         Some(day) => Date::from_number(day.date).expect("the engine takes no other"),
         None => zone.date_of(now),

@@ -29,7 +29,8 @@ fn retry<T, E>(
     is_locked: fn(&E) -> bool,
     mut open: impl FnMut() -> Result<T, E>,
 ) -> Result<T, E> {
-    let (start, mut opened) = (Instant::now(), open());
+    let start = Instant::now();
+    let mut opened = open();
     if opened.as_ref().is_err_and(is_locked) {
         info!("waiting for another process to release {what}");
     }

@@ -90,7 +90,8 @@ fn text(
     passed: Duration,
 ) -> String {
     let all = all.max(done).0;
-    let (went, left) = (done.0.saturating_sub(from.0), u128::from(all - done.0));
+    let went = done.0.saturating_sub(from.0);
+    let left = u128::from(all - done.0);
     let mib_per_second = per_second(went >> 20, passed);
     let seconds = left * passed.as_nanos() / u128::from(went.max(1)) / 1_000_000_000;
     let percent = u128::from(done.0) * 100 / u128::from(all.max(1));

@@ -76,10 +76,12 @@ pub fn begin_generation(
     if is_blank_log(&logs.commands())? {
         return Err(incomplete());
     }
-    let (was, boot_id) = (file.state().copied(), boot_id().map_err(NodeError::BootId)?);
+    let was = file.state().copied();
+    let boot_id = boot_id().map_err(NodeError::BootId)?;
     let mut options = Options::new(LogKind::Commands, logs.command_segment_bytes);
     if let Some(CommandLogPast { known, .. }) = was.map(|was| CommandLogPast::new(&was, boot_id)) {
-        (options.durable, options.unsynced) = (known.durable, known.unsynced);
+        options.durable = known.durable;
+        options.unsynced = known.unsynced;
     }
     let mut log = open_log(config, options)?.0;
     // Frames that were received may have been committed by the others.
@@ -91,7 +93,8 @@ pub fn begin_generation(
         cut_events(config, &log, now)?;
     }
 
-    let (was, now) = (was.unwrap_or_default(), now.max(kept.time));
+    let was = was.unwrap_or_default();
+    let now = now.max(kept.time);
     let (identity, mut commands) = exchange::after_loss(config, &engine, now)?.unzip();
     let blocks = config.venue().is_some() && identity.is_some();
     if let Some(commands) = commands.as_mut().filter(|_| blocks) {
@@ -104,7 +107,8 @@ pub fn begin_generation(
     let mut frames = Frames { chain: kept, term, now, sealed: Vec::new() };
     if Rules::of(engine.version()).has_safeguards() {
         // Otherwise the auctions that were due since the backup would trade now.
-        let (header, node) = (CommandHeader::internal::<TermStart>(now), config.node().id);
+        let header = CommandHeader::internal::<TermStart>(now);
+        let node = config.node().id;
         let start = TermStart { header, term, node, ..TermStart::new_zeroed() };
         let start = start.with_reopening_ms(config.outage().reopening_ms(Nanos::MAX));
         frames.add_commands(start.lines().to_vec());

@@ -238,7 +238,9 @@ impl Diagnosis {
     /// The diagnosis if the node says nothing about the present; `text` says why.
     #[must_use]
     pub fn without_node(text: &str, remedy: &'static str) -> Self {
-        let (question, level, text) = (Question::Now, Level::Failed, text.to_owned());
+        let question = Question::Now;
+        let level = Level::Failed;
+        let text = text.to_owned();
         let finding = Finding { check: "node", question, level, text, remedy: Some(remedy) };
         Self { ok: false, can_trade: false, can_fail_over: false, findings: vec![finding] }
     }

@@ -49,7 +49,9 @@ impl SharedFitness {
     }
 
     pub(super) fn set_probes(&self, probes: [u64; 2]) {
-        self.probes.iter().zip(probes).for_each(|(word, it)| word.store(it, Ordering::Relaxed));
+        for (word, value) in self.probes.iter().zip(probes) {
+            word.store(value, Ordering::Relaxed);
+        }
     }
 
     pub(crate) fn renew(&self, fitness: Fitness, until: Nanos) {

@@ -240,7 +240,8 @@ impl Watchdog {
     fn check(&mut self) {
         let Inputs { seen, day_open, reports, companions, .. } = lock(&self.inputs).clone();
         let Some(seen) = seen else { return };
-        let (now, committed) = (real_time(), self.commands.committed());
+        let now = real_time();
+        let committed = self.commands.committed();
         let facts = Facts::new(&self.counters, now);
         if self.commit.0 != committed {
             self.commit = (committed, Instant::now());

@@ -147,7 +147,8 @@ impl Reachability {
             let input = facts.counters.iter().filter(|(name, _)| is_input(name));
             std::mem::replace(&mut self.input, input.map(|(_, count)| count).sum()) != self.input
         };
-        let (before, round) = (judge.verdict, probes.next_round(tag, host_bit(self.host)));
+        let before = judge.verdict;
+        let round = probes.next_round(tag, host_bit(self.host));
         if let Some(heard) = round {
             let others_hear = facts.get("replica.others_hear_probes") != 0;
             judge.note(Round { heard, others_hear, has_broker, leads: facts.leads() });

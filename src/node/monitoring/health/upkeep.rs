@@ -129,7 +129,8 @@ impl UpkeepCounters {
         {
             return Ok(threads);
         }
-        let (directory, mut round) = (config.logs().commands(), 0_u64);
+        let directory = config.logs().commands();
+        let mut round = 0_u64;
         threads.push(Ticker::start("upkeep", ROUND, move || {
             self.companions.poll();
             // A new reader each time shares no lock with a stage, and keeps no old segment.

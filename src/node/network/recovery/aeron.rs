@@ -43,8 +43,11 @@ impl FeedRecovery {
         let directory = line.shared_memory.join(directory_name(&config.logs().directory));
         let publication = FeedPublication::open(&directory, channel, line.stream, recovery.ttl)
             .map_err(NodeError::AeronLine)?;
-        let (events, decimals) = (events.clone(), recovery.price_decimals);
-        let (core, idle, caught_up) = (line.core, config.placement().idle, self.caught_up.clone());
+        let events = events.clone();
+        let decimals = recovery.price_decimals;
+        let core = line.core;
+        let idle = config.placement().idle;
+        let caught_up = self.caught_up.clone();
         self.spawn("aeron line", move |stop| {
             if let Some(core) = core.filter(|core| !pin(*core)) {
                 warn!(core, "cannot pin the thread of the Aeron line to recovery.aeron.core");

@@ -188,7 +188,8 @@ pub struct Below {
 
 impl Below {
     fn min(self, other: Self) -> Self {
-        let (commands, events) = (self.commands.min(other.commands), self.events.min(other.events));
+        let commands = self.commands.min(other.commands);
+        let events = self.events.min(other.events);
         Self { commands, events }
     }
 }
@@ -258,11 +259,14 @@ impl Keeper {
             let mut starts = Vec::new();
             self.day.read_rare(self.day.next_segment(), &mut |event| {
                 if let Ok(LogEvent::DayStarted(day)) = LogEvent::parse(event.lines) {
-                    let (frame, sequence) = (event.header.start, event.sequence);
+                    let frame = event.header.start;
+                    let sequence = event.sequence;
                     starts.push(Start { frame, sequence, date: day.date });
                 }
             })?;
-            starts.into_iter().try_for_each(|start| self.days.begin(start, &self.day))?;
+            for start in starts {
+                self.days.begin(start, &self.day)?;
+            }
         }
         Ok(())
     }
@@ -361,7 +365,8 @@ impl Keeper {
     fn sync_events(&mut self) -> Result<(), ReleaseError> {
         let Some(oldest) = self.oldest_snapshot()? else { return Ok(()) };
         self.snapshots.sync_names()?;
-        let (from, to) = (self.durable_events, oldest.events.end);
+        let from = self.durable_events;
+        let to = oldest.events.end;
         // The kernel reports a failed sync only once. So after a failure, also in an earlier
         // process, the segments are written again.
         let synced = if self.control.failed_syncs().events {

@@ -35,7 +35,8 @@ pub(crate) struct BlockRelay {
 }
 
 pub(crate) fn block_channel() -> (BlockClient, BlockRelay) {
-    let (requests, answers) = (sync_channel(1), sync_channel(ATTEMPTS));
+    let requests = sync_channel(1);
+    let answers = sync_channel(ATTEMPTS);
     let sound = SoundParts::default();
     (
         BlockClient { requests: requests.0, answers: answers.1, sound: sound.clone() },

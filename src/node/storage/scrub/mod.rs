@@ -112,7 +112,8 @@ impl Scrub {
             .inspect_err(
                 |error| warn!(%error, "readers cannot report damage: only the scrub finds it"),
             );
-        let (record, peers) = (ScrubRecord::load(directory.join(RECORD)), booted.blocks.take());
+        let record = ScrubRecord::load(directory.join(RECORD));
+        let peers = booted.blocks.take();
         let mut scrub = Self {
             logs: [booted.commands.clone(), booted.events.clone()],
             control: booted.control.clone(),
@@ -168,8 +169,8 @@ impl Scrub {
         let first = self.suspects.iter_mut().min_by_key(|it| it.1.due);
         let Some((&key, suspect)) = first.filter(|it| it.1.due <= Instant::now()) else { return };
         let log = &self.logs[key.0];
-        let (segment, end) =
-            (segment_at(log, Position(key.1 * log.segment_bytes())), log.committed());
+        let segment = segment_at(log, Position(key.1 * log.segment_bytes()));
+        let end = log.committed();
         let is_wanted = || segment.end() > log.beginning().end && !stop.is_set();
         self.repairer.hosts = other_hosts(&self.control.state());
         match self.repairer.examine((log.kind(), &segment), (end, end), is_wanted) {
@@ -198,7 +199,8 @@ impl Scrub {
         });
         let is_sound = segment.scan(end.min(segment.reached().plus(STEP_BYTES)), true).is_ok();
         if !is_sound {
-            let (kind, position) = (self.logs[at].kind(), segment.reached());
+            let kind = self.logs[at].kind();
+            let position = segment.reached();
             self.suspect(Report { kind, position, is_needed: false });
         }
         let next = segment.end().max(self.logs[at].beginning().end);

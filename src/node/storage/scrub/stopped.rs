@@ -46,7 +46,8 @@ fn repair(
     mut reports: Vec<Report>,
     error: &NodeError,
 ) -> Result<bool, NodeError> {
-    let (file, logs) = (open_control(config)?, config.logs());
+    let file = open_control(config)?;
+    let logs = config.logs();
     let Some(&control) = file.state() else { return Ok(false) };
     let snapshot = landmarks(&Snapshots::new(&config.snapshots().directory))?;
     let codec = Codec::new(cluster.number, &load_cluster_key(&config.control().cluster_key_file)?);
@@ -112,14 +113,18 @@ fn carry(
     serve: impl Fn(NodeId, LogBlock) -> Option<Vec<u8>>,
     is_done: impl Fn() -> bool,
 ) -> Result<(), NodeError> {
-    let (mut nodes, mut message, mut serial) = (BTreeMap::new(), Vec::new(), real_time().0);
+    let mut nodes = BTreeMap::new();
+    let mut message = Vec::new();
+    let mut serial = real_time().0;
     let mut survey_due = Instant::now();
     while !is_done() {
         if Instant::now() >= survey_due {
             survey_due += SURVEY_INTERVAL;
             codec.encode(&Packet { from: id, to: None, body: Body::Survey }, &mut message);
             let unknown = hosts.iter().filter(|host| !nodes.contains_key(*host));
-            unknown.for_each(|host| link.send(*host, &message));
+            for host in unknown {
+                link.send(*host, &message);
+            }
         }
         if let Some((host, block)) = relay.wanted()
             && let Some(&to) = nodes.get(&host)
