@@ -68,8 +68,8 @@ impl Market {
         let now = real_time();
         if let Some(pause) = given.pause_at(now) {
             warn(format_args!(
-                "{pause}, so orders may wait or be rejected now; `rialto sandbox fault open` begins \
-                 continuous trading"
+                "{pause}, so orders may wait or be rejected now; `rialto sandbox fault open` \
+                 begins continuous trading"
             ));
         }
         market.has_calendar = given.calendar().is_some();

@@ -20,7 +20,7 @@ use crate::units::{DECIMALS, fixed, parse_clock};
 
 /// Raw prices have nine decimals: this many of their units make one of ours.
 const RAW_UNITS: u64 = 100_000;
-/// A raw price from this one on stands for no price. That is `i64::MAX`, which floating point rounds.
+/// Raw prices from this one on mean no price: that is `i64::MAX`, which floating point rounds.
 const RAW_UNDEFINED: u64 = 9_220_000_000_000_000_000;
 /// The most rows that are read ahead to find the end of an event.
 const EVENT_ROWS_MAX: usize = 16_384;
