@@ -25,6 +25,7 @@ const NODE: &str = r#"
     feed = { group = "239.9.9.9:9100" }
 "#;
 const MARKET: &str = include_str!("../hwconfig/market-small.toml");
+const ARCHITECTURE: &str = "docs/internals/architecture.md";
 const REFERENCE: &str = "docs/reference/configuration.md";
 /// A key that no file has. The parsers' errors then list the keys that they know.
 const UNKNOWN: &str = "no_such_key";
@@ -285,6 +286,61 @@ fn sources_that_the_pages_name_exist() {
         }
     }
     assert_none(&broken);
+}
+
+#[test]
+fn the_path_of_an_order_names_functions_that_are_in_their_files() {
+    let page = Page::read(ARCHITECTURE).text;
+    let (_, rest) = page.split_once("## One order's path").unwrap();
+    let (path, _) = rest.split_once("\n## ").unwrap();
+    let mut broken = Vec::new();
+    let mut count = 0;
+    for row in path.lines().filter(|line| line.starts_with("| `")) {
+        let cells: Vec<_> = row.split('|').map(str::trim).collect();
+        let file = cells[2].trim_matches('`');
+        let source = fs::read_to_string(root().join(file)).unwrap_or_default();
+        for function in cells[1].split(", ").map(|name| name.trim_matches('`')) {
+            count += 1;
+            if !defines(&source, function) {
+                broken.push(format!("{file} does not define {function}"));
+            }
+        }
+    }
+    assert!(count > 40, "only {count} functions were found");
+    assert_none(&broken);
+}
+
+#[test]
+fn the_architecture_lists_the_folders_of_the_source() {
+    let page = Page::read(ARCHITECTURE).text;
+    let (_, rest) = page.split_once("| folder | contents |\n").unwrap();
+    let rows = rest.lines().skip(1).take_while(|line| line.starts_with('|'));
+    let listed: BTreeSet<_> = rows.map(|row| row.split('`').nth(1).unwrap().to_owned()).collect();
+    let entries = fs::read_dir(root().join("src")).unwrap().map(Result::unwrap);
+    let folders = entries.filter(|entry| entry.path().is_dir());
+    let folders = folders.map(|entry| entry.file_name().into_string().unwrap()).collect();
+    assert_eq!(listed, folders, "the table of folders (left) and src (right)");
+}
+
+/// Whether `source`, as rustfmt leaves it, defines the free function `name` or the method
+/// `Type::name`.
+fn defines(source: &str, function: &str) -> bool {
+    let (owner, name) = function.rsplit_once("::").unwrap_or(("", function));
+    let mut implemented = "";
+    for line in source.lines() {
+        if line.starts_with("impl") {
+            implemented = line;
+        } else if line == "}" {
+            implemented = "";
+        }
+        let mut words = implemented.split(|c: char| !c.is_alphanumeric());
+        let is_owner =
+            if owner.is_empty() { implemented.is_empty() } else { words.any(|word| word == owner) };
+        if is_owner && ["(", "<"].iter().any(|next| line.contains(&format!("fn {name}{next}"))) {
+            return true;
+        }
+    }
+    false
 }
 
 /// A page of the documentation.

@@ -13,9 +13,9 @@ from pathlib import Path
 
 import breaks
 import items
+import log_targets
 import names
 import options
-import log_targets
 
 HERE = Path(__file__).resolve().parent
 ADVICE = """The public surface differs from its lists. Nothing becomes public unless a user needs it.
