@@ -1,4 +1,4 @@
-//! What every stage runs on: system calls behind safe types, rings, agents on their threads,
+//! The runtime of every stage: system calls behind safe types, rings, agents on their threads,
 //! counters in shared memory, the deadlines of health, logging, and a seeded RNG for the lab.
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.

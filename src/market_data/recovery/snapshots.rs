@@ -66,10 +66,10 @@ const TURN_MAX: Duration = Duration::from_millis(100);
 const TURN_MIN: Duration = Duration::from_millis(2);
 /// Maximum number of frames read before the server checks for connections again.
 const FRAMES_MAX: usize = 256;
-/// Without a subscriber the log is read for this time at once, in parts of so many frames.
+/// Without a subscriber the log is read for this time at once, in parts of this many frames.
 const STEP: Duration = Duration::from_micros(300);
 const STEP_FRAMES: usize = 8;
-/// After the server has had to wait for a core, it leaves that to others for so many times as long.
+/// After the server has had to wait for a core, it yields for this many times as long.
 /// A low priority would not do: the thread shares the kernel's locks with the order path.
 const YIELD_FACTOR: u32 = 16;
 const YIELD_MAX: Duration = Duration::from_secs(2);

@@ -16,7 +16,7 @@ use super::{Follower, MarketView, TradeSettings, Trades, ViewError};
 
 /// The least events between two checkpoints.
 const EVENTS_MIN: u64 = 2_000_000;
-/// A large checkpoint is followed by an event for so many of its bytes, which bounds the share of
+/// A large checkpoint is followed by an event for this many of its bytes, which bounds the share of
 /// the time that checkpoints take.
 const BYTES_PER_EVENT: u64 = 2;
 /// Replaces both with a fixed number of events.

@@ -44,7 +44,7 @@ pub enum ViewError {
     Record {
         /// Sequence of the event.
         sequence: u64,
-        /// What is wrong.
+        /// The description of the defect.
         why: RecordError,
     },
     /// An event contradicts the events before it.

@@ -37,8 +37,8 @@ const COUNTERS_BYTES: usize = 1 << 20;
 const DRIVER_BYTES: u64 = 16 << 20;
 /// Interval of the driver's timers, which find new peers and peers that are gone.
 const TIMER: Duration = Duration::from_millis(20);
-/// Longest interval between two status messages of a receiver, unless fewer than so many would fit
-/// into the silence that ends a stream.
+/// Longest interval between two status messages of a receiver, unless fewer than
+/// `STATUSES_PER_SILENCE` would fit into the silence that ends a stream.
 const STATUS_INTERVAL: Duration = Duration::from_millis(50);
 const STATUSES_PER_SILENCE: u32 = 12;
 /// Longest delay before a receiver requests a missing part. Receivers use random delays, so that
@@ -61,7 +61,7 @@ const ERRORS_REPORTED_MAX: usize = 64;
 /// Maximum number of publishers of one stream that get buffers here.
 const PUBLISHERS_MAX: i32 = 32;
 /// Timeout of adding a stream, which needs no answer of a peer.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The media driver and its client.
 #[derive(Debug)]
@@ -337,7 +337,7 @@ impl Driver {
         poll: impl Fn() -> Result<Option<T>, AeronCError>,
     ) -> Result<T, AeronError> {
         let since = Instant::now();
-        while since.elapsed() < PATIENCE {
+        while since.elapsed() < TIMEOUT {
             self.step()?;
             if let Some(added) = poll().map_err(|source| add_failed(channel, &source))? {
                 return Ok(added);

@@ -34,7 +34,7 @@ pub struct DpdkDevice {
     clock: DeviceClock,
     /// The counters of the port, which the first device has until somebody else takes them.
     counters: Option<PortCounters>,
-    /// Raised by whoever has the counters; see [`Device::link_epoch`].
+    /// Raised by the owner of the counters; see [`Device::link_epoch`].
     link_epoch: Arc<AtomicU32>,
 }
 
@@ -238,7 +238,7 @@ impl Device for DpdkDevice {
 
     fn publish(&mut self, now: Nanos) {
         if let Some(counters) = &mut self.counters {
-            counters.look(now);
+            counters.refresh(now);
         }
     }
 

@@ -25,9 +25,9 @@ pub(super) fn check(
     // A lower bound, so that no start is refused that would work.
     let mib = memory_mib(eal_args).max((buffers * u64::from(Mempool::FRAME_BYTES)) >> 20);
     let has_huge_pages = !eal_args.iter().any(|argument| argument == "--no-huge");
-    let find = |look: &dyn Fn(&str) -> Option<String>| {
+    let find = |check: &dyn Fn(&str) -> Option<String>| {
         let refusal =
-            |card: &&str| Some(DpdkError::NotMade { why: look(card)?, device: (*card).into() });
+            |card: &&str| Some(DpdkError::NotMade { why: check(card)?, device: (*card).into() });
         cards.iter().find_map(refusal).map_or(Ok(()), Err)
     };
     find(&|card| host.unbound(card).or_else(|| host.closed(card)))?;

@@ -95,14 +95,14 @@ impl PortCounters {
         self.queues = queues.map(|name| file.block(name, QueueStats::NAMES)).collect();
     }
 
-    /// Whether the port had a link at the last look; `true` if its driver does not know.
+    /// Whether the port had a link at the last refresh; `true` if its driver does not know.
     #[must_use]
     pub fn link_is_up(&self) -> bool {
         self.link.state().up == 1
     }
 
     /// Reads the link and publishes the counters if that is due; always at [`Nanos::MAX`].
-    pub fn look(&mut self, now: Nanos) {
+    pub fn refresh(&mut self, now: Nanos) {
         if now >= self.link_due {
             self.link_due = now.after(self.link_interval);
             self.link.see(self.watch.links());

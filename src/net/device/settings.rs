@@ -24,7 +24,7 @@ pub struct PortSettings {
     pub tx_descriptors: u16,
     /// The MTU; `None` = that of Ethernet.
     pub mtu: Option<u16>,
-    /// Whether pause frames are sent and obeyed; `None` = as the driver sets it.
+    /// Whether pause frames are sent and honoured; `None` = as the driver sets it.
     pub flow_control: Option<bool>,
     /// The VLANs whose frames are received; 0 stands for priority tags.
     pub vlans: Vec<u16>,

@@ -24,9 +24,9 @@ pub struct Spread {
     shards: u8,
     /// Size of the table that the hash indexes. The shard is the index modulo the number of shards.
     places: u32,
-    /// What our address contributes to every hash.
+    /// The contribution of our address to every hash.
     ours: u32,
-    /// What each byte of the host's address contributes, by its position and value.
+    /// The contribution of each byte of the host's address, by its position and value.
     theirs: Box<[[u32; 256]; 4]>,
 }
 

@@ -3,7 +3,7 @@
 
 use dpdk_sys as c;
 
-/// What a port's hash covers when it distributes packets over its queues (RSS).
+/// The fields that a port's hash covers when it distributes packets over its queues (RSS).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Hash {
     /// The two IPv4 addresses.
@@ -73,7 +73,7 @@ pub(crate) fn missing_package(errors: &[String]) -> Option<&'static str> {
     )
 }
 
-/// What one of a driver's detailed counters (xstats) counts.
+/// The meaning of one of a driver's detailed counters (xstats).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Counted {
     /// Something of the pair of queues with this number.
@@ -100,7 +100,7 @@ pub(crate) enum OfLink {
 /// Parts of the names of counters of lost and damaged frames.
 const LOSSES: [&str; 6] = ["err", "drop", "miss", "discard", "no_mbuf", "nombuf"];
 
-/// What the detailed counter with this name counts; `None` if it is not published.
+/// The meaning of the detailed counter with this name; `None` if it is not published.
 pub(super) fn counted(driver: &str, name: &str) -> Option<Counted> {
     // Intel's names first, then those of bnxt, mlx5 and vmxnet3. ixgbe has each pause counter a
     // second time, as `rx_flow_control_xoff_packets`.

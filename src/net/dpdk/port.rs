@@ -22,7 +22,7 @@ pub struct Port {
     verifies_checksums: bool,
     fills_checksums: bool,
     stamps: bool,
-    /// What the hash covers by which the port distributes packets, and the size of its table.
+    /// The kind of hash by which the port distributes packets, and the size of its table.
     spread: Option<(Hash, u16)>,
     /// `outbox[..queued]` are frames to send, oldest first; `outbox[queued..ready]` are empty
     /// buffers for the next frames. All of them belong to this value.
@@ -53,7 +53,7 @@ pub(crate) struct Setup<'a> {
     pub(crate) mtu: Option<u16>,
     /// The VLANs whose frames are received.
     pub(crate) vlans: &'a [u16],
-    /// Whether pause frames are sent and obeyed; `None` = as the driver sets it.
+    /// Whether pause frames are sent and honoured; `None` = as the driver sets it.
     pub(crate) flow_control: Option<bool>,
     /// The key for a port that can only hash by [`Hash::Flows`].
     pub(crate) flow_key: &'static [u8; SPREAD_KEY_BYTES],
@@ -194,7 +194,7 @@ impl Port {
         }
     }
 
-    /// What the hash covers by which the port distributes packets, and the size of its table.
+    /// The kind of hash by which the port distributes packets, and the size of its table.
     pub(crate) fn spread(&self) -> Option<(Hash, u16)> {
         self.spread
     }

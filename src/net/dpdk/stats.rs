@@ -1,4 +1,4 @@
-//! What a port counts: the driver's counters of the whole port, and those of each pair of queues.
+//! A port's statistics: the driver's counters of the whole port, and those of each pair of queues.
 
 use std::ffi::CStr;
 use std::sync::Arc;

@@ -34,7 +34,7 @@ pub(super) struct Datagrams {
 
 /// Why a datagram is dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Unheard {
+pub(super) enum Refusal {
     /// Its sender's address is not allowed.
     Denied,
     /// Its sender exceeded its rate.
@@ -163,10 +163,10 @@ impl Datagrams {
         true
     }
 
-    /// Moves the datagrams of senders that `may_talk` to the inbox. Returns the number of reads.
+    /// Moves the datagrams of senders that `admits` to the inbox. Returns the number of reads.
     pub(super) fn read(
         &mut self,
-        mut may_talk: impl FnMut(Ipv4Addr) -> Result<(), Unheard>,
+        mut admits: impl FnMut(Ipv4Addr) -> Result<(), Refusal>,
         mut reorder: Option<&mut Reorder>,
         counters: &mut KernelCounters,
     ) -> usize {
@@ -186,9 +186,9 @@ impl Datagrams {
                     }
                 };
             reads += 1;
-            match may_talk(*from.ip()) {
-                Err(Unheard::Denied) => counters.denied += 1,
-                Err(Unheard::Flood) => counters.source_flood += 1,
+            match admits(*from.ip()) {
+                Err(Refusal::Denied) => counters.denied += 1,
+                Err(Refusal::Flood) => counters.source_flood += 1,
                 Ok(()) if !self.inbox.push(from, &self.buffer[..length]) => {
                     counters.datagrams_lost += 1;
                 }

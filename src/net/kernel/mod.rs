@@ -34,7 +34,7 @@ use rialto_runtime::sys::tcp::TcpInfo;
 
 pub use self::config::{KernelConfig, KernelError};
 use self::connection::{KernelConnection, Phase};
-use self::datagrams::{Datagrams, Unheard};
+use self::datagrams::{Datagrams, Refusal};
 pub use self::listener::is_free;
 use self::listener::{Listening, listen};
 use self::reorder::Reorder;
@@ -119,8 +119,8 @@ pub struct KernelTransport {
     source_limit: SourceLimit,
     may_accept: bool,
     clock: Elapsed,
-    look_interval: Nanos,
-    looks_at: Nanos,
+    poll_interval: Nanos,
+    next_poll_at: Nanos,
     events: EventQueue,
     /// `None` unless the user takes arrivals.
     reorder: Option<Reorder>,
@@ -181,21 +181,21 @@ impl KernelTransport {
             source_limit: SourceLimit::new(frames, connections_per_source_max),
             may_accept: true,
             clock,
-            look_interval: config.look_interval,
-            looks_at: clock.now(),
+            poll_interval: config.look_interval,
+            next_poll_at: clock.now(),
             events: EventQueue::new(slots, ACCEPT_MAX),
             reorder: None,
             counters: KernelCounters::default(),
             published,
         };
         if let Some(listener) = listener {
-            transport.attend(listener)?;
+            transport.start_accepting(listener)?;
         }
         Ok(transport)
     }
 
     /// Accepts connections from `listener`, and receives datagrams if configured.
-    fn attend(&mut self, listener: TcpListener) -> Result<(), KernelError> {
+    fn start_accepting(&mut self, listener: TcpListener) -> Result<(), KernelError> {
         self.epoll.add(&listener, LISTENER).map_err(KernelError::Epoll)?;
         self.listener = Some(listener);
         self.may_accept = true;
@@ -235,7 +235,7 @@ impl KernelTransport {
     }
 
     /// Takes all changes from epoll.
-    fn learn(&mut self) {
+    fn poll_readiness(&mut self) {
         let (connections, busy) = (&mut self.connections, &mut self.busy);
         let (may_accept, may_receive) = (&mut self.may_accept, &mut self.datagrams.may_receive);
         for _ in 0..(connections.len() + 2).div_ceil(Epoll::EVENTS_MAX) {
@@ -265,16 +265,16 @@ impl KernelTransport {
         if let Some(reorder) = reorder {
             reorder.begin_poll(now);
         }
-        let may_talk = |from: Ipv4Addr| {
+        let admits = |from: Ipv4Addr| {
             if !access.permits(from) {
-                Err(Unheard::Denied)
+                Err(Refusal::Denied)
             } else if !source_limit.take_frame(MacAddress::default(), from, clock.now()) {
-                Err(Unheard::Flood)
+                Err(Refusal::Flood)
             } else {
                 Ok(())
             }
         };
-        let datagrams = self.datagrams.read(may_talk, reorder.as_mut(), &mut self.counters);
+        let datagrams = self.datagrams.read(admits, reorder.as_mut(), &mut self.counters);
         for &slot in &self.busy {
             if !reorder.as_ref().is_some_and(Reorder::is_full) {
                 self.connections[slot as usize].read(slot, &mut self.events, reorder.as_mut());
@@ -298,7 +298,7 @@ impl KernelTransport {
                 Ok((_, SocketAddr::V4(peer))) if !self.access.permits(*peer.ip()) => {
                     self.counters.denied += 1;
                 }
-                Ok((_, SocketAddr::V4(peer))) if !self.may_ask(*peer.ip()) => {
+                Ok((_, SocketAddr::V4(peer))) if !self.may_connect(*peer.ip()) => {
                     self.counters.source_questions += 1;
                 }
                 Ok((_, SocketAddr::V4(peer))) if !self.sources.admit(*peer.ip()) => {
@@ -337,12 +337,12 @@ impl KernelTransport {
     }
 
     /// Whether `source` may open another connection now.
-    fn may_ask(&mut self, source: Ipv4Addr) -> bool {
+    fn may_connect(&mut self, source: Ipv4Addr) -> bool {
         self.source_limit.take_request(MacAddress::default(), source, self.clock.now())
     }
 
     /// Takes over a change of the allowed addresses, and resets the connections that it excludes.
-    fn follow_access(&mut self) {
+    fn apply_access_changes(&mut self) {
         let Some(access) = self.watch.as_mut().and_then(Watch::changed) else { return };
         for slot in 0..u32::try_from(self.connections.len()).unwrap_or(u32::MAX) {
             let connection = &mut self.connections[slot as usize];
@@ -423,7 +423,9 @@ impl Transport for KernelTransport {
                 }
                 return Ok(());
             }
-            listener.and_then(|listener| self.attend(listener)).map_err(io::Error::other)?;
+            listener
+                .and_then(|listener| self.start_accepting(listener))
+                .map_err(io::Error::other)?;
             self.listens_at = None;
         }
         Ok(())
@@ -457,18 +459,18 @@ impl Transport for KernelTransport {
 
     fn poll(&mut self, now: Nanos) -> usize {
         self.clock.advance(now);
-        self.follow_access();
+        self.apply_access_changes();
         self.run_timers();
         if self.events.is_full() {
             return 0;
         }
         let is_idle = self.busy.is_empty() && self.unreported() == 0;
-        if is_idle && self.clock.now() < self.looks_at && !wake::is_last_look() {
+        if is_idle && self.clock.now() < self.next_poll_at && !wake::is_final_poll() {
             return 0;
         }
         wake::on(self.epoll.file());
-        self.looks_at = self.clock.now().after(self.look_interval);
-        self.learn();
+        self.next_poll_at = self.clock.now().after(self.poll_interval);
+        self.poll_readiness();
         if self.listens_at.is_some_and(|due| due <= self.clock.now()) && self.open().is_err() {
             self.counters.address_errors += 1;
             self.listens_at = Some(self.clock.now().after(LISTEN_INTERVAL));

@@ -1,4 +1,4 @@
-//! Who may connect, and how much each sender may use.
+//! Access lists, and limits on the connections and the rate of each sender.
 
 pub mod access;
 pub(super) mod rate;

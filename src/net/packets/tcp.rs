@@ -1,7 +1,7 @@
 //! TCP: the part of a segment's header that is needed to find its connection, to challenge the
 //! peer, and to notice losses.
 //!
-//! Checksums and the state of connections are left to the TCP engine.
+//! Checksums and the state of connections are left to smoltcp.
 
 use std::net::SocketAddrV4;
 
@@ -86,7 +86,7 @@ fn option(mut options: &[u8], kind: u8) -> Option<&[u8]> {
     }
 }
 
-/// What a peer's SYN says about the segments that it takes.
+/// The options of a peer's SYN that limit the segments sent to it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SynOptions {
     /// The most bytes in a segment to the peer.
@@ -112,7 +112,7 @@ impl SynOptions {
     }
 }
 
-/// What a segment says about the bytes that its sender has received.
+/// The fields of a segment that tell which bytes its sender has received.
 #[derive(Debug)]
 pub(crate) struct Acknowledgment<'a> {
     pub(crate) sequence: u32,

@@ -13,9 +13,9 @@ use smoltcp::iface::{Interface, PollResult, SocketHandle, SocketSet};
 use smoltcp::socket::tcp::{Socket, SocketBuffer};
 use smoltcp::wire::IpAddress;
 
-use super::clock::{ACK_DELAY, engine_time, real_time};
+use super::clock::{ACK_DELAY, real_time, smoltcp_time};
 use super::link::{Link, Unanswered};
-use super::{engine, send_arp};
+use super::{new_interface, send_arp};
 use crate::arp::{ArpPacket, Neighbours};
 use crate::device::{Device, FrameBurst};
 use crate::ethernet::{ETHER_TYPE_ARP, ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
@@ -89,7 +89,7 @@ impl<D: Device> ClientHost<D> {
     pub fn new(mut device: D, network: Ipv4Network, server: SocketAddrV4, now: Nanos) -> Self {
         let mtu = device.mtu();
         Self {
-            interface: engine(&mut device, network, (now.0, mtu), now),
+            interface: new_interface(&mut device, network, (now.0, mtu), now),
             neighbours: Neighbours::new(device.mac(), network),
             device,
             server,
@@ -238,7 +238,7 @@ impl<D: Device> ClientHost<D> {
 
     fn take_segment(&mut self, connection: ClientConnection, sender: MacAddress, packet: &[u8]) {
         let state = &mut self.connections[connection.0];
-        let now = engine_time(self.now);
+        let now = smoltcp_time(self.now);
         if self.device.room() > 0 {
             let mut link = Link::with(&mut self.device, sender, packet);
             self.interface.poll_ingress_single(now, &mut link, &mut state.sockets);
@@ -258,7 +258,7 @@ impl<D: Device> ClientHost<D> {
         if self.device.room() > 0 {
             let mut link = Link::with(&mut self.device, sender, packet);
             let mut no_sockets = SocketSet::new(Vec::new());
-            self.interface.poll_ingress_single(engine_time(self.now), &mut link, &mut no_sockets);
+            self.interface.poll_ingress_single(smoltcp_time(self.now), &mut link, &mut no_sockets);
         }
     }
 
@@ -322,7 +322,7 @@ impl<D: Device> ClientHost<D> {
     /// that timer has already expired.
     fn send_segments(&mut self, connection: ClientConnection, server: MacAddress) {
         let state = &mut self.connections[connection.0];
-        let now = engine_time(self.now);
+        let now = smoltcp_time(self.now);
         let mut link = Link::to(&mut self.device, server);
         let mut due = self.interface.poll_at(now, &state.sockets);
         while due.is_some_and(|due| due <= now) {

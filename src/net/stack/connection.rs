@@ -60,7 +60,7 @@ pub(super) struct StackConnection {
 /// segment arrives.
 const _: () = assert!(size_of::<StackConnection>() <= 3 * 64);
 
-/// What a connection allocates besides its socket.
+/// The memory that a connection allocates besides its socket.
 #[derive(Debug)]
 struct Buffers {
     rx: SocketBuffer<'static>,
@@ -192,14 +192,14 @@ impl StackConnection {
 
     /// Whether both ends have closed. The slot is only kept for late segments, or for a reset that
     /// could not be sent yet.
-    pub(super) fn is_past(&self) -> bool {
+    pub(super) fn is_finished(&self) -> bool {
         let state = self.socket().state();
         self.phase == Phase::Draining && matches!(state, State::TimeWait | State::Closed)
     }
 
     /// Reports what has changed since the last call. Returns `false` when the connection is
     /// finished and can be released.
-    pub(super) fn look(
+    pub(super) fn report_changes(
         &mut self,
         slot: u32,
         events: &mut EventQueue,

@@ -68,7 +68,7 @@ counter_set! {
         linger_expired,
         /// Segments retransmitted.
         repeated,
-        /// Retransmissions before the engine's timeout, because an ACK was overdue.
+        /// Retransmissions before smoltcp's timeout, because an ACK was overdue.
         tail_probes,
         /// Resets sent for segments without a connection.
         rst_sent,

@@ -16,7 +16,7 @@ pub(super) const TIMERS_MAX: usize = 64;
 impl<D: Device> Stack<D> {
     /// Advances the clock, which shows the start of a duty cycle. Segments may have left at the end
     /// of the last one, so their probe timers start only now.
-    pub(super) fn advance(&mut self, now: Nanos) {
+    pub(super) fn advance_clock(&mut self, now: Nanos) {
         let before = self.clock.now();
         self.clock.advance(now);
         let cycle = self.clock.now().since(before);
@@ -41,7 +41,7 @@ impl<D: Device> Stack<D> {
                 // A peer that never finished its handshake may not exist, so nothing is sent.
                 let half_open = connection.phase == Phase::HalfOpen;
                 self.counters.half_open_expired += u64::from(half_open);
-                if half_open || connection.is_past() {
+                if half_open || connection.is_finished() {
                     self.release(slot);
                     continue;
                 }
@@ -50,7 +50,7 @@ impl<D: Device> Stack<D> {
                 connection.abort(now.after(LINGER));
             }
             // Often the timer's cause is gone meanwhile, and there is nothing to send.
-            self.look(slot);
+            self.refresh(slot);
         }
         work
     }
@@ -86,7 +86,7 @@ impl<D: Device> Stack<D> {
             if probe_at <= self.drained_at {
                 self.probe(slot);
             }
-            let sent = self.turn(slot, EGRESS_SEGMENTS_PER_TURN_MAX.min(left));
+            let sent = self.send_segments(slot, EGRESS_SEGMENTS_PER_TURN_MAX.min(left));
             let recovery = &self.connections[slot as usize].recovery;
             let has_room = self.just_sent.len() < self.just_sent.capacity();
             if recovery.is_armed()
@@ -97,13 +97,13 @@ impl<D: Device> Stack<D> {
             }
             // A turn without a segment also counts, because it takes time.
             left -= sent.max(1);
-            self.look(slot);
+            self.refresh(slot);
         }
         EGRESS_SEGMENTS_PER_CYCLE_MAX - left
     }
 
     /// Sends up to `most` segments of one connection.
-    fn turn(&mut self, slot: u32, most: usize) -> usize {
+    fn send_segments(&mut self, slot: u32, most: usize) -> usize {
         // smoltcp drops a retransmission that it cannot hand over, so it is only called when the
         // device has room.
         for sent in 0..most {

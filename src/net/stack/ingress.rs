@@ -9,10 +9,10 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 
 use smoltcp::wire::IpListenEndpoint;
 
-use super::clock::engine_time;
+use super::clock::smoltcp_time;
 use super::connection::Phase;
 use super::link::Link;
-use super::{HALF_OPEN, HALF_OPEN_MAX, Stack, engine, send_arp};
+use super::{HALF_OPEN, HALF_OPEN_MAX, Stack, new_interface, send_arp};
 use crate::arp::{ArpOperation, ArpPacket};
 use crate::device::{Checksum, Device, FrameBurst, RX_BURST_MAX};
 use crate::ethernet::{ETHER_TYPE_ARP, ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
@@ -135,7 +135,7 @@ impl<D: Device> Stack<D> {
             ETHER_TYPE_IPV4 if self.membership.hears(header.destination) => {
                 self.take_multicast(header.source, payload);
             }
-            _ => self.overhear(frame),
+            _ => self.take_foreign_frame(frame),
         }
     }
 
@@ -173,11 +173,13 @@ impl<D: Device> Stack<D> {
             self.counters.not_ours += 1;
             return;
         }
-        if !self.may_talk(from, &ip) {
+        if !self.admits(from, &ip) {
             return;
         }
         match ip.protocol {
-            PROTOCOL_TCP if !self.is_sound(&ip, payload, checksum) => self.counters.malformed += 1,
+            PROTOCOL_TCP if !self.has_valid_checksum(&ip, payload, checksum) => {
+                self.counters.malformed += 1
+            }
             PROTOCOL_TCP => self.take_segment(from, &ip, packet, payload),
             PROTOCOL_ICMP if payload.first() == Some(&ICMP_ECHO_REQUEST) => {
                 if self.echoes.take(self.clock.now()) {
@@ -203,7 +205,7 @@ impl<D: Device> Stack<D> {
             self.counters.malformed += u64::from(!sound);
         } else if !is_ours || ip.protocol != PROTOCOL_UDP {
             self.counters.not_ours += 1;
-        } else if self.may_talk(from, &ip) {
+        } else if self.admits(from, &ip) {
             self.take_datagram(&ip, payload);
         }
     }
@@ -219,7 +221,7 @@ impl<D: Device> Stack<D> {
     }
 
     /// Whether a packet is processed: its source address is possible, allowed, and below its rate.
-    fn may_talk(&mut self, from: MacAddress, ip: &Ipv4Header) -> bool {
+    fn admits(&mut self, from: MacAddress, ip: &Ipv4Header) -> bool {
         if !is_host(ip.source) || ip.source == self.config.address {
             self.counters.malformed += 1;
             return false;
@@ -241,9 +243,9 @@ impl<D: Device> Stack<D> {
 
     /// Whether a segment's checksum is correct, for devices that verify checksums but may skip some
     /// frames. For other devices smoltcp verifies it.
-    fn is_sound(&self, ip: &Ipv4Header, segment: &[u8], found: Checksum) -> bool {
-        let looked = !self.offloads.verifies || found == Checksum::Right;
-        looked || checksum(sum(ip.pseudo_sum(), segment)) == 0
+    fn has_valid_checksum(&self, ip: &Ipv4Header, segment: &[u8], found: Checksum) -> bool {
+        let is_checked = !self.offloads.verifies || found == Checksum::Right;
+        is_checked || checksum(sum(ip.pseudo_sum(), segment)) == 0
     }
 
     fn take_segment(&mut self, from: MacAddress, ip: &Ipv4Header, packet: &[u8], payload: &[u8]) {
@@ -257,7 +259,7 @@ impl<D: Device> Stack<D> {
         match known {
             // The peer reuses its port while we still keep the finished connection (RFC 9293
             // 3.10.7.4).
-            Some(slot) if segment.opens() && self.connections[slot as usize].is_past() => {
+            Some(slot) if segment.opens() && self.connections[slot as usize].is_finished() => {
                 self.release(slot);
                 self.accept(from, peer, packet);
             }
@@ -274,7 +276,7 @@ impl<D: Device> Stack<D> {
             Some(slot) if segment.resets() => self.take_reset(slot, ip, packet, segment),
             Some(slot) => {
                 self.receive_segment(slot, from, packet, payload);
-                self.look(slot);
+                self.refresh(slot);
             }
             None if listening && segment.opens() => self.accept(from, peer, packet),
             None if segment.resets() => {}
@@ -287,8 +289,8 @@ impl<D: Device> Stack<D> {
     }
 
     fn take_own_segment(&mut self, slot: u32, packet: &[u8]) {
-        self.pass_to_engine(slot, packet);
-        self.look(slot);
+        self.pass_to_smoltcp(slot, packet);
+        self.refresh(slot);
     }
 
     /// Handles a reset for a connection. It only counts with exactly the expected sequence number.
@@ -339,7 +341,7 @@ impl<D: Device> Stack<D> {
             return;
         }
         if self.free.is_empty() || self.half_open.len() >= HALF_OPEN_MAX {
-            self.give_way();
+            self.evict_handshake();
         }
         let Some(slot) = self.free.pop() else {
             self.counters.syn_dropped += 1;
@@ -347,11 +349,11 @@ impl<D: Device> Stack<D> {
         };
 
         // An attacker who sees two of smoltcp's initial sequence numbers could predict all later
-        // ones. So each handshake has an engine of its own, seeded with a keyed hash of the peer
+        // ones. So each handshake has a smoltcp interface of its own, seeded with a keyed hash of the peer
         // and the time (RFC 6528).
         let seed = self.secret.hash_one((peer, now.0, self.counters.rx_frames, slot));
         let network = self.neighbours.network();
-        let mut engine = engine(&mut self.device, network, (seed, self.tcp_mtu), now);
+        let mut interface = new_interface(&mut self.device, network, (seed, self.tcp_mtu), now);
 
         let local = IpListenEndpoint {
             addr: Some(self.config.address.into()),
@@ -362,8 +364,8 @@ impl<D: Device> Stack<D> {
         connection.recovery.reset(SynOptions::of(packet, self.tcp_mtu));
         connection.deadline = now.after(HALF_OPEN);
         let mut link = Link::with(&mut self.device, from, packet);
-        let shown = connection.recovery.engine_time(now);
-        engine.poll_ingress_single(shown, &mut link, &mut connection.sockets);
+        let time = connection.recovery.smoltcp_time(now);
+        interface.poll_ingress_single(time, &mut link, &mut connection.sockets);
 
         if connection.socket().remote_endpoint().is_none() {
             // smoltcp refused the segment, for example because of a wrong checksum.
@@ -375,13 +377,13 @@ impl<D: Device> Stack<D> {
         self.by_peer.insert(peer, slot);
         self.sources.enter(*peer.ip());
         self.half_open.push_back(connection.id(slot));
-        self.look(slot);
+        self.refresh(slot);
     }
 
     /// Makes room for a handshake. First forgets finished handshakes at the front of the queue. If
     /// that is not enough, gives up the oldest unfinished one: genuine peers need only a moment,
     /// and forged requests must not keep others out.
-    fn give_way(&mut self) {
+    fn evict_handshake(&mut self) {
         while let Some(&id) = self.half_open.front() {
             let connection = &self.connections[id.slot as usize];
             if connection.generation == id.generation && connection.phase == Phase::HalfOpen {
@@ -401,6 +403,10 @@ impl<D: Device> Stack<D> {
     /// Lets smoltcp answer a packet without a connection: with a reset, or with an echo reply.
     fn answer(&mut self, to: MacAddress, packet: &[u8]) {
         let mut link = Link::with(&mut self.device, to, packet);
-        self.engine.poll_ingress_single(engine_time(self.clock.now()), &mut link, &mut self.nobody);
+        self.interface.poll_ingress_single(
+            smoltcp_time(self.clock.now()),
+            &mut link,
+            &mut self.no_sockets,
+        );
     }
 }

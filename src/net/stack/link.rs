@@ -1,6 +1,6 @@
-//! The TCP engine's view of the device: takes one packet, and sends packets to one neighbour.
+//! smoltcp's view of the device: takes one packet, and sends packets to one neighbour.
 //!
-//! The engine does not handle Ethernet. The stack has assigned the packet to a connection already,
+//! smoltcp does not handle Ethernet. The stack has assigned the packet to a connection already,
 //! and answers go to that connection's Ethernet address.
 
 use std::ops::Range;
@@ -13,7 +13,7 @@ use crate::ethernet::{ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
 use crate::ipv4::{Ipv4Header, PROTOCOL_TCP, checksum};
 use crate::tcp::Progress;
 
-/// Gives the engine access to a device for one call.
+/// Gives smoltcp access to a device for one call.
 pub(super) struct Link<'a, D> {
     device: &'a mut D,
     packet: Option<&'a [u8]>,
@@ -39,7 +39,7 @@ impl<'a, D: Device> Link<'a, D> {
         Self { progress: Some(progress), ..self }
     }
 
-    /// For creating an engine whose packets have at most `mtu` bytes.
+    /// For creating an interface whose packets have at most `mtu` bytes.
     pub(super) fn limited(self, mtu: usize) -> Self {
         Self { mtu, ..self }
     }
@@ -73,14 +73,14 @@ impl<D: Device> phy::Device for Link<'_, D> {
         let mut capabilities = DeviceCapabilities::default();
         capabilities.medium = Medium::Ip;
         capabilities.max_transmission_unit = self.device.mtu().min(self.mtu);
-        capabilities.checksum.tcp = engine_checksums(self.device.offloads());
+        capabilities.checksum.tcp = smoltcp_checksums(self.device.offloads());
         capabilities
     }
 }
 
-/// The TCP checksums that the engine must handle. If the device verifies received ones, the stack
+/// The TCP checksums that smoltcp must handle. If the device verifies received ones, the stack
 /// has checked its verdicts before.
-fn engine_checksums(Offloads { verifies, fills, .. }: Offloads) -> phy::Checksum {
+fn smoltcp_checksums(Offloads { verifies, fills, .. }: Offloads) -> phy::Checksum {
     match (verifies, fills) {
         (false, false) => phy::Checksum::Both,
         (true, false) => phy::Checksum::Tx,
@@ -89,7 +89,7 @@ fn engine_checksums(Offloads { verifies, fills, .. }: Offloads) -> phy::Checksum
     }
 }
 
-/// Gives the engine a segment whose answer is dropped, because the device may have no room: a bare
+/// Gives smoltcp a segment whose answer is dropped, because the device may have no room: a bare
 /// ACK that the stack has made up, or a segment that reaches a client whose device is full.
 pub(super) struct Unanswered<'a>(pub(super) &'a [u8]);
 
@@ -152,7 +152,7 @@ fn leave_checksum(packet: &mut [u8]) -> bool {
     true
 }
 
-/// Position of the checksum in a segment of the engine, whose IPv4 header has no options.
+/// Position of the checksum in a segment of smoltcp, whose IPv4 header has no options.
 const TCP_CHECKSUM: Range<usize> = Ipv4Header::LEN + 16..Ipv4Header::LEN + 18;
 
 impl<D: Device> phy::TxToken for Outgoing<'_, D> {
@@ -173,7 +173,7 @@ impl<D: Device> phy::TxToken for Outgoing<'_, D> {
             (written, fills && leave_checksum(packet))
         });
         let (written, leaves) =
-            sent.expect("the device had room when it was lent, and the engine keeps to its MTU");
+            sent.expect("the device had room when it was lent, and smoltcp keeps to its MTU");
         if leaves {
             self.device.fill_checksum(PROTOCOL_TCP);
         }

@@ -23,7 +23,7 @@ mod neighbours;
 mod options;
 mod presence;
 mod recovery;
-mod retransmit;
+mod segments;
 #[cfg(test)]
 mod tests;
 
@@ -42,7 +42,7 @@ use smoltcp::iface::{Config, Interface, SocketSet};
 use smoltcp::wire::{HardwareAddress, IpCidr};
 
 pub use self::client_host::{ClientConnection, ClientHost};
-use self::clock::engine_time;
+use self::clock::smoltcp_time;
 use self::config::check;
 pub use self::config::{CONNECTIONS_MAX, StackConfig, StackError};
 use self::connection::{Phase, StackConnection};
@@ -113,9 +113,9 @@ pub struct Stack<D> {
     neighbours: Neighbours,
     following: Following,
     /// smoltcp's interface. It is used for all connections, each with its own socket set.
-    engine: Interface,
+    interface: Interface,
     /// An empty socket set, with which smoltcp answers packets without a connection.
-    nobody: SocketSet<'static>,
+    no_sockets: SocketSet<'static>,
     connections: Vec<StackConnection>,
     by_peer: HashMap<SocketAddrV4, u32>,
     free: Vec<u32>,
@@ -184,7 +184,7 @@ impl<D: Device> Stack<D> {
         let clock = Elapsed::new();
         let mac = device.mac();
         let tcp_mtu = tcp_mtu(device.mtu(), mss);
-        let engine = engine(&mut device, network, (0, tcp_mtu), clock.now());
+        let interface = new_interface(&mut device, network, (0, tcp_mtu), clock.now());
         let slots = config.connections_max;
         let secret = RandomState::new();
         let membership = Membership::new(&config.groups, secret.hash_one(mac), clock.now());
@@ -197,8 +197,8 @@ impl<D: Device> Stack<D> {
             clock,
             neighbours: Neighbours::new(mac, network).with_fixed(&config.neighbours),
             following: Following::default(),
-            engine,
-            nobody: SocketSet::new(Vec::new()),
+            interface,
+            no_sockets: SocketSet::new(Vec::new()),
             connections: StackConnection::many(
                 slots,
                 config.rx_buffer_bytes,
@@ -296,7 +296,7 @@ impl<D: Device> Stack<D> {
     }
 
     /// The connection with this id, if it is still open.
-    fn open(&mut self, id: ConnectionId) -> Option<&mut StackConnection> {
+    fn open_connection(&mut self, id: ConnectionId) -> Option<&mut StackConnection> {
         let connection = self.connections.get_mut(id.slot as usize)?;
         let valid = connection.generation == id.generation && connection.phase == Phase::Open;
         valid.then_some(connection)
@@ -304,12 +304,12 @@ impl<D: Device> Stack<D> {
 
     /// Must be called after any change of a connection. Reports events, releases the connection if
     /// it is finished, and schedules its next poll.
-    fn look(&mut self, slot: u32) {
+    fn refresh(&mut self, slot: u32) {
         self.counters.visits += 1;
         let now = self.clock.now();
         let connection = &mut self.connections[slot as usize];
         let (before, unread) = (connection.phase, connection.unread);
-        let alive = connection.look(slot, &mut self.events, self.keeps_unread, now);
+        let alive = connection.report_changes(slot, &mut self.events, self.keeps_unread, now);
         if connection.unread > unread {
             self.arrivals.push_back(Arrival::Bytes(connection.id(slot), connection.unread));
         }
@@ -324,7 +324,7 @@ impl<D: Device> Stack<D> {
         }
         let connection = &self.connections[slot as usize];
         let recovery = &connection.recovery;
-        let due = self.engine.poll_at(recovery.engine_time(now), &connection.sockets);
+        let due = self.interface.poll_at(recovery.smoltcp_time(now), &connection.sockets);
         let due = due.filter(|_| connection.may_send());
         let due = due.map_or(Nanos::MAX, |at| recovery.real_time(at));
         let timer = due.min(connection.deadline).min(recovery.probe_at);
@@ -337,7 +337,7 @@ impl<D: Device> Stack<D> {
     }
 
     /// Takes over a change of the allowed addresses, and resets the connections that it excludes.
-    fn follow_access(&mut self) {
+    fn apply_access_changes(&mut self) {
         let Some(access) = self.access_changes.as_mut().and_then(Watch::changed) else { return };
         let linger_until = self.clock.now().after(LINGER);
         for slot in 0..u32::try_from(self.connections.len()).unwrap_or(u32::MAX) {
@@ -354,7 +354,7 @@ impl<D: Device> Stack<D> {
                 self.events.push(NetEvent::Closed(connection.id(slot)));
             }
             connection.abort(linger_until);
-            self.look(slot);
+            self.refresh(slot);
         }
         self.access = access;
     }
@@ -426,9 +426,9 @@ fn free_slots(slots: usize) -> Vec<u32> {
     (0..count).rev().collect()
 }
 
-/// Creates a TCP engine with our address. Its initial sequence numbers depend on `seed`, and its
+/// Creates a smoltcp interface with our address. Its initial sequence numbers depend on `seed`, and its
 /// packets have at most `mtu` bytes.
-fn engine<D: Device>(
+fn new_interface<D: Device>(
     device: &mut D,
     network: Ipv4Network,
     (seed, mtu): (u64, usize),
@@ -437,22 +437,22 @@ fn engine<D: Device>(
     let mut config = Config::new(HardwareAddress::Ip);
     config.random_seed = seed;
     let mut link = Link::to(device, MacAddress::default()).limited(mtu);
-    let mut engine = Interface::new(config, &mut link, engine_time(now));
-    engine.update_ip_addrs(|addresses| {
+    let mut interface = Interface::new(config, &mut link, smoltcp_time(now));
+    interface.update_ip_addrs(|addresses| {
         let address = IpCidr::new(network.address().into(), network.prefix());
         addresses.push(address).expect("smoltcp has room for an address");
     });
-    engine
+    interface
 }
 
 impl<D: Device> Transport for Stack<D> {
     fn open(&mut self) -> io::Result<()> {
-        self.appear();
+        self.activate();
         Ok(())
     }
 
     fn shut(&mut self) {
-        self.vanish();
+        self.deactivate();
     }
 
     fn stand_by(&mut self, now: Nanos) {
@@ -460,15 +460,15 @@ impl<D: Device> Transport for Stack<D> {
     }
 
     fn poll(&mut self, now: Nanos) -> usize {
-        self.advance(now);
+        self.advance_clock(now);
         self.arrivals.clear();
         self.polled_at = now;
         let of_feed = if self.feed.is_some() { self.poll_feed_port() } else { 0 };
         if self.is_shut {
-            return of_feed + self.ignore();
+            return of_feed + self.discard_burst();
         }
-        self.follow_access();
-        self.follow_link();
+        self.apply_access_changes();
+        self.check_links();
         self.announce();
         self.report_membership();
         self.first_stamp = None;
@@ -493,11 +493,11 @@ impl<D: Device> Transport for Stack<D> {
     }
 
     fn received(&mut self, connection: ConnectionId) -> &[u8] {
-        self.open(connection).map_or(&[], StackConnection::received)
+        self.open_connection(connection).map_or(&[], StackConnection::received)
     }
 
     fn consume(&mut self, connection: ConnectionId, count: usize) {
-        let Some(open) = self.open(connection) else { return };
+        let Some(open) = self.open_connection(connection) else { return };
         let unread = open.unread;
         open.consume(count);
         // The next flush decides on a window update. After a few bytes the window is still wide.
@@ -507,7 +507,7 @@ impl<D: Device> Transport for Stack<D> {
     }
 
     fn send(&mut self, connection: ConnectionId, bytes: &[u8]) -> bool {
-        let queued = self.open(connection).is_some_and(|open| open.send(bytes));
+        let queued = self.open_connection(connection).is_some_and(|open| open.send(bytes));
         if queued {
             self.mark_dirty(connection.slot);
         }
@@ -521,7 +521,7 @@ impl<D: Device> Transport for Stack<D> {
     }
 
     fn tcp_info(&mut self, connection: ConnectionId) -> Option<TcpInfo> {
-        self.open(connection).map(|open| open.tcp_info())
+        self.open_connection(connection).map(|open| open.tcp_info())
     }
 
     fn first_stamp(&self) -> Option<u64> {
@@ -534,22 +534,22 @@ impl<D: Device> Transport for Stack<D> {
 
     fn close(&mut self, connection: ConnectionId) {
         let linger_until = self.clock.now().after(LINGER);
-        if let Some(open) = self.open(connection) {
+        if let Some(open) = self.open_connection(connection) {
             open.close(linger_until);
-            self.look(connection.slot);
+            self.refresh(connection.slot);
         }
     }
 
     fn abort(&mut self, connection: ConnectionId) {
         let linger_until = self.clock.now().after(LINGER);
-        if let Some(open) = self.open(connection) {
+        if let Some(open) = self.open_connection(connection) {
             open.abort(linger_until);
-            self.look(connection.slot);
+            self.refresh(connection.slot);
         }
     }
 
     fn flush(&mut self, now: Nanos) -> usize {
-        self.advance(now);
+        self.advance_clock(now);
         if self.is_shut {
             return 0;
         }

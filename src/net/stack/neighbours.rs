@@ -125,7 +125,7 @@ impl<D: Device> Stack<D> {
                 let connection = &mut self.connections[slot as usize];
                 connection.neighbour = mac;
                 connection.recovery.rerouted();
-                self.look(slot);
+                self.refresh(slot);
             }
         }
         count

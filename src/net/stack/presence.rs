@@ -19,8 +19,8 @@ pub(super) const ANNOUNCEMENTS: u8 = 2;
 const ANNOUNCE_INTERVAL: Nanos = Nanos::SECOND;
 /// Number and interval of announcements after the address has moved here from another host, which
 /// may not know yet that it has lost the address.
-const HASTY_ANNOUNCEMENTS: u8 = 10;
-const HASTY_INTERVAL: Nanos = Nanos::from_millis(100);
+const TAKEOVER_ANNOUNCEMENTS: u8 = 10;
+const TAKEOVER_INTERVAL: Nanos = Nanos::from_millis(100);
 /// How often a shut stack reads a quiet device. A switch may flood a feed to it, which must not
 /// fill the receive ring meanwhile, or probes would be lost.
 const STAND_BY_INTERVAL: Nanos = Nanos::from_millis(1);
@@ -40,7 +40,7 @@ impl Announcing {
         Self { left: ANNOUNCEMENTS, next_at: Nanos::ZERO, interval: ANNOUNCE_INTERVAL };
     /// After the address has moved here from another host or cable.
     const AT_ONCE: Self =
-        Self { left: HASTY_ANNOUNCEMENTS, next_at: Nanos::ZERO, interval: HASTY_INTERVAL };
+        Self { left: TAKEOVER_ANNOUNCEMENTS, next_at: Nanos::ZERO, interval: TAKEOVER_INTERVAL };
     /// None.
     pub(super) const OVER: Self =
         Self { left: 0, next_at: Nanos::MAX, interval: ANNOUNCE_INTERVAL };
@@ -51,7 +51,7 @@ impl<D: Device> Stack<D> {
         if now < self.stand_by_at || !self.is_shut || self.probes.is_none() {
             return;
         }
-        if (0..BURSTS_MAX).any(|_| self.ignore().max(self.poll_feed_port()) < RX_BURST_MAX) {
+        if (0..BURSTS_MAX).any(|_| self.discard_burst().max(self.poll_feed_port()) < RX_BURST_MAX) {
             self.stand_by_at = now.after(STAND_BY_INTERVAL);
         }
         self.publish_feed_group(now);
@@ -69,14 +69,14 @@ impl<D: Device> Stack<D> {
     }
 
     /// Notes a frame that is neither for our address nor for our groups.
-    pub(super) fn overhear(&mut self, frame: &[u8]) {
+    pub(super) fn take_foreign_frame(&mut self, frame: &[u8]) {
         let vlan = self.device.marking.vlan;
         let is_probe = self.probes.as_ref().is_some_and(|probes| probes.hear(frame, vlan));
         self.counters.not_ours += u64::from(!is_probe);
     }
 
     /// Starts to receive and answer at the address.
-    pub(super) fn appear(&mut self) {
+    pub(super) fn activate(&mut self) {
         if self.is_shut {
             self.is_shut = false;
             self.announce_at_once();
@@ -90,7 +90,7 @@ impl<D: Device> Stack<D> {
 
     /// Announces the address and the groups again if a link has come up: the switch has forgotten
     /// them, or knows them at another cable.
-    pub(super) fn follow_link(&mut self) {
+    pub(super) fn check_links(&mut self) {
         let of_feed = self.feed.as_ref().and_then(|feed| feed.port.as_ref());
         let epochs = [self.device.link_epoch(), of_feed.map_or(Some(0), Device::link_epoch)];
         if std::mem::replace(&mut self.link_epochs, epochs) != epochs {
@@ -135,7 +135,7 @@ impl<D: Device> Stack<D> {
 
     /// Stops receiving and answering at the address, and forgets all connections. Peers get no
     /// notice: the next host with this address answers their segments.
-    pub(super) fn vanish(&mut self) {
+    pub(super) fn deactivate(&mut self) {
         // Send what the last poll has queued now. It would be outdated when the stack opens again.
         self.flush_device();
         self.is_shut = true;
@@ -151,7 +151,7 @@ impl<D: Device> Stack<D> {
     }
 
     /// Drops all received frames, because they are for another host.
-    pub(super) fn ignore(&mut self) -> usize {
+    pub(super) fn discard_burst(&mut self) -> usize {
         if let Some(steering) = &mut self.steering {
             while steering.next_frame().is_some() {}
         }
@@ -160,7 +160,7 @@ impl<D: Device> Stack<D> {
         while let Some(frame) = burst.next_frame() {
             self.device.capture(frame);
             if !self.is_for_feed_group(false, frame) {
-                self.overhear(frame);
+                self.take_foreign_frame(frame);
             }
             frames += 1;
         }

@@ -1,5 +1,5 @@
 //! Decides when a connection retransmits, and how much it may have in flight. Does no I/O:
-//! `retransmit` makes smoltcp follow these decisions.
+//! `segments` makes smoltcp follow these decisions.
 //!
 //! smoltcp alone would repair most losses by its timeout, and then send its whole buffer again: it
 //! ignores selective acknowledgments (SACK), and each order resets its count of duplicate ACKs.
@@ -17,7 +17,7 @@
 use rialto_protocol::types::Nanos;
 use smoltcp::time::{Duration, Instant};
 
-use super::clock::{TIMEOUT_MAX, engine_time, real_time};
+use super::clock::{TIMEOUT_MAX, real_time, smoltcp_time};
 use crate::tcp::{Acknowledgment, SynOptions, is_before};
 
 /// Added to two round trips before a probe, for a peer that is busy.
@@ -64,7 +64,7 @@ pub(super) struct Recovery {
     detail: Box<Detail>,
 }
 
-/// What is only needed in a burst or after a loss.
+/// The state that is only needed in a burst or after a loss.
 #[derive(Debug, Default)]
 struct Detail {
     /// A byte whose ACK the peer will not delay, and when it was sent.
@@ -119,8 +119,8 @@ impl Recovery {
 
     /// smoltcp's time for this connection.
     #[inline]
-    pub(super) fn engine_time(&self, now: Nanos) -> Instant {
-        engine_time(now) + self.ahead
+    pub(super) fn smoltcp_time(&self, now: Nanos) -> Instant {
+        smoltcp_time(now) + self.ahead
     }
 
     /// The real time at which the connection's clock shows `instant`.
@@ -221,10 +221,10 @@ impl Recovery {
             // One segment more for each window that arrives (RFC 5681 3.1).
             *window = window.saturating_add(segment.saturating_mul(bytes.min(*window)) / *window);
         }
-        self.relax(snd_nxt);
+        self.disarm_if_recovered(snd_nxt);
     }
 
-    fn relax(&mut self, snd_nxt: u32) {
+    fn disarm_if_recovered(&mut self, snd_nxt: u32) {
         if self.snd_una == snd_nxt && self.detail.congestion.is_none() {
             (self.is_armed, *self.detail) = (false, Detail::default());
         }
@@ -248,7 +248,7 @@ impl Recovery {
         let (twice, held) = ack.selective();
         if let Some(twice) = twice {
             self.arrived_twice(twice);
-            self.relax(snd_nxt);
+            self.disarm_if_recovered(snd_nxt);
             // The line is busy with needless copies, and more would prolong that.
             if self.in_flight(snd_nxt) > 0 {
                 self.schedule(snd_nxt, now);

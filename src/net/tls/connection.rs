@@ -47,7 +47,7 @@ pub(super) enum Phase {
     /// The connection is in use.
     Open,
     /// The user has closed the connection. Queued bytes are still sent.
-    Parting,
+    Draining,
 }
 
 /// Result of [`TlsConnection::read`].
@@ -195,8 +195,8 @@ impl TlsConnection {
     }
 
     /// Closes the connection for the user.
-    pub(super) fn part(&mut self) {
-        self.phase = Phase::Parting;
+    pub(super) fn close(&mut self) {
+        self.phase = Phase::Draining;
         self.received.clear();
     }
 
@@ -211,7 +211,7 @@ impl TlsConnection {
                 // An error can only mean that the connection broke before.
                 let Ok(taken) = self.tls.writer().write(piece) else { break };
                 self.unsent.consume(taken);
-            } else if self.phase == Phase::Parting && !self.told_peer {
+            } else if self.phase == Phase::Draining && !self.told_peer {
                 self.tls.send_close_notify();
                 self.told_peer = true;
             } else {

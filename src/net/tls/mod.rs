@@ -93,9 +93,9 @@ pub struct Tls<T> {
     connections: Vec<Option<Box<TlsConnection>>>,
     /// Handshakes, oldest first. Some may be finished.
     handshakes: VecDeque<ConnectionId>,
-    /// Slots with something to read, each once. `shaking` has those in handshake, `reading` the
+    /// Slots with something to read, each once. `handshaking` has those in handshake, `reading` the
     /// open ones.
-    shaking: VecDeque<u32>,
+    handshaking: VecDeque<u32>,
     reading: VecDeque<u32>,
     /// Slots with something to send, each once.
     sending: VecDeque<u32>,
@@ -140,7 +140,7 @@ pub enum TlsError {
     Certificate {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The reason why it cannot be read.
         reason: String,
     },
     /// The private key cannot be read.
@@ -148,7 +148,7 @@ pub enum TlsError {
     Key {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The reason why it cannot be read.
         reason: String,
     },
     /// The certificate and the key do not belong together, or rustls does not support them.
@@ -203,7 +203,7 @@ impl<T: Transport> Tls<T> {
             renewals,
             connections: std::iter::repeat_with(|| None).take(slots).collect(),
             handshakes: VecDeque::with_capacity(HANDSHAKES_MAX),
-            shaking: VecDeque::with_capacity(slots),
+            handshaking: VecDeque::with_capacity(slots),
             reading: VecDeque::with_capacity(slots),
             sending: VecDeque::with_capacity(slots),
             timers: Wheel::new(slots, Nanos::ZERO),
@@ -234,7 +234,7 @@ impl<T: Transport> Tls<T> {
     }
 
     /// The connection with this id, if it is open for the user.
-    fn open_one(&mut self, id: ConnectionId) -> Option<&mut TlsConnection> {
+    fn open_connection(&mut self, id: ConnectionId) -> Option<&mut TlsConnection> {
         self.get(id).filter(|connection| connection.phase == Phase::Open)
     }
 
@@ -252,7 +252,7 @@ impl<T: Transport> Tls<T> {
             match connection.phase {
                 Phase::Open => self.decrypt(id.slot, time),
                 Phase::Handshake => self.read_later(id),
-                Phase::Parting => {}
+                Phase::Draining => {}
             }
         }
     }
@@ -311,9 +311,9 @@ impl<T: Transport> Tls<T> {
 
     fn read_later(&mut self, id: ConnectionId) {
         let Some(connection) = self.get(id) else { return };
-        let is_shaking = connection.phase == Phase::Handshake;
+        let is_handshaking = connection.phase == Phase::Handshake;
         if !std::mem::replace(&mut connection.queued.reading, true) {
-            let queue = if is_shaking { &mut self.shaking } else { &mut self.reading };
+            let queue = if is_handshaking { &mut self.handshaking } else { &mut self.reading };
             queue.push_back(id.slot);
         }
     }
@@ -331,7 +331,7 @@ impl<T: Transport> Tls<T> {
         match connection.phase {
             Phase::Handshake => self.counters.handshakes_left += 1,
             Phase::Open => self.events.push(NetEvent::Closed(id)),
-            Phase::Parting => {}
+            Phase::Draining => {}
         }
         self.forget(id);
     }
@@ -348,26 +348,26 @@ impl<T: Transport> Tls<T> {
 
     /// Lets connections read in turn. Few of them are in handshake, because anybody can start one.
     fn read(&mut self) -> usize {
-        let shaking = self.shaking.len().min(HANDSHAKES_PER_CYCLE_MAX);
+        let handshaking = self.handshaking.len().min(HANDSHAKES_PER_CYCLE_MAX);
         let reading = self.reading.len().min(TURNS_PER_CYCLE_MAX);
-        for _ in 0..shaking {
-            if let Some(slot) = self.shaking.pop_front() {
-                self.turn(slot);
+        for _ in 0..handshaking {
+            if let Some(slot) = self.handshaking.pop_front() {
+                self.read_queued(slot);
             }
         }
         for _ in 0..reading {
             if let Some(slot) = self.reading.pop_front() {
-                self.turn(slot);
+                self.read_queued(slot);
             }
         }
-        shaking + reading
+        handshaking + reading
     }
 
-    fn turn(&mut self, slot: u32) {
+    fn read_queued(&mut self, slot: u32) {
         let Some(connection) = self.connections[slot as usize].as_deref_mut() else { return };
         // A later connection in this slot has its own place in the queue.
         if !std::mem::replace(&mut connection.queued.reading, false)
-            || connection.phase == Phase::Parting
+            || connection.phase == Phase::Draining
         {
             return;
         }
@@ -397,7 +397,7 @@ impl<T: Transport> Tls<T> {
                 self.report(Arrival::Bytes(id, unread), time);
             }
             Step::Read | Step::Nothing => {}
-            Step::Bad => return self.bad(id, phase),
+            Step::Bad => return self.close_after_violation(id, phase),
         }
         if ended {
             match phase {
@@ -406,7 +406,7 @@ impl<T: Transport> Tls<T> {
                     self.counters.handshakes_left += 1;
                     return self.drop_connection(id);
                 }
-                Phase::Parting => {}
+                Phase::Draining => {}
             }
         }
         self.send_later(id);
@@ -416,10 +416,10 @@ impl<T: Transport> Tls<T> {
     }
 
     /// Handles a violation of the TLS protocol: sends the peer an alert and closes the connection.
-    fn bad(&mut self, id: ConnectionId, phase: Phase) {
+    fn close_after_violation(&mut self, id: ConnectionId, phase: Phase) {
         match phase {
             Phase::Handshake => self.counters.handshakes_bad += 1,
-            Phase::Open | Phase::Parting => self.counters.broken += 1,
+            Phase::Open | Phase::Draining => self.counters.broken += 1,
         }
         if phase == Phase::Open {
             self.events.push(NetEvent::Closed(id));
@@ -441,7 +441,7 @@ impl<T: Transport> Tls<T> {
             }
             let id = connection.id;
             let has_sent = connection.send(&mut self.transport);
-            let is_over = connection.phase == Phase::Parting && connection.has_sent_all();
+            let is_over = connection.phase == Phase::Draining && connection.has_sent_all();
             if has_sent && connection.phase == Phase::Open {
                 self.events.push(NetEvent::Writable(id));
             }
@@ -508,11 +508,11 @@ impl<T: Transport> Transport for Tls<T> {
     }
 
     fn received(&mut self, connection: ConnectionId) -> &[u8] {
-        self.open_one(connection).map_or(&[], |open| open.received())
+        self.open_connection(connection).map_or(&[], |open| open.received())
     }
 
     fn consume(&mut self, connection: ConnectionId, count: usize) {
-        if let Some(open) = self.open_one(connection) {
+        if let Some(open) = self.open_connection(connection) {
             open.consume(count);
             // The full buffer may have kept bytes waiting.
             self.read_later(connection);
@@ -520,7 +520,7 @@ impl<T: Transport> Transport for Tls<T> {
     }
 
     fn send(&mut self, connection: ConnectionId, bytes: &[u8]) -> bool {
-        let queued = self.open_one(connection).is_some_and(|open| open.queue(bytes));
+        let queued = self.open_connection(connection).is_some_and(|open| open.queue(bytes));
         if queued {
             self.send_later(connection);
         }
@@ -529,7 +529,7 @@ impl<T: Transport> Transport for Tls<T> {
 
     fn tcp_info(&mut self, connection: ConnectionId) -> Option<TcpInfo> {
         let socket = self.transport.tcp_info(connection)?;
-        Some(self.open_one(connection)?.tcp_info(socket))
+        Some(self.open_connection(connection)?.tcp_info(socket))
     }
 
     fn send_room(&self, connection: ConnectionId) -> usize {
@@ -540,15 +540,15 @@ impl<T: Transport> Transport for Tls<T> {
 
     fn close(&mut self, connection: ConnectionId) {
         let until = self.now.after(LINGER);
-        if let Some(open) = self.open_one(connection) {
-            open.part();
+        if let Some(open) = self.open_connection(connection) {
+            open.close();
             self.timers.arm(connection.slot, until);
             self.send_later(connection);
         }
     }
 
     fn abort(&mut self, connection: ConnectionId) {
-        if self.open_one(connection).is_some() {
+        if self.open_connection(connection).is_some() {
             self.drop_connection(connection);
         }
     }

@@ -17,7 +17,7 @@ use crate::{KernelConfig, KernelTransport};
 const CERTIFICATE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/tls/certificate.pem");
 const KEY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/tls/key.pem");
 /// Longer than any step of a test takes.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 const SLOTS: usize = 2 * HANDSHAKES_MAX;
 
 type Client = StreamOwned<ClientConnection, TcpStream>;
@@ -79,7 +79,7 @@ impl Server {
     }
 
     fn until(&mut self, what: &str, mut is: impl FnMut(&Self) -> bool) {
-        let given_up = Instant::now() + PATIENCE;
+        let given_up = Instant::now() + TIMEOUT;
         while !is(self) {
             assert!(Instant::now() < given_up, "{what}: never, {:?}", self.tls);
             self.cycle(Nanos::from_micros(10));
@@ -109,7 +109,7 @@ fn client(address: SocketAddr, versions: &[&'static SupportedProtocolVersion]) -
 
 fn connect(address: SocketAddr) -> TcpStream {
     let stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     stream.set_nodelay(true).unwrap();
     stream
 }

@@ -54,7 +54,7 @@ pub enum Answer {
     Session {
         /// Sequence of the stream's next message.
         next: u32,
-        /// What happens to open orders when the session is lost or logged out.
+        /// The treatment of open orders when the session is lost or logged out.
         orders: DisconnectPolicy,
         /// How long the port may take to log in again before that happens, in milliseconds.
         grace_ms: u32,

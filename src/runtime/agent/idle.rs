@@ -9,7 +9,7 @@ use super::wake::Sleeper;
 use super::{AgentError, steady_time};
 use crate::sys::scheduling::prefer_short_slices;
 
-/// What a thread does after a duty cycle without work.
+/// The strategy of a thread after a duty cycle without work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Idle {
     /// Starts the next cycle at once. Only for isolated cores, because it leaves no time to other
@@ -24,7 +24,7 @@ pub enum Idle {
     },
 }
 
-/// What a thread does between two duty cycles.
+/// The kind of pause between two duty cycles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Pause {
     Spin,
@@ -40,7 +40,7 @@ const SLEEP_DIVISOR: u32 = 32;
 /// The longest sleep, unless a longer one is configured. A thread with work once a second runs some
 /// 400 cycles in between, which takes about 1 % of a core.
 const SLEEP_MAX: Duration = Duration::from_millis(5);
-/// A thread that events wake sleeps this long at a time, so its agents' timers are so precise.
+/// A thread that events wake sleeps this long at a time, which is the precision of its timers.
 const TIMER_MIN: Duration = Duration::from_millis(1);
 const TIMER_MAX: Duration = Duration::from_millis(10);
 /// Waking up takes tens of microseconds. So after this many short gaps in its work in a row, such
@@ -129,7 +129,7 @@ impl Idler {
         }
         let pause = self.pause(now);
         let worked = match (pause, &mut self.sleeper) {
-            (Pause::Sleep(_), Some(sleeper)) => sleeper.last_look(cycle)?,
+            (Pause::Sleep(_), Some(sleeper)) => sleeper.final_poll(cycle)?,
             _ => cycle()?,
         };
         if worked {

@@ -21,7 +21,7 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// For a node with so many gateways for brokers.
+    /// For a node with this many gateways for brokers.
     #[must_use]
     pub fn of_gateways(count: usize) -> Self {
         let gateways = (0..count).filter(|_| count > 1).map(|_| Watermarks::default()).collect();

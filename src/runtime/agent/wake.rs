@@ -1,10 +1,10 @@
 //! Lets an idle thread sleep until an event, instead of for a time.
 //!
-//! Before it sleeps, a thread runs a *last look*: a duty cycle in which each source of work says
-//! what should wake the thread, as a future registers its waker. Outside a last look that does
+//! Before it sleeps, a thread runs a *final poll*: a duty cycle in which each source of work says
+//! what should wake the thread, as a future registers its waker. Outside a final poll that does
 //! nothing. Rings and logs say nothing, because a thread that has worked wakes all others.
 //!
-//! No wake-up is lost: a sleeper sets its flag before the last look, a waker reads the flag after
+//! No wake-up is lost: a sleeper sets its flag before the final poll, a waker reads the flag after
 //! its work, and both have a fence in between. So one of them sees what the other wrote.
 
 use std::cell::{Cell, RefCell};
@@ -24,11 +24,11 @@ use crate::sys::wait::{Files, event_file};
 static BELLS: [OnceLock<Bell>; 32] = [const { OnceLock::new() }; 32];
 
 thread_local! {
-    static IS_LAST_LOOK: Cell<bool> = const { Cell::new(false) };
+    static IS_FINAL_POLL: Cell<bool> = const { Cell::new(false) };
     static WANTED: RefCell<Wanted> = RefCell::default();
 }
 
-/// The files and the deadline that sources have registered in the last look.
+/// The files and the deadline that sources have registered in the final poll.
 #[derive(Debug, Default)]
 struct Wanted {
     files: Files,
@@ -40,13 +40,13 @@ struct Wanted {
 /// Whether the thread sleeps after this duty cycle, unless it finds work.
 #[inline]
 #[must_use]
-pub fn is_last_look() -> bool {
-    IS_LAST_LOOK.get()
+pub fn is_final_poll() -> bool {
+    IS_FINAL_POLL.get()
 }
 
 #[inline]
 fn want(change: impl FnOnce(&mut Wanted)) {
-    if is_last_look() {
+    if is_final_poll() {
         WANTED.with_borrow_mut(change);
     }
 }
@@ -105,7 +105,7 @@ struct Bell {
 #[derive(Debug)]
 pub(super) struct Sleeper {
     bell: &'static Bell,
-    /// Whether a source needed polling in the last look.
+    /// Whether a source needed polling in the final poll.
     pub(super) polls: bool,
 }
 
@@ -120,15 +120,15 @@ impl Sleeper {
         })
     }
 
-    /// Runs `cycle` as a last look.
-    pub(super) fn last_look<T>(&mut self, cycle: impl FnOnce() -> T) -> T {
+    /// Runs `cycle` as a final poll.
+    pub(super) fn final_poll<T>(&mut self, cycle: impl FnOnce() -> T) -> T {
         WANTED.take();
-        IS_LAST_LOOK.set(true);
+        IS_FINAL_POLL.set(true);
         on(&self.bell.file);
         self.bell.sleeps.store(true, Ordering::Relaxed);
         fence(Ordering::SeqCst);
         let result = cycle();
-        IS_LAST_LOOK.set(false);
+        IS_FINAL_POLL.set(false);
         self.polls = WANTED.with_borrow(|wanted| wanted.polls);
         if WANTED.with_borrow(|wanted| wanted.ignores_others) {
             self.bell.sleeps.store(false, Ordering::Relaxed);
@@ -136,7 +136,7 @@ impl Sleeper {
         result
     }
 
-    /// Sleeps after a last look without work.
+    /// Sleeps after a final poll without work.
     pub(super) fn sleep(&self, most: Duration) {
         WANTED.with_borrow_mut(|wanted| {
             let left = wanted.deadline.map(|at| Duration::from_nanos(at.since(steady_time()).0));

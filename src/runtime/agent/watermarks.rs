@@ -11,7 +11,7 @@ use super::wake;
 
 /// A gateway that shows no sign of life holds the others for this long.
 const HOLD_MAX: Nanos = Nanos::from_millis(50);
-/// How soon a thread that is held looks again.
+/// How soon a thread that is held checks again.
 const RETRY: Nanos = Nanos::from_micros(20);
 
 /// The marks of a gateway, in steady time; 0 = none.

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use crate::sync::lock;
 
-const PATIENCE: Duration = Duration::from_millis(250);
+const WAIT_MAX: Duration = Duration::from_millis(250);
 /// Further lines are dropped, and counted.
 const LINES_MAX: usize = 4_096;
 
@@ -68,7 +68,7 @@ impl Write for &LogQueue {
         }
         self.changed.notify_all();
         let waits = |it: &mut State| !it.is_stalled && !it.lines.is_empty();
-        let waited = self.changed.wait_timeout_while(state, PATIENCE, waits);
+        let waited = self.changed.wait_timeout_while(state, WAIT_MAX, waits);
         let (mut state, waited) = waited.unwrap_or_else(PoisonError::into_inner);
         state.is_stalled |= waited.timed_out();
         Ok(line.len())

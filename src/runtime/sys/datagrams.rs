@@ -214,7 +214,7 @@ pub fn dropped(socket: &UdpSocket) -> io::Result<u32> {
 }
 
 /// The two ends of a received datagram. A socket that listens at all addresses must answer from the
-/// one that was asked, or the asker's socket and firewall drop the answer.
+/// one that was asked, or the requester's socket and firewall drop the answer.
 #[derive(Clone, Copy, Debug)]
 #[doc(hidden)]
 pub struct Asked {

@@ -192,7 +192,7 @@ pub fn hand_on(file: &impl AsRawFd) -> io::Result<RawFd> {
 /// # Errors
 /// The operating system's, if no file has this number.
 pub fn inherited(number: RawFd) -> io::Result<OwnedFd> {
-    // SAFETY: takes numbers only. Whoever owns the file of this number keeps it.
+    // SAFETY: takes numbers only. The owner of the file with this number keeps it.
     match unsafe { libc::fcntl(number, libc::F_DUPFD_CLOEXEC, 3) } {
         -1 => Err(io::Error::last_os_error()),
         // SAFETY: the system has made this number for this call, so nobody else owns it.

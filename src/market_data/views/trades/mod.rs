@@ -14,8 +14,8 @@
 mod candle;
 mod closes;
 mod history;
-mod mending;
 mod pages;
+mod recompute;
 mod series;
 
 use std::collections::{HashMap, VecDeque};
@@ -139,7 +139,7 @@ struct Held {
     tape: VecDeque<Trade>,
 }
 
-/// What [`Trades::saved`] gives to a checkpoint.
+/// The state that [`Trades::saved`] gives to a checkpoint.
 #[derive(Deserialize)]
 pub(super) struct Saved(
     Vec<PastDay>,

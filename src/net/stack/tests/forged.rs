@@ -96,8 +96,8 @@ fn connection_requests_from_forged_addresses_leave_no_state() {
     let sent = bench.stack.counters.tx_frames;
     for source in 0..BATCH {
         let [_, a, b, c] = source.wrapping_mul(0x9e37_79b9).to_be_bytes();
-        let stranger = SocketAddrV4::new(Ipv4Addr::new(11, a, b, c), 5000);
-        bench.put_segment(stranger, &syn());
+        let unknown_peer = SocketAddrV4::new(Ipv4Addr::new(11, a, b, c), 5000);
+        bench.put_segment(unknown_peer, &syn());
     }
     honest.round_trip(&mut bench, BATCH as usize);
     assert_eq!(bench.stack.counters.denied, u64::from(BATCH));
@@ -120,7 +120,7 @@ fn frames_with_impossible_source_addresses_are_not_answered() {
     for nobody in nobodies {
         bench.put_segment(SocketAddrV4::new(nobody, PORT), &syn());
         bench.put_segment(SocketAddrV4::new(nobody, 5000), &stray);
-        bench.put_ping(nobody);
+        bench.put_ping(no_sockets);
     }
     assert!(bench.answers(SHORT).is_empty());
     assert_eq!((bench.stack.connection_count(), bench.stack.counters.malformed), (0, 15));

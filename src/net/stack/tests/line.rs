@@ -35,7 +35,7 @@ pub(super) struct Line {
     pub(super) received: usize,
     acknowledged: usize,
     ack_at: Nanos,
-    /// What has arrived after a gap, in order.
+    /// The bytes that have arrived after a gap, in order.
     held: Vec<(usize, usize)>,
 }
 

@@ -16,7 +16,7 @@ use crate::udp::UdpHeader;
 struct Nic {
     inner: MemoryDevice,
     queued: Vec<(Vec<u8>, bool)>,
-    looks: bool,
+    checks: bool,
     /// Number of received frames. A frame's timestamp is its number.
     received: u64,
     start: Instant,
@@ -29,9 +29,9 @@ struct NicBurst {
 }
 
 impl Nic {
-    /// With `looks` false, the device does not verify received frames, and the stack must.
-    fn new(inner: MemoryDevice, looks: bool) -> Self {
-        Self { inner, queued: Vec::new(), looks, received: 0, start: Instant::now() }
+    /// With `checks` false, the device does not verify received frames, and the stack must.
+    fn new(inner: MemoryDevice, checks: bool) -> Self {
+        Self { inner, queued: Vec::new(), checks, received: 0, start: Instant::now() }
     }
 }
 
@@ -94,7 +94,7 @@ impl Device for Nic {
 impl Nic {
     fn found(&self, frame: &[u8]) -> Checksum {
         let parsed = EthernetHeader::parse(frame).and_then(|(_, packet)| Ipv4Header::parse(packet));
-        match parsed.filter(|_| self.looks) {
+        match parsed.filter(|_| self.checks) {
             None => Checksum::Unknown,
             Some((ip, segment)) if checksum(sum(ip.pseudo_sum(), segment)) == 0 => Checksum::Right,
             Some(_) => Checksum::Wrong,
@@ -131,15 +131,15 @@ fn complete(frame: &mut [u8]) {
     segment[at..at + 2].copy_from_slice(&check.to_be_bytes());
 }
 
-fn world(looks: bool) -> StackWorld<Nic> {
+fn world(checks: bool) -> StackWorld<Nic> {
     let (near, far) = MemoryDevice::pair(256);
-    world_of(config(), Nic::new(near, looks), far)
+    world_of(config(), Nic::new(near, checks), far)
 }
 
 #[test]
 fn the_device_handles_checksums_of_segments() {
-    for looks in [true, false] {
-        let mut world = world(looks);
+    for checks in [true, false] {
+        let mut world = world(checks);
         crate::behaviour::bytes_travel_both_ways(&mut world);
         let counters = world.stack.counters;
         assert_eq!((counters.malformed, counters.checksum_wrong), (0, 0));
@@ -173,13 +173,13 @@ fn damaged(bench: &mut Bench) -> Vec<u8> {
 #[test]
 fn a_wrong_checksum_is_found_by_the_device_or_by_the_stack() {
     let frame = damaged(&mut bench(config()));
-    for (looks, expected) in [(true, (1, 0)), (false, (0, 1))] {
-        let mut world = world(looks);
+    for (checks, expected) in [(true, (1, 0)), (false, (0, 1))] {
+        let mut world = world(checks);
         world.clients.device.transmit(frame.len(), |sent| sent.copy_from_slice(&frame)).unwrap();
         world.clients.device.flush();
         world.step();
         let counters = world.stack.counters;
-        assert_eq!((counters.checksum_wrong, counters.malformed), expected, "looks: {looks}");
+        assert_eq!((counters.checksum_wrong, counters.malformed), expected, "checks: {checks}");
         assert_eq!(counters.rst_sent, 0);
     }
 }

@@ -1,4 +1,4 @@
-//! What losses and a slow line cost a broker, in simulated time and in retransmissions.
+//! The cost of losses and of a slow line to a broker, in simulated time and in retransmissions.
 
 use smoltcp::wire::{TcpControl, TcpOption, TcpRepr, TcpSeqNumber};
 
@@ -165,9 +165,9 @@ fn a_line_that_becomes_slow_is_filled_but_not_flooded() {
         (line.byte_nanos, line.queue_bytes) = (8_000 / mbits, queue_bytes);
         line.round_trip = round_trip;
         let percent = line.deliver(BYTES.try_into().unwrap()).0 * 100 / (BYTES * line.byte_nanos);
-        let story =
+        let scenario =
             format!("{mbits} Mbit/s: {percent} % of the time, {} repeated", line.repeated());
-        assert!(percent <= 120 && line.repeated() <= BYTES / MSS as u64 / 4, "{story}");
+        assert!(percent <= 120 && line.repeated() <= BYTES / MSS as u64 / 4, "{scenario}");
     }
 }
 

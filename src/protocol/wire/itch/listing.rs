@@ -7,7 +7,7 @@ use crate::types::{FirmCode, Price, Rules, Symbol};
 /// The default number of price decimals in the feed, which ITCH readers assume.
 pub const PRICE_DECIMALS: u8 = 4;
 
-/// What feed messages need to know besides their event.
+/// The facts that feed messages need besides their event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Listing {
     /// The instrument's symbol.

@@ -58,7 +58,7 @@ impl LogMemory {
         let spare = self.directory.join(SPARE_FILE);
         let (made, file) = match open_spare(&spare)? {
             Some(file) if !path.exists() => (&spare, file),
-            // Readers must not find a file that stays incomplete for so long.
+            // Readers must not find a file that stays incomplete for that long.
             None if pace == Pace::InSteps && !path.exists() => (&spare, File::create_new(&spare)?),
             _ => (&path, File::create_new(&path)?),
         };

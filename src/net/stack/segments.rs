@@ -26,12 +26,12 @@ use crate::tcp::{Acknowledgment, bare_ack, is_before};
 
 impl<D: Device> Stack<D> {
     /// Passes a packet to smoltcp, which may answer it.
-    pub(super) fn pass_to_engine(&mut self, slot: u32, packet: &[u8]) {
+    pub(super) fn pass_to_smoltcp(&mut self, slot: u32, packet: &[u8]) {
         let connection = &mut self.connections[slot as usize];
         let mut link = Link::with(&mut self.device, connection.neighbour, packet)
             .noting(&mut connection.progress);
-        let shown = connection.recovery.engine_time(self.clock.now());
-        self.engine.poll_ingress_single(shown, &mut link, &mut connection.sockets);
+        let time = connection.recovery.smoltcp_time(self.clock.now());
+        self.interface.poll_ingress_single(time, &mut link, &mut connection.sockets);
     }
 
     /// Passes `packet` with the peer's `segment` to smoltcp, and learns from it about the path.
@@ -47,7 +47,7 @@ impl<D: Device> Stack<D> {
             self.follow_peer(slot, from, packet, &ack);
         }
         let (unread, queued) = self.connections[slot as usize].queues();
-        self.pass_to_engine(slot, packet);
+        self.pass_to_smoltcp(slot, packet);
 
         let connection = &mut self.connections[slot as usize];
         if connection.recovery.lift_limit() {
@@ -83,14 +83,16 @@ impl<D: Device> Stack<D> {
     /// Lets smoltcp send one segment, for which the device must have room. Returns whether it
     /// had one.
     pub(super) fn send_segment(&mut self, slot: u32) -> bool {
-        let is_asked = self.connections[slot as usize].recovery.is_armed() && self.steer(slot);
+        let is_asked =
+            self.connections[slot as usize].recovery.is_armed() && self.apply_recovery(slot);
         let now = self.clock.now();
         let connection = &mut self.connections[slot as usize];
-        let shown = connection.recovery.engine_time(now);
+        let time = connection.recovery.smoltcp_time(now);
         let before = connection.progress;
         let mut link =
             Link::to(&mut self.device, connection.neighbour).noting(&mut connection.progress);
-        if self.engine.poll_egress(shown, &mut link, &mut connection.sockets) == PollResult::None {
+        if self.interface.poll_egress(time, &mut link, &mut connection.sockets) == PollResult::None
+        {
             return false;
         }
         let (progress, recovery) = (&connection.progress, &mut connection.recovery);
@@ -114,7 +116,7 @@ impl<D: Device> Stack<D> {
     }
 
     /// Prepares smoltcp for its next segment. Returns whether that is to be a retransmission.
-    fn steer(&mut self, slot: u32) -> bool {
+    fn apply_recovery(&mut self, slot: u32) -> bool {
         let connection = &mut self.connections[slot as usize];
         let (snd_nxt, (_, queued)) = (connection.progress.next(), connection.queues());
         let retransmit = connection.recovery.take_due(queued, snd_nxt, self.clock.now());
@@ -126,7 +128,7 @@ impl<D: Device> Stack<D> {
             Some(Retransmit::All) => connection.recovery.expire(),
             Some(Retransmit::Oldest) => {
                 self.reset_duplicates(slot);
-                self.acknowledge(slot, &[window; 3]);
+                self.repeat_ack(slot, &[window; 3]);
             }
             None => {}
         }
@@ -134,7 +136,7 @@ impl<D: Device> Stack<D> {
         if let Some(limit) = connection.recovery.take_limit(queued) {
             // Otherwise the rest of the window would be filled with ever shorter segments.
             connection.socket_mut().set_nagle_enabled(true);
-            self.acknowledge(slot, &[limit]);
+            self.repeat_ack(slot, &[limit]);
         }
         retransmit.is_some()
     }
@@ -143,11 +145,11 @@ impl<D: Device> Stack<D> {
     /// retransmit when it is asked to, and only then.
     fn reset_duplicates(&mut self, slot: u32) {
         let window = self.connections[slot as usize].recovery.window;
-        self.acknowledge(slot, &[if window == 1 { 2 } else { 1 }, window]);
+        self.repeat_ack(slot, &[if window == 1 { 2 } else { 1 }, window]);
     }
 
     /// Repeats the peer's last ACK to smoltcp, once with each of `windows`.
-    fn acknowledge(&mut self, slot: u32, windows: &[u16]) {
+    fn repeat_ack(&mut self, slot: u32, windows: &[u16]) {
         let connection = &mut self.connections[slot as usize];
         let has_ended = match connection.socket().state() {
             State::Established | State::FinWait1 => false,
@@ -159,11 +161,11 @@ impl<D: Device> Stack<D> {
         let numbers = (recovery.rcv_nxt.wrapping_add(has_ended.into()), recovery.snd_una);
         let ends =
             (connection.peer, SocketAddrV4::new(self.config.address, self.config.listen_port));
-        let shown = recovery.engine_time(self.clock.now());
+        let time = recovery.smoltcp_time(self.clock.now());
         for &window in windows {
             let packet = bare_ack(ends, numbers, window);
-            self.engine.poll_ingress_single(
-                shown,
+            self.interface.poll_ingress_single(
+                time,
                 &mut Unanswered(&packet),
                 &mut connection.sockets,
             );

@@ -47,7 +47,7 @@ impl Trades {
         amended.insert(number, price);
         let Some(held) = &mut traded.held else { return Err(wrong.into()) };
         let candles = (&mut *held, &mut traded.day, &mut open.pages);
-        mend(candles, (id, number), amended, (sequence, events))?;
+        rebuild_candles(candles, (id, number), amended, (sequence, events))?;
         let amended = |trade| as_it_stands(trade, amended);
         if let Some(trade) = held.tape.iter_mut().find(|trade| trade.match_number == number) {
             *trade = amended(*trade);
@@ -100,7 +100,7 @@ impl Trades {
             let [seconds, minutes] =
                 [entry.seconds, entry.minutes].map(|last| Series::ending_with(id, last));
             let held = &mut Held { seconds, minutes, tape: VecDeque::new() };
-            mend(
+            rebuild_candles(
                 (held, &mut entry.day, &mut day.pages),
                 (id, number),
                 &amended,
@@ -121,7 +121,7 @@ impl Trades {
 }
 
 /// Rebuilds a session's candles that have this trade.
-fn mend(
+fn rebuild_candles(
     (held, day, pages): (&mut Held, &mut Candle, &mut Pages),
     (id, number): (InstrumentId, MatchNumber),
     amended: &HashMap<MatchNumber, Option<Price>>,
@@ -131,14 +131,14 @@ fn mend(
     let second = Resolution::Second.start_of(time_of(number, events)?.ok_or(wrong)?);
     let found = held.seconds.newest_first(&(second..second.after(Nanos::SECOND)), pages)?;
     let first = found.first().ok_or(wrong)?.first;
-    let mut mended = Candle::empty(second, first);
+    let mut rebuilt = Candle::empty(second, first);
     each_trade(id, second, first, (sequence, events), |trade| {
         let trade = as_it_stands(trade, amended);
         if trade.stands() {
-            mended.add(trade.price, trade.quantity);
+            rebuilt.add(trade.price, trade.quantity);
         }
     })?;
-    join_again((held, day, pages), mended)
+    join_again((held, day, pages), rebuilt)
 }
 
 /// Applies a bust or correction to the trade, if there is one.
