@@ -172,7 +172,9 @@ impl Capture {
     pub fn end(&mut self) {
         self.shared.filter.store(0, Ordering::Relaxed);
         // The next capture may have the path by now, so this one must not rotate.
-        self.output.iter_mut().for_each(|output| output.bytes_max = u64::MAX);
+        if let Some(output) = &mut self.output {
+            output.bytes_max = u64::MAX;
+        }
         let _counted_as_lost = self.write();
         self.output = None;
         for ring in &mut self.rings {

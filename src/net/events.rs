@@ -48,11 +48,11 @@ impl EventQueue {
     #[inline]
     pub(super) fn push(&mut self, event: NetEvent) {
         let told = match event {
-            NetEvent::Readable(id) => &mut self.of_now(id).readable,
-            NetEvent::Writable(id) => &mut self.of_now(id).writable,
+            NetEvent::Readable(id) => &mut self.waiting_of(id).readable,
+            NetEvent::Writable(id) => &mut self.waiting_of(id).writable,
             NetEvent::Opened { .. } | NetEvent::Ended(_) | NetEvent::Closed(_) => &mut false,
         };
-        if !std::mem::replace(told, true) {
+        if !std::mem::replace(is_queued, true) {
             self.events.push_back(event);
         }
     }
@@ -79,7 +79,7 @@ impl EventQueue {
     }
 
     /// The state of `id`'s slot, reset if `id` is a new connection there.
-    fn of_now(&mut self, id: ConnectionId) -> &mut Waiting {
+    fn waiting_of(&mut self, id: ConnectionId) -> &mut Waiting {
         let waiting = &mut self.waiting[id.slot as usize];
         if waiting.generation != id.generation {
             *waiting = Waiting { generation: id.generation, ..Waiting::default() };

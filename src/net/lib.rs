@@ -114,7 +114,7 @@ pub enum NetEvent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Arrival {
-    /// Bytes of a connection, which had so many unconsumed ones with them.
+    /// New bytes of a connection, and the number of its unconsumed bytes up to the last new one.
     Bytes(ConnectionId, usize),
     /// The datagram that [`Transport::next_datagram`] returns next.
     Datagram,

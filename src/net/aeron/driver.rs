@@ -218,13 +218,19 @@ impl Driver {
     /// # Errors
     /// [`AeronError::Stopped`].
     pub fn step(&self) -> Result<usize, AeronError> {
-        self.pollers.iter().copied().for_each(wake::on_raw);
+        for &poller in &self.pollers {
+            wake::on_raw(poller);
+        }
         let stopped = |source| AeronError::Stopped { said: said(&source) };
         #[cfg(feature = "dpdk")]
-        self.port.iter().for_each(Bindings::receive);
+        if let Some(port) = &self.port {
+            port.receive();
+        }
         let work = self.media.main_do_work().map_err(stopped)?;
         #[cfg(feature = "dpdk")]
-        self.port.iter().for_each(Bindings::flush);
+        if let Some(port) = &self.port {
+            port.flush();
+        }
         let more = self.client.main_do_work().map_err(stopped)?;
         if work > 0 || more > 0 {
             // A message may wait in its stream now, or the next step may have to respond.

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Instant;
 
 use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::wake;
 use rialto_runtime::counters::CounterBlock;
 
 use super::clock::{DeviceClock, Reading};
@@ -128,7 +129,7 @@ impl DpdkDevice {
         diagnosis::check(&devices, &config.eal_arguments, mbufs.into())?;
         let open = || {
             let eal = Eal::start(&config.eal_arguments)?;
-            Self::start(&eal, (Card::first(&eal)?, Vec::new()), &settings, published)
+            Self::start(&eal, Card::first(&eal)?, Vec::new(), &settings, published)
         };
         open().map_err(|error| diagnosis::explain(error, &devices))
     }
@@ -136,7 +137,8 @@ impl DpdkDevice {
     /// Starts a port, which has `members` if it is a bond, with a pool of its own.
     pub(super) fn start(
         eal: &Arc<Eal>,
-        (port, members): (Card, Vec<Card>),
+        port: Card,
+        members: Vec<Card>,
         settings: &PortSettings,
         published: CounterBlock,
     ) -> Result<Vec<Self>, DpdkError> {
@@ -151,8 +153,9 @@ impl DpdkDevice {
         let setup = Setup { port, members, mtu, vlans, flow_control, flow_key: &ADDRESS_KEY };
         let ports = Port::start_with(&pool, config, setup)?;
         // The driver counts for the whole port, so only the first device publishes.
-        let counters = PortCounters::new(&ports[0], (pool, mbufs), published);
-        let (link_epoch, mut counters) = (counters.link_epoch(), Some(counters));
+        let counters = PortCounters::new(&ports[0], pool, mbufs, published);
+        let link_epoch = counters.link_epoch();
+        let mut counters = Some(counters);
         let device = |port| Self {
             port,
             eal: Arc::clone(eal),
@@ -220,7 +223,8 @@ impl Device for DpdkDevice {
             self.eal.register_thread();
             self.registered = true;
         }
-        rialto_runtime::agent::wake::by_polling();
+        // A card raises no interrupt, so its thread must not wait for one.
+        wake::by_polling();
         self.port.receive()
     }
 
@@ -267,7 +271,9 @@ impl Device for DpdkDevice {
     }
 
     fn link_epoch(&self) -> Option<u32> {
-        Some(self.link_epoch.load(Ordering::Relaxed)).filter(|epoch| epoch & DOWN == 0)
+        let epoch = self.link_epoch.load(Ordering::Relaxed);
+        let is_up = epoch & DOWN == 0;
+        is_up.then_some(epoch)
     }
 
     fn mac(&self) -> MacAddress {

@@ -48,7 +48,8 @@ const LINK_COUNTERS: [(OfLink, &str); 3] = [
 impl PortCounters {
     pub(super) fn new(
         port: &Port,
-        (pool, buffers): (Arc<Mempool>, u32),
+        pool: Arc<Mempool>,
+        buffers: u32,
         published: CounterBlock,
     ) -> Self {
         let watch = port.watch();

@@ -58,7 +58,7 @@ impl Ports {
             None => cards.remove(0),
             Some(_) => Card::bond(eal, &bond_name(settings), &cards).map_err(without_bonding)?,
         };
-        DpdkDevice::start(eal, (port, cards), settings, CounterBlock::none())
+        DpdkDevice::start(eal, port, cards, settings, CounterBlock::none())
             .map_err(|error| diagnosis::explain(error, &devices))
     }
 }

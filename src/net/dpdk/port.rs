@@ -94,9 +94,14 @@ impl Port {
     /// # Errors
     /// [`DpdkError::NoPort`], [`DpdkError::Queues`], [`DpdkError::Port`].
     pub fn start(pool: &Arc<Mempool>, config: PortConfig) -> Result<Vec<Self>, DpdkError> {
-        let (port, flow_key) = (Card::first(&pool.eal)?, config.spread_key);
-        let (members, vlans) = (Vec::new(), &[]);
-        let setup = Setup { port, members, mtu: None, vlans, flow_control: None, flow_key };
+        let setup = Setup {
+            port: Card::first(&pool.eal)?,
+            members: Vec::new(),
+            mtu: None,
+            vlans: &[],
+            flow_control: None,
+            flow_key: config.spread_key,
+        };
         Self::start_with(pool, config, setup)
     }
 
@@ -319,6 +324,7 @@ impl Port {
 
     /// The number of frames that [`Port::transmit`] can take now. A flush may increase it.
     pub fn room(&mut self) -> usize {
+        // The buffers are allocated now, so that a frame for which there was room cannot fail.
         while usize::from(self.ready) < Self::OUTBOX_MAX {
             // SAFETY: the pool is alive, since `self` holds it.
             let mbuf = unsafe { dpdk_sys::rialto_mbuf_alloc(self.started.pool.as_ptr()) };
@@ -369,8 +375,8 @@ impl Port {
                 self.queued,
             )
         };
-        let [gone, queued, ready] = [taken, self.queued, self.ready].map(usize::from);
-        close_gap(&mut self.outbox[..ready], queued, gone);
+        let outbox = &mut self.outbox[..usize::from(self.ready)];
+        close_gap(outbox, self.queued.into(), taken.into());
         self.queued -= taken;
         self.ready -= taken;
         usize::from(taken)

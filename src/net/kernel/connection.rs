@@ -3,7 +3,7 @@
 //! It never waits: it reads and writes until the kernel would block, and continues when epoll
 //! reports the socket.
 
-use std::io::{self, ErrorKind, Write};
+use std::io::{ErrorKind, Write};
 use std::net::{Ipv4Addr, Shutdown, TcpStream};
 use std::time::Duration;
 
@@ -26,10 +26,9 @@ pub(super) struct KernelConnection {
     pub(super) generation: u32,
     received: Buffer,
     unsent: Buffer,
-    /// What the socket can do according to epoll and our own reads and writes: it may have bytes to
-    /// read, may have room to write, and may be hung up. After a hangup, reads continue until they
-    /// find the peer's end.
-    can: Readiness,
+    /// The socket's readiness, from epoll and from our own reads and writes. After a hangup, reads
+    /// continue until they find the peer's end.
+    readiness: Readiness,
     /// The last bytes of `received`, whose arrival is not reported yet.
     unreported: usize,
     input: Input,
@@ -71,7 +70,7 @@ impl KernelConnection {
             generation: 0,
             received: Buffer::new(rx_bytes),
             unsent: Buffer::new(tx_bytes),
-            can: Readiness::default(),
+            readiness: Readiness::default(),
             unreported: 0,
             input: Input::Open,
             is_broken: false,
@@ -87,14 +86,14 @@ impl KernelConnection {
         self.stream = Some(stream);
         self.source = source;
         self.phase = Phase::Open;
-        self.can = Readiness { readable: true, writable: true, ..Readiness::default() };
+        self.readiness = Readiness { readable: true, writable: true, ..Readiness::default() };
     }
 
     /// Takes over what epoll reported about the socket.
     pub(super) fn ready(&mut self, readiness: Readiness) {
-        self.can.readable |= readiness.readable;
-        self.can.writable |= readiness.writable;
-        self.can.hangup = self.can.hangup.max(readiness.hangup);
+        self.readiness.readable |= readiness.readable;
+        self.readiness.writable |= readiness.writable;
+        self.readiness.hangup = self.readiness.hangup.max(readiness.hangup);
     }
 
     /// Writes, and reports the connection's end. If the user `keeps_unread`, a broken one stays
@@ -104,34 +103,38 @@ impl KernelConnection {
         if self.phase == Phase::Open {
             // After the peer's end, reads report no error. But if both directions are shut down
             // before this side has closed, the peer has reset the connection.
-            self.is_broken |= has_ended && self.can.hangup == Hangup::Both;
+            self.is_broken |= has_ended && self.readiness.hangup == Hangup::Both;
             if written > 0 {
                 events.push(NetEvent::Writable(id));
             }
             if self.is_broken && !keeps_unread {
                 events.push(NetEvent::Closed(id));
                 return false;
-            } else if self.input == Input::Ended && self.unreported == 0 {
+            }
+            // The end is reported only after the arrival of all bytes before it.
+            if self.input == Input::Ended && self.unreported == 0 {
                 self.input = Input::Reported;
                 events.push(NetEvent::Ended(id));
             }
             return true;
         }
+        // The user has closed the connection, which stays until both directions have ended.
         if self.unsent.is_empty() && !has_ended {
             self.shut_down();
         }
-        !(self.is_broken || (has_ended && self.unsent.is_empty()))
+        let is_finished = self.is_broken || (has_ended && self.unsent.is_empty());
+        !is_finished
     }
 
     /// Whether the connection has more to read, write or report now.
     pub(super) fn wants_service(&self) -> bool {
         self.can_read()
-            || (self.can.writable && !self.unsent.is_empty() && !self.is_broken)
+            || (self.readiness.writable && !self.unsent.is_empty() && !self.is_broken)
             || (self.phase == Phase::Open && self.input == Input::Ended)
     }
 
     pub(super) fn can_read(&self) -> bool {
-        self.can.readable && self.input == Input::Open && self.received.room() > 0
+        self.readiness.readable && self.input == Input::Open && self.received.room() > 0
     }
 
     /// Notes that the arrival of `count` bytes is reported. Returns the unread bytes up to these.
@@ -160,7 +163,7 @@ impl KernelConnection {
         self.generation = self.generation.wrapping_add(1);
         self.received.clear();
         self.unsent.clear();
-        self.can = Readiness::default();
+        self.readiness = Readiness::default();
         (self.unreported, self.input, self.is_broken) = (0, Input::Open, false);
     }
 
@@ -209,16 +212,20 @@ impl KernelConnection {
                 Ok(read) if read.length == 0 => self.input = Input::Ended,
                 Ok(read) => {
                     // A short read has emptied the socket. Epoll reports when more arrives.
-                    self.can.readable = read.length == room || self.can.hangup > Hangup::No;
+                    self.readiness.readable =
+                        read.length == room || self.readiness.hangup > Hangup::No;
                     if self.phase == Phase::Open {
                         self.received.filled(read.length);
                         (total, stamp) = (total + read.length, read.stamp);
                     }
                 }
-                Err(error) => match blocked(&error) {
-                    Some(true) => self.can.readable = false,
-                    Some(false) => {}
-                    None => (self.input, self.is_broken) = (Input::Ended, true),
+                Err(error) => match error.kind() {
+                    ErrorKind::WouldBlock => self.readiness.readable = false,
+                    ErrorKind::Interrupted => {}
+                    _ => {
+                        self.input = Input::Ended;
+                        self.is_broken = true;
+                    }
                 },
             }
         }
@@ -231,19 +238,20 @@ impl KernelConnection {
         }
     }
 
+    /// Writes queued bytes until the kernel would block. Returns their number.
     fn write(&mut self) -> usize {
         let Some(stream) = &mut self.stream else { return 0 };
         let mut total = 0;
-        while self.can.writable && !self.unsent.is_empty() && !self.is_broken {
+        while self.readiness.writable && !self.unsent.is_empty() && !self.is_broken {
             match stream.write(self.unsent.content()) {
                 Ok(count) => {
                     total += count;
                     self.unsent.consume(count);
                 }
-                Err(error) => match blocked(&error) {
-                    Some(true) => self.can.writable = false,
-                    Some(false) => {}
-                    None => self.is_broken = true,
+                Err(error) => match error.kind() {
+                    ErrorKind::WouldBlock => self.readiness.writable = false,
+                    ErrorKind::Interrupted => {}
+                    _ => self.is_broken = true,
                 },
             }
         }
@@ -258,15 +266,5 @@ impl KernelConnection {
             // If this fails, the connection is broken and the next read reports it.
             let _ = stream.shutdown(Shutdown::Write);
         }
-    }
-}
-
-/// Whether an error means "would block" (`Some(true)`), "try again" (`Some(false)`), or a broken
-/// connection (`None`).
-fn blocked(error: &io::Error) -> Option<bool> {
-    match error.kind() {
-        ErrorKind::WouldBlock => Some(true),
-        ErrorKind::Interrupted => Some(false),
-        _ => None,
     }
 }

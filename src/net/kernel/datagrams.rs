@@ -151,19 +151,25 @@ impl Datagrams {
     pub(super) fn flush(&mut self, counters: &mut KernelCounters) -> bool {
         while !self.queued.is_empty() {
             let batch = self.queued.iter().map(|(to, bytes)| (*to, &self.payloads[bytes.clone()]));
-            let (counter, count) = match datagrams::send(&self.sending, batch) {
-                Ok(sent) => (&mut counters.datagrams, sent),
+            let count = match datagrams::send(&self.sending, batch) {
+                Ok(sent) => {
+                    counters.datagrams += sent as u64;
+                    sent
+                }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return false,
-                Err(_) => (&mut counters.datagram_errors, 1),
+                // The first datagram can never be sent, so it is dropped.
+                Err(_) => {
+                    counters.datagram_errors += 1;
+                    1
+                }
             };
-            *counter += count as u64;
             self.queued.drain(..count);
         }
         self.payloads.clear();
         true
     }
 
-    /// Moves the datagrams of senders that `admits` to the inbox. Returns the number of reads.
+    /// Moves the datagrams that `admits` lets in to the inbox. Returns the number of reads.
     pub(super) fn read(
         &mut self,
         mut admits: impl FnMut(Ipv4Addr) -> Result<(), Refusal>,

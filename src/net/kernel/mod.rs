@@ -22,7 +22,7 @@ mod tests;
 use std::collections::VecDeque;
 use std::fmt;
 use std::io::{self, ErrorKind};
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpListener, TcpStream};
 use std::sync::Arc;
 
 use rialto_protocol::types::Nanos;
@@ -90,6 +90,7 @@ const SERVE_MAX: usize = 256;
 /// How long a closed connection waits for the peer to close. Must be less than one turn of the
 /// timer wheel.
 const LINGER: Nanos = Nanos::from_secs(4);
+/// The tokens of epoll that are not slots.
 const LISTENER: u64 = u64::MAX;
 const RECEIVER: u64 = u64::MAX - 1;
 
@@ -119,6 +120,7 @@ pub struct KernelTransport {
     source_limit: SourceLimit,
     may_accept: bool,
     clock: Elapsed,
+    /// The shortest time between two polls of an idle transport.
     poll_interval: Nanos,
     next_poll_at: Nanos,
     events: EventQueue,
@@ -145,11 +147,12 @@ impl KernelTransport {
         if sizes.contains(&0) {
             return Err(KernelError::Sizes);
         }
-        let service = config.service.as_ref().map(|(interface, network)| {
+        let mut service = None;
+        if let Some((interface, network)) = &config.service {
             let failed = |source| KernelError::Service { interface: interface.clone(), source };
-            ServiceAddress::new(interface, *network).map_err(failed)
-        });
-        let (mut service, clock) = (service.transpose()?, Elapsed::new());
+            service = Some(ServiceAddress::new(interface, *network).map_err(failed)?);
+        }
+        let clock = Elapsed::new();
         let listening = Listening {
             address: config.listen,
             shards: config.shards,
@@ -234,28 +237,48 @@ impl KernelTransport {
         valid.then_some(connection)
     }
 
-    /// Takes all changes from epoll.
+    /// Whether an idle transport saves this poll's system call. A thread that is about to sleep
+    /// must make it, or it would miss what has arrived.
+    #[inline]
+    fn may_skip_poll(&self) -> bool {
+        let is_idle = self.busy.is_empty() && self.unreported() == 0;
+        is_idle && self.clock.now() < self.next_poll_at && !wake::is_final_poll()
+    }
+
+    /// Asks epoll which sockets have become ready, and marks their connections as busy.
     fn poll_readiness(&mut self) {
-        let (connections, busy) = (&mut self.connections, &mut self.busy);
-        let (may_accept, may_receive) = (&mut self.may_accept, &mut self.datagrams.may_receive);
-        for _ in 0..(connections.len() + 2).div_ceil(Epoll::EVENTS_MAX) {
+        wake::on(self.epoll.file());
+        self.next_poll_at = self.clock.now().after(self.poll_interval);
+        // The connections, the listener and the receiver of datagrams.
+        let sockets = self.connections.len() + 2;
+        for _ in 0..sockets.div_ceil(Epoll::EVENTS_MAX) {
             let mut changes = 0;
             self.epoll.poll(|token, readiness| {
                 changes += 1;
                 match token {
-                    LISTENER => *may_accept = true,
-                    RECEIVER => *may_receive = true,
+                    LISTENER => self.may_accept = true,
+                    RECEIVER => self.datagrams.may_receive = true,
                     _ => {
                         let slot = u32::try_from(token).expect("tokens are slots");
-                        let connection = &mut connections[slot as usize];
+                        let connection = &mut self.connections[slot as usize];
                         connection.ready(readiness);
-                        mark_busy(connection, slot, busy);
+                        mark_busy(connection, slot, &mut self.busy);
                     }
                 }
             });
             if changes < Epoll::EVENTS_MAX {
                 break;
             }
+        }
+    }
+
+    /// Tries again to listen at an address that was in use, if that is due.
+    #[inline]
+    fn retry_listening(&mut self) {
+        let is_due = self.listens_at.is_some_and(|due| due <= self.clock.now());
+        if is_due && self.open().is_err() {
+            self.counters.address_errors += 1;
+            self.listens_at = Some(self.clock.now().after(LISTEN_INTERVAL));
         }
     }
 
@@ -280,14 +303,18 @@ impl KernelTransport {
                 self.connections[slot as usize].read(slot, &mut self.events, reorder.as_mut());
             }
         }
-        reorder.iter_mut().for_each(Reorder::end_poll);
+        if let Some(reorder) = reorder {
+            reorder.end_poll();
+        }
         datagrams + self.unreported()
     }
 
+    /// The number of reads whose arrival the user has not taken yet.
     fn unreported(&self) -> usize {
         self.reorder.as_ref().map_or(0, Reorder::len)
     }
 
+    /// Accepts waiting connections, or refuses them. Returns their number.
     fn accept(&mut self) -> usize {
         for accepted in 0..ACCEPT_MAX {
             if !self.may_accept || self.events.is_full() {
@@ -304,28 +331,7 @@ impl KernelTransport {
                 Ok((_, SocketAddr::V4(peer))) if !self.sources.admit(*peer.ip()) => {
                     self.counters.source_full += 1;
                 }
-                Ok((stream, SocketAddr::V4(peer))) => {
-                    let Some(slot) = self.free.pop() else {
-                        self.counters.refused += 1;
-                        continue;
-                    };
-                    let prepared = stream
-                        .set_nonblocking(true)
-                        .and_then(|()| stream.set_nodelay(true))
-                        .and_then(|()| self.epoll.add(&stream, u64::from(slot)));
-                    if prepared.is_err() {
-                        // The connection broke before it was set up.
-                        self.free.push(slot);
-                        continue;
-                    }
-                    self.counters.opened += 1;
-                    let connection = &mut self.connections[slot as usize];
-                    connection.open(stream, *peer.ip());
-                    self.sources.enter(*peer.ip());
-                    let id = connection.id(slot);
-                    self.events.push(NetEvent::Opened { connection: id, peer });
-                    mark_busy(connection, slot, &mut self.busy);
-                }
+                Ok((stream, SocketAddr::V4(peer))) => self.add_connection(stream, peer),
                 Ok((_, SocketAddr::V6(_))) => {}
                 Err(error) if error.kind() == ErrorKind::WouldBlock => self.may_accept = false,
                 // The request is gone, or the process has no free file descriptor. The next cycle
@@ -334,6 +340,29 @@ impl KernelTransport {
             }
         }
         ACCEPT_MAX
+    }
+
+    /// Gives an accepted connection a slot and reports it. Without a free slot it is closed.
+    fn add_connection(&mut self, stream: TcpStream, peer: SocketAddrV4) {
+        let Some(slot) = self.free.pop() else {
+            self.counters.refused += 1;
+            return;
+        };
+        let prepared = stream
+            .set_nonblocking(true)
+            .and_then(|()| stream.set_nodelay(true))
+            .and_then(|()| self.epoll.add(&stream, u64::from(slot)));
+        if prepared.is_err() {
+            // The connection broke before it was set up.
+            self.free.push(slot);
+            return;
+        }
+        self.counters.opened += 1;
+        let connection = &mut self.connections[slot as usize];
+        connection.open(stream, *peer.ip());
+        self.sources.enter(*peer.ip());
+        self.events.push(NetEvent::Opened { connection: connection.id(slot), peer });
+        mark_busy(connection, slot, &mut self.busy);
     }
 
     /// Whether `source` may open another connection now.
@@ -359,6 +388,7 @@ impl KernelTransport {
         self.access = access;
     }
 
+    /// Lets the busy connections write, and report their ends. Returns their number.
     fn serve(&mut self) -> usize {
         let count = self.busy.len().min(SERVE_MAX);
         for _ in 0..count {
@@ -379,6 +409,7 @@ impl KernelTransport {
         count
     }
 
+    /// Resets the closed connections whose peers have not closed in time.
     fn run_timers(&mut self) {
         while let Some(slot) = self.timers.due(self.clock.now()) {
             self.counters.linger_expired += 1;
@@ -443,7 +474,9 @@ impl Transport for KernelTransport {
             }
         }
         self.events.clear();
-        self.reorder.iter_mut().for_each(Reorder::clear);
+        if let Some(reorder) = &mut self.reorder {
+            reorder.clear();
+        }
         // The address is removed last, because the resets are sent from it.
         if let Some(service) = &mut self.service {
             self.counters.address_errors += u64::from(service.give_up().is_err());
@@ -461,21 +494,16 @@ impl Transport for KernelTransport {
         self.clock.advance(now);
         self.apply_access_changes();
         self.run_timers();
-        if self.events.is_full() {
+        if self.events.is_full() || self.may_skip_poll() {
             return 0;
         }
-        let is_idle = self.busy.is_empty() && self.unreported() == 0;
-        if is_idle && self.clock.now() < self.next_poll_at && !wake::is_final_poll() {
-            return 0;
-        }
-        wake::on(self.epoll.file());
-        self.next_poll_at = self.clock.now().after(self.poll_interval);
         self.poll_readiness();
-        if self.listens_at.is_some_and(|due| due <= self.clock.now()) && self.open().is_err() {
-            self.counters.address_errors += 1;
-            self.listens_at = Some(self.clock.now().after(LISTEN_INTERVAL));
-        }
-        self.accept() + self.read(now) + self.serve()
+        self.retry_listening();
+        // Accepting comes first, so that a new connection's first bytes are read in this poll.
+        let mut work = self.accept();
+        work += self.read(now);
+        work += self.serve();
+        work
     }
 
     fn report_arrivals(&mut self) -> Option<Dating> {
@@ -487,6 +515,7 @@ impl Transport for KernelTransport {
     #[inline]
     fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {
         let (mut arrival, time) = self.reorder.as_mut()?.pop()?;
+        // `Reorder` has the length of one read. The user needs all unread bytes up to its end.
         if let Arrival::Bytes(id, count) = &mut arrival {
             *count = self.connection(*id).map_or(0, |open| open.report(*count));
         }

@@ -1,7 +1,7 @@
 //! Restores the order of the wire from the kernel's receive timestamps.
 //!
-//! A poll reads every socket that was ready at its start. What is younger than that start waits for
-//! the next poll, because a socket that was not read may have something older.
+//! A poll reads every socket that was ready at its start. Input that is younger than that start
+//! waits for the next poll, because a socket that was not read may have something older.
 
 use std::collections::VecDeque;
 
@@ -57,24 +57,29 @@ impl Reorder {
         self.entries.clear();
     }
 
+    /// All that arrived up to this time has been read.
     pub(super) fn watermark(&self) -> Nanos {
         self.floor.max(self.cutoff)
     }
 
     pub(super) fn begin_poll(&mut self, now: Nanos) {
-        (self.floor, self.now, self.cutoff) = (self.watermark(), now, now);
+        self.floor = self.watermark();
+        self.now = now;
+        self.cutoff = now;
     }
 
     /// Adds a read. Without a timestamp it counts as having arrived just now.
     pub(super) fn push(&mut self, arrival: Arrival, stamp: Option<Nanos>) {
         let steady = steady_time();
-        // The first reading may have been interrupted.
+        // An interruption between two readings looks like a step, so the clock is read again with
+        // more care before the offset changes.
         if self.has_stepped(steady, real_time()) {
             self.set_clock(steady, SystemClock::default().at(steady));
         }
         self.push_at(arrival, stamp, steady);
     }
 
+    /// Whether the wall clock was set since its offset was noted.
     fn has_stepped(&self, steady: Nanos, wall: Nanos) -> bool {
         wall.0.wrapping_sub(self.offsets[0]).abs_diff(steady.0) > STEP_MIN.0
     }
@@ -93,8 +98,8 @@ impl Reorder {
             self.offsets.iter().map(|offset| Nanos(stamp.wrapping_sub(*offset))).min_by_key(error)
         });
         self.reads += 1;
-        let (time, number) = (time.unwrap_or(steady), self.reads);
-        self.entries.push_back(Entry { time, number, read_at: self.now, arrival });
+        let time = time.unwrap_or(steady);
+        self.entries.push_back(Entry { time, number: self.reads, read_at: self.now, arrival });
     }
 
     /// The socket of the last read has more, so younger reads must wait.
@@ -102,6 +107,7 @@ impl Reorder {
         self.cutoff = self.entries.back().map_or(self.now, |last| last.time.min(self.now));
     }
 
+    /// Sorts the reads by their time of arrival.
     pub(super) fn end_poll(&mut self) {
         if self.entries.len() > 1 {
             self.entries.make_contiguous().sort_unstable_by_key(|entry| (entry.time, entry.number));
@@ -113,7 +119,10 @@ impl Reorder {
         let &Entry { time, read_at, arrival, .. } = self.entries.front()?;
         // Whatever the clocks say, an earlier poll's read is older than this poll.
         let time = if read_at == self.now { time } else { time.min(self.now) };
-        self.entries.pop_front_if(|_| time <= self.cutoff)?;
+        if time > self.cutoff {
+            return None;
+        }
+        self.entries.pop_front();
         if self.entries.is_empty() {
             // Starts again at the front of the memory, which is in the cache.
             self.entries.clear();

@@ -236,14 +236,16 @@ impl Progress {
     pub fn keep_alive(&self, ip: &Ipv4Header, segment: Segment) -> [u8; KEEP_ALIVE_LEN] {
         let from = SocketAddrV4::new(ip.source, segment.source_port);
         let to = SocketAddrV4::new(ip.destination, segment.destination_port);
-        bare_ack((from, to), (self.expected.wrapping_sub(1), self.next), 0)
+        bare_ack(from, to, self.expected.wrapping_sub(1), self.next, 0)
     }
 }
 
 /// Builds a packet with an ACK and no data.
 pub(crate) fn bare_ack(
-    (from, to): (SocketAddrV4, SocketAddrV4),
-    (sequence, acknowledged): (u32, u32),
+    from: SocketAddrV4,
+    to: SocketAddrV4,
+    sequence: u32,
+    acknowledged: u32,
     window: u16,
 ) -> [u8; KEEP_ALIVE_LEN] {
     let (source, destination) = (*from.ip(), *to.ip());

@@ -89,7 +89,7 @@ impl<D: Device> ClientHost<D> {
     pub fn new(mut device: D, network: Ipv4Network, server: SocketAddrV4, now: Nanos) -> Self {
         let mtu = device.mtu();
         Self {
-            interface: new_interface(&mut device, network, (now.0, mtu), now),
+            interface: new_interface(&mut device, network, now.0, mtu, now),
             neighbours: Neighbours::new(device.mac(), network),
             device,
             server,

@@ -60,6 +60,15 @@ pub(super) struct StackConnection {
 /// segment arrives.
 const _: () = assert!(size_of::<StackConnection>() <= 3 * 64);
 
+/// The numbers of bytes in smoltcp's buffers.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Queues {
+    /// In the receive buffer.
+    pub(super) unread: u32,
+    /// In the send buffer, whether they were sent yet or not.
+    pub(super) unacknowledged: u32,
+}
+
 /// The memory that a connection allocates besides its socket.
 #[derive(Debug)]
 struct Buffers {
@@ -164,12 +173,12 @@ impl StackConnection {
         self.neighbour = from;
     }
 
-    /// The bytes in smoltcp's receive buffer and in its send buffer.
+    /// The fill levels of smoltcp's buffers.
     #[inline]
-    pub(super) fn queues(&self) -> (u32, u32) {
+    pub(super) fn queues(&self) -> Queues {
         let socket = self.socket();
         let count = |bytes| u32::try_from(bytes).unwrap_or(u32::MAX);
-        (count(socket.recv_queue()), count(socket.send_queue()))
+        Queues { unread: count(socket.recv_queue()), unacknowledged: count(socket.send_queue()) }
     }
 
     /// Whether smoltcp may send now.
@@ -180,7 +189,7 @@ impl StackConnection {
     /// Whether an open connection has no byte that was never sent.
     pub(super) fn has_sent_all(&self) -> bool {
         self.phase == Phase::Open
-            && self.recovery.in_flight(self.progress.next()) == self.queues().1
+            && self.recovery.in_flight(self.progress.next()) == self.queues().unacknowledged
     }
 
     /// Whether the peer still has to acknowledge bytes or the end of the stream.
@@ -208,9 +217,9 @@ impl StackConnection {
     ) -> bool {
         let id = self.id(slot);
         let state = self.socket().state();
-        let over = self.socket().remote_endpoint().is_none();
+        let is_over = self.socket().remote_endpoint().is_none();
 
-        if self.phase == Phase::HalfOpen && !over && state != State::SynReceived {
+        if self.phase == Phase::HalfOpen && !is_over && state != State::SynReceived {
             self.phase = Phase::Open;
             self.deadline = Nanos::MAX;
             self.recovery.established(now);
@@ -220,23 +229,25 @@ impl StackConnection {
             self.discard_received();
         }
         if self.phase != Phase::Open {
-            return !over;
+            return !is_over;
         }
-        if over && !keeps_unread {
+        if is_over && !keeps_unread {
             events.push(NetEvent::Closed(id));
             return false;
         }
 
-        let (unread, unsent) = (self.unread(), self.socket().send_queue());
+        let unread = self.unread();
+        let unsent = self.socket().send_queue();
         if unread > self.unread {
             events.push(NetEvent::Readable(id));
         }
         if unsent < self.unsent {
             events.push(NetEvent::Writable(id));
         }
-        (self.unread, self.unsent) = (unread, unsent);
+        self.unread = unread;
+        self.unsent = unsent;
 
-        if (over || state == State::CloseWait) && !self.ended {
+        if (is_over || state == State::CloseWait) && !self.ended {
             self.ended = true;
             events.push(NetEvent::Ended(id));
         }
@@ -265,7 +276,8 @@ impl StackConnection {
         self.deadline = Nanos::MAX;
         self.ended = false;
         self.straddling.consume(usize::MAX);
-        (self.unread, self.unsent) = (0, 0);
+        self.unread = 0;
+        self.unsent = 0;
     }
 
     /// Queues `bytes` completely, or returns `false` if there is no room.
@@ -310,6 +322,7 @@ impl StackConnection {
         straddling.content()
     }
 
+    /// Removes the `count` oldest received bytes: first the copied ones, then those in smoltcp.
     pub(super) fn consume(&mut self, count: usize) {
         let mut left = count;
         let copied = left.min(self.straddling.content().len());

@@ -40,8 +40,11 @@ impl<D: Device> Stack<D> {
 
     /// Sends a datagram; see [`Transport::send_datagram`](crate::Transport::send_datagram).
     pub(super) fn emit_datagram(&mut self, to: SocketAddrV4, payload: &[u8]) -> bool {
-        let port = self.config.receive_port.filter(|_| !to.ip().is_multicast());
-        self.emit_datagram_from(port.unwrap_or(self.config.datagram_port), to, payload).is_ok()
+        let source_port = match self.config.receive_port {
+            Some(port) if !to.ip().is_multicast() => port,
+            _ => self.config.datagram_port,
+        };
+        self.emit_datagram_from(source_port, to, payload).is_ok()
     }
 
     /// Sends a datagram from the UDP port `source_port`.
@@ -59,8 +62,8 @@ impl<D: Device> Stack<D> {
             return Err(Unsent::Unreachable);
         };
         let ttl = if to.ip().is_multicast() { self.config.multicast_ttl } else { UNICAST_TTL };
-        let ends = (SocketAddrV4::new(self.config.address, source_port), to);
-        let sent = transmit_datagram(&mut self.device, destination, ends, ttl, payload);
+        let from = SocketAddrV4::new(self.config.address, source_port);
+        let sent = transmit_datagram(&mut self.device, destination, from, to, ttl, payload);
         self.counters.datagrams += u64::from(sent);
         if sent { Ok(()) } else { Err(Unsent::Full) }
     }
@@ -70,7 +73,8 @@ impl<D: Device> Stack<D> {
 pub(super) fn transmit_datagram<D: Device>(
     device: &mut D,
     destination: MacAddress,
-    (from, to): (SocketAddrV4, SocketAddrV4),
+    from: SocketAddrV4,
+    to: SocketAddrV4,
     ttl: u8,
     payload: &[u8],
 ) -> bool {

@@ -13,6 +13,13 @@ pub(super) const EGRESS_SEGMENTS_PER_CYCLE_MAX: usize = 256;
 /// Timers handled in one duty cycle. Few, so that many timers at once do not delay received frames.
 pub(super) const TIMERS_MAX: usize = 64;
 
+/// The timer of a tail loss probe that a connection has just started.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ProbeTimer {
+    slot: u32,
+    probe_at: Nanos,
+}
+
 impl<D: Device> Stack<D> {
     /// Advances the clock, which shows the start of a duty cycle. Segments may have left at the end
     /// of the last one, so their probe timers start only now.
@@ -21,13 +28,14 @@ impl<D: Device> Stack<D> {
         self.clock.advance(now);
         let cycle = self.clock.now().since(before);
         while cycle > Nanos::ZERO
-            && let Some((slot, probe_at)) = self.just_sent.pop()
+            && let Some(ProbeTimer { slot, probe_at }) = self.just_sent.pop()
         {
             let recovery = &mut self.connections[slot as usize].recovery;
             recovery.probe_at = recovery.probe_at.max(probe_at.after(cycle));
         }
     }
 
+    /// Handles the connections whose timers are due. Returns their number.
     pub(super) fn run_timers(&mut self) -> usize {
         let mut work = 0;
         while work < TIMERS_MAX
@@ -60,9 +68,11 @@ impl<D: Device> Stack<D> {
         let now = self.clock.now();
         let connection = &mut self.connections[slot as usize];
         connection.recovery.probe_at = Nanos::MAX;
-        let probes = connection.awaits_acknowledgment()
-            && connection.recovery.probe(connection.progress.next(), now);
-        self.counters.tail_probes += u64::from(probes);
+        if connection.awaits_acknowledgment()
+            && connection.recovery.probe(connection.progress.next(), now)
+        {
+            self.counters.tail_probes += 1;
+        }
     }
 
     /// Sends for the connections that have something to send, in turn, until the device is full or
@@ -81,25 +91,34 @@ impl<D: Device> Stack<D> {
             if connection.phase == Phase::Free {
                 continue;
             }
-            let probe_at = connection.recovery.probe_at;
-            // Not before the device was drained, because the ACK may be among its frames.
-            if probe_at <= self.drained_at {
-                self.probe(slot);
-            }
-            let sent = self.send_segments(slot, EGRESS_SEGMENTS_PER_TURN_MAX.min(left));
-            let recovery = &self.connections[slot as usize].recovery;
-            let has_room = self.just_sent.len() < self.just_sent.capacity();
-            if recovery.is_armed()
-                && ![probe_at, Nanos::MAX].contains(&recovery.probe_at)
-                && has_room
-            {
-                self.just_sent.push((slot, recovery.probe_at));
-            }
+            let sent = self.take_turn(slot, EGRESS_SEGMENTS_PER_TURN_MAX.min(left));
             // A turn without a segment also counts, because it takes time.
             left -= sent.max(1);
             self.refresh(slot);
         }
         EGRESS_SEGMENTS_PER_CYCLE_MAX - left
+    }
+
+    /// One connection's turn: a probe if that is due, and up to `most` segments. Returns their
+    /// number.
+    #[inline]
+    fn take_turn(&mut self, slot: u32, most: usize) -> usize {
+        let old_probe_at = self.connections[slot as usize].recovery.probe_at;
+        // Not before the device was drained, because the ACK may be among its frames.
+        if old_probe_at <= self.drained_at {
+            self.probe(slot);
+        }
+        let sent = self.send_segments(slot, most);
+
+        // `advance_clock` moves a new probe timer by the rest of this duty cycle.
+        let recovery = &self.connections[slot as usize].recovery;
+        let probe_at = recovery.probe_at;
+        let is_new_timer =
+            recovery.is_armed() && probe_at != old_probe_at && probe_at != Nanos::MAX;
+        if is_new_timer && self.just_sent.len() < self.just_sent.capacity() {
+            self.just_sent.push(ProbeTimer { slot, probe_at });
+        }
+        sent
     }
 
     /// Sends up to `most` segments of one connection.
@@ -114,7 +133,7 @@ impl<D: Device> Stack<D> {
             if !self.connections[slot as usize].may_send() || !self.send_segment(slot) {
                 return sent;
             }
-            // Saves the poll that would find nothing.
+            // If that was the last new byte, another call of smoltcp would find nothing to send.
             let connection = &self.connections[slot as usize];
             if connection.progress.has_advanced(&before) && connection.has_sent_all() {
                 return sent + 1;

@@ -16,7 +16,7 @@ use crate::device::marked::{Marked, Marking};
 use crate::device::{Device, FrameBurst as _};
 use crate::ethernet::{ETHER_TYPE_ARP, EthernetHeader, MacAddress};
 
-/// The way of multicast datagrams.
+/// The route of multicast datagrams.
 pub(super) struct Feed<D> {
     source: Ipv4Addr,
     pub(super) marking: Marking,
@@ -60,8 +60,8 @@ impl<D: Device> Stack<D> {
     pub(super) fn emit_feed(&mut self, to: SocketAddrV4, payload: &[u8]) -> bool {
         let (source_port, ttl) = (self.config.datagram_port, self.config.multicast_ttl);
         let sent = self.send_as_feed(|device, source| {
-            let ends = (SocketAddrV4::new(source, source_port), to);
-            transmit_datagram(device, MacAddress::multicast(*to.ip()), ends, ttl, payload)
+            let from = SocketAddrV4::new(source, source_port);
+            transmit_datagram(device, MacAddress::multicast(*to.ip()), from, to, ttl, payload)
         });
         self.counters.datagrams += u64::from(sent);
         sent

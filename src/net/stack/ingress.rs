@@ -31,15 +31,19 @@ impl<D: Device> Stack<D> {
     /// Processes bursts from the device, and as many frames passed on by other shards, while the
     /// device has room for all answers.
     pub(super) fn ingress(&mut self) -> usize {
+        self.first_stamp = None;
         let mut frames = 0;
         for _ in 0..BURSTS_MAX {
             if !self.may_take_burst() {
                 break;
             }
-            let (own, passed) = (self.take_burst(), self.take_passed());
+            let own = self.take_burst();
+            let passed = self.take_passed();
             frames += own + passed;
             if own.max(passed) < RX_BURST_MAX {
-                (self.drained_at, self.watermark) = (self.clock.now(), self.polled_at);
+                // A short burst has drained the device: all that arrived before the poll is taken.
+                self.drained_at = self.clock.now();
+                self.watermark = self.polled_at;
                 break;
             }
             // Shards merge by the time of the poll, and the inbox may hold only one burst.
@@ -52,12 +56,18 @@ impl<D: Device> Stack<D> {
 
     /// Whether there is room for the answers and events of a whole burst.
     fn may_take_burst(&mut self) -> bool {
-        let (room, full) = (self.has_room(RX_BURST_MAX), self.events.is_full());
-        self.counters.tx_full += u64::from(!room);
-        self.counters.events_full += u64::from(room && full);
-        room && !full
+        if !self.has_room(RX_BURST_MAX) {
+            self.counters.tx_full += 1;
+            return false;
+        }
+        if self.events.is_full() {
+            self.counters.events_full += 1;
+            return false;
+        }
+        true
     }
 
+    /// Processes one burst from the device. Returns the number of its frames.
     fn take_burst(&mut self) -> usize {
         let Some(mut burst) = self.device.receive() else { return 0 };
         if self.offloads.stamps && self.first_stamp.is_none() {
@@ -65,6 +75,7 @@ impl<D: Device> Stack<D> {
         }
         let mut frames = 0;
         loop {
+            // The verdict on a frame must be read before the frame is taken.
             let checksum =
                 if self.offloads.verifies { burst.next_checksum() } else { Checksum::Unknown };
             let Some(frame) = burst.next_frame() else { break };
@@ -82,6 +93,7 @@ impl<D: Device> Stack<D> {
         frames
     }
 
+    /// Processes up to a burst of the frames that other shards have passed on to this one.
     fn take_passed(&mut self) -> usize {
         let Some(mut steering) = self.steering.take() else { return 0 };
         let mut frames = 0;
@@ -103,20 +115,30 @@ impl<D: Device> Stack<D> {
     fn is_ours(&mut self, frame: &[u8], checksum: Checksum) -> bool {
         let Some(steering) = &mut self.steering else { return true };
         let (way, source) = steering.way_of(frame);
-        let (shards, lost) = match way {
-            Way::Here => return true,
+        match way {
+            Way::Here => true,
             Way::To(_) if source.is_some_and(|source| !self.access.permits(source)) => {
                 self.counters.denied += 1;
-                return false;
+                false
             }
-            Way::To(shard) => (1, u64::from(!steering.pass(shard, frame, checksum))),
-            Way::All => steering.pass_to_all(frame, checksum),
-        };
-        self.counters.passed_on += shards - lost;
-        self.counters.passed_lost += lost;
-        way == Way::All
+            Way::To(shard) => {
+                if steering.pass(shard, frame, checksum) {
+                    self.counters.passed_on += 1;
+                } else {
+                    self.counters.passed_lost += 1;
+                }
+                false
+            }
+            Way::All => {
+                let (shards, lost) = steering.pass_to_all(frame, checksum);
+                self.counters.passed_on += shards - lost;
+                self.counters.passed_lost += lost;
+                true
+            }
+        }
     }
 
+    /// Ethernet: dispatches a frame by its VLAN, its destination and its type.
     fn take_frame(&mut self, frame: &[u8], checksum: Checksum) {
         let Some((header, vlan, payload)) =
             EthernetHeader::parse_tagged(frame).filter(|(header, ..)| header.source.is_unicast())
@@ -167,6 +189,7 @@ impl<D: Device> Stack<D> {
         }
     }
 
+    /// IPv4: admits a packet to our address, and dispatches it by its protocol.
     fn take_packet(&mut self, from: MacAddress, packet: &[u8], checksum: Checksum) {
         let Some((ip, payload)) = self.parse_packet(packet) else { return };
         if ip.destination != self.config.address {
@@ -248,6 +271,7 @@ impl<D: Device> Stack<D> {
         is_checked || checksum(sum(ip.pseudo_sum(), segment)) == 0
     }
 
+    /// TCP: finds the segment's connection by the peer's address, or starts a handshake.
     fn take_segment(&mut self, from: MacAddress, ip: &Ipv4Header, packet: &[u8], payload: &[u8]) {
         let Some(segment) = Segment::parse(payload) else {
             self.counters.malformed += 1;
@@ -274,6 +298,7 @@ impl<D: Device> Stack<D> {
                 self.challenge(slot, ip, segment);
             }
             Some(slot) if segment.resets() => self.take_reset(slot, ip, packet, segment),
+            // The usual case: data or an acknowledgment for a connection.
             Some(slot) => {
                 self.receive_segment(slot, from, packet, payload);
                 self.refresh(slot);
@@ -288,6 +313,7 @@ impl<D: Device> Stack<D> {
         }
     }
 
+    /// Passes a reset or a keep-alive to smoltcp. Loss recovery learns nothing from it.
     fn take_own_segment(&mut self, slot: u32, packet: &[u8]) {
         self.pass_to_smoltcp(slot, packet);
         self.refresh(slot);
@@ -349,11 +375,11 @@ impl<D: Device> Stack<D> {
         };
 
         // An attacker who sees two of smoltcp's initial sequence numbers could predict all later
-        // ones. So each handshake has a smoltcp interface of its own, seeded with a keyed hash of the peer
-        // and the time (RFC 6528).
+        // ones. So each handshake has a smoltcp interface of its own, seeded with a keyed hash of
+        // the peer and the time (RFC 6528).
         let seed = self.secret.hash_one((peer, now.0, self.counters.rx_frames, slot));
         let network = self.neighbours.network();
-        let mut interface = new_interface(&mut self.device, network, (seed, self.tcp_mtu), now);
+        let mut interface = new_interface(&mut self.device, network, seed, self.tcp_mtu, now);
 
         let local = IpListenEndpoint {
             addr: Some(self.config.address.into()),

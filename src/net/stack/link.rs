@@ -118,6 +118,7 @@ impl phy::Device for Unanswered<'_> {
     }
 }
 
+/// smoltcp's token for sending a packet that is dropped.
 pub(super) struct Dropped;
 
 impl phy::TxToken for Dropped {
@@ -127,6 +128,7 @@ impl phy::TxToken for Dropped {
     }
 }
 
+/// smoltcp's token for a received packet.
 pub(super) struct Received<'a>(&'a [u8]);
 
 impl phy::RxToken for Received<'_> {
@@ -135,6 +137,7 @@ impl phy::RxToken for Received<'_> {
     }
 }
 
+/// smoltcp's token for sending a packet, which gets its Ethernet header here.
 pub(super) struct Outgoing<'a, D> {
     device: &'a mut D,
     neighbour: MacAddress,
@@ -163,18 +166,21 @@ impl<D: Device> phy::TxToken for Outgoing<'_, D> {
             ether_type: ETHER_TYPE_IPV4,
         };
         let fills = self.device.offloads().fills;
+        let mut card_fills_checksum = false;
         let sent = self.device.transmit(EthernetHeader::LEN + length, |frame| {
             let (head, packet) = frame.split_at_mut(EthernetHeader::LEN);
             head.copy_from_slice(&header.emit());
+            // smoltcp writes its packet straight into the device's buffer.
             let written = write(packet);
             if let Some(progress) = self.progress {
                 progress.note(packet.get(Ipv4Header::LEN..).unwrap_or_default());
             }
-            (written, fills && leave_checksum(packet))
+            card_fills_checksum = fills && leave_checksum(packet);
+            written
         });
-        let (written, leaves) =
+        let written =
             sent.expect("the device had room when it was lent, and smoltcp keeps to its MTU");
-        if leaves {
+        if card_fills_checksum {
             self.device.fill_checksum(PROTOCOL_TCP);
         }
         written

@@ -4,6 +4,15 @@
 //! frame does not depend on the number of connections: only its connection is polled, only
 //! connections with something to send are flushed, and timers are in a wheel. The stack never
 //! closes idle connections; sessions detect silent peers with heartbeats.
+//!
+//! A duty cycle of the gateway uses the stack in three steps:
+//!
+//! 1. [`Transport::poll`] takes frames from the device. `ingress` checks each frame and finds its
+//!    connection, `segments` passes it to smoltcp, and the new bytes are reported as an arrival.
+//! 2. The gateway reads the bytes with [`Transport::received`], and queues its answers with
+//!    [`Transport::send`], which marks the connection as dirty.
+//! 3. [`Transport::flush`] lets each dirty connection send. `egress` gives them turns, `link` puts
+//!    smoltcp's segments into frames, and the device is flushed once at the end.
 
 mod client_host;
 mod clock;
@@ -50,6 +59,7 @@ pub use self::counters::Counters;
 #[doc(hidden)]
 pub use self::datagram_port::{DatagramPort, Unsent};
 use self::datagrams::DATAGRAMS_WAITING_MAX;
+use self::egress::ProbeTimer;
 use self::feed::Feed;
 use self::feed_group::FeedGroup;
 #[doc(hidden)]
@@ -58,7 +68,7 @@ use self::link::Link;
 use self::neighbours::Following;
 #[doc(hidden)]
 pub use self::options::{FeedGroupOptions, FeedOptions, StackOptions};
-use self::presence::Announcing;
+use self::presence::{Announcing, LinkEpochs};
 use super::access::AccessList;
 use super::arp::{ArpPacket, Neighbours};
 use super::device::marked::Marked;
@@ -104,8 +114,8 @@ pub struct Stack<D> {
     /// The address, VLAN or port of multicast datagrams, if they have their own.
     feed: Option<Box<Feed<D>>>,
     feed_group: Option<Box<FeedGroup>>,
-    /// The [`Device::link_epoch`] at the last poll: of the device, and of the feed's port.
-    link_epochs: [Option<u32>; 2],
+    /// The state of the links at the last poll.
+    link_epochs: LinkEpochs,
     /// The longest TCP packet.
     tcp_mtu: usize,
     mac: MacAddress,
@@ -116,15 +126,18 @@ pub struct Stack<D> {
     interface: Interface,
     /// An empty socket set, with which smoltcp answers packets without a connection.
     no_sockets: SocketSet<'static>,
+    /// All slots, in use or free.
     connections: Vec<StackConnection>,
+    /// The slot of each peer's connection.
     by_peer: HashMap<SocketAddrV4, u32>,
+    /// The slots without a connection.
     free: Vec<u32>,
     /// Handshakes, oldest first. Some may be finished.
     half_open: VecDeque<ConnectionId>,
     /// Connections with something to send, each at most once.
     dirty: VecDeque<u32>,
-    /// Connections that have started an early probe timer in this duty cycle, and its deadline.
-    just_sent: Vec<(u32, Nanos)>,
+    /// The early probe timers that connections have started in this duty cycle.
+    just_sent: Vec<ProbeTimer>,
     /// When a poll last left no frame in the device.
     drained_at: Nanos,
     timers: Wheel,
@@ -148,14 +161,15 @@ pub struct Stack<D> {
     probes: Option<Arc<Probes>>,
     /// When a shut stack next reads its device.
     stand_by_at: Nanos,
-    /// Whether the stack is shut, because another host has the address or nobody.
+    /// Whether the stack is shut, because the address belongs to another host or to none.
     is_shut: bool,
     events: EventQueue,
     inbox: Inbox,
-    /// What the frames of the last poll have brought: from the device, and from other shards.
+    /// The new bytes and datagrams of the last poll, in the order of their frames.
     arrivals: VecDeque<Arrival>,
-    /// The user's time of the last poll, and of that at `drained_at`.
+    /// When the last poll began, by the user's clock.
     polled_at: Nanos,
+    /// The time of `drained_at` by the user's clock.
     watermark: Nanos,
     /// Whether a broken connection stays until the user closes it.
     keeps_unread: bool,
@@ -184,7 +198,7 @@ impl<D: Device> Stack<D> {
         let clock = Elapsed::new();
         let mac = device.mac();
         let tcp_mtu = tcp_mtu(device.mtu(), mss);
-        let interface = new_interface(&mut device, network, (0, tcp_mtu), clock.now());
+        let interface = new_interface(&mut device, network, 0, tcp_mtu, clock.now());
         let slots = config.connections_max;
         let secret = RandomState::new();
         let membership = Membership::new(&config.groups, secret.hash_one(mac), clock.now());
@@ -243,7 +257,7 @@ impl<D: Device> Stack<D> {
             config,
             feed: feed.map(Box::new),
             feed_group: None,
-            link_epochs: [device.link_epoch(), Some(0)],
+            link_epochs: LinkEpochs { device: device.link_epoch(), feed_port: Some(0) },
             tcp_mtu,
             device: Marked::new(device, marking, tap),
         };
@@ -295,6 +309,14 @@ impl<D: Device> Stack<D> {
         self.connections.len() - self.free.len()
     }
 
+    /// Advances the clock, and forgets the arrivals of the last poll.
+    #[inline]
+    fn begin_poll(&mut self, now: Nanos) {
+        self.advance_clock(now);
+        self.arrivals.clear();
+        self.polled_at = now;
+    }
+
     /// The connection with this id, if it is still open.
     fn open_connection(&mut self, id: ConnectionId) -> Option<&mut StackConnection> {
         let connection = self.connections.get_mut(id.slot as usize)?;
@@ -302,33 +324,42 @@ impl<D: Device> Stack<D> {
         valid.then_some(connection)
     }
 
-    /// Must be called after any change of a connection. Reports events, releases the connection if
-    /// it is finished, and schedules its next poll.
+    /// Must be called after any change of a connection. Reports its new bytes and its events,
+    /// releases it if it is finished, and otherwise schedules its next turn.
     fn refresh(&mut self, slot: u32) {
         self.counters.visits += 1;
         let now = self.clock.now();
         let connection = &mut self.connections[slot as usize];
-        let (before, unread) = (connection.phase, connection.unread);
-        let alive = connection.report_changes(slot, &mut self.events, self.keeps_unread, now);
-        if connection.unread > unread {
+        let was_half_open = connection.phase == Phase::HalfOpen;
+        let unread_before = connection.unread;
+        let is_alive = connection.report_changes(slot, &mut self.events, self.keeps_unread, now);
+        if connection.unread > unread_before {
             self.arrivals.push_back(Arrival::Bytes(connection.id(slot), connection.unread));
         }
-        if before == Phase::HalfOpen && connection.phase == Phase::Open {
+        if was_half_open && connection.phase == Phase::Open {
             self.counters.opened += 1;
             self.note_neighbour(slot);
             self.route(slot, self.connections[slot as usize].neighbour);
         }
-        if !alive {
+        if is_alive {
+            self.schedule(slot, now);
+        } else {
             self.release(slot);
-            return;
         }
+    }
+
+    /// Marks a connection as dirty if it has something to send now, and arms its next timer.
+    #[inline]
+    fn schedule(&mut self, slot: u32, now: Nanos) {
         let connection = &self.connections[slot as usize];
         let recovery = &connection.recovery;
-        let due = self.interface.poll_at(recovery.smoltcp_time(now), &connection.sockets);
-        let due = due.filter(|_| connection.may_send());
-        let due = due.map_or(Nanos::MAX, |at| recovery.real_time(at));
-        let timer = due.min(connection.deadline).min(recovery.probe_at);
-        if due <= now || recovery.probe_at <= now || recovery.is_due() {
+        let send_at = match self.interface.poll_at(recovery.smoltcp_time(now), &connection.sockets)
+        {
+            Some(at) if connection.may_send() => recovery.real_time(at),
+            _ => Nanos::MAX,
+        };
+        let timer = send_at.min(connection.deadline).min(recovery.probe_at);
+        if send_at <= now || recovery.probe_at <= now || recovery.is_due() {
             self.mark_dirty(slot);
         }
         if timer != Nanos::MAX {
@@ -359,6 +390,7 @@ impl<D: Device> Stack<D> {
         self.access = access;
     }
 
+    /// Forgets a connection, and frees its slot.
     fn release(&mut self, slot: u32) {
         let connection = &mut self.connections[slot as usize];
         if self.by_peer.get(&connection.peer) == Some(&slot) {
@@ -370,6 +402,7 @@ impl<D: Device> Stack<D> {
         self.free.push(slot);
     }
 
+    /// Queues a connection for the next flush.
     fn mark_dirty(&mut self, slot: u32) {
         let connection = &mut self.connections[slot as usize];
         if !connection.dirty {
@@ -387,6 +420,7 @@ impl<D: Device> Stack<D> {
         self.device.room() >= frames
     }
 
+    /// Hands the queued frames to the card: first those of the feed's own port, if there is one.
     fn flush_device(&mut self) {
         if let Some(port) = self.feed.as_mut().and_then(|feed| feed.port.as_mut()) {
             self.counters.tx_frames += port.flush() as u64;
@@ -431,7 +465,8 @@ fn free_slots(slots: usize) -> Vec<u32> {
 fn new_interface<D: Device>(
     device: &mut D,
     network: Ipv4Network,
-    (seed, mtu): (u64, usize),
+    seed: u64,
+    mtu: usize,
     now: Nanos,
 ) -> Interface {
     let mut config = Config::new(HardwareAddress::Ip);
@@ -460,19 +495,18 @@ impl<D: Device> Transport for Stack<D> {
     }
 
     fn poll(&mut self, now: Nanos) -> usize {
-        self.advance_clock(now);
-        self.arrivals.clear();
-        self.polled_at = now;
-        let of_feed = if self.feed.is_some() { self.poll_feed_port() } else { 0 };
+        self.begin_poll(now);
+        let mut work = if self.feed.is_some() { self.poll_feed_port() } else { 0 };
         if self.is_shut {
-            return of_feed + self.discard_burst();
+            return work + self.discard_burst();
         }
+        // Before any frame is read, so that a peer that was just blocked gets no order in.
         self.apply_access_changes();
-        self.check_links();
-        self.announce();
-        self.report_membership();
-        self.first_stamp = None;
-        of_feed + self.run_timers() + self.ingress() + self.follow_neighbours()
+        self.maintain_presence();
+        work += self.run_timers();
+        work += self.ingress();
+        work += self.follow_neighbours();
+        work
     }
 
     fn next_event(&mut self) -> Option<NetEvent> {
@@ -498,20 +532,22 @@ impl<D: Device> Transport for Stack<D> {
 
     fn consume(&mut self, connection: ConnectionId, count: usize) {
         let Some(open) = self.open_connection(connection) else { return };
-        let unread = open.unread;
+        let unread_before = open.unread;
         open.consume(count);
-        // The next flush decides on a window update. After a few bytes the window is still wide.
-        if unread > self.config.rx_buffer_bytes / 8 {
+        // If the receive window had narrowed, the next flush may have to tell the peer that it is
+        // wide again.
+        if unread_before > self.config.rx_buffer_bytes / 8 {
             self.mark_dirty(connection.slot);
         }
     }
 
     fn send(&mut self, connection: ConnectionId, bytes: &[u8]) -> bool {
-        let queued = self.open_connection(connection).is_some_and(|open| open.send(bytes));
-        if queued {
+        let Some(open) = self.open_connection(connection) else { return false };
+        let is_queued = open.send(bytes);
+        if is_queued {
             self.mark_dirty(connection.slot);
         }
-        queued
+        is_queued
     }
 
     fn send_room(&self, connection: ConnectionId) -> usize {
@@ -569,10 +605,14 @@ impl<D: Device> Transport for Stack<D> {
     }
 
     fn send_datagram(&mut self, to: SocketAddrV4, payload: &[u8]) -> bool {
-        if self.feed.is_some() && to.ip().is_multicast() {
-            return self.is_shut || self.emit_feed(to, payload);
+        if self.is_shut {
+            // Dropped: the datagram would be outdated when the stack opens again.
+            true
+        } else if self.feed.is_some() && to.ip().is_multicast() {
+            self.emit_feed(to, payload)
+        } else {
+            self.emit_datagram(to, payload)
         }
-        self.is_shut || self.emit_datagram(to, payload)
     }
 
     fn next_datagram(&mut self) -> Option<(SocketAddrV4, &[u8])> {

@@ -67,14 +67,17 @@ impl<D: Device> Stack<D> {
         }
     }
 
-    /// Takes the gateway's address from the table, if the peer is beyond it. Returns whether it is.
+    /// If the peer is beyond the gateway, gives the connection the gateway's Ethernet address from
+    /// the table. Returns whether it did.
     pub(super) fn route(&mut self, slot: u32, from: MacAddress) -> bool {
         let peer = *self.connections[slot as usize].peer.ip();
         if self.next_hop(peer).is_none_or(|hop| hop == peer) {
             return false;
         }
         self.note_sender(peer, from);
-        self.resolve(peer).map(|mac| self.connections[slot as usize].neighbour = mac).is_some()
+        let Some(gateway) = self.resolve(peer) else { return false };
+        self.connections[slot as usize].neighbour = gateway;
+        true
     }
 
     /// Answers to `from` in future, if `packet` has the sequence numbers that only the peer knows.

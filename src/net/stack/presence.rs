@@ -46,13 +46,36 @@ impl Announcing {
         Self { left: 0, next_at: Nanos::MAX, interval: ANNOUNCE_INTERVAL };
 }
 
+/// The [`Device::link_epoch`] of each of the stack's ports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct LinkEpochs {
+    pub(super) device: Option<u32>,
+    /// Always `Some(0)` if the feed has no port of its own.
+    pub(super) feed_port: Option<u32>,
+}
+
 impl<D: Device> Stack<D> {
+    /// Sends the ARP announcements and the IGMP reports that are due.
+    #[inline]
+    pub(super) fn maintain_presence(&mut self) {
+        // First, because a link that has come up makes both due.
+        self.check_links();
+        self.announce();
+        self.report_membership();
+    }
+    /// Receives and sends probes while the stack is shut.
     pub(super) fn exchange_probes(&mut self, now: Nanos) {
         if now < self.stand_by_at || !self.is_shut || self.probes.is_none() {
             return;
         }
-        if (0..BURSTS_MAX).any(|_| self.discard_burst().max(self.poll_feed_port()) < RX_BURST_MAX) {
-            self.stand_by_at = now.after(STAND_BY_INTERVAL);
+        for _ in 0..BURSTS_MAX {
+            let from_device = self.discard_burst();
+            let from_feed_port = self.poll_feed_port();
+            // Only when both ports are drained may the next reading wait.
+            if from_device.max(from_feed_port) < RX_BURST_MAX {
+                self.stand_by_at = now.after(STAND_BY_INTERVAL);
+                break;
+            }
         }
         self.publish_feed_group(now);
         self.send_probe();
@@ -90,10 +113,14 @@ impl<D: Device> Stack<D> {
 
     /// Announces the address and the groups again if a link has come up: the switch has forgotten
     /// them, or knows them at another cable.
-    pub(super) fn check_links(&mut self) {
-        let of_feed = self.feed.as_ref().and_then(|feed| feed.port.as_ref());
-        let epochs = [self.device.link_epoch(), of_feed.map_or(Some(0), Device::link_epoch)];
-        if std::mem::replace(&mut self.link_epochs, epochs) != epochs {
+    fn check_links(&mut self) {
+        let feed_port = self.feed.as_ref().and_then(|feed| feed.port.as_ref());
+        let epochs = LinkEpochs {
+            device: self.device.link_epoch(),
+            feed_port: feed_port.map_or(Some(0), Device::link_epoch),
+        };
+        if epochs != self.link_epochs {
+            self.link_epochs = epochs;
             self.announce_at_once();
             let seed = self.secret.hash_one(epochs);
             self.membership = Membership::new(&self.config.groups, seed, self.clock.now());
@@ -101,7 +128,7 @@ impl<D: Device> Stack<D> {
     }
 
     /// Reports membership in multicast groups, at the start and in answer to queries.
-    pub(super) fn report_membership(&mut self) {
+    fn report_membership(&mut self) {
         let now = self.clock.now();
         // Check for room first, because a due report is returned only once.
         while self.device.room() > 0
@@ -170,25 +197,29 @@ impl<D: Device> Stack<D> {
 
     /// Announces our address on the segment, for switches and for hosts that know another Ethernet
     /// address for it.
-    pub(super) fn announce(&mut self) {
+    fn announce(&mut self) {
         let now = self.clock.now();
-        let Announcing { left, next_at, interval } = self.announcing;
+        let Announcing { left, next_at, .. } = self.announcing;
         // A card keeps frames until its link is up, when the address may belong to another host.
-        let [has_link, feed_has_link] = self.link_epochs.map(|epoch| epoch.is_some());
+        let has_link = self.link_epochs.device.is_some();
         if left == 0 || now < next_at || !has_link || !self.has_room(1) {
             return;
         }
         let packet = self.neighbours.announcement();
-        if send_arp(&mut self.device, MacAddress::BROADCAST, &packet) {
-            // An address that moves is announced for ever: a router that has missed the move would
-            // keep the last leader for hours.
-            let goes_on = left == 1 && self.config.shut;
-            let (left, interval) =
-                if goes_on { (1, ANNOUNCE_INTERVAL) } else { (left - 1, interval) };
-            self.announcing = Announcing { left, next_at: now.after(interval), interval };
-            if feed_has_link {
-                self.announce_feed();
-            }
+        if !send_arp(&mut self.device, MacAddress::BROADCAST, &packet) {
+            return;
+        }
+        // An address that moves is announced for ever: a router that has missed the move would keep
+        // the last leader for hours.
+        let address_moves = self.config.shut;
+        if left == 1 && address_moves {
+            self.announcing.interval = ANNOUNCE_INTERVAL;
+        } else {
+            self.announcing.left -= 1;
+        }
+        self.announcing.next_at = now.after(self.announcing.interval);
+        if self.link_epochs.feed_port.is_some() {
+            self.announce_feed();
         }
     }
 }

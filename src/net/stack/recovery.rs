@@ -67,14 +67,13 @@ pub(super) struct Recovery {
 /// The state that is only needed in a burst or after a loss.
 #[derive(Debug, Default)]
 struct Detail {
-    /// A byte whose ACK the peer will not delay, and when it was sent.
-    timed: Option<(u32, Nanos)>,
+    timed: Option<Timed>,
     congestion: Option<Congestion>,
     /// Whether smoltcp was shown the congestion window since the peer's last segment.
     is_limited: bool,
     due: Option<Retransmit>,
-    /// The last retransmission and `snd_nxt` at its time, until that is acknowledged.
-    retransmitted: Option<(Retransmit, u32)>,
+    /// The last retransmission, until all that was sent before it is acknowledged.
+    retransmitted: Option<Retransmitted>,
     /// Losses before this sequence number have reduced the congestion window already.
     reduced_until: Option<u32>,
     undo: Option<Undo>,
@@ -84,6 +83,28 @@ struct Detail {
     retransmits: u8,
     /// When `snd_una` last moved.
     moved_at: Nanos,
+}
+
+/// A byte whose ACK the peer will not delay, so that it measures the round trip.
+#[derive(Clone, Copy, Debug)]
+struct Timed {
+    byte: u32,
+    sent_at: Nanos,
+}
+
+/// A retransmission that was made.
+#[derive(Clone, Copy, Debug)]
+struct Retransmitted {
+    kind: Retransmit,
+    /// `snd_nxt` at its time.
+    snd_nxt: u32,
+}
+
+impl Detail {
+    /// Whether all segments are being sent again.
+    fn retransmits_all(&self) -> bool {
+        self.retransmitted.is_some_and(|last| last.kind == Retransmit::All)
+    }
 }
 
 /// The most bytes in flight on a lossy path, and until when.
@@ -171,7 +192,7 @@ impl Recovery {
             self.is_armed = true;
             // The ACK of the last segment may be delayed, but not that of the one before.
             let byte = snd_nxt.wrapping_sub(self.segments(1) + 1);
-            self.detail.timed.get_or_insert((byte, now));
+            self.detail.timed.get_or_insert(Timed { byte, sent_at: now });
         }
         // New answers must not put off the probe for a lost retransmission.
         if !self.is_armed || self.detail.retransmits == 0 {
@@ -198,12 +219,12 @@ impl Recovery {
     fn advanced_while_armed(&mut self, bytes: u32, snd_nxt: u32, now: Nanos) {
         let (snd_una, segment, is_burst) = (self.snd_una, self.segments(1), self.is_burst(snd_nxt));
         let detail = &mut *self.detail;
-        if let Some((_, at)) = detail.timed.take_if(|(byte, _)| is_before(*byte, snd_una)) {
+        if let Some(timed) = detail.timed.take_if(|timed| is_before(timed.byte, snd_una)) {
             // Rises at once and falls in steps, because too low an estimate wastes a slow line.
-            let sample = micros(now.since(at));
+            let sample = micros(now.since(timed.sent_at));
             self.round_trip_micros = sample + self.round_trip_micros.saturating_sub(sample) / 2;
         }
-        detail.retransmitted.take_if(|(_, until)| !is_before(snd_una, *until));
+        detail.retransmitted.take_if(|last| !is_before(snd_una, last.snd_nxt));
         detail.reduced_until.take_if(|until| !is_before(snd_una, *until));
         if is_burst && detail.probes > 0 && detail.retransmitted.is_some() {
             // The line may be so slow that this silence is the usual time between two ACKs.
@@ -238,7 +259,7 @@ impl Recovery {
     }
 
     /// Looks for signs of a loss in an acknowledgment of `snd_una`.
-    pub(super) fn read(
+    pub(super) fn detect_loss(
         &mut self,
         ack: &Acknowledgment<'_>,
         is_duplicate: bool,
@@ -263,9 +284,9 @@ impl Recovery {
         let is_first = self.detail.retransmits == 0;
         let gap = match (held, self.detail.retransmitted) {
             // Bytes have arrived that were sent after the last retransmission.
-            (Some((start, end)), Some((_, until))) if is_before(until, end) => start,
+            (Some((start, end)), Some(last)) if is_before(last.snd_nxt, end) => start,
             // While everything is sent again, a known gap says nothing new.
-            (Some((start, _)), None | Some((Retransmit::Oldest, _))) if is_first => start,
+            (Some((start, _)), _) if is_first && !self.detail.retransmits_all() => start,
             _ if is_first && self.detail.duplicates >= DUPLICATES => self.snd_una,
             _ => return,
         };
@@ -355,9 +376,7 @@ impl Recovery {
     /// Notes a retransmission that was not just asked for: smoltcp's timeout has expired.
     pub(super) fn timed_out(&mut self, snd_nxt: u32, now: Nanos) {
         // A single byte is the probe of a closed window.
-        if self.in_flight(snd_nxt) > 1
-            && !matches!(self.detail.retransmitted, Some((Retransmit::All, _)))
-        {
+        if self.in_flight(snd_nxt) > 1 && !self.detail.retransmits_all() {
             self.is_armed = true;
             self.lost(Retransmit::All, snd_nxt, now);
             self.detail.probes = PROBES_MAX;
@@ -367,17 +386,16 @@ impl Recovery {
 
     fn note_retransmit(&mut self, retransmit: Retransmit, snd_nxt: u32, now: Nanos) {
         let detail = &mut *self.detail;
-        let retransmits_all = matches!(detail.retransmitted, Some((Retransmit::All, _)));
-        detail.retransmitted =
-            Some((if retransmits_all { Retransmit::All } else { retransmit }, snd_nxt));
+        let kind = if detail.retransmits_all() { Retransmit::All } else { retransmit };
+        detail.retransmitted = Some(Retransmitted { kind, snd_nxt });
         detail.retransmits = detail.retransmits.saturating_add(1);
         if let Some(undo) = detail.undo.as_mut().filter(|undo| undo.byte == self.snd_una) {
             undo.retransmits = detail.retransmits;
         }
         // The ACK belongs to the latest copy, or else another probe would have followed.
-        if detail.timed.is_none_or(|(byte, _)| byte == self.snd_una) {
+        if detail.timed.is_none_or(|timed| timed.byte == self.snd_una) {
             let is_timed = retransmit == Retransmit::Oldest && detail.probes < PROBES_MAX;
-            detail.timed = is_timed.then_some((self.snd_una, now));
+            detail.timed = is_timed.then_some(Timed { byte: self.snd_una, sent_at: now });
         }
         detail.is_limited = false;
         self.schedule(snd_nxt, now);

@@ -46,34 +46,41 @@ impl<D: Device> Stack<D> {
         if self.connections[slot as usize].neighbour != from {
             self.follow_peer(slot, from, packet, &ack);
         }
-        let (unread, queued) = self.connections[slot as usize].queues();
+        // smoltcp does not tell what it has accepted, but the change of its queues does.
+        let before = self.connections[slot as usize].queues();
         self.pass_to_smoltcp(slot, packet);
-
         let connection = &mut self.connections[slot as usize];
+        let after = connection.queues();
+        let received = after.unread.saturating_sub(before.unread);
+        let acknowledged = before.unacknowledged.saturating_sub(after.unacknowledged);
+
         if connection.recovery.lift_limit() {
             connection.socket_mut().set_nagle_enabled(false);
         }
-        // smoltcp's queues show what it has accepted.
-        let (now_unread, now_queued) = connection.queues();
-        let (snd_nxt, now) = (connection.progress.next(), self.clock.now());
+        let now = self.clock.now();
+        let snd_nxt = connection.progress.next();
         let recovery = &mut connection.recovery;
-        recovery.rcv_nxt = recovery.rcv_nxt.wrapping_add(now_unread.saturating_sub(unread));
+        recovery.rcv_nxt = recovery.rcv_nxt.wrapping_add(received);
         if !ack.is_bare && is_before(recovery.rcv_nxt, ack.sequence) {
+            // Data after a gap: the peer has to retransmit.
             connection.retransmissions = connection.retransmissions.saturating_add(1);
         }
-        if now_queued < queued {
-            recovery.advanced(queued - now_queued, snd_nxt, now);
+        if acknowledged > 0 {
+            recovery.advanced(acknowledged, snd_nxt, now);
         }
+
+        // Only an ACK of exactly the oldest unacknowledged byte can be a sign of a loss.
         if ack.number != recovery.snd_una {
             return;
         }
-        let window = std::mem::replace(&mut recovery.window, ack.window);
+        let old_window = std::mem::replace(&mut recovery.window, ack.window);
         let is_duplicate = ack.is_bare
-            && (now_queued, ack.window) == (queued, window)
-            && window > 0
+            && after.unacknowledged == before.unacknowledged
+            && ack.window == old_window
+            && old_window > 0
             && recovery.in_flight(snd_nxt) > 0;
         if is_duplicate || ack.has_options() {
-            recovery.read(&ack, is_duplicate, snd_nxt, now);
+            recovery.detect_loss(&ack, is_duplicate, snd_nxt, now);
         }
         if is_duplicate {
             self.reset_duplicates(slot);
@@ -83,8 +90,8 @@ impl<D: Device> Stack<D> {
     /// Lets smoltcp send one segment, for which the device must have room. Returns whether it
     /// had one.
     pub(super) fn send_segment(&mut self, slot: u32) -> bool {
-        let is_asked =
-            self.connections[slot as usize].recovery.is_armed() && self.apply_recovery(slot);
+        let is_recovering = self.connections[slot as usize].recovery.is_armed();
+        let wants_retransmission = is_recovering && self.apply_recovery(slot);
         let now = self.clock.now();
         let connection = &mut self.connections[slot as usize];
         let time = connection.recovery.smoltcp_time(now);
@@ -95,7 +102,10 @@ impl<D: Device> Stack<D> {
         {
             return false;
         }
-        let (progress, recovery) = (&connection.progress, &mut connection.recovery);
+
+        // The link has noted the segment's sequence numbers, which show what kind it was.
+        let progress = &connection.progress;
+        let recovery = &mut connection.recovery;
         let repeats = progress.repeats_since(&before);
         self.counters.repeated += u64::from(repeats);
         // Probes of a closed window are no sign of a loss.
@@ -106,7 +116,8 @@ impl<D: Device> Stack<D> {
             recovery.answered(progress.next(), progress.expected(), now);
             return true;
         }
-        if repeats > 0 && !is_asked {
+        // A retransmission that `recovery` did not ask for comes from smoltcp's timeout.
+        if repeats > 0 && !wants_retransmission {
             recovery.timed_out(before.next(), now);
         }
         if progress.has_advanced(&before) {
@@ -118,7 +129,8 @@ impl<D: Device> Stack<D> {
     /// Prepares smoltcp for its next segment. Returns whether that is to be a retransmission.
     fn apply_recovery(&mut self, slot: u32) -> bool {
         let connection = &mut self.connections[slot as usize];
-        let (snd_nxt, (_, queued)) = (connection.progress.next(), connection.queues());
+        let snd_nxt = connection.progress.next();
+        let queued = connection.queues().unacknowledged;
         let retransmit = connection.recovery.take_due(queued, snd_nxt, self.clock.now());
         if !connection.awaits_acknowledgment() {
             return false;
@@ -145,7 +157,8 @@ impl<D: Device> Stack<D> {
     /// retransmit when it is asked to, and only then.
     fn reset_duplicates(&mut self, slot: u32) {
         let window = self.connections[slot as usize].recovery.window;
-        self.repeat_ack(slot, &[if window == 1 { 2 } else { 1 }, window]);
+        let other_window = if window == 1 { 2 } else { 1 };
+        self.repeat_ack(slot, &[other_window, window]);
     }
 
     /// Repeats the peer's last ACK to smoltcp, once with each of `windows`.
@@ -158,12 +171,12 @@ impl<D: Device> Stack<D> {
             _ => return,
         };
         let recovery = &connection.recovery;
-        let numbers = (recovery.rcv_nxt.wrapping_add(has_ended.into()), recovery.snd_una);
-        let ends =
-            (connection.peer, SocketAddrV4::new(self.config.address, self.config.listen_port));
+        let ours = SocketAddrV4::new(self.config.address, self.config.listen_port);
+        // The peer's FIN has taken a sequence number.
+        let sequence = recovery.rcv_nxt.wrapping_add(has_ended.into());
         let time = recovery.smoltcp_time(self.clock.now());
         for &window in windows {
-            let packet = bare_ack(ends, numbers, window);
+            let packet = bare_ack(connection.peer, ours, sequence, recovery.snd_una, window);
             self.interface.poll_ingress_single(
                 time,
                 &mut Unanswered(&packet),

@@ -93,9 +93,9 @@ pub struct Tls<T> {
     connections: Vec<Option<Box<TlsConnection>>>,
     /// Handshakes, oldest first. Some may be finished.
     handshakes: VecDeque<ConnectionId>,
-    /// Slots with something to read, each once. `handshaking` has those in handshake, `reading` the
-    /// open ones.
+    /// Slots in handshake with something to read, each once.
     handshaking: VecDeque<u32>,
+    /// Open slots with something to read, each once.
     reading: VecDeque<u32>,
     /// Slots with something to send, each once.
     sending: VecDeque<u32>,
@@ -484,9 +484,13 @@ impl<T: Transport> Transport for Tls<T> {
     fn poll(&mut self, now: Nanos) -> usize {
         self.now = now;
         self.run_timers();
-        let below = self.transport.poll(now);
+        let mut work = self.transport.poll(now);
+        // Arrivals before events, as the underlying transport demands.
         self.take_arrivals();
-        below + self.take_events() + self.read() + self.send_waiting()
+        work += self.take_events();
+        work += self.read();
+        work += self.send_waiting();
+        work
     }
 
     fn next_event(&mut self) -> Option<NetEvent> {
