@@ -32,6 +32,17 @@ enum Pause {
     Sleep(Duration),
 }
 
+/// How a duty cycle ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Cycle {
+    /// It did work.
+    Worked,
+    /// It found no work, and the thread has stayed on its core.
+    Spun,
+    /// It found no work, and the thread has yielded or slept.
+    Paused,
+}
+
 /// Cycles without work after which a thread that polls begins to sleep.
 const YIELDS: u32 = 64;
 /// A sleep may take this part of the time without work, so that occasional messages are hardly
@@ -81,7 +92,7 @@ pub(super) struct Idler {
 
 impl Idler {
     pub(super) fn new(idle: Idle, is_woken: bool) -> Self {
-        let sleeper = (is_woken && idle != Idle::Spin).then(Sleeper::new).flatten();
+        let sleeper = if is_woken && idle != Idle::Spin { Sleeper::new() } else { None };
         if sleeper.is_some() {
             prefer_short_slices();
         }
@@ -101,6 +112,7 @@ impl Idler {
         match (self.idle, &self.sleeper) {
             // Under load nearly all cycles follow work, and need not prepare a sleep.
             _ if self.idle_cycles == 0 => Pause::Spin,
+            // Events wake the thread, so only its timers limit the sleep.
             (Idle::BackOff { sleep }, Some(Sleeper { polls: false, .. })) => {
                 if self.short_gaps >= SHORT_GAPS && now.since(self.idle_since) < SHORT_GAP {
                     Pause::Yield
@@ -108,6 +120,7 @@ impl Idler {
                     Pause::Sleep(sleep.max((idle / 2).clamp(TIMER_MIN, TIMER_MAX)))
                 }
             }
+            // A source needs polling, but the market is quiet: sleep without yielding first.
             (Idle::BackOff { sleep }, Some(_)) if self.quiet_gaps > 0 => {
                 let sleep = sleep.max(QUIET_SLEEP.min(idle / QUIET_DIVISOR));
                 Idle::BackOff { sleep }.pause(YIELDS, idle)
@@ -116,30 +129,25 @@ impl Idler {
         }
     }
 
-    /// Runs a cycle, and pauses if that did no work. Returns whether it did, or `None` if the
-    /// thread has left its core since.
+    /// Runs `cycle`, which returns whether it did work, and pauses if it did not.
     #[inline]
     pub(super) fn cycle(
         &mut self,
         now: Nanos,
         cycle: impl FnOnce() -> Result<bool, AgentError>,
-    ) -> Result<Option<bool>, AgentError> {
+    ) -> Result<Cycle, AgentError> {
         if self.idle_cycles == 0 {
             self.idle_since = now;
         }
+        // The pause is chosen first: a cycle before a sleep must register what ends that sleep.
         let pause = self.pause(now);
-        let worked = match (pause, &mut self.sleeper) {
+        let has_worked = match (pause, &mut self.sleeper) {
             (Pause::Sleep(_), Some(sleeper)) => sleeper.final_poll(cycle)?,
             _ => cycle()?,
         };
-        if worked {
-            let gaps = self.short_gaps.saturating_add((self.idle_cycles > 0).into());
-            self.short_gaps = if now.since(self.idle_since) < SHORT_GAP { gaps } else { 0 };
-            let left = self.quiet_gaps.saturating_sub((self.idle_cycles > 0).into());
-            self.quiet_gaps = if now.since(self.idle_since) < LONG_GAP { left } else { QUIET_GAPS };
-            self.idle_cycles = 0;
-            self.sleeper.iter().for_each(Sleeper::has_worked);
-            return Ok(Some(true));
+        if has_worked {
+            self.note_work(now);
+            return Ok(Cycle::Worked);
         }
         self.idle_cycles = self.idle_cycles.saturating_add(1);
         match (pause, &self.sleeper) {
@@ -148,7 +156,23 @@ impl Idler {
             (Pause::Sleep(time), None) => thread::sleep(time),
             (Pause::Sleep(time), Some(sleeper)) => sleeper.sleep(time),
         }
-        Ok((pause == Pause::Spin).then_some(false))
+        Ok(if pause == Pause::Spin { Cycle::Spun } else { Cycle::Paused })
+    }
+
+    /// Counts the gap that a cycle with work has ended, and wakes the threads that may now have
+    /// work too.
+    #[inline]
+    fn note_work(&mut self, now: Nanos) {
+        let gap = now.since(self.idle_since);
+        // Work that follows work ends no gap.
+        let gaps = u32::from(self.idle_cycles > 0);
+        self.short_gaps = if gap < SHORT_GAP { self.short_gaps.saturating_add(gaps) } else { 0 };
+        self.quiet_gaps =
+            if gap < LONG_GAP { self.quiet_gaps.saturating_sub(gaps) } else { QUIET_GAPS };
+        self.idle_cycles = 0;
+        if let Some(sleeper) = &self.sleeper {
+            sleeper.has_worked();
+        }
     }
 }
 

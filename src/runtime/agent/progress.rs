@@ -16,7 +16,8 @@ pub struct Progress {
     pub encoded: Mark,
     /// The position in the event log up to which trades may be reported to their owners.
     pub public: Mark,
-    /// For the brokers' gateways, which have the sequencer's first rings. A single one needs none.
+    /// The watermarks of the brokers' gateways, in the order of the sequencer's first rings. Empty
+    /// if there is only one such gateway.
     pub gateways: Box<[Watermarks]>,
 }
 
@@ -24,7 +25,8 @@ impl Progress {
     /// For a node with this many gateways for brokers.
     #[must_use]
     pub fn of_gateways(count: usize) -> Self {
-        let gateways = (0..count).filter(|_| count > 1).map(|_| Watermarks::default()).collect();
+        let merged = if count > 1 { count } else { 0 };
+        let gateways = (0..merged).map(|_| Watermarks::default()).collect();
         Self { gateways, ..Self::default() }
     }
 }

@@ -1,4 +1,7 @@
-//! Threads that run agents. They read the clock and pass the time to the agents.
+//! The poll loop, and the threads that run it.
+//!
+//! A thread is pinned to its core and calls [`run`]. Each turn of that loop reads the clock once,
+//! gives every agent of the thread one duty cycle, and idles if none of them had work.
 
 use std::fmt;
 use std::sync::Arc;
@@ -9,7 +12,7 @@ use rialto_protocol::types::Nanos;
 
 use super::clock::steady_time;
 use super::cores::cores;
-use super::idle::{Idle, Idler};
+use super::idle::{Cycle, Idle, Idler};
 use super::{Agent, AgentError, Duty, WorkResult, wake};
 use crate::log::{error, info, warn};
 
@@ -25,6 +28,7 @@ pub struct Composite {
     duty: Duty,
     /// The number of duty cycles so far.
     cycle: u64,
+    /// Whether all sources of work wake the thread; see [`Composite::woken`].
     is_woken: bool,
 }
 
@@ -70,7 +74,8 @@ impl Composite {
             if done > 0 {
                 self.duty.note_agent(visited, ended.since(begun));
             }
-            (work, begun) = (work + done, ended);
+            work += done;
+            begun = ended;
         }
         Ok(work)
     }
@@ -92,7 +97,8 @@ impl Agent for Composite {
 
     fn do_work(&mut self, now: Nanos) -> WorkResult {
         self.cycle += 1;
-        if self.duty.begin(self.cycle) {
+        let is_sampled = self.duty.begin(self.cycle);
+        if is_sampled {
             return self.do_timed_work(now);
         }
         let mut work = 0;
@@ -103,13 +109,20 @@ impl Agent for Composite {
     }
 
     fn before_last_cycles(&mut self) -> Result<(), AgentError> {
-        self.agents.iter_mut().try_for_each(|agent| agent.before_last_cycles())
+        for agent in &mut self.agents {
+            agent.before_last_cycles()?;
+        }
+        Ok(())
     }
 
     fn on_close(&mut self) -> Result<(), AgentError> {
         // Close all agents even if one fails, then return the first error.
-        let closed: Vec<_> = self.agents.iter_mut().map(|agent| agent.on_close()).collect();
-        closed.into_iter().collect()
+        let mut result = Ok(());
+        for agent in &mut self.agents {
+            let closed = agent.on_close();
+            result = result.and(closed);
+        }
+        result
     }
 }
 
@@ -230,16 +243,26 @@ pub fn run(agents: &mut Composite, idle: Idle, stop: &StopFlag) -> Result<(), Ag
     let duty = agents.duty();
     duty.runs_here();
     let mut idler = Idler::new(idle, agents.is_woken);
-    // When the last cycle began, and whether it did work; none after a pause.
-    let mut last = None;
+    let mut last_began = Nanos::ZERO;
+    let mut last_cycle = Cycle::Paused;
     while !stop.is_set() {
         let now = steady_time();
-        if let Some((begun, worked)) = last {
-            duty.note(now.since(begun), worked);
+        // The start of this cycle is the end of the last, unless the thread has paused in between.
+        if last_cycle != Cycle::Paused {
+            duty.note(now.since(last_began), last_cycle == Cycle::Worked);
         }
-        let worked = idler.cycle(now, || Ok(agents.do_work(now)? > 0 || stop.is_set()))?;
-        last = worked.map(|worked| (now, worked));
+        last_began = now;
+        last_cycle = idler.cycle(now, || {
+            let work = agents.do_work(now)?;
+            // A stop counts as work, so that the thread does not go to sleep after it.
+            Ok(work > 0 || stop.is_set())
+        })?;
     }
+    finish_pending_work(agents)
+}
+
+/// Runs the duty cycles after the stop, until one has no work.
+fn finish_pending_work(agents: &mut Composite) -> Result<(), AgentError> {
     agents.before_last_cycles()?;
     for _ in 0..LAST_CYCLES_MAX {
         if agents.do_work(steady_time())? == 0 {

@@ -20,7 +20,7 @@ use rialto_protocol::types::Nanos;
 use super::steady_time;
 use crate::sys::wait::{Files, event_file};
 
-/// The bells of this process, without gaps. Further threads poll.
+/// A bell for each sleeping thread, filled from the front. Threads that get none poll.
 static BELLS: [OnceLock<Bell>; 32] = [const { OnceLock::new() }; 32];
 
 thread_local! {
@@ -93,6 +93,7 @@ pub fn others() {
     }
 }
 
+/// An eventfd by which other threads wake one thread.
 #[derive(Debug)]
 #[repr(align(64))]
 struct Bell {
@@ -146,7 +147,7 @@ impl Sleeper {
         });
     }
 
-    /// Follows a duty cycle with work.
+    /// To be called after a duty cycle with work: this thread stays awake, and wakes the others.
     pub(super) fn has_worked(&self) {
         if self.bell.sleeps.load(Ordering::Relaxed) {
             self.bell.sleeps.store(false, Ordering::Relaxed);
@@ -205,7 +206,9 @@ mod tests {
                 if socket.recv(&mut [0]).is_ok() {
                     self.due = Some(now.after(Nanos(self.random >> 47)));
                 }
-                self.due.into_iter().for_each(at);
+                if let Some(due) = self.due {
+                    at(due);
+                }
                 has_token = self.due.take_if(|due| *due <= now).is_some();
             }
             self.dawdle();

@@ -1,8 +1,9 @@
 //! One order of arrival for all gateways of a node.
 //!
 //! Each shard of the trading port publishes the time of its oldest unread arrival, and the
-//! sequencer takes no younger command from another gateway. Those go on filling their rings, so
-//! they need not take turns. Nobody waits for TLS or the local port, whose threads may lack a core.
+//! sequencer takes no younger command from another gateway. The other gateways go on filling their
+//! rings meanwhile. The sequencer never waits for the gateways of TLS and of the local port, whose
+//! threads may lack a core.
 
 use rialto_protocol::types::Nanos;
 
@@ -22,7 +23,7 @@ pub struct Watermarks {
     pub unread: Mark,
     /// The start of its last poll.
     pub heartbeat: Mark,
-    /// If it dates arrivals by their poll: the last poll that left no frame in its device.
+    /// If its arrivals have the time of their poll: the last poll that left no frame in its device.
     pub drained: Mark,
     /// Its last poll after which it had nothing unread, not even of a throttled session.
     pub caught_up: Mark,

@@ -16,7 +16,9 @@ pub struct Producer(rtrb::Producer<Line>);
 #[derive(Debug)]
 pub struct Consumer {
     ring: rtrb::Consumer<Line>,
+    /// A copy of the oldest record, which may wrap around the end of the ring.
     head: Vec<Line>,
+    /// The length of the record in `head`; 0 = none.
     head_lines: usize,
 }
 
@@ -30,7 +32,7 @@ pub struct Full;
 pub fn ring(lines: usize, record_lines_max: usize) -> (Producer, Consumer) {
     let (mut producer, mut consumer) = rtrb::RingBuffer::new(lines);
     if !is_sparing() {
-        // One lap takes the page faults.
+        // One lap through the ring takes its page faults now, before the first order.
         while producer.push(Line::ZERO).is_ok() {}
         while consumer.pop().is_ok() {}
     }

@@ -125,7 +125,9 @@ impl Positions {
         positions.store(ROUTINE_WORDS[1], 0);
         positions.store(ROUTINE_WORDS[0], end.0);
         // Only the ends, so that a reader's race cannot lengthen a range.
-        RING_WORDS.skip(1).step_by(2).for_each(|end| positions.store(end, 0));
+        for end in RING_WORDS.skip(1).step_by(2) {
+            positions.store(end, 0);
+        }
         positions.store(RING_COUNT_WORD, 0);
         // Set after the presence: a reader that finds neither presence nor this flag has found a
         // writer that died.
