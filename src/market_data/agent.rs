@@ -442,12 +442,12 @@ impl Encoder {
         let packet =
             self.packet.get_or_insert_with(|| mold::PacketBuilder::new(day.session, number));
         assert_eq!(packet.next_sequence(), number, "the engine numbers the feed without gaps");
-        if packet.push(self.messages.message(event, header, (sequence, time))).is_err() {
+        if packet.push(self.messages.message(event, header, sequence, time)).is_err() {
             self.send_packet(now);
             // The message is written a second time, but its capped prices count once.
             let capped = self.messages.capped.get();
             let packet = self.packet.as_mut().expect("made above");
-            let pushed = packet.push(self.messages.message(event, header, (sequence, time)));
+            let pushed = packet.push(self.messages.message(event, header, sequence, time));
             pushed.expect("an empty packet takes any message");
             self.messages.capped.set(capped);
         }

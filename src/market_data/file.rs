@@ -254,7 +254,7 @@ impl DayExport {
                 if header.feed_sequence != next {
                     return Err(io::Error::other(format!("the events lack feed message {next}")));
                 }
-                let message = self.messages.message(&event, header, (record.sequence, time));
+                let message = self.messages.message(&event, header, record.sequence, time);
                 self.file.write((day.session, next), time, message)?;
             }
             if day.has_ended {

@@ -104,8 +104,12 @@ impl Messages {
     pub fn learn(&mut self, event: &LogEvent<'_>, header: &EventHeader) {
         match event {
             LogEvent::DayStarted(day) => {
-                let (session, midnight) = (day.session, day.midnight);
-                self.day = Some(FeedDay { session, midnight, next: 1, has_ended: false });
+                self.day = Some(FeedDay {
+                    session: day.session,
+                    midnight: day.midnight,
+                    next: 1,
+                    has_ended: false,
+                });
             }
             LogEvent::DayEnded(_) => {
                 if let Some(day) = &mut self.day {
@@ -152,7 +156,8 @@ impl Messages {
         &mut self,
         event: &LogEvent<'_>,
         header: &EventHeader,
-        (sequence, time): (u64, Nanos),
+        sequence: u64,
+        time: Nanos,
     ) -> &[u8] {
         let midnight = self.day.as_ref().map_or(Nanos::ZERO, |day| day.midnight);
         let index = usize::from(header.instrument.0).checked_sub(1);
@@ -162,9 +167,9 @@ impl Messages {
             firm: self.firms.code(event.attribution()),
             ..*listing
         };
-        let time = time.since(midnight).0;
-        let (capped, out) = (&self.capped, &mut self.message);
-        let size = itch::emit_noting_caps(event, sequence, time, listing, capped, out);
+        let timestamp = time.since(midnight).0;
+        let out = &mut self.message;
+        let size = itch::emit_noting_caps(event, sequence, timestamp, listing, &self.capped, out);
         &self.message[..size.unwrap_or(0)]
     }
 }
@@ -181,7 +186,8 @@ pub(super) fn near_last_message(
         if let Some((_, frame)) = first_message(events, start..end)? {
             return Ok(frame);
         }
-        (end, bytes) = (start, 2 * bytes);
+        end = start;
+        bytes *= 2;
     }
     Ok(first)
 }

@@ -178,8 +178,9 @@ impl Lookup {
                 }
                 let Ok(event) = LogEvent::parse(record.lines) else { continue };
                 self.answered = Some((header.feed_sequence, frame.header.start));
-                let at = (record.sequence, frame.header.time);
-                let is_full = packet.push(self.messages.message(&event, header, at)).is_err();
+                let message =
+                    self.messages.message(&event, header, record.sequence, frame.header.time);
+                let is_full = packet.push(message).is_err();
                 if is_full || packet.next_sequence() == end {
                     return Ok(Ok(packet));
                 }

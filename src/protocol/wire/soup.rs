@@ -143,6 +143,7 @@ pub fn parse(bytes: &[u8], length_max: usize) -> Result<Option<(Packet<'_>, usiz
     if whole == 0 || whole > length_max {
         return Err(SoupError::Length(length));
     }
+    // The type is checked as soon as it has arrived, without waiting for the payload.
     let Some(&kind) = rest.first() else { return Ok(None) };
     if !length_fits(kind, whole - 1)? {
         return Err(SoupError::Length(length));
@@ -151,6 +152,7 @@ pub fn parse(bytes: &[u8], length_max: usize) -> Result<Option<(Packet<'_>, usiz
     Ok(Some((parse_payload(kind, &packet[1..])?, 2 + whole)))
 }
 
+/// Whether a packet of this type may have `payload` bytes.
 fn length_fits(kind: u8, payload: usize) -> Result<bool, SoupError> {
     Ok(match kind {
         kind::DEBUG | kind::SEQUENCED_DATA | kind::UNSEQUENCED_DATA => true,

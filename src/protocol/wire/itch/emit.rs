@@ -57,6 +57,7 @@ pub fn emit_noting_caps(
 ) -> Option<usize> {
     let symbol = listing.symbol;
     let price = |price| U32::new(listing.noted_price(price, capped));
+    // `None` for an event without a feed sequence number, such as that of a hidden order.
     let header = |kind, event: &event::EventHeader| {
         let shown = event.feed_sequence != 0;
         shown.then(|| Header::new(kind, event.instrument, timestamp))
@@ -71,9 +72,14 @@ pub fn emit_noting_caps(
         }
         LogEvent::InstrumentDefined(e) => put(&directory(e, header(b'R', &e.header)?), out),
         LogEvent::TradingAction(e) => {
-            let header = header(b'H', &e.header)?;
-            let (state, reserved, reason) = (e.state, b' ', e.reason);
-            put(&TradingAction { header, symbol: e.symbol, state, reserved, reason }, out)
+            let message = TradingAction {
+                header: header(b'H', &e.header)?,
+                symbol: e.symbol,
+                state: e.state,
+                reserved: b' ',
+                reason: e.reason,
+            };
+            put(&message, out)
         }
         LogEvent::ShortSalesSet(e) => {
             let header = header(b'Y', &e.header)?;
@@ -81,26 +87,50 @@ pub fn emit_noting_caps(
             put(&ShortSaleRestriction { header, symbol: e.symbol, action }, out)
         }
         LogEvent::Accepted(e) => {
-            let order = (sequence, e.side, e.shown, price(e.price));
-            add(header(b'A', &e.header)?, order, listing, out)
+            let order = Resting {
+                order_ref: sequence,
+                side: e.side,
+                shares: e.shown,
+                price: price(e.price),
+            };
+            put_add(header(b'A', &e.header)?, order, listing, out)
         }
         LogEvent::Rested(e) => {
-            let order = (e.order.0, e.side, e.quantity, price(e.price));
-            add(header(b'A', &e.header)?, order, listing, out)
+            let order = Resting {
+                order_ref: e.order.0,
+                side: e.side,
+                shares: e.quantity,
+                price: price(e.price),
+            };
+            put_add(header(b'A', &e.header)?, order, listing, out)
         }
         LogEvent::Restated(e) => {
-            let order = (sequence, e.side, e.quantity, price(e.price));
-            add(header(b'A', &e.header)?, order, listing, out)
+            let order = Resting {
+                order_ref: sequence,
+                side: e.side,
+                shares: e.quantity,
+                price: price(e.price),
+            };
+            put_add(header(b'A', &e.header)?, order, listing, out)
         }
         LogEvent::Replaced(e) if !e.shown.is_zero() && e.original_shown_as.is_none() => {
-            let order = (sequence, e.side, e.shown, price(e.price));
-            add(header(b'A', &e.header)?, order, listing, out)
+            let order = Resting {
+                order_ref: sequence,
+                side: e.side,
+                shares: e.shown,
+                price: price(e.price),
+            };
+            put_add(header(b'A', &e.header)?, order, listing, out)
         }
         LogEvent::Replaced(e) if !e.shown.is_zero() => {
-            let header = header(b'U', &e.header)?;
-            let (original, order_ref) = (e.original_shown_as.0.into(), sequence.into());
-            let (shares, price) = (e.shown.0.into(), price(e.price));
-            put(&OrderReplace { header, original, order_ref, shares, price }, out)
+            let message = OrderReplace {
+                header: header(b'U', &e.header)?,
+                original: e.original_shown_as.0.into(),
+                order_ref: sequence.into(),
+                shares: e.shown.0.into(),
+                price: price(e.price),
+            };
+            put(&message, out)
         }
         // A new order that trades first is added only when the rest of it rests: showing it at once
         // would cross the book.
@@ -114,21 +144,27 @@ pub fn emit_noting_caps(
             put(&crossed(e, header(b'C', &e.header)?, price(e.price)), out)
         }
         LogEvent::CrossTraded(e) => {
-            let (header, shares) = (header(b'Q', &e.header)?, e.shares.into());
-            let (price, match_number, cross) = (price(e.price), sequence.into(), e.cross);
-            put(&CrossTrade { header, shares, symbol, price, match_number, cross }, out)
+            let message = CrossTrade {
+                header: header(b'Q', &e.header)?,
+                shares: e.shares.into(),
+                symbol,
+                price: price(e.price),
+                match_number: sequence.into(),
+                cross: e.cross,
+            };
+            put(&message, out)
         }
         LogEvent::Indication(e) => match e.collar() {
             None => put(&imbalance(e, header(b'I', &e.header)?, price), out),
-            Some(it) => put(&collar((e, it), header(b'J', &e.header)?, price), out),
+            Some(limits) => put(&collar(e, limits, header(b'J', &e.header)?, price), out),
         },
         LogEvent::Executed(e) if e.shown_as.is_none() => {
             let header = header(b'P', &e.header)?;
-            put(&trade(header, symbol, (e.quantity, price(e.price), e.match_number)), out)
+            put(&trade(header, symbol, e.quantity, price(e.price), e.match_number), out)
         }
         LogEvent::Reprinted(e) => {
             let header = header(b'P', &e.header)?;
-            put(&trade(header, symbol, (e.quantity, price(e.price), e.print_number)), out)
+            put(&trade(header, symbol, e.quantity, price(e.price), e.print_number), out)
         }
         LogEvent::TradeBusted(e) => {
             let header = header(b'B', &e.header)?;
@@ -139,35 +175,22 @@ pub fn emit_noting_caps(
             put(&BrokenTrade { header, match_number: e.terms.print_number.0.into() }, out)
         }
         LogEvent::Executed(e) => {
-            let header = header(b'E', &e.header)?;
-            let (order_ref, shares) = (e.shown_as.0.into(), e.quantity.0.into());
-            let match_number = e.match_number.0.into();
-            put(&OrderExecuted { header, order_ref, shares, match_number }, out)
-        }
-        LogEvent::Canceled(e) if e.leaves.is_zero() => {
-            put(&OrderDelete { header: header(b'D', &e.header)?, order_ref: e.order.0.into() }, out)
+            let message = OrderExecuted {
+                header: header(b'E', &e.header)?,
+                order_ref: e.shown_as.0.into(),
+                shares: e.quantity.0.into(),
+                match_number: e.match_number.0.into(),
+            };
+            put(&message, out)
         }
         LogEvent::Canceled(e) => {
-            let header = header(b'X', &e.header)?;
-            let (order_ref, shares) = (e.order.0.into(), e.decrement.0.into());
-            put(&OrderCancel { header, order_ref, shares }, out)
-        }
-        LogEvent::SelfMatchCanceled(e) if e.leaves.is_zero() => {
-            put(&OrderDelete { header: header(b'D', &e.header)?, order_ref: e.order.0.into() }, out)
+            put_reduction(header(b'X', &e.header)?, e.order.0, e.decrement, e.leaves, out)
         }
         LogEvent::SelfMatchCanceled(e) => {
-            let header = header(b'X', &e.header)?;
-            let (order_ref, shares) = (e.order.0.into(), e.decrement.0.into());
-            put(&OrderCancel { header, order_ref, shares }, out)
-        }
-        LogEvent::Reduced(e) if e.leaves.is_zero() => {
-            let header = header(b'D', &e.header)?;
-            put(&OrderDelete { header, order_ref: e.shown_as.0.into() }, out)
+            put_reduction(header(b'X', &e.header)?, e.order.0, e.decrement, e.leaves, out)
         }
         LogEvent::Reduced(e) => {
-            let header = header(b'X', &e.header)?;
-            let (order_ref, shares) = (e.shown_as.0.into(), e.quantity.0.into());
-            put(&OrderCancel { header, order_ref, shares }, out)
+            put_reduction(header(b'X', &e.header)?, e.shown_as.0, e.quantity, e.leaves, out)
         }
         crate::events! {
             TermStarted DayEnded TimePassed Refused VenueLimitsSet StateConfirmed VersionActivated
@@ -186,28 +209,55 @@ fn put<T: IntoBytes + Immutable>(message: &T, out: &mut [u8; OUT_MAX]) -> usize 
     bytes.len()
 }
 
-/// Writes an Add Order for a resting order, with attribution if `listing` names a firm. `of` is the
-/// order's side.
-fn add(
-    header: Header,
-    (order_ref, of, shares, price): (u64, u8, Quantity, U32),
-    listing: &Listing,
-    out: &mut [u8; OUT_MAX],
-) -> usize {
-    let &Listing { symbol, firm, .. } = listing;
-    let (order_ref, shares) = (order_ref.into(), shares.0.into());
-    let mut order = AddOrder { header, order_ref, side: side(of), shares, symbol, price };
-    if firm == FirmCode::BLANK {
+/// An order that begins to be shown in the book.
+#[derive(Clone, Copy)]
+struct Resting {
+    order_ref: u64,
+    side: u8,
+    shares: Quantity,
+    price: U32,
+}
+
+/// Writes an Add Order, with attribution if `listing` names a firm.
+fn put_add(header: Header, resting: Resting, listing: &Listing, out: &mut [u8; OUT_MAX]) -> usize {
+    let mut order = AddOrder {
+        header,
+        order_ref: resting.order_ref.into(),
+        side: side(resting.side),
+        shares: resting.shares.0.into(),
+        symbol: listing.symbol,
+        price: resting.price,
+    };
+    if listing.firm == FirmCode::BLANK {
         return put(&order, out);
     }
     order.header.kind = b'F';
-    put(&AttributedOrder { order, firm }, out)
+    put(&AttributedOrder { order, firm: listing.firm }, out)
+}
+
+/// Writes an Order Cancel for `decrement` shares, or an Order Delete if the order `leaves` none.
+#[inline]
+fn put_reduction(
+    mut header: Header,
+    order_ref: u64,
+    decrement: Quantity,
+    leaves: Quantity,
+    out: &mut [u8; OUT_MAX],
+) -> usize {
+    let order_ref = order_ref.into();
+    if leaves.is_zero() {
+        header.kind = b'D';
+        return put(&OrderDelete { header, order_ref }, out);
+    }
+    put(&OrderCancel { header, order_ref, shares: decrement.0.into() }, out)
 }
 
 fn trade(
     header: Header,
     symbol: Symbol,
-    (quantity, price, match_number): (Quantity, U32, MatchNumber),
+    quantity: Quantity,
+    price: U32,
+    match_number: MatchNumber,
 ) -> Trade {
     Trade {
         header,
@@ -249,18 +299,32 @@ fn imbalance(event: &event::Indication, header: Header, price: impl Fn(Price) ->
     }
 }
 
-/// The prices are the reference, the upper and the lower collar; the number of extensions follows.
-#[derive(zerocopy::IntoBytes, zerocopy::Immutable)]
+/// LULD Auction Collar: the prices between which a paused instrument may reopen.
+#[derive(IntoBytes, Immutable)]
 #[repr(C)]
-struct Collar(Header, Symbol, [U32; 3], U32);
+struct Collar {
+    header: Header,
+    symbol: Symbol,
+    reference: U32,
+    highest: U32,
+    lowest: U32,
+    extensions: U32,
+}
 
 fn collar(
-    (event, collar): (&event::Indication, AuctionCollar),
+    event: &event::Indication,
+    limits: AuctionCollar,
     header: Header,
     price: impl Fn(Price) -> U32,
 ) -> Collar {
-    let prices = [event.reference, collar.highest, collar.lowest].map(price);
-    Collar(header, event.symbol, prices, collar.extensions.into())
+    Collar {
+        header,
+        symbol: event.symbol,
+        reference: price(event.reference),
+        highest: price(limits.highest),
+        lowest: price(limits.lowest),
+        extensions: limits.extensions.into(),
+    }
 }
 
 fn directory(event: &event::InstrumentDefined, header: Header) -> StockDirectory {

@@ -75,9 +75,10 @@ impl Listing {
     /// The price in the decimals of the feed, rounded down.
     fn scaled(&self, price: Price) -> u64 {
         let power = |exponent: u8| 10_u64.saturating_pow(exponent.into());
-        let (has, shows) = (self.price_decimals, self.feed_decimals);
-        let price = price.0.saturating_mul(power(shows.saturating_sub(has)));
-        price / power(has.saturating_sub(shows))
+        // At least one of the two is zero.
+        let added_decimals = self.feed_decimals.saturating_sub(self.price_decimals);
+        let dropped_decimals = self.price_decimals.saturating_sub(self.feed_decimals);
+        price.0.saturating_mul(power(added_decimals)) / power(dropped_decimals)
     }
 
     /// Whether the feed can express this price exactly.

@@ -39,6 +39,7 @@ pub fn first_reference(elements: &[u8]) -> Option<OrderRef> {
     each_element(elements).find_map(|it| number(it.strip_prefix(&[FIRST_REFERENCE])?).map(OrderRef))
 }
 
+/// The value of an option; `None` if it is zero or does not have eight bytes.
 fn number(value: &[u8]) -> Option<u64> {
     Some(u64::from_be_bytes(value.try_into().ok()?)).filter(|number| *number != 0)
 }
@@ -56,7 +57,7 @@ pub fn emit_enter_with(
     out: &mut [u8; CONDITIONAL_BYTES_MAX],
 ) -> usize {
     let size = enter.emit(options, out.first_chunk_mut().expect("it is longer"));
-    append::<Enter>((conditions, true), None, out, size)
+    append::<Enter>(conditions, true, None, out, size)
 }
 
 /// Writes a Replace Order with conditions, and returns the size. If it is invalid its original
@@ -70,16 +71,21 @@ pub fn emit_replace_with(
 ) -> usize {
     let size = replace.emit(options, out.first_chunk_mut().expect("it is longer"));
     let size = extend::<Replace>(out, size, [KEEP_ORIGINAL, KEEP_PLACE].as_flattened());
-    append::<Replace>((conditions, true), None, out, size)
+    append::<Replace>(conditions, true, None, out, size)
 }
 
-/// Answers have no client order id and no secondary reference, which leaves room for these.
+/// Appends the options for `conditions` and for the `first` reference to a message of `size` bytes
+/// whose fixed fields are an `M`, and returns the new size. The stop price is included only while
+/// the order `waits` for it.
+///
+/// An answer has room for them, because it has no client order id and no secondary reference.
 #[inline]
 pub(super) fn append<M>(
-    (conditions, waits): (Conditions, bool),
+    conditions: Conditions,
+    waits: bool,
     first: Option<OrderRef>,
     out: &mut [u8],
-    size: usize,
+    mut size: usize,
 ) -> usize {
     if conditions == Conditions::NONE && first.is_none() {
         return size;
@@ -90,8 +96,12 @@ pub(super) fn append<M>(
         (LAST_DATE, conditions.date().unwrap_or(0).into()),
         (FIRST_REFERENCE, first.unwrap_or_default().0),
     ];
-    options.into_iter().filter(|(_, value)| *value != 0).fold(size, |size, (tag, value)| {
-        let size = extend::<M>(out, size, &[9, tag]);
-        extend::<M>(out, size, &value.to_be_bytes())
-    })
+    for (tag, value) in options {
+        if value != 0 {
+            // The element's length counts the tag and the eight bytes of the value.
+            size = extend::<M>(out, size, &[9, tag]);
+            size = extend::<M>(out, size, &value.to_be_bytes());
+        }
+    }
+    size
 }

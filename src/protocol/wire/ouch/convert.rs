@@ -134,7 +134,8 @@ impl Replace {
             replace.header.form_error = RejectReason::Other.code();
         }
         // A sender who got the value wrong most likely wanted to keep the order.
-        (replace.keeping_original(keeps.unwrap_or(true)).keeping_place(keeps_place(elements)), id)
+        let replace = replace.keeping_original(keeps.unwrap_or(true));
+        (replace.keeping_place(keeps_place(elements)), id)
     }
 
     /// Converts the replace, with these options, to a command.
@@ -346,7 +347,7 @@ fn accepted(event: &event::Accepted, stamp: &Stamp, out: &mut [u8; OUT_MAX]) -> 
         ..stamp.options(event.user_ref_idx)
     };
     let size = message.emit(&options, out);
-    append::<Accepted>((event.conditions(), event.waits()), None, out, size)
+    append::<Accepted>(event.conditions(), event.waits(), None, out, size)
 }
 
 /// Echoes the options of the Replace.
@@ -389,7 +390,7 @@ fn replaced(event: &event::Replaced, stamp: &Stamp, out: &mut [u8; OUT_MAX]) -> 
         ..stamp.options(event.user_ref_idx)
     };
     let size = message.emit(&options, out);
-    append::<Replaced>((event.conditions(), event.waits()), event.continues(), out, size)
+    append::<Replaced>(event.conditions(), event.waits(), event.continues(), out, size)
 }
 
 fn executed(event: &event::Executed, stamp: &Stamp, out: &mut [u8; OUT_MAX]) -> usize {

@@ -213,7 +213,7 @@ impl Exchange {
                 self.wires[0].push(
                     FEED,
                     self.now,
-                    self.feed.message(&event, header, (sequence, frame.time)),
+                    self.feed.message(&event, header, sequence, frame.time),
                 );
             }
             if header.port_sequence > 0 && header.port == self.sessions[PROGRAM].0 {
