@@ -49,7 +49,8 @@ impl CapAlarm {
             "the feed has sent wrong prices, because they are above its highest price: lower \
              feed.price_decimals"
         );
-        (self.warned, self.quiet_until) = (count, now.after(WARNING_INTERVAL));
+        self.warned = count;
+        self.quiet_until = now.after(WARNING_INTERVAL);
         true
     }
 }

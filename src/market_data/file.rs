@@ -200,7 +200,8 @@ fn frame(out: &mut impl Write, group: SocketAddrV4, time: Nanos, payload: &[u8])
         let [a, b, c, d] = address.octets();
         [u16::from_be_bytes([a, b]), u16::from_be_bytes([c, d])]
     };
-    let ([from, from_low], [to, to_low]) = (words(SOURCE), words(*group.ip()));
+    let [from, from_low] = words(SOURCE);
+    let [to, to_low] = words(*group.ip());
     // Don't fragment, TTL 1, UDP.
     let mut ip = [0x4500, IPV4_BYTES + udp, 0, 0x4000, 0x0111, 0, from, from_low, to, to_low];
     ip[5] = !ip.iter().fold(0_u16, |sum, &word| {

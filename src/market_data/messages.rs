@@ -96,7 +96,8 @@ impl Messages {
             // before.
             self.day = None;
         } else if let Some(day) = &mut self.day {
-            (day.next, day.has_ended) = (next, false);
+            day.next = next;
+            day.has_ended = false;
         }
     }
 

@@ -68,7 +68,8 @@ impl Buffer {
     }
 
     pub(crate) fn clear(&mut self) {
-        (self.start, self.end) = (0, 0);
+        self.start = 0;
+        self.end = 0;
     }
 
     fn compact(&mut self) {

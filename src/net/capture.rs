@@ -160,7 +160,9 @@ impl Capture {
         if let Some(directory) = path.parent() {
             fs::create_dir_all(directory)?;
         }
-        let (file, path, bytes_max) = (begin(path, snap_bytes)?, path.to_owned(), bytes_max / 2);
+        let file = begin(path, snap_bytes)?;
+        let path = path.to_owned();
+        let bytes_max = bytes_max / 2;
         self.end();
         self.output = Some(Output { path, file, bytes: FILE_HEADER_BYTES, bytes_max, snap_bytes });
         let peer = peer.map_or(0, |it| u64::from(it.ip().to_bits()) << 16 | u64::from(it.port()));

@@ -47,7 +47,7 @@ impl EventQueue {
     /// Adds an event. A `Readable` or `Writable` that is already in the queue is not added again.
     #[inline]
     pub(super) fn push(&mut self, event: NetEvent) {
-        let told = match event {
+        let is_queued = match event {
             NetEvent::Readable(id) => &mut self.waiting_of(id).readable,
             NetEvent::Writable(id) => &mut self.waiting_of(id).writable,
             NetEvent::Opened { .. } | NetEvent::Ended(_) | NetEvent::Closed(_) => &mut false,

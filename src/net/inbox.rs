@@ -60,7 +60,8 @@ impl Inbox {
             self.first = 0;
         }
         let place = &mut self.places[(self.first + self.waiting) % self.places.len()];
-        (place.from, place.to) = (from, to);
+        place.from = from;
+        place.to = to;
         place.length = payload.len();
         place.bytes[..payload.len()].copy_from_slice(payload);
         self.waiting += 1;

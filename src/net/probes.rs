@@ -47,10 +47,16 @@ impl Probes {
     /// The frame to send now, if one is due.
     pub fn take_due(&self, source: MacAddress) -> Option<[u8; Self::FRAME_BYTES]> {
         let own = Some(self.due.swap(0, Relaxed)).filter(|own| *own != 0)?;
-        let (destination, ether_type) = (MacAddress::BROADCAST, Self::ETHER_TYPE);
         let mut frame = [0; Self::FRAME_BYTES];
         let (head, payload) = frame.split_at_mut(EthernetHeader::LEN);
-        head.copy_from_slice(&EthernetHeader { destination, source, ether_type }.emit());
+        head.copy_from_slice(
+            &EthernetHeader {
+                destination: MacAddress::BROADCAST,
+                source,
+                ether_type: Self::ETHER_TYPE,
+            }
+            .emit(),
+        );
         let words = [self.tag.load(Relaxed), own].map(u64::to_be_bytes);
         payload[..size_of_val(&words)].copy_from_slice(words.as_flattened());
         Some(frame)

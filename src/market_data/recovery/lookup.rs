@@ -49,7 +49,8 @@ pub(super) enum Unanswered {
 impl Lookup {
     /// Creates a lookup in the log of `events`, with prices of `price_decimals` decimals.
     pub(super) fn new(mut events: Reader, price_decimals: u8) -> Result<Self, StoreError> {
-        let (past, mut messages) = (events.clone(), Messages::new(price_decimals));
+        let past = events.clone();
+        let mut messages = Messages::new(price_decimals);
         let day = messages.skip_ahead(&mut events)?;
         Ok(Self { newest: events, past, messages, index: VecDeque::new(), day, answered: None })
     }
@@ -71,7 +72,8 @@ impl Lookup {
             let Ok(event) = LogEvent::parse(record.lines) else { return };
             if let LogEvent::DayStarted(_) = event {
                 index.clear();
-                (*day, *answered) = (record.header.start, None);
+                *day = record.header.start;
+                *answered = None;
             }
             messages.learn(&event, header);
         };
@@ -94,7 +96,8 @@ impl Lookup {
                 // This reader was slower than the removal of old segments, which never removes the
                 // current day.
                 Err(StoreError::Retired { .. }) => {
-                    (*day, *answered) = (messages.skip_ahead(newest)?, None);
+                    *day = messages.skip_ahead(newest)?;
+                    *answered = None;
                     index.clear();
                     continue;
                 }
@@ -105,7 +108,8 @@ impl Lookup {
                 let Ok(event) = LogEvent::parse(record.lines) else { continue };
                 if let LogEvent::DayStarted(_) = event {
                     index.clear();
-                    (*day, *answered) = (frame.header.start, None);
+                    *day = frame.header.start;
+                    *answered = None;
                 }
                 messages.learn(&event, header);
                 let due = index.back().map_or(1, |&(last, _)| last + INDEX_INTERVAL);

@@ -146,7 +146,8 @@ impl Requests {
     }
 
     fn take(&mut self, datagram: &[u8], asked: Asked) -> Result<(), StoreError> {
-        let (now, source) = (self.now(), asked.from);
+        let now = self.now();
+        let source = asked.from;
         if !self.config.allow.iter().any(|network| network.contains(*source.ip())) {
             self.counters.denied += 1;
             return Ok(());

@@ -203,7 +203,8 @@ impl Snapshots {
 
     /// Reads some of the log, so that a subscriber need not wait for that. Returns when to go on.
     fn follow_unasked(&mut self) -> Result<Instant, ViewError> {
-        let (began, used) = (Instant::now(), thread_cpu_time());
+        let began = Instant::now();
+        let used = thread_cpu_time();
         let mut is_behind = true;
         while is_behind && began.elapsed() < STEP {
             is_behind = self.follower.follow(STEP_FRAMES)? == STEP_FRAMES;
@@ -237,7 +238,8 @@ impl Snapshots {
             self.counters.full += 1;
             return;
         }
-        let (asks, ends) = (asks.clone(), ends.clone());
+        let asks = asks.clone();
+        let ends = ends.clone();
         let serving = thread::Builder::new().name("snapshot".to_owned()).spawn(move || {
             let ended = serve(stream, &asks).unwrap_or(Ended::Slow);
             // The server may have stopped.

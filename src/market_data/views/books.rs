@@ -126,8 +126,9 @@ impl Books {
 
     /// Removes all orders and instruments.
     pub(super) fn clear(&mut self) {
-        (self.orders, self.levels, self.nodes) =
-            (Slab::growing(), Slab::growing(), Nodes::growing());
+        self.orders = Slab::growing();
+        self.levels = Slab::growing();
+        self.nodes = Nodes::growing();
         self.by_reference.clear();
         self.sides.clear();
     }
@@ -303,7 +304,8 @@ impl Books {
         let level = self.levels.insert(level).expect("fewer than 2^32 levels");
         ladder.tree.insert(&mut self.nodes, &way, rank, level);
         if ladder.best == 0 || rank < ladder.best_rank {
-            (ladder.best, ladder.best_rank) = (level, rank);
+            ladder.best = level;
+            ladder.best_rank = rank;
         }
         level
     }

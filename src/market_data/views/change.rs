@@ -60,7 +60,8 @@ pub(super) fn change(event: &LogEvent<'_>, sequence: u64) -> Option<Change> {
             Some(Change::Add(add(own, e.side, e.price, e.quantity)))
         }
         LogEvent::Replaced(e) if e.header.feed_sequence != 0 => {
-            let (original, by) = (e.original_shown_as, add(own, e.side, e.price, e.shown));
+            let original = e.original_shown_as;
+            let by = add(own, e.side, e.price, e.shown);
             Some(match (original.is_none(), e.shown.is_zero()) {
                 (true, false) => Change::Add(by),
                 (false, false) => Change::Replace { original, by },

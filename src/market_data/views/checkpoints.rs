@@ -51,7 +51,8 @@ impl Checkpoints {
     }
 
     pub(super) fn discard(&mut self, why: &str) {
-        (self.writing, self.last) = (None, None);
+        self.writing = None;
+        self.last = None;
         self.file.discard(why);
     }
 }
@@ -142,7 +143,8 @@ impl Follower {
         let Self { events, view, trades, checkpoints: Some(checkpoints), .. } = self else {
             return Ok(());
         };
-        let (mut checkpoints, began) = (lock(checkpoints), Instant::now());
+        let mut checkpoints = lock(checkpoints);
+        let began = Instant::now();
         let Some(cursor) = events.clone().despite_retention(|events| Cursor::of(events))? else {
             checkpoints.discard("its events are retired");
             return Ok(());

@@ -191,7 +191,8 @@ impl Follower {
     }
 
     pub(super) fn begin_again(&mut self) -> Result<(), ViewError> {
-        let (view, checkpoints) = (self.view.blank(), self.checkpoints.take());
+        let view = self.view.blank();
+        let checkpoints = self.checkpoints.take();
         if let Some(checkpoints) = &checkpoints {
             lock(checkpoints).discard("events were retired unread");
         }

@@ -258,7 +258,8 @@ impl MarketView {
                 row.feed_sequence = header.feed_sequence;
             }
         }
-        (self.sequence, self.time) = (sequence, time);
+        self.sequence = sequence;
+        self.time = time;
         Ok(())
     }
 
@@ -283,7 +284,8 @@ impl MarketView {
     /// Passes an event that changes nothing which this view maintains.
     #[inline]
     pub(super) const fn pass(&mut self, sequence: u64, time: Nanos) {
-        (self.sequence, self.time) = (sequence, time);
+        self.sequence = sequence;
+        self.time = time;
     }
 
     /// The trading day. `None` while the view is empty because it has seen no beginning of a day.
@@ -387,7 +389,8 @@ impl MarketView {
     /// with `feed_decimals` decimals.
     #[must_use]
     pub fn listing(&self, instrument: &Instrument, feed_decimals: u8) -> Listing {
-        let (symbol, price_decimals) = (instrument.symbol(), instrument.price_decimals());
+        let symbol = instrument.symbol();
+        let price_decimals = instrument.price_decimals();
         Listing::new(self.rules, symbol, price_decimals, feed_decimals)
     }
 
@@ -462,7 +465,8 @@ impl MarketView {
     /// does not publish changes, so its earlier message stays the current one.
     fn define(&mut self, id: InstrumentId, defined: Told<InstrumentDefined>) -> Option<()> {
         let place = usize::from(id.0).checked_sub(1)?;
-        let (symbol, is_next) = (defined.event.symbol, place == self.instruments.len());
+        let symbol = defined.event.symbol;
+        let is_next = place == self.instruments.len();
         match self.instruments.get_mut(place) {
             Some(known) => {
                 self.by_symbol.remove(&known.defined.event.symbol);
@@ -471,7 +475,8 @@ impl MarketView {
                 known.defined = defined;
                 if defined.event.header.feed_sequence == 0 {
                     known.defined.event.header.feed_sequence = before.header.feed_sequence;
-                    (known.defined.sequence, known.defined.time) = (sequence, time);
+                    known.defined.sequence = sequence;
+                    known.defined.time = time;
                 }
             }
             None if is_next => {

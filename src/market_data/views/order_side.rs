@@ -49,7 +49,8 @@ impl Follower {
     /// day and the instruments, but neither orders nor exact sequence numbers of the feed.
     #[must_use]
     pub fn of_orders(events: Reader) -> Self {
-        let (past, view) = (events.clone(), MarketView::without_orders());
+        let past = events.clone();
+        let view = MarketView::without_orders();
         Self { events, past, view, trades: None, checkpoints: None }
     }
 
@@ -71,7 +72,9 @@ impl Follower {
         end: Position,
         side: &mut impl OrderSide,
     ) -> Result<(), ViewError> {
-        let (mut applied, mut is_enough, mut has_day_ended) = (0, false, false);
+        let mut applied = 0;
+        let mut is_enough = false;
+        let mut has_day_ended = false;
         while self.events.position() < end && !is_enough && !has_day_ended {
             let frame = match self.events.next_frame() {
                 Ok(Some(frame)) => frame,
@@ -79,7 +82,8 @@ impl Follower {
                 Err(StoreError::Retired { .. }) => return self.begin_again(),
                 Err(error) => return Err(error.into()),
             };
-            let (sequence, time) = (frame.header.first_sequence, frame.header.time);
+            let sequence = frame.header.first_sequence;
+            let time = frame.header.time;
             for record in frame.records() {
                 let record = record.map_err(|why| ViewError::Record { sequence, why })?;
                 read_ahead(&record);

@@ -271,7 +271,8 @@ impl Driver {
     /// Messages of the errors after which the driver continued, such as a lack of memory for the
     /// stream of a peer. Each is returned once.
     pub fn new_errors(&mut self) -> &[String] {
-        let (errors, known) = (self.count(ERRORS), self.errors_reported.len());
+        let errors = self.count(ERRORS);
+        let known = self.errors_reported.len();
         if errors != self.errors_seen {
             self.errors_seen = errors;
             let reported = &mut self.errors_reported;
@@ -310,7 +311,8 @@ impl Driver {
         stream: i32,
     ) -> Result<AeronSubscription, AeronError> {
         let uri = CString::new(channel).expect("made of numbers");
-        let (here, gone) = (Handlers::NONE, Handlers::NONE);
+        let here = Handlers::NONE;
+        let gone = Handlers::NONE;
         let adding = self.client.async_add_subscription(&uri, stream, here, gone);
         let adding = adding.map_err(|source| add_failed(channel, &source))?;
         self.until(channel, || adding.poll())
@@ -333,7 +335,8 @@ impl Driver {
                 said: format!("it has no counter of type {kind}"),
             })
         };
-        let (position, limit) = (counter(SENDER_POSITION)?, counter(SENDER_LIMIT)?);
+        let position = counter(SENDER_POSITION)?;
+        let limit = counter(SENDER_LIMIT)?;
         Ok(Sending { counters, position, limit })
     }
 

@@ -34,7 +34,8 @@ impl MemoryDevice {
     /// Creates both ends of a wire that holds `capacity` frames in each direction.
     #[must_use]
     pub fn pair(capacity: usize) -> (Self, Self) {
-        let (one, other) = (Wire::default(), Wire::default());
+        let one = Wire::default();
+        let other = Wire::default();
         let end = |last, inbound, outbound| Self {
             mac: MacAddress([2, 0, 0, 0, 0, last]),
             capacity,

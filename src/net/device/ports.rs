@@ -71,7 +71,8 @@ fn arguments(ports: &[&PortSettings], version: &str) -> Vec<String> {
     };
     // Mode 1 is active-backup.
     let bond = |port: &&PortSettings| {
-        let (first, second) = (device_name(&port.device), device_name(port.standby.as_ref()?));
+        let first = device_name(&port.device);
+        let second = device_name(port.standby.as_ref()?);
         let name = bond_name(port);
         Some(format!("--vdev={name},mode=1,{member}={first},{member}={second},primary={first}"))
     };

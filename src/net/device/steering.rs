@@ -88,7 +88,8 @@ impl Spread {
 
 /// The 32 bits of the key that start at `bit`.
 fn window(key: &[u8; 52], bit: usize) -> u32 {
-    let (byte, shift) = (bit / 8, bit % 8);
+    let byte = bit / 8;
+    let shift = bit % 8;
     let bytes = key[byte..byte + 5].iter().fold(0_u64, |all, &next| all << 8 | u64::from(next));
     u32::try_from(bytes >> (8 - shift) & 0xFFFF_FFFF).expect("32 bits")
 }

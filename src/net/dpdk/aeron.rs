@@ -263,7 +263,8 @@ fn address_of(from: SocketAddrV4) -> Address {
 /// Sets Aeron's error of this thread, and returns its code of failure.
 fn fail(why: &str) -> c_int {
     let why = CString::new(why).expect("made of addresses");
-    let (function, file) = (c"bindings".as_ptr(), c"rialto".as_ptr());
+    let function = c"bindings".as_ptr();
+    let file = c"rialto".as_ptr();
     // SAFETY: all texts are zero-terminated and are copied, and the format takes exactly one text.
     unsafe { c::aeron_err_set(EINVAL, function, file, 0, c"%s".as_ptr(), why.as_ptr()) };
     -1
@@ -289,8 +290,11 @@ unsafe extern "C" fn init(
     let pointer = unsafe { installed(context) };
     // SAFETY: the transport is valid, and nobody else uses it before this function returns.
     let fields = unsafe { &mut *transport };
-    (fields.fd, fields.recv_fd, fields.timestamp_flags) = (-1, -1, 0);
-    (fields.bindings_clientd, fields.connected_address) = (pointer, connect);
+    fields.fd = -1;
+    fields.recv_fd = -1;
+    fields.timestamp_flags = 0;
+    fields.bindings_clientd = pointer;
+    fields.connected_address = connect;
     // SAFETY: `bind` is valid.
     let Some(wanted) = (unsafe { read_address(bind) }) else { return fail("only IPv4 works") };
     // SAFETY: `install` has set this pointer.
@@ -388,7 +392,8 @@ unsafe extern "C" fn poller_init(poller: *mut Poller, context: *mut Context, _: 
     // SAFETY: the poller is valid, and nobody else uses it before this function returns.
     let fields = unsafe { &mut *poller };
     // Aeron reads this list only to resolve host names again, which our channels do not have.
-    (fields.transports.array, fields.transports.length) = (ptr::null_mut(), 0);
+    fields.transports.array = ptr::null_mut();
+    fields.transports.length = 0;
     fields.bindings_clientd = pointer;
     let queue = (poller.addr(), VecDeque::with_capacity(PACKETS_MAX));
     // SAFETY: `install` has set this pointer.
@@ -436,7 +441,8 @@ unsafe extern "C" fn poll(
         // SAFETY: the transport is valid, because `close` would have removed its socket.
         let Transport { data_paths, dispatch_clientd, destination_clientd, .. } =
             unsafe { transport.read() };
-        let (bytes, mut from) = (packet.bytes.as_mut_ptr(), address_of(packet.from));
+        let bytes = packet.bytes.as_mut_ptr();
+        let mut from = address_of(packet.from);
         // SAFETY: these are the arguments that Aeron's own bindings pass. The packet and the
         // address are valid during the call, and the timestamp is optional.
         unsafe {

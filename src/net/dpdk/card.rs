@@ -81,7 +81,8 @@ impl Card {
     /// The speed of its link in Mbit/s, which is 0 if the driver does not know it; `None` if the
     /// link is down.
     pub(super) fn link(&self, _runs: &Eal) -> Option<u32> {
-        let (asks_kernel, mut mbps) = (drivers::ignores_carrier(&self.driver), 0);
+        let asks_kernel = drivers::ignores_carrier(&self.driver);
+        let mut mbps = 0;
         // SAFETY: EAL is running, since `_runs` exists; `mbps` is valid during the call.
         let result = unsafe { c::rialto_port_link(self.number, asks_kernel.into(), &raw mut mbps) };
         (result != 0).then_some(mbps)
@@ -91,7 +92,8 @@ impl Card {
     pub(super) fn set_flow_control(&self, _runs: &Eal, is_on: bool) {
         // SAFETY: EAL is running, since `_runs` exists.
         let result = unsafe { c::rialto_port_flow_control(self.number, is_on.into()) };
-        let (device, reason) = (&self.name, reason(result));
+        let device = &self.name;
+        let reason = reason(result);
         match result {
             0.. => debug!(target: "dpdk", device, is_on, "flow control is set"),
             NOT_SUPPORTED if !is_on => {}

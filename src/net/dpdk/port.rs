@@ -112,7 +112,8 @@ impl Port {
         setup: Setup<'_>,
     ) -> Result<Vec<Self>, DpdkError> {
         let Setup { port, members, mtu, vlans, flow_control, flow_key } = setup;
-        let (number, queues) = (port.number, config.queues.max(1));
+        let number = port.number;
+        let queues = config.queues.max(1);
         let check = |action, result| check(number, action, result);
         if queues > port.queues_max {
             let most = port.queues_max.into();
@@ -137,7 +138,8 @@ impl Port {
             vlans: vlans.as_ptr(),
             vlan_count: u32::try_from(vlans.len()).unwrap_or(0),
         };
-        let (mut offloads, mut places) = (0, 0);
+        let mut offloads = 0;
+        let mut places = 0;
         // SAFETY: EAL is running and the pool is alive; the Arc below keeps both until the port is
         // closed. The key is static and has the length that the shim expects; `setup`, its VLANs,
         // `offloads` and `places` are valid during the call.

@@ -99,7 +99,9 @@ impl KernelConnection {
     /// Writes, and reports the connection's end. If the user `keeps_unread`, a broken one stays
     /// until the user closes it. Returns `false` when it is finished and can be released.
     pub(super) fn serve(&mut self, slot: u32, events: &mut EventQueue, keeps_unread: bool) -> bool {
-        let (id, written, has_ended) = (self.id(slot), self.write(), self.input != Input::Open);
+        let id = self.id(slot);
+        let written = self.write();
+        let has_ended = self.input != Input::Open;
         if self.phase == Phase::Open {
             // After the peer's end, reads report no error. But if both directions are shut down
             // before this side has closed, the peer has reset the connection.
@@ -164,7 +166,9 @@ impl KernelConnection {
         self.received.clear();
         self.unsent.clear();
         self.readiness = Readiness::default();
-        (self.unreported, self.input, self.is_broken) = (0, Input::Open, false);
+        self.unreported = 0;
+        self.input = Input::Open;
+        self.is_broken = false;
     }
 
     #[inline]
@@ -203,7 +207,8 @@ impl KernelConnection {
         events: &mut EventQueue,
         reorder: Option<&mut Reorder>,
     ) {
-        let (mut total, mut stamp) = (0, None);
+        let mut total = 0;
+        let mut stamp = None;
         for _ in 0..READS_MAX {
             let Some(stream) = self.stream.as_ref().filter(|_| self.can_read()) else { break };
             let spare = self.received.spare();
@@ -216,7 +221,8 @@ impl KernelConnection {
                         read.length == room || self.readiness.hangup > Hangup::No;
                     if self.phase == Phase::Open {
                         self.received.filled(read.length);
-                        (total, stamp) = (total + read.length, read.stamp);
+                        total += read.length;
+                        stamp = read.stamp;
                     }
                 }
                 Err(error) => match error.kind() {

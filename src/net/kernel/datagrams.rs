@@ -87,7 +87,8 @@ impl Datagrams {
         timestamps::enable(&socket)?;
         socket.bind(&address.into())?;
         choose_among(&socket, shards)?;
-        (self.may_receive, self.dropped) = (true, 0);
+        self.may_receive = true;
+        self.dropped = 0;
         Ok(self.receiving.insert(socket.into()))
     }
 
@@ -177,7 +178,8 @@ impl Datagrams {
         counters: &mut KernelCounters,
     ) -> usize {
         let Some(socket) = self.receiving.as_ref().filter(|_| self.may_receive) else { return 0 };
-        let (mut reads, mut kept) = (0, 0);
+        let mut reads = 0;
+        let mut kept = 0;
         while reads < READS_MAX
             && !self.inbox.is_full()
             && !reorder.as_deref().is_some_and(Reorder::is_full)

@@ -463,7 +463,8 @@ impl Transport for KernelTransport {
     }
 
     fn shut(&mut self) {
-        (self.listener, self.listens_at) = (None, None);
+        self.listener = None;
+        self.listens_at = None;
         self.datagrams.count_drops(&mut self.counters);
         self.datagrams.stop_receiving();
         for slot in 0..self.connections.len() {

@@ -187,7 +187,9 @@ impl Neighbours {
                 known.previous = before;
                 self.has_changed |= known.is_used;
             }
-            (known.heard, known.asked, known.is_doubted) = (Some(now), None, false);
+            known.heard = Some(now);
+            known.asked = None;
+            known.is_doubted = false;
         }
         asks.then_some(ArpPacket {
             operation: ArpOperation::Reply,

@@ -150,7 +150,8 @@ impl<'a> Acknowledgment<'a> {
     /// arrived after a gap (RFC 2018).
     pub(crate) fn selective(&self) -> (Option<Block>, Option<Block>) {
         let (edges, _) = option(self.options, OPTION_SACK).unwrap_or_default().as_chunks();
-        let (mut twice, mut held) = (None, None);
+        let mut twice = None;
+        let mut held = None;
         for block in edges.as_chunks().0 {
             let [start, end] = block.map(u32::from_be_bytes);
             if is_before(start, self.number) {
@@ -248,8 +249,13 @@ pub(crate) fn bare_ack(
     acknowledged: u32,
     window: u16,
 ) -> [u8; KEEP_ALIVE_LEN] {
-    let (source, destination) = (*from.ip(), *to.ip());
-    let ip = Ipv4Header { source, destination, protocol: PROTOCOL_TCP, ttl: 64, payload_len: 20 };
+    let ip = Ipv4Header {
+        source: *from.ip(),
+        destination: *to.ip(),
+        protocol: PROTOCOL_TCP,
+        ttl: 64,
+        payload_len: 20,
+    };
     let mut bytes = [0; KEEP_ALIVE_LEN];
     let (header, tcp) = bytes.split_at_mut(Ipv4Header::LEN);
     header.copy_from_slice(&ip.emit());

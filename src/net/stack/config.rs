@@ -158,7 +158,8 @@ pub(super) fn check(config: &StackConfig, mtu: usize) -> Result<Ipv4Network, Sta
     if config.frames_per_second_per_source_max == 0 {
         return Err(StackError::Frames);
     }
-    let (rx, tx) = (config.rx_buffer_bytes, config.tx_buffer_bytes);
+    let rx = config.rx_buffer_bytes;
+    let tx = config.tx_buffer_bytes;
     if !(BUFFER_MIN..=RX_BUFFER_MAX).contains(&rx) || tx < BUFFER_MIN {
         return Err(StackError::Buffers(rx, tx));
     }

@@ -58,7 +58,8 @@ impl<D: Device> Stack<D> {
 
     /// Sends a multicast datagram; `false` if the device has no room.
     pub(super) fn emit_feed(&mut self, to: SocketAddrV4, payload: &[u8]) -> bool {
-        let (source_port, ttl) = (self.config.datagram_port, self.config.multicast_ttl);
+        let source_port = self.config.datagram_port;
+        let ttl = self.config.multicast_ttl;
         let sent = self.send_as_feed(|device, source| {
             let from = SocketAddrV4::new(source, source_port);
             transmit_datagram(device, MacAddress::multicast(*to.ip()), from, to, ttl, payload)

@@ -134,8 +134,12 @@ pub(super) enum Retransmit {
 impl Recovery {
     /// Starts again for a peer whose SYN had `options`.
     pub(super) fn reset(&mut self, options: SynOptions) {
-        (self.ahead, self.probe_at, self.options) = (Duration::ZERO, Nanos::MAX, options);
-        (self.syn_acks, self.is_armed, *self.detail) = (0, false, Detail::default());
+        self.ahead = Duration::ZERO;
+        self.probe_at = Nanos::MAX;
+        self.options = options;
+        self.syn_acks = 0;
+        self.is_armed = false;
+        *self.detail = Detail::default();
     }
 
     /// smoltcp's time for this connection.
@@ -158,7 +162,9 @@ impl Recovery {
     /// Notes that a SYN|ACK was sent, which acknowledges `rcv_nxt`.
     pub(super) fn answered(&mut self, snd_nxt: u32, rcv_nxt: u32, now: Nanos) {
         if self.syn_acks == 0 {
-            (self.snd_una, self.rcv_nxt, self.sent_at) = (snd_nxt, rcv_nxt, now);
+            self.snd_una = snd_nxt;
+            self.rcv_nxt = rcv_nxt;
+            self.sent_at = now;
         }
         self.syn_acks = self.syn_acks.saturating_add(1);
     }
@@ -217,7 +223,9 @@ impl Recovery {
     }
 
     fn advanced_while_armed(&mut self, bytes: u32, snd_nxt: u32, now: Nanos) {
-        let (snd_una, segment, is_burst) = (self.snd_una, self.segments(1), self.is_burst(snd_nxt));
+        let snd_una = self.snd_una;
+        let segment = self.segments(1);
+        let is_burst = self.is_burst(snd_nxt);
         let detail = &mut *self.detail;
         if let Some(timed) = detail.timed.take_if(|timed| is_before(timed.byte, snd_una)) {
             // Rises at once and falls in steps, because too low an estimate wastes a slow line.
@@ -231,8 +239,11 @@ impl Recovery {
             let silence = now.since(detail.moved_at.max(self.sent_at));
             self.round_trip_micros = self.round_trip_micros.max(micros(silence));
         }
-        (detail.duplicates, detail.probes, detail.retransmits) = (0, 0, 0);
-        (detail.due, detail.moved_at) = (None, now);
+        detail.duplicates = 0;
+        detail.probes = 0;
+        detail.retransmits = 0;
+        detail.due = None;
+        detail.moved_at = now;
         // The gap has closed before anything was retransmitted.
         if let Some(undo) = detail.undo.take_if(|undo| undo.retransmits == 0) {
             detail.congestion = undo.congestion;
@@ -247,7 +258,8 @@ impl Recovery {
 
     fn disarm_if_recovered(&mut self, snd_nxt: u32) {
         if self.snd_una == snd_nxt && self.detail.congestion.is_none() {
-            (self.is_armed, *self.detail) = (false, Detail::default());
+            self.is_armed = false;
+            *self.detail = Detail::default();
         }
     }
 
@@ -304,7 +316,8 @@ impl Recovery {
         let Some(undo) = detail.undo.as_mut().filter(covers) else { return };
         undo.retransmits = undo.retransmits.saturating_sub(1);
         if undo.retransmits == 0 {
-            (detail.congestion, detail.undo) = (undo.congestion, None);
+            detail.congestion = undo.congestion;
+            detail.undo = None;
         }
     }
 
@@ -328,7 +341,8 @@ impl Recovery {
             detail.undo = Some(Undo { byte: self.snd_una, retransmits, congestion });
         }
         detail.congestion = Some(Congestion { window, until: now.after(LOSSY_FOR) });
-        (detail.timed, detail.is_limited) = (None, false);
+        detail.timed = None;
+        detail.is_limited = false;
     }
 
     /// Handles the silence until `probe_at`. Returns whether a retransmission has become due.
@@ -359,7 +373,8 @@ impl Recovery {
     /// Notes that the peer is reached another way. A stalled connection tries it at once.
     pub(super) fn rerouted(&mut self) {
         if self.is_armed && self.detail.probes > 0 {
-            (self.detail.probes, self.detail.due) = (0, Some(Retransmit::All));
+            self.detail.probes = 0;
+            self.detail.due = Some(Retransmit::All);
         }
     }
 

@@ -157,7 +157,8 @@ impl TlsConnection {
 
     /// Ends the input at a violation of the protocol. The records before it can still be read.
     pub(super) fn cut_off(&mut self) {
-        (self.has_ended, self.arrived) = (true, 0);
+        self.has_ended = true;
+        self.arrived = 0;
         self.decrypt();
     }
 

@@ -376,7 +376,8 @@ impl<T: Transport> Tls<T> {
 
     fn decrypt(&mut self, slot: u32, time: Nanos) {
         let Some(connection) = self.connections[slot as usize].as_deref_mut() else { return };
-        let (id, before) = (connection.id, connection.phase);
+        let id = connection.id;
+        let before = connection.phase;
         let mut step = connection.read(&mut self.transport);
         if step == Step::Bad && before == Phase::Open && self.arrivals.is_some() {
             self.counters.broken += 1;
@@ -384,7 +385,9 @@ impl<T: Transport> Tls<T> {
             step = Step::Read;
         }
         let unread = connection.received().len();
-        let (phase, ended, peer) = (connection.phase, connection.tells_end(), connection.peer);
+        let phase = connection.phase;
+        let ended = connection.tells_end();
+        let peer = connection.peer;
         let wants_turn = connection.wants_turn();
         if before == Phase::Handshake && phase == Phase::Open {
             self.counters.established += 1;
@@ -456,7 +459,8 @@ impl<T: Transport> Tls<T> {
     fn run_timers(&mut self) {
         while let Some(slot) = self.timers.due(self.now) {
             let Some(connection) = self.connections[slot as usize].as_deref() else { continue };
-            let (id, phase) = (connection.id, connection.phase);
+            let id = connection.id;
+            let phase = connection.phase;
             if phase == Phase::Handshake {
                 self.counters.handshakes_slow += 1;
             }

@@ -288,9 +288,14 @@ impl<'a> Upstream<'a> {
                 let (&name, rest) = rest.split_first_chunk().ok_or(UfoError::Short)?;
                 let (&secret, rest) = rest.split_first_chunk().ok_or(UfoError::Short)?;
                 let (&session, rest) = rest.split_first_chunk().ok_or(UfoError::Short)?;
-                let (name, session) = (PortName(spaced(name)), SessionId(spaced(session)));
-                let secret = spaced(secret);
-                (Self::Login(LoginRequest { name, secret, session }), rest)
+                (
+                    Self::Login(LoginRequest {
+                        name: PortName(spaced(name)),
+                        secret: spaced(secret),
+                        session: SessionId(spaced(session)),
+                    }),
+                    rest,
+                )
             }
             kind::RETRANSMISSION_REQUEST => {
                 let (sequence, rest) = number(rest)?;

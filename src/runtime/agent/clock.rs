@@ -65,7 +65,9 @@ impl SystemClock {
 /// because an interruption in the middle of a reading would add to the difference.
 fn ahead() -> i64 {
     let readings = [(); 3].map(|()| {
-        let (before, real, after) = (steady_time(), real_time(), steady_time());
+        let before = steady_time();
+        let real = real_time();
+        let after = steady_time();
         (after.since(before), real.0.wrapping_sub(before.0).cast_signed())
     });
     readings.into_iter().min().map_or(0, |(_, ahead)| ahead)

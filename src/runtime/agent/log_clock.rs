@@ -70,7 +70,8 @@ impl LogClock {
 
     /// Logs when log time and the system's clock begin to differ, and when they are equal again.
     fn tell(&mut self, real: Nanos) {
-        let (ahead, behind) = (self.time.since(real), real.since(self.time));
+        let ahead = self.time.since(real);
+        let behind = real.since(self.time);
         let off = ahead.max(behind);
         if off == Nanos::ZERO {
             if self.agrees_at.take().is_some() {
@@ -85,7 +86,8 @@ impl LogClock {
             return;
         }
         self.agrees_at = Some(agrees_at);
-        let (by, until) = (Seconds(off), Moment(agrees_at));
+        let by = Seconds(off);
+        let until = Moment(agrees_at);
         if ahead > behind {
             warn!(
                 %by, %until,
@@ -118,7 +120,8 @@ impl fmt::Display for Moment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let date = Date::of(self.0);
         let second = self.0.since(date.midnight()).second();
-        let (hours, minutes) = (second / 3_600, second / 60 % 60);
+        let hours = second / 3_600;
+        let minutes = second / 60 % 60;
         write!(f, "{date} {hours:02}:{minutes:02}:{:02} UTC", second % 60)
     }
 }

@@ -67,7 +67,8 @@ impl Composite {
     /// A duty cycle that measures how long each agent works.
     #[cold]
     fn do_timed_work(&mut self, now: Nanos) -> WorkResult {
-        let (mut work, mut begun) = (0, steady_time());
+        let mut work = 0;
+        let mut begun = steady_time();
         for &visited in &self.visits {
             let done = self.agents[visited].do_work(now)?;
             let ended = steady_time();

@@ -28,7 +28,8 @@ impl<J: Send + 'static> Worker<J> {
     /// # Errors
     /// No thread can be started.
     pub fn start(name: &str, mut work: impl FnMut(&mut J) + Send + 'static) -> io::Result<Self> {
-        let ((jobs, waiting), (finished, done)) = (channel(), channel());
+        let (jobs, waiting) = channel();
+        let (finished, done) = channel();
         let thread = thread::Builder::new().name(name.to_owned()).spawn(move || {
             for mut job in waiting {
                 work(&mut job);

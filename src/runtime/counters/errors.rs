@@ -98,14 +98,16 @@ impl Noted {
             *from == place && error.message == text.message
         };
         if let Some((_, error)) = errors.iter_mut().find(is_same) {
-            (error.last_ns, error.count) = (now, error.count + 1);
+            error.last_ns = now;
+            error.count += 1;
             error.details.clone_from(&text.details);
             return;
         }
         if errors.len() > ERRORS_MAX
             && let Some((_, others)) = errors.last_mut()
         {
-            (others.last_ns, others.count) = (now, others.count + 1);
+            others.last_ns = now;
+            others.count += 1;
             return;
         }
         let is_full = errors.len() == ERRORS_MAX;

@@ -35,7 +35,9 @@ extern "C" fn handle(signal: libc::c_int, info: *mut libc::siginfo_t, _: *mut li
 
 fn report(address: usize) {
     let Ok(mut maps) = File::open("/proc/self/maps") else { return };
-    let (mut chunk, mut line, mut length) = ([0; LINE_BYTES_MAX], [0; LINE_BYTES_MAX], 0);
+    let mut chunk = [0; LINE_BYTES_MAX];
+    let mut line = [0; LINE_BYTES_MAX];
+    let mut length = 0;
     while let Ok(count @ 1..) = maps.read(&mut chunk) {
         for &byte in &chunk[..count] {
             if byte != b'\n' {

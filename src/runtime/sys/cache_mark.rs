@@ -41,7 +41,8 @@ fn hint(file: &File, command: libc::c_int, mut hint: u64) -> io::Result<u64> {
 /// before Linux 6.8. Each mount namespace has its own mounts, so a different id proves nothing.
 pub(super) fn mount_id(file: &File) -> Option<u64> {
     let mut found = MaybeUninit::<libc::statx>::zeroed();
-    let (descriptor, wanted) = (file.as_raw_fd(), libc::STATX_MNT_ID_UNIQUE);
+    let descriptor = file.as_raw_fd();
+    let wanted = libc::STATX_MNT_ID_UNIQUE;
     // SAFETY: with an empty path, the call is about the descriptor itself; `found` has room for one
     // `statx`. Both are valid during the call and not used after it.
     let status = unsafe {

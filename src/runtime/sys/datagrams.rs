@@ -96,7 +96,8 @@ impl Received {
     /// # Errors
     /// [`io::ErrorKind::WouldBlock`] if none waits, or another error of the operating system.
     pub fn receive(&mut self, socket: &UdpSocket) -> io::Result<usize> {
-        let (mut senders, mut buffers) = ([NO_ADDRESS; BATCH_MAX], [NO_BYTES; BATCH_MAX]);
+        let mut senders = [NO_ADDRESS; BATCH_MAX];
+        let mut buffers = [NO_BYTES; BATCH_MAX];
         let free = self.places.chunks_exact_mut(PAYLOAD_BYTES_MAX).skip(self.places_used);
         let mut count = 0;
         for (buffer, place) in buffers.iter_mut().zip(free) {
@@ -109,7 +110,8 @@ impl Received {
             header.msg_hdr.msg_control = ptr::from_mut(size).cast();
             header.msg_hdr.msg_controllen = size_of::<SegmentSize>();
         }
-        let (descriptor, first) = (socket.as_raw_fd(), headers.as_mut_ptr());
+        let descriptor = socket.as_raw_fd();
+        let first = headers.as_mut_ptr();
         // SAFETY: the descriptor is open, since it is borrowed. Each of the first `count` headers
         // points to an address and a control message of the lengths that it states, for which all
         // bits are valid, and to one buffer, which is a place of its own in `self.places`. Nothing
@@ -141,7 +143,8 @@ pub fn send<'a>(
     socket: &UdpSocket,
     datagrams: impl Iterator<Item = (SocketAddrV4, &'a [u8])>,
 ) -> io::Result<usize> {
-    let (mut receivers, mut buffers) = ([NO_ADDRESS; BATCH_MAX], [NO_BYTES; BATCH_MAX]);
+    let mut receivers = [NO_ADDRESS; BATCH_MAX];
+    let mut buffers = [NO_BYTES; BATCH_MAX];
     let mut count = 0;
     for ((receiver, buffer), (to, bytes)) in receivers.iter_mut().zip(&mut buffers).zip(datagrams) {
         *receiver = address(to);
@@ -189,7 +192,8 @@ pub(super) fn set_option(
     (level, name): (i32, i32),
     value: libc::c_int,
 ) -> io::Result<()> {
-    let (pointer, size) = ((&raw const value).cast(), c_size_of::<libc::c_int>());
+    let pointer = (&raw const value).cast();
+    let size = c_size_of::<libc::c_int>();
     // SAFETY: the descriptor is open, since it is borrowed. `value` has the type that this option
     // requires, with size `size`, and is valid during the call, which copies it.
     let result = unsafe { libc::setsockopt(socket.as_raw_fd(), level, name, pointer, size) };
@@ -204,7 +208,8 @@ pub(super) fn set_option(
 pub fn dropped(socket: &UdpSocket) -> io::Result<u32> {
     const DROPS: usize = libc::SK_MEMINFO_DROPS as usize;
     let (mut values, mut size) = ([0_u32; DROPS + 1], c_size_of::<[u32; DROPS + 1]>());
-    let (socket, pointer) = (socket.as_raw_fd(), values.as_mut_ptr().cast());
+    let socket = socket.as_raw_fd();
+    let pointer = values.as_mut_ptr().cast();
     // SAFETY: the descriptor is open, since it is borrowed. The kernel writes at most `size` bytes
     // to `values`, which has that size. Both are valid during the call.
     let result = unsafe {
@@ -235,7 +240,8 @@ impl Asked {
     /// Receives a datagram, and returns its length. Never blocks.
     pub fn receive(socket: &UdpSocket, bytes: &mut [u8]) -> io::Result<(usize, Self)> {
         let mut buffer = libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: bytes.len() };
-        let (mut sender, mut info) = (NO_ADDRESS, PacketInfo::new(NO_ADDRESS.sin_addr));
+        let mut sender = NO_ADDRESS;
+        let mut info = PacketInfo::new(NO_ADDRESS.sin_addr);
         let mut header = info.header(&mut sender, &mut buffer);
         // SAFETY: the descriptor is open, since it is borrowed. The header points to three local
         // values and to `bytes`, each of the stated length, and all bits are valid for them.
@@ -249,7 +255,8 @@ impl Asked {
     pub fn answer(self, socket: &UdpSocket, bytes: &[u8]) -> io::Result<()> {
         let mut buffer =
             libc::iovec { iov_base: bytes.as_ptr().cast_mut().cast(), iov_len: bytes.len() };
-        let (mut receiver, mut info) = (address(self.from), PacketInfo::new(self.at));
+        let mut receiver = address(self.from);
+        let mut info = PacketInfo::new(self.at);
         let header = info.header(&mut receiver, &mut buffer);
         // SAFETY: as in `receive`; the kernel only reads.
         let sent =

@@ -171,7 +171,8 @@ pub(super) fn zero(file: &File, range: Range<u64>) -> io::Result<bool> {
         return Ok(true);
     }
     let [from, length] = [range.start, length].map(libc::off_t::try_from);
-    let (from, length) = (from.map_err(io::Error::other)?, length.map_err(io::Error::other)?);
+    let from = from.map_err(io::Error::other)?;
+    let length = length.map_err(io::Error::other)?;
     // SAFETY: `fallocate` takes no pointer; the descriptor is open while `file` is borrowed.
     let status =
         unsafe { libc::fallocate(file.as_raw_fd(), libc::FALLOC_FL_ZERO_RANGE, from, length) };

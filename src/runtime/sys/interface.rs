@@ -53,7 +53,8 @@ pub fn links() -> io::Result<Vec<Link>> {
     if unsafe { libc::getifaddrs(&raw mut first) } != 0 {
         return Err(io::Error::last_os_error());
     }
-    let (mut links, mut next) = (Vec::new(), first);
+    let mut links = Vec::new();
+    let mut next = first;
     // SAFETY: each pointer of the list is null or valid until the list is freed below.
     while let Some(entry) = unsafe { next.as_ref() } {
         // SAFETY: every entry has a zero-terminated name.

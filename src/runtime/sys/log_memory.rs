@@ -151,7 +151,8 @@ impl LogMemory {
         for segment in numbers.filter_map(|number| self.mapped(number)) {
             let within =
                 |at: u64| to_usize(at.saturating_sub(segment.start)).min(segment.map.len());
-            let (from, to) = (within(range.start), within(range.end));
+            let from = within(range.start);
+            let to = within(range.end);
             if from < to {
                 let _only_for_speed = advise(&segment.map, from, to - from);
             }
@@ -515,7 +516,8 @@ impl LogWriter {
     /// the caller.
     #[inline]
     pub fn commit(&mut self, to: Position) {
-        let (committed, appended) = (self.committed(), self.appended());
+        let committed = self.committed();
+        let appended = self.appended();
         assert!(
             (committed..=appended).contains(&to),
             "commit to {to}, not between {committed} committed and {appended} appended"

@@ -31,7 +31,8 @@ pub(super) struct Prefaulter(Option<(Sender<()>, JoinHandle<()>)>);
 
 impl Prefaulter {
     pub(super) fn start(log: &Arc<LogMemory>) -> io::Result<Self> {
-        let (log, (stop, stopped)) = (Arc::clone(log), channel());
+        let log = Arc::clone(log);
+        let (stop, stopped) = channel();
         let thread = thread::Builder::new().name("prefault".to_owned());
         Ok(Self(Some((stop, thread.spawn(move || run(&log, &stopped))?))))
     }
@@ -48,7 +49,9 @@ impl Drop for Prefaulter {
 
 fn run(log: &LogMemory, stopped: &Receiver<()>) {
     let appended = || log.appended().map_or(0, |position| position.0);
-    let (mut last, mut ready, mut round) = (appended(), 0, ROUND);
+    let mut last = appended();
+    let mut ready = 0;
+    let mut round = ROUND;
     let mut released = last;
     while stopped.recv_timeout(round) == Err(RecvTimeoutError::Timeout) {
         let end = appended();

@@ -110,7 +110,8 @@ pub fn prefer_huge_pages<T>(memory: &Vec<T>) {
     }
     let start = memory.as_ptr() as usize;
     let end = start + memory.capacity() * size_of::<T>();
-    let (from, to) = (start.next_multiple_of(PAGE_BYTES), end / PAGE_BYTES * PAGE_BYTES);
+    let from = start.next_multiple_of(PAGE_BYTES);
+    let to = end / PAGE_BYTES * PAGE_BYTES;
     if from >= to {
         return;
     }

@@ -34,7 +34,8 @@ pub fn become_owner(path: &Path) {
     if let Some(owner) = owner.filter(|owner| owner.uid() != 0)
         && let Err(error) = become_user(owner.uid(), owner.gid())
     {
-        let (path, remedy) = (path.display(), "give that user the new files with chown -R");
+        let path = path.display();
+        let remedy = "give that user the new files with chown -R";
         let warning = format!("cannot become the owner of {path}: {error}; {remedy}");
         let _no_reader = writeln!(io::stderr(), "rialto: warning: {warning}");
     }
@@ -47,7 +48,8 @@ pub fn as_root<T>(work: impl FnOnce() -> T) -> T {
     let set_user = |user| unsafe { libc::setfsuid(user) }.cast_unsigned();
     // SAFETY: as above.
     let set_group = |group| unsafe { libc::setfsgid(group) }.cast_unsigned();
-    let (user, group) = (set_user(0), set_group(0));
+    let user = set_user(0);
+    let group = set_group(0);
     let done = work();
     set_user(user);
     set_group(group);
@@ -79,7 +81,8 @@ fn become_user(user: u32, group: u32) -> io::Result<()> {
     control(libc::PR_SET_PDEATHSIG, at_parents_end, 0)?;
 
     // A node executes itself again, and only ambient capabilities survive that.
-    let (mut header, mut sets) = ([CAPABILITIES_VERSION_3, 0], [[0_u32; 3]; 2]);
+    let mut header = [CAPABILITIES_VERSION_3, 0];
+    let mut sets = [[0_u32; 3]; 2];
     // SAFETY: this version has a header of two words and two sets of three, which outlive the call.
     checked(unsafe { libc::syscall(libc::SYS_capget, &raw mut header, &raw mut sets) })?;
     let sets = sets.map(|[effective, permitted, _inheritable]| [effective, permitted, permitted]);

@@ -23,7 +23,8 @@ impl CoreSet {
     /// The cores that a thread may use; `None` if it has ended.
     #[must_use]
     pub fn of(thread: u32) -> Option<Self> {
-        let (mut set, thread) = (Self::default(), thread.cast_signed());
+        let mut set = Self::default();
+        let thread = thread.cast_signed();
         // SAFETY: the call writes at most the given size, and all bits are valid for the set.
         let status = unsafe {
             libc::sched_getaffinity(thread, size_of::<Self>(), set.0.as_mut_ptr().cast())
@@ -87,7 +88,8 @@ pub fn threads_of(process: u32) -> impl Iterator<Item = u32> {
 pub fn family() -> Vec<u32> {
     let own = std::process::id();
     let is_own = fs::read_link("/proc/self").is_ok_and(|id| id == Path::new(&own.to_string()));
-    let (mut processes, mut threads) = (Vec::from_iter(is_own.then_some(own)), Vec::new());
+    let mut processes = Vec::from_iter(is_own.then_some(own));
+    let mut threads = Vec::new();
     while let Some(process) = processes.pop() {
         for thread in threads_of(process) {
             let children = read(process, thread, "children").unwrap_or_default();
@@ -124,11 +126,13 @@ impl ThreadTimes {
     pub fn update(&mut self, process: u32, thread: u32) -> Option<()> {
         let word = |text: &str, at| text.split_whitespace().nth(at)?.parse::<u64>().ok();
         let times = read(process, thread, "schedstat")?;
-        (self.running, self.waiting) = (Nanos(word(&times, 0)?), Nanos(word(&times, 1)?));
+        self.running = Nanos(word(&times, 0)?);
+        self.waiting = Nanos(word(&times, 1)?);
         let stat = read(process, thread, "stat")?;
         // Numbered as in proc(5). The second is the name, which may have spaces.
         let field = |number: usize| word(stat.rsplit(')').next()?, number - 3);
-        (self.page_faults, self.core) = (field(10)? + field(12)?, field(39)?.try_into().ok()?);
+        self.page_faults = field(10)? + field(12)?;
+        self.core = field(39)?.try_into().ok()?;
         let cores = fs::read_to_string("/proc/stat").ok()?;
         let ticks = cores.lines().filter_map(|line| {
             let (core, times) = line.strip_prefix("cpu")?.split_once(' ')?;

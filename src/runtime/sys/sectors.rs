@@ -86,7 +86,8 @@ pub(super) fn cache_alone(file: &File, offset: u64) -> io::Result<()> {
 /// An error of the operating system.
 pub fn write_unreadable(file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
     let readable = File::open(alias(file))?;
-    let (mut at, mut rest) = (offset, bytes);
+    let mut at = offset;
+    let mut rest = bytes;
     while !rest.is_empty() {
         let mut block = Block([0; _]);
         let skipped = usize::try_from(at % BLOCK_BYTES).map_err(io::Error::other)?;

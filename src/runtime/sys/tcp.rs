@@ -20,7 +20,8 @@ impl TcpInfo {
     /// Asks the kernel, with three system calls.
     #[must_use]
     pub fn of(stream: &TcpStream) -> Option<Self> {
-        let (socket, mut size) = (stream.as_raw_fd(), c_size_of::<libc::tcp_info>());
+        let socket = stream.as_raw_fd();
+        let mut size = c_size_of::<libc::tcp_info>();
         // SAFETY: it consists of integers.
         let mut info: libc::tcp_info = unsafe { std::mem::zeroed() };
         let to = (&raw mut info).cast();

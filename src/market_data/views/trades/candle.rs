@@ -106,7 +106,9 @@ impl Candle {
             return;
         }
         if self.is_empty() {
-            (self.open, self.high, self.low) = (later.open, later.high, later.low);
+            self.open = later.open;
+            self.high = later.high;
+            self.low = later.low;
         }
         self.high = self.high.max(later.high);
         self.low = self.low.min(later.low);

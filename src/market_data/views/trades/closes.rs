@@ -45,7 +45,8 @@ impl Close {
         defined: &InstrumentDefined,
         days: &[PastDay],
     ) -> Result<Self, CandleError> {
-        let (reference_price, last_split) = (defined.reference_price, defined.last_split());
+        let reference_price = defined.reference_price;
+        let last_split = defined.last_split();
         Self { price: reference_price, reference_price, last_split, reserved: 0 }.after(id, days)
     }
 

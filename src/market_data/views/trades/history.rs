@@ -137,9 +137,11 @@ impl History {
     pub(super) fn load(&mut self, events: &mut Reader) -> Result<Position, ViewError> {
         self.days.clear();
         let last = events.last_day(Nanos::MAX)?;
-        let (mut at, end) = (events.beginning().end, last.unwrap_or(events.committed()));
+        let mut at = events.beginning().end;
+        let end = last.unwrap_or(events.committed());
         // Files of days that the log no longer has are judged by the later files.
-        let (mut unverified, mut has_diverged) = (Vec::new(), false);
+        let mut unverified = Vec::new();
+        let mut has_diverged = false;
         let mut is_verified = false;
         for path in self.files()? {
             let Some(day) = sound(&path)? else { continue };
@@ -209,8 +211,8 @@ impl History {
         }
         Close::write_all(closes, &mut pages)?;
         mark.pages = pages.count();
-        let (version, magic) = (VERSION, MAGIC);
-        let mut header = HeaderPage { version, magic, mark, ..HeaderPage::new_zeroed() };
+        let mut header =
+            HeaderPage { version: VERSION, magic: MAGIC, mark, ..HeaderPage::new_zeroed() };
         pages.write(0, &mut header)?;
         if !pages.settle()? {
             // After a restart the candles are rebuilt from the event log.

@@ -184,7 +184,9 @@ impl Trades {
     /// [`CandleError`], if there is a directory.
     pub(super) fn new(settings: TradeSettings) -> Result<Self, CandleError> {
         let history = History::open(settings.directory.as_deref(), settings.days_max)?;
-        let (open, instruments, amended) = (None, Vec::new(), HashMap::new());
+        let open = None;
+        let instruments = Vec::new();
+        let amended = HashMap::new();
         Ok(Self { settings, history, wanted: None, open, instruments, amended })
     }
 
@@ -194,7 +196,8 @@ impl Trades {
     /// # Errors
     /// If the log or a candle file cannot be read.
     pub(super) fn begin(&mut self, events: &mut Reader) -> Result<Position, ViewError> {
-        (self.open, self.instruments) = (None, Vec::new());
+        self.open = None;
+        self.instruments = Vec::new();
         self.amended.clear();
         let start = if self.settings.directory.is_some() {
             self.history.load(events)?
@@ -375,7 +378,8 @@ impl Trades {
         frame: &Frame<'_>,
     ) -> Result<(), CandleError> {
         let &DayStarted { midnight, date, session, .. } = event;
-        let (began, began_at) = (frame.header.start, frame.header.time);
+        let began = frame.header.start;
+        let began_at = frame.header.time;
         let mark = DayMark {
             midnight,
             began_at,
@@ -481,7 +485,8 @@ fn last_named(
     start: Position,
     events: &mut Reader,
 ) -> Result<Option<InstrumentId>, ViewError> {
-    let (end, mut named) = (events.committed(), None);
+    let end = events.committed();
+    let mut named = None;
     events.seek(start)?;
     events.read_rare(end, &mut |record| {
         if let Ok(LogEvent::InstrumentDefined(defined)) = LogEvent::parse(record.lines)

@@ -108,7 +108,8 @@ impl Trades {
             )?;
             day.set_day(id, entry.day)?;
         }
-        let (date, place) = (day.mark.date, usize::from(id.0).wrapping_sub(1));
+        let date = day.mark.date;
+        let place = usize::from(id.0).wrapping_sub(1);
         let Some(traded) = instruments.get_mut(place) else { return Ok(()) };
         traded.earlier = history.of_date(id, date, traded.previous)?;
         traded.previous.price = traded.earlier.close;

@@ -47,7 +47,8 @@ impl<'de> Deserialize<'de> for Series {
         let Self { mut page } = Self::new(instrument);
         page.previous = previous;
         for (place, candle) in page.candles.iter_mut().zip(candles) {
-            (*place, page.count) = (candle, page.count + 1);
+            *place = candle;
+            page.count += 1;
         }
         Ok(Self { page })
     }

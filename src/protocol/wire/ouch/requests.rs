@@ -160,8 +160,12 @@ impl MassCancel {
     /// Cancels the port's orders in one instrument, or in all if `symbol` is blank.
     #[must_use]
     pub fn new(user_ref_num: UserRefNum, symbol: Symbol) -> Self {
-        let (kind, firm) = (Self::KIND, FirmCode::BLANK);
-        Self { kind, user_ref_num: user_ref_num.0.into(), firm, symbol }
+        Self {
+            kind: Self::KIND,
+            user_ref_num: user_ref_num.0.into(),
+            firm: FirmCode::BLANK,
+            symbol,
+        }
     }
 
     /// Cancels the orders of all ports of the firm in one instrument, or in all if `symbol` is

@@ -86,7 +86,8 @@ impl LogMemory {
     /// each, unless the writer is too close: all passes must end within half of its segment.
     fn steps(&self, number: u64, pace: Pace) -> impl Iterator<Item = Range<u64>> {
         let appended = || self.appended().map_or(u64::MAX, |position| position.0);
-        let (size, begun) = (self.segment_bytes, appended());
+        let size = self.segment_bytes;
+        let begun = appended();
         let passes = 1 + u64::from(self.is_prefaulted_whole());
         (0..size).step_by(STEP_BYTES).map(move |at| {
             let is_ahead = appended().saturating_sub(begun) < at / (2 * passes);

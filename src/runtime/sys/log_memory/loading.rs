@@ -17,7 +17,8 @@ impl Segment {
     #[must_use]
     pub fn first_unreadable(&self, range: Range<Position>) -> Option<Position> {
         let within = |at: Position| at.0.saturating_sub(self.start).min(self.map.len() as u64);
-        let (from, to) = (within(range.start), within(range.end));
+        let from = within(range.start);
+        let to = within(range.end);
         if self.log.is_volatile || from >= to || self.populate(from..to) {
             return None;
         }
