@@ -25,7 +25,6 @@
 //! so a full disk kills the process there: do not use them for logs.
 
 mod creating;
-mod loading;
 
 use std::fs::File;
 use std::io;
@@ -45,6 +44,7 @@ use super::file::{self, DirectoryLock, Presence};
 use super::log_positions::{APPEND_WORD, COMMIT_WORD, Positions, WriterState};
 use super::log_prefault::Prefaulter;
 use super::memory::{is_sparing, prefetch_at};
+use super::sectors::{BLOCK_BYTES, cache_alone};
 
 /// The name of a retired segment's file that will be reused.
 pub const SPARE_FILE: &str = "spare";
@@ -330,6 +330,34 @@ impl Segment {
         let offset = usize::try_from(at.0.checked_sub(self.start)?).ok()?;
         assert!(offset.is_multiple_of(LINE_BYTES), "position {at} is not on a line's boundary");
         (offset.checked_add(bytes)? <= self.map.len()).then_some(offset)
+    }
+
+    /// Loads the pages of these positions, as far as the file has them. Returns the first position
+    /// that the disk cannot read, if there is one. Unless the log is in memory, this is a system
+    /// call. A page fault on a sector that the disk cannot read would end the process with SIGBUS.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn first_unreadable(&self, range: Range<Position>) -> Option<Position> {
+        let within = |at: Position| at.0.saturating_sub(self.start).min(self.map.len() as u64);
+        let from = within(range.start);
+        let to = within(range.end);
+        if self.log.is_volatile || from >= to || self.populate(from..to) {
+            return None;
+        }
+        let is_readable = |block: u64| {
+            self.populate(block..block + 1)
+                || cache_alone(&self.file, block).is_ok() && self.populate(block..block + 1)
+        };
+        let mut blocks = (from / BLOCK_BYTES..to.div_ceil(BLOCK_BYTES)).map(|it| it * BLOCK_BYTES);
+        let block = blocks.find(|block| !is_readable(*block))?;
+        Some(Position(self.start + block.max(from)))
+    }
+
+    /// Whether reading these offsets raises no SIGBUS. Linux before 5.14 cannot tell.
+    fn populate(&self, Range { start, end }: Range<u64>) -> bool {
+        let advised =
+            self.map.advise_range(Advice::PopulateRead, to_usize(start), to_usize(end - start));
+        !advised.is_err_and(|error| error.raw_os_error() == Some(libc::EFAULT))
     }
 }
 

@@ -5,25 +5,17 @@
 //!
 //! See `docs/connecting/market-data.md`.
 
-mod attributed;
-mod broken;
-mod cross;
 mod emit;
 mod listing;
-mod short_sales;
 
 use zerocopy::byteorder::big_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-pub use self::attributed::AttributedOrder;
-pub use self::broken::BrokenTrade;
-pub use self::cross::{CrossTrade, Imbalance, OrderExecutedWithPrice};
 #[expect(deprecated, reason = "third-party programs may use it")]
 pub use self::emit::emit;
 pub use self::emit::{emit_listed, emit_noting_caps};
 pub use self::listing::{Capped, Listing, PRICE_DECIMALS};
-pub use self::short_sales::ShortSaleRestriction;
-use crate::types::{InstrumentId, Symbol};
+use crate::types::{FirmCode, InstrumentId, Symbol};
 
 /// The size of the largest message that this codec writes.
 pub const OUT_MAX: usize = size_of::<Imbalance>();
@@ -252,6 +244,115 @@ pub struct Trade {
     pub match_number: U64,
 }
 
+/// Add Order with attribution (`F`).
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
+)]
+#[repr(C)]
+pub struct AttributedOrder {
+    /// The fields that Add Order without attribution has too.
+    pub order: AddOrder,
+    /// The firm that the order belongs to.
+    pub firm: FirmCode,
+}
+
+/// Order Executed With Price: an execution at another price than the order's own.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
+)]
+#[repr(C)]
+pub struct OrderExecutedWithPrice {
+    /// Common fields.
+    pub header: Header,
+    /// The resting order.
+    pub order_ref: U64,
+    /// Shares of the fill.
+    pub shares: U32,
+    /// The number of the fill, as in both sides' execution reports.
+    pub match_number: U64,
+    /// `N`: the shares are counted in a Cross Trade.
+    pub printable: u8,
+    /// The price of the fill.
+    pub price: U32,
+}
+
+/// Cross Trade: the summary of all fills of an auction.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
+)]
+#[repr(C)]
+pub struct CrossTrade {
+    /// Common fields.
+    pub header: Header,
+    /// Shares that traded, 0 = nothing traded.
+    pub shares: U64,
+    /// The instrument.
+    pub symbol: Symbol,
+    /// The price of every fill.
+    pub price: U32,
+    /// The number of the auction.
+    pub match_number: U64,
+    /// A [`Cross`](crate::types::Cross).
+    pub cross: u8,
+}
+
+/// Net Order Imbalance Indicator: the result that an auction would have now.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
+)]
+#[repr(C)]
+pub struct Imbalance {
+    /// Common fields.
+    pub header: Header,
+    /// Shares that would trade at the near price.
+    pub paired: U64,
+    /// Shares that would stay unmatched.
+    pub imbalance: U64,
+    /// Side of the unmatched shares: `B` buy, `S` sell, `N` none; `O` = nothing would trade.
+    pub direction: u8,
+    /// The instrument.
+    pub symbol: Symbol,
+    /// The auction price from on-open, on-close or reopening orders alone, 0 = none.
+    pub far: U32,
+    /// The auction price from all orders, 0 = none.
+    pub near: U32,
+    /// The price at which the shares were counted: the near price or, if there is none, the last
+    /// price. 0 = none.
+    pub reference: U32,
+    /// A [`Cross`](crate::types::Cross).
+    pub cross: u8,
+    /// Deviation of the near price from the last price: `L` below 1 %, `1` to `9` below 10 %, `A`
+    /// below 20 %, `B` below 30 %, otherwise `C`; a space if there is no near price.
+    pub variation: u8,
+}
+
+/// Broken Trade. It changes no book. A broken execution is never restored.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
+)]
+#[repr(C)]
+pub struct BrokenTrade {
+    /// Common fields.
+    pub header: Header,
+    /// The match number of the broken Order Executed, Order Executed With Price or Trade.
+    pub match_number: U64,
+}
+
+/// Reg SHO Short Sale Price Test Restricted Indicator (`Y`).
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
+)]
+#[repr(C)]
+pub struct ShortSaleRestriction {
+    /// Common fields.
+    pub header: Header,
+    /// The instrument.
+    pub symbol: Symbol,
+    /// `0` = not restricted, `1` = restricted since an event of this day, `2` = restricted since an
+    /// earlier day.
+    pub action: u8,
+}
+
 const _: () = assert!(size_of::<Header>() == 11);
 const _: () = assert!(size_of::<SystemEvent>() == 12);
 const _: () = assert!(size_of::<StockDirectory>() == 39);
@@ -262,6 +363,12 @@ const _: () = assert!(size_of::<OrderCancel>() == 23);
 const _: () = assert!(size_of::<OrderDelete>() == 19);
 const _: () = assert!(size_of::<OrderReplace>() == 35);
 const _: () = assert!(size_of::<Trade>() == 44);
+const _: () = assert!(size_of::<AttributedOrder>() == 40);
+const _: () = assert!(size_of::<OrderExecutedWithPrice>() == 36);
+const _: () = assert!(size_of::<CrossTrade>() == 40);
+const _: () = assert!(size_of::<Imbalance>() == 50);
+const _: () = assert!(size_of::<BrokenTrade>() == 19);
+const _: () = assert!(size_of::<ShortSaleRestriction>() == 20);
 
 /// Why bytes are not an ITCH message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
