@@ -69,7 +69,7 @@ impl Core {
             // Arrivals come before events: the end of a connection must not pass its last bytes.
             while let Some((arrival, time)) = transport.next_arrival() {
                 match arrival {
-                    Arrival::Bytes(id, unread) => self.on_bytes(id, unread, time),
+                    Arrival::Bytes { connection: id, unread } => self.on_bytes(id, unread, time),
                     Arrival::Datagram => {
                         datagrams += usize::from(self.take_datagram(transport, time));
                     }

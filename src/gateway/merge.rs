@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use rialto_net::Dating;
+use rialto_net::TimestampSource;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::{Hold, Progress, Watermarks};
 
@@ -34,7 +34,7 @@ pub(super) struct Merge {
     /// `None` if the gateway is merged with no other.
     position: Option<MergePosition>,
     /// The source of the times of this gateway's arrivals, if its transport has one.
-    timestamps: Option<Dating>,
+    timestamps: Option<TimestampSource>,
     /// Bounds the wait for each shard of the trading port.
     holds: Box<[Hold]>,
     progress: Arc<Progress>,
@@ -45,7 +45,7 @@ pub(super) struct Merge {
 impl Merge {
     pub(super) fn new(
         position: Option<MergePosition>,
-        timestamps: Option<Dating>,
+        timestamps: Option<TimestampSource>,
         progress: Arc<Progress>,
     ) -> Self {
         let shards = position.map_or(0, |position| position.shards);
@@ -110,10 +110,10 @@ impl Merge {
         if self.position.is_some_and(MergePosition::is_shard) {
             // With receive timestamps, input that is still in a socket will be dated back, at most
             // to just after the watermark.
-            let has_timestamps = self.timestamps == Some(Dating::Timestamp);
+            let has_timestamps = self.timestamps == Some(TimestampSource::Kernel);
             let unpolled = if has_timestamps { watermark.after(Nanos(1)) } else { Nanos::ZERO };
             marks.unread.update(arrivals.oldest().unwrap_or(unpolled).0);
-            if self.timestamps == Some(Dating::Poll) {
+            if self.timestamps == Some(TimestampSource::Poll) {
                 marks.drained.set(watermark.0);
             }
         }

@@ -9,7 +9,7 @@ use std::time::Instant;
 use std::{fmt, io};
 
 use rialto_net::device::RX_BURST_MAX;
-use rialto_net::{Arrival, ConnectionId, Dating, NetEvent, Transport};
+use rialto_net::{Arrival, ConnectionId, NetEvent, TimestampSource, Transport};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::sys::tcp::TcpInfo;
 
@@ -27,7 +27,7 @@ pub(super) struct WithArrivals<T> {
 /// Where the arrivals come from.
 enum Source {
     /// The transport reports them, with times from this source.
-    Transport(Dating),
+    Transport(TimestampSource),
     /// They are derived from the transport's events.
     Events(Derived),
 }
@@ -62,7 +62,10 @@ impl Derived {
             self.event = transport.next_event();
             match self.event {
                 Some(NetEvent::Readable(id)) => {
-                    return Some(Arrival::Bytes(id, transport.received(id).len()));
+                    return Some(Arrival::Bytes {
+                        connection: id,
+                        unread: transport.received(id).len(),
+                    });
                 }
                 Some(_) => return None,
                 None => self.events_left = 0,
@@ -105,7 +108,7 @@ impl<T: Transport> Transport for WithArrivals<T> {
     }
 
     /// `None` if the arrivals are derived: their times are then comparable with no other gateway's.
-    fn report_arrivals(&mut self) -> Option<Dating> {
+    fn report_arrivals(&mut self) -> Option<TimestampSource> {
         match self.source {
             Source::Transport(timestamps) => Some(timestamps),
             Source::Events(_) => None,
@@ -323,7 +326,7 @@ mod tests {
         let inner = EventsOnly { events: events.into(), datagrams: 1 };
         let expected = [
             Input::Event(events[0]),
-            Input::Arrival(Arrival::Bytes(id(1), 5)),
+            Input::Arrival(Arrival::Bytes { connection: id(1), unread: 5 }),
             Input::Event(events[1]),
             Input::Event(events[2]),
             Input::Arrival(Arrival::Datagram),

@@ -14,7 +14,7 @@ use rialto_protocol::types::Nanos;
 use rialto_runtime::sys::tcp::TcpInfo;
 
 use super::inbox::Inbox;
-use super::{Arrival, ConnectionId, DATAGRAM_BYTES_MAX, Dating, NetEvent, Transport};
+use super::{Arrival, ConnectionId, DATAGRAM_BYTES_MAX, NetEvent, TimestampSource, Transport};
 
 /// Wraps a transport and echoes what comes from `ports`.
 pub struct WithEcho<T> {
@@ -156,7 +156,7 @@ impl<T: Transport> Transport for WithEcho<T> {
         self.events.pop_front()
     }
 
-    fn report_arrivals(&mut self) -> Option<Dating> {
+    fn report_arrivals(&mut self) -> Option<TimestampSource> {
         self.transport.report_arrivals()
     }
 

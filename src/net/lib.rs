@@ -114,20 +114,25 @@ pub enum NetEvent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Arrival {
-    /// New bytes of a connection, and the number of its unconsumed bytes up to the last new one.
-    Bytes(ConnectionId, usize),
+    /// New bytes of a connection.
+    Bytes {
+        /// The connection.
+        connection: ConnectionId,
+        /// The number of its unconsumed bytes, up to the last new one.
+        unread: usize,
+    },
     /// The datagram that [`Transport::next_datagram`] returns next.
     Datagram,
 }
 
-/// How a transport dates its arrivals.
+/// The source of the times of a transport's arrivals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
-pub enum Dating {
-    /// By the poll that took them from the device, however long they had waited there.
+pub enum TimestampSource {
+    /// The start of the poll that took them from the device, however long they had waited there.
     Poll,
-    /// By their receive timestamps.
-    Timestamp,
+    /// The kernel's receive timestamps.
+    Kernel,
 }
 
 /// TCP connections and UDP datagrams for one gateway.
@@ -165,7 +170,7 @@ pub trait Transport: Send {
     /// then on, a connection that breaks is `Ended` instead of `Closed`: its bytes can be read
     /// until the user closes it.
     #[doc(hidden)]
-    fn report_arrivals(&mut self) -> Option<Dating> {
+    fn report_arrivals(&mut self) -> Option<TimestampSource> {
         None
     }
 

@@ -239,7 +239,7 @@ impl KernelConnection {
             events.push(NetEvent::Readable(self.id(slot)));
             if let Some(reorder) = reorder {
                 self.unreported += total;
-                reorder.push(Arrival::Bytes(self.id(slot), total), stamp);
+                reorder.push(Arrival::Bytes { connection: self.id(slot), unread: total }, stamp);
             }
         }
     }

@@ -47,7 +47,7 @@ use super::events::EventQueue;
 use super::limits::source_limit::SourceLimit;
 use super::limits::sources::Sources;
 use super::wheel::Wheel;
-use super::{Arrival, ConnectionId, Dating, NetEvent, Transport};
+use super::{Arrival, ConnectionId, NetEvent, TimestampSource, Transport};
 
 counter_set! {
     /// Counters of the transport.
@@ -507,17 +507,17 @@ impl Transport for KernelTransport {
         work
     }
 
-    fn report_arrivals(&mut self) -> Option<Dating> {
+    fn report_arrivals(&mut self) -> Option<TimestampSource> {
         // A duty cycle has two polls, whose reads may all wait for the next.
         self.reorder = Some(Reorder::new(3 * self.connections.len() + datagrams::READS_MAX));
-        Some(Dating::Timestamp)
+        Some(TimestampSource::Kernel)
     }
 
     #[inline]
     fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {
         let (mut arrival, time) = self.reorder.as_mut()?.pop()?;
         // `Reorder` has the length of one read. The user needs all unread bytes up to its end.
-        if let Arrival::Bytes(id, count) = &mut arrival {
+        if let Arrival::Bytes { connection: id, unread: count } = &mut arrival {
             *count = self.connection(*id).map_or(0, |open| open.report(*count));
         }
         Some((arrival, time))

@@ -36,7 +36,7 @@ pub(super) struct Reorder {
     now: Nanos,
     /// The last poll releases the reads up to this time.
     cutoff: Nanos,
-    /// The watermark before the last poll. Nothing is dated earlier.
+    /// The watermark before the last poll. No arrival gets an earlier time.
     floor: Nanos,
 }
 
@@ -141,12 +141,15 @@ mod tests {
         let millis = Nanos::from_millis;
         reorder.begin_poll(millis(now));
         for &(length, stamp) in reads {
-            let arrival = Arrival::Bytes(ConnectionId { slot: 0, generation: 0 }, length);
+            let arrival = Arrival::Bytes {
+                connection: ConnectionId { slot: 0, generation: 0 },
+                unread: length,
+            };
             reorder.push_at(arrival, Some(millis(stamp)), millis(now + 3));
         }
         reorder.end_poll();
         let described = |(arrival, time): (Arrival, Nanos)| match arrival {
-            Arrival::Bytes(_, length) => (length, time.0 / 1_000_000),
+            Arrival::Bytes { unread: length, .. } => (length, time.0 / 1_000_000),
             Arrival::Datagram => unreachable!(),
         };
         std::iter::from_fn(|| reorder.pop()).map(described).collect()

@@ -83,7 +83,7 @@ use super::limits::source_limit::SourceLimit;
 use super::limits::sources::Sources;
 use super::steering::Steering;
 use super::wheel::Wheel;
-use super::{Arrival, ConnectionId, Dating, NetEvent, Probes, RateLimit, Transport};
+use super::{Arrival, ConnectionId, NetEvent, Probes, RateLimit, TimestampSource, Transport};
 
 /// Time for a peer to finish its handshake. Shorter than the second after which an unanswered peer
 /// repeats its request.
@@ -334,7 +334,10 @@ impl<D: Device> Stack<D> {
         let unread_before = connection.unread;
         let is_alive = connection.report_changes(slot, &mut self.events, self.keeps_unread, now);
         if connection.unread > unread_before {
-            self.arrivals.push_back(Arrival::Bytes(connection.id(slot), connection.unread));
+            self.arrivals.push_back(Arrival::Bytes {
+                connection: connection.id(slot),
+                unread: connection.unread,
+            });
         }
         if was_half_open && connection.phase == Phase::Open {
             self.counters.opened += 1;
@@ -513,9 +516,9 @@ impl<D: Device> Transport for Stack<D> {
         self.events.pop()
     }
 
-    fn report_arrivals(&mut self) -> Option<Dating> {
+    fn report_arrivals(&mut self) -> Option<TimestampSource> {
         self.keeps_unread = true;
-        Some(Dating::Poll)
+        Some(TimestampSource::Poll)
     }
 
     fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {

@@ -39,7 +39,7 @@ use rustls::server::NoServerSessionStorage;
 use self::connection::{Phase, Step, TlsConnection};
 use super::events::EventQueue;
 use super::wheel::Wheel;
-use super::{Arrival, ConnectionId, Dating, NetEvent, Transport};
+use super::{Arrival, ConnectionId, NetEvent, TimestampSource, Transport};
 
 /// Most simultaneous handshakes. A further one replaces the oldest.
 pub const HANDSHAKES_MAX: usize = 256;
@@ -243,7 +243,7 @@ impl<T: Transport> Tls<T> {
         while self.arrivals.is_some()
             && let Some((arrival, time)) = self.transport.next_arrival()
         {
-            let Arrival::Bytes(id, unread) = arrival else {
+            let Arrival::Bytes { connection: id, unread } = arrival else {
                 self.report(arrival, time);
                 continue;
             };
@@ -397,7 +397,7 @@ impl<T: Transport> Tls<T> {
         match step {
             Step::Read if phase == Phase::Open => {
                 self.events.push(NetEvent::Readable(id));
-                self.report(Arrival::Bytes(id, unread), time);
+                self.report(Arrival::Bytes { connection: id, unread }, time);
             }
             Step::Read | Step::Nothing => {}
             Step::Bad => return self.close_after_violation(id, phase),
@@ -501,10 +501,10 @@ impl<T: Transport> Transport for Tls<T> {
         self.events.pop()
     }
 
-    fn report_arrivals(&mut self) -> Option<Dating> {
-        let dating = self.transport.report_arrivals()?;
+    fn report_arrivals(&mut self) -> Option<TimestampSource> {
+        let source = self.transport.report_arrivals()?;
         self.arrivals = Some(VecDeque::new());
-        Some(dating)
+        Some(source)
     }
 
     fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {

@@ -179,7 +179,7 @@ fn records_arrive_in_the_order_of_their_last_bytes_however_the_connection_ends()
     let (Server { mut tls, now, .. }, mut read, mut ended) = (server, Vec::new(), 0);
     for cycle in 1..1_000 {
         tls.poll(now.after(Nanos(cycle)));
-        while let Some((Arrival::Bytes(id, unread), _)) = tls.next_arrival() {
+        while let Some((Arrival::Bytes { connection: id, unread }, _)) = tls.next_arrival() {
             read.push(tls.received(id)[..unread].to_vec());
         }
         ended += usize::from(matches!(tls.next_event(), Some(NetEvent::Ended(_))));

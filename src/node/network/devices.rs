@@ -106,7 +106,7 @@ impl Devices {
     /// Reads the links and publishes the counters if that is due; always at [`Nanos::MAX`].
     pub(crate) fn poll(&mut self, now: Nanos) {
         for port in &mut self.ports {
-            port.look(now);
+            port.refresh(now);
         }
     }
 

@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use rialto::net::{Arrival, ConnectionId, Dating, NetEvent, Transport};
+use rialto::net::{Arrival, ConnectionId, NetEvent, TimestampSource, Transport};
 use rialto::types::Nanos;
 
 /// The brokers' end of the cable. All brokers share it, and one of them asks at a time.
@@ -110,14 +110,15 @@ impl Transport for CableTransport {
         }
         let Connection { received, consumed } = &mut self.connections[self.requester];
         received.append(&mut shared.request);
-        self.arrival = Some((Arrival::Bytes(id, received.len() - *consumed), now));
+        self.arrival =
+            Some((Arrival::Bytes { connection: id, unread: received.len() - *consumed }, now));
         self.events.push_back(NetEvent::Readable(id));
         1
     }
 
     /// As the stack over DPDK does.
-    fn report_arrivals(&mut self) -> Option<Dating> {
-        Some(Dating::Poll)
+    fn report_arrivals(&mut self) -> Option<TimestampSource> {
+        Some(TimestampSource::Poll)
     }
 
     fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {
