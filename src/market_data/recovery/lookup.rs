@@ -14,8 +14,8 @@ use crate::messages::{Messages, first_message, near_last_message};
 const INDEX_INTERVAL: u64 = 256;
 /// Entries of the index, in 1 MiB. Older messages are found by bisection of the log.
 const INDEX_MAX: usize = 1 << 16;
-/// The bisection ends at this many bytes: more than a frame, so that it never reads the day's first,
-/// which may have messages of the day before.
+/// The bisection ends at this many bytes: more than a frame, so that it never reads the day's
+/// first, which may have messages of the day before.
 const SCANNED_BYTES: u64 = 160 * 1_024;
 
 /// Gives access to the messages of the current day. After a day's end its messages stay available

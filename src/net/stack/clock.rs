@@ -1,4 +1,4 @@
-//! The clock of smoltcp, which runs faster than real time.
+//! smoltcp's clock, which runs faster than real time.
 //!
 //! smoltcp's timers are made for the Internet: it never retransmits before one second. On an
 //! exchange's segment, the loss of the last segment would delay a participant that long. So

@@ -201,7 +201,7 @@ impl<D: Device> Stack<D> {
         }
         match ip.protocol {
             PROTOCOL_TCP if !self.has_valid_checksum(&ip, payload, checksum) => {
-                self.counters.malformed += 1
+                self.counters.malformed += 1;
             }
             PROTOCOL_TCP => self.take_segment(from, &ip, packet, payload),
             PROTOCOL_ICMP if payload.first() == Some(&ICMP_ECHO_REQUEST) => {

@@ -463,8 +463,8 @@ fn free_slots(slots: usize) -> Vec<u32> {
     (0..count).rev().collect()
 }
 
-/// Creates a smoltcp interface with our address. Its initial sequence numbers depend on `seed`, and its
-/// packets have at most `mtu` bytes.
+/// Creates a smoltcp interface with our address. Its initial sequence numbers depend on `seed`,
+/// and its packets have at most `mtu` bytes.
 fn new_interface<D: Device>(
     device: &mut D,
     network: Ipv4Network,

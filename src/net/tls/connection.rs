@@ -28,8 +28,10 @@ pub(super) struct TlsConnection {
     pub(super) has_ended: bool,
     /// Whether all received bytes were decrypted and moved to `received`.
     is_drained: bool,
-    told_end: bool,
-    told_peer: bool,
+    /// Whether the user was given `Ended`.
+    is_end_reported: bool,
+    /// Whether the notice that the connection closes was queued for the peer.
+    is_close_notified: bool,
     pub(super) queued: Queued,
 }
 
@@ -90,8 +92,8 @@ impl TlsConnection {
             arrived: usize::MAX,
             has_ended: false,
             is_drained: true,
-            told_end: false,
-            told_peer: false,
+            is_end_reported: false,
+            is_close_notified: false,
             queued: Queued::default(),
         })
     }
@@ -168,10 +170,10 @@ impl TlsConnection {
     }
 
     /// Whether `Ended` must be reported now. Returns true only once.
-    pub(super) fn tells_end(&mut self) -> bool {
-        let tells = self.has_ended && self.is_drained && !self.told_end;
-        self.told_end |= tells;
-        tells
+    pub(super) fn take_end(&mut self) -> bool {
+        let is_due = self.has_ended && self.is_drained && !self.is_end_reported;
+        self.is_end_reported |= is_due;
+        is_due
     }
 
     pub(super) fn received(&self) -> &[u8] {
@@ -212,9 +214,9 @@ impl TlsConnection {
                 // An error can only mean that the connection broke before.
                 let Ok(taken) = self.tls.writer().write(piece) else { break };
                 self.unsent.consume(taken);
-            } else if self.phase == Phase::Draining && !self.told_peer {
+            } else if self.phase == Phase::Draining && !self.is_close_notified {
                 self.tls.send_close_notify();
-                self.told_peer = true;
+                self.is_close_notified = true;
             } else {
                 break;
             }
@@ -235,7 +237,7 @@ impl TlsConnection {
 
     /// Whether all bytes, and the notice that the connection closes, were sent.
     pub(super) fn has_sent_all(&self) -> bool {
-        self.told_peer && self.unsent.is_empty() && !self.tls.wants_write()
+        self.is_close_notified && self.unsent.is_empty() && !self.tls.wants_write()
     }
 }
 

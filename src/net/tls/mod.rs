@@ -386,7 +386,7 @@ impl<T: Transport> Tls<T> {
         }
         let unread = connection.received().len();
         let phase = connection.phase;
-        let ended = connection.tells_end();
+        let ended = connection.take_end();
         let peer = connection.peer;
         let wants_turn = connection.wants_turn();
         if before == Phase::Handshake && phase == Phase::Open {

@@ -120,7 +120,7 @@ fn frames_with_impossible_source_addresses_are_not_answered() {
     for nobody in nobodies {
         bench.put_segment(SocketAddrV4::new(nobody, PORT), &syn());
         bench.put_segment(SocketAddrV4::new(nobody, 5000), &stray);
-        bench.put_ping(no_sockets);
+        bench.put_ping(nobody);
     }
     assert!(bench.answers(SHORT).is_empty());
     assert_eq!((bench.stack.connection_count(), bench.stack.counters.malformed), (0, 15));

@@ -71,56 +71,27 @@ pub fn emit_noting_caps(
             put(&SystemEvent { header: header(b'S', &e.header)?, code: e.code }, out)
         }
         LogEvent::InstrumentDefined(e) => put(&directory(e, header(b'R', &e.header)?), out),
-        LogEvent::TradingAction(e) => {
-            let message = TradingAction {
-                header: header(b'H', &e.header)?,
-                symbol: e.symbol,
-                state: e.state,
-                reserved: b' ',
-                reason: e.reason,
-            };
-            put(&message, out)
-        }
+        LogEvent::TradingAction(e) => put(&trading_action(e, header(b'H', &e.header)?), out),
         LogEvent::ShortSalesSet(e) => {
             let header = header(b'Y', &e.header)?;
             let action = if e.allowed == 0 { b'1' } else { b'0' };
             put(&ShortSaleRestriction { header, symbol: e.symbol, action }, out)
         }
         LogEvent::Accepted(e) => {
-            let order = Resting {
-                order_ref: sequence,
-                side: e.side,
-                shares: e.shown,
-                price: price(e.price),
-            };
-            put_add(header(b'A', &e.header)?, order, listing, out)
+            let price = price(e.price);
+            put_add(header(b'A', &e.header)?, sequence, e.side, e.shown, price, listing, out)
         }
         LogEvent::Rested(e) => {
-            let order = Resting {
-                order_ref: e.order.0,
-                side: e.side,
-                shares: e.quantity,
-                price: price(e.price),
-            };
-            put_add(header(b'A', &e.header)?, order, listing, out)
+            let price = price(e.price);
+            put_add(header(b'A', &e.header)?, e.order.0, e.side, e.quantity, price, listing, out)
         }
         LogEvent::Restated(e) => {
-            let order = Resting {
-                order_ref: sequence,
-                side: e.side,
-                shares: e.quantity,
-                price: price(e.price),
-            };
-            put_add(header(b'A', &e.header)?, order, listing, out)
+            let price = price(e.price);
+            put_add(header(b'A', &e.header)?, sequence, e.side, e.quantity, price, listing, out)
         }
         LogEvent::Replaced(e) if !e.shown.is_zero() && e.original_shown_as.is_none() => {
-            let order = Resting {
-                order_ref: sequence,
-                side: e.side,
-                shares: e.shown,
-                price: price(e.price),
-            };
-            put_add(header(b'A', &e.header)?, order, listing, out)
+            let price = price(e.price);
+            put_add(header(b'A', &e.header)?, sequence, e.side, e.shown, price, listing, out)
         }
         LogEvent::Replaced(e) if !e.shown.is_zero() => {
             let message = OrderReplace {
@@ -174,15 +145,7 @@ pub fn emit_noting_caps(
             let header = header(b'B', &e.header)?;
             put(&BrokenTrade { header, match_number: e.terms.print_number.0.into() }, out)
         }
-        LogEvent::Executed(e) => {
-            let message = OrderExecuted {
-                header: header(b'E', &e.header)?,
-                order_ref: e.shown_as.0.into(),
-                shares: e.quantity.0.into(),
-                match_number: e.match_number.0.into(),
-            };
-            put(&message, out)
-        }
+        LogEvent::Executed(e) => put(&executed(e, header(b'E', &e.header)?), out),
         LogEvent::Canceled(e) => {
             put_reduction(header(b'X', &e.header)?, e.order.0, e.decrement, e.leaves, out)
         }
@@ -209,24 +172,23 @@ fn put<T: IntoBytes + Immutable>(message: &T, out: &mut [u8; OUT_MAX]) -> usize 
     bytes.len()
 }
 
-/// An order that begins to be shown in the book.
-#[derive(Clone, Copy)]
-struct Resting {
+/// Writes an Add Order, with attribution if `listing` names a firm.
+fn put_add(
+    header: Header,
     order_ref: u64,
-    side: u8,
+    order_side: u8,
     shares: Quantity,
     price: U32,
-}
-
-/// Writes an Add Order, with attribution if `listing` names a firm.
-fn put_add(header: Header, resting: Resting, listing: &Listing, out: &mut [u8; OUT_MAX]) -> usize {
+    listing: &Listing,
+    out: &mut [u8; OUT_MAX],
+) -> usize {
     let mut order = AddOrder {
         header,
-        order_ref: resting.order_ref.into(),
-        side: side(resting.side),
-        shares: resting.shares.0.into(),
+        order_ref: order_ref.into(),
+        side: side(order_side),
+        shares: shares.0.into(),
         symbol: listing.symbol,
-        price: resting.price,
+        price,
     };
     if listing.firm == FirmCode::BLANK {
         return put(&order, out);
@@ -267,6 +229,25 @@ fn trade(
         symbol,
         price,
         match_number: match_number.0.into(),
+    }
+}
+
+fn trading_action(event: &event::TradingAction, header: Header) -> TradingAction {
+    TradingAction {
+        header,
+        symbol: event.symbol,
+        state: event.state,
+        reserved: b' ',
+        reason: event.reason,
+    }
+}
+
+fn executed(event: &event::Executed, header: Header) -> OrderExecuted {
+    OrderExecuted {
+        header,
+        order_ref: event.shown_as.0.into(),
+        shares: event.quantity.0.into(),
+        match_number: event.match_number.0.into(),
     }
 }
 
