@@ -65,6 +65,8 @@ const PREFIXES: &[(&str, &str)] = &[
     ("rialto_event_store::log::", "rialto::event_store::"),
     ("rialto_gateway::log_limits", "rialto::gateway::lines"),
     ("rialto_node::administration::", "rialto::node::"),
+    ("rialto_node::cluster::replica::founding", "rialto::node::cluster::replica"),
+    ("rialto_node::cluster::replica::housekeeping", "rialto::node::cluster::replica"),
     ("rialto_node::monitoring::", "rialto::node::"),
     ("rialto_node::network::", "rialto::node::"),
     ("rialto_node::startup::", "rialto::node::"),

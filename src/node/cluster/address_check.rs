@@ -119,7 +119,7 @@ impl AddressCheck {
 
     /// Notes whether this cluster has a leader that does not serve. If the address goes on
     /// answering meanwhile, it never counts as free again, not even in the other's failover.
-    pub(super) fn note(&mut self, now: Nanos, leader_waits: bool) {
+    pub(super) fn note_unserved(&mut self, now: Nanos, leader_waits: bool) {
         self.note_time(now);
         self.foreign_since =
             self.foreign_since.or(Some(now)).filter(|_| leader_waits && self.is_taken());
@@ -164,7 +164,7 @@ mod tests {
             let mut check = AddressCheck::default();
             let thread = Arc::clone(&check.has_answered);
             thread.store(true, Ordering::Relaxed);
-            (0..=seconds).for_each(|at| check.note(Nanos::from_secs(at), leader_waits));
+            (0..=seconds).for_each(|at| check.note_unserved(Nanos::from_secs(at), leader_waits));
             assert!(check.is_taken());
             drop(thread);
             assert_eq!(check.is_free(), expected, "{seconds} s");

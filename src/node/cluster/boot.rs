@@ -166,7 +166,7 @@ pub(crate) fn boot(
     let published = counters.block("replica", PeerCounters::NAMES);
     let jump_limit = time_jump::limit(config, engine.engine(), node.log().chain().time, now);
     let mut peers = Peers::new(config, jump_limit, published);
-    peers.tell(&mut node, moment.monotonic);
+    peers.update_consensus(&mut node, moment.monotonic);
     Ok(Booted {
         sequencing: SequencingMode::Replicated(Box::new(ClusterMember {
             node,

@@ -114,7 +114,11 @@ impl Peers {
     }
 
     /// Tells consensus what the other threads have found.
-    pub(super) fn tell(&mut self, node: &mut Node<impl FrameLog, impl Control>, now: Nanos) {
+    pub(super) fn update_consensus(
+        &mut self,
+        node: &mut Node<impl FrameLog, impl Control>,
+        now: Nanos,
+    ) {
         node.set_health(self.fitness.get(now), self.settings.get());
         node.set_identity(self.identity.get());
         if self.fitness.confirmed() != Nanos::ZERO {
@@ -124,13 +128,13 @@ impl Peers {
     }
 
     /// Called whenever the replica publishes its counters.
-    pub(super) fn look(
+    pub(super) fn refresh(
         &mut self,
         node: &mut Node<impl FrameLog, impl Control>,
         link: &mut dyn Link,
         now: Moment,
     ) {
-        self.tell(node, now.monotonic);
+        self.update_consensus(node, now.monotonic);
         for (host, why) in node.take_mismatches() {
             let remedy = match why {
                 Mismatch::EarlierRelease => "upgrade that host",

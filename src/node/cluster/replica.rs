@@ -1,40 +1,44 @@
 //! The stage that replaces the sequencer in a cluster. It keeps the node in step with the others;
 //! while the node leads, it has waiting commands ordered by consensus. Commands are applied only
 //! after they are committed.
+//!
+//! [`Replica::cycle`] lists the steps. An order passes three of them: `propose` takes it from its
+//! ring and sends it to the followers; in a later cycle `receive_messages` takes their
+//! acknowledgements, and `run_consensus` commits its frame for the engine.
 
+mod founding;
+mod housekeeping;
 mod pacing;
 mod simulated;
-mod unwritten;
 
 use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Arc;
 
+use rialto_config::Outage;
 use rialto_consensus::{CommandLog, Control, FrameLog, Moment, Node, Sample, is_periodic};
 use rialto_control_plane::requests::Queue;
-use rialto_engine::VERSION_MAX;
-use rialto_event_store::Durability;
 use rialto_protocol::types::command::{CommandHeader, StateHash, TermStart};
-use rialto_protocol::types::{FRAME_COMMANDS_MAX, FrameHeader, Line, Nanos, Record as _};
+use rialto_protocol::types::{FRAME_COMMANDS_MAX, Line, Nanos, Record as _};
 use rialto_runtime::agent::{
     Agent, AgentError, Alarm, Progress, SystemClock, Tracer, WorkResult, real_time, steady_time,
     wake,
 };
-use rialto_runtime::counters::{CounterBlock, CounterSet as _, PUBLISH_INTERVAL, counter_set};
+use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::ring::Consumer;
+use rialto_sequencer::{DurabilitySwitch, FRAMES_PER_CYCLE_MAX, Intake, is_tick_due};
 use zerocopy::FromZeros as _;
 
+use self::founding::Founding;
+pub(crate) use self::housekeeping::ReplicaCounters;
 use self::pacing::Pacing;
-use self::unwritten::Unwritten;
 use super::address_check::AddressCheck;
 use super::heap::HeapReserve;
 use super::peers::Peers;
 use super::requests::{Context, Pending, SURVEY_INTERVAL};
 use super::{KeptControl, Link, ReplicaLog, Role};
-use crate::DurabilitySwitch;
-use crate::startup::boot::{TERM_GRACE_MS, lowered};
-use rialto_sequencer::{FRAMES_PER_CYCLE_MAX, Intake, is_tick_due};
+use crate::startup::boot::TERM_GRACE_MS;
 
 /// Longest time in which a leader without new commands proposes nothing. Each of its frames makes
 /// the others confirm that it leads; each confirmation lets it keep the service address for three
@@ -72,7 +76,7 @@ pub struct ClusterMember<L: FrameLog = CommandLog, C = KeptControl> {
     /// A stage that stood still for this long no longer leads.
     pub stall_max: Nanos,
     /// How trading reopens after a time without a leader.
-    pub outage: rialto_config::Outage,
+    pub outage: Outage,
     /// Changes the durability between two trading days; `None` = it never changes.
     pub durability_switch: Option<DurabilitySwitch>,
 }
@@ -101,104 +105,50 @@ pub struct ReplicaParts<L: FrameLog, C> {
 
 /// The stage that replaces the sequencer in a cluster.
 pub struct Replica<L: FrameLog, C> {
-    member: ClusterMember<L, C>,
+    node: Node<L, C>,
+    link: Box<dyn Link>,
+    /// The last message from the link.
+    message: Vec<u8>,
     heap: HeapReserve,
-    intake: Intake,
-    pacing: Pacing,
-    /// The clock that log time follows.
-    system: SystemClock,
-    /// The time of the engine's next timer.
-    alarm: Alarm,
-    /// Hashes of the engine's state.
-    samples: Consumer,
-    /// Operators' requests that wait for their outcome.
-    pending: VecDeque<Pending>,
-    asked_versions: Nanos,
+    system_clock: SystemClock,
+
     /// The term that this node leads; 0 = it follows.
     term: u32,
-    /// Whether it leads only to write its first commands, after which the others get their votes.
-    is_founding: bool,
-    /// `None` once the first commands are committed.
-    unwritten: Option<Unwritten>,
-    /// While the switch makes it wait for the disk: the last frame before that began.
-    last_unsynced: Option<u64>,
-    /// The leader's commit index when the counters were last published.
-    present: Option<u64>,
-    message: Vec<u8>,
+    /// Tells the stages `term`.
+    role: Role,
+    stall_max: Nanos,
+    /// When the lease in `role` is next renewed.
+    renew_at: Nanos,
+    /// Whether the voters are too few for a quorum. The node then leads only to write the commands
+    /// of `founding`, after which the other hosts get their votes.
+    lacks_voters: bool,
+    founding: Founding,
+    /// When a founder last asked the other hosts for their versions.
+    surveyed_at: Nanos,
+    address_check: AddressCheck,
+    outage: Outage,
+
+    intake: Intake,
+    pacing: Pacing,
+    alarm: Alarm,
+    state_hashes: Consumer,
     tracer: Tracer,
     progress: Arc<Progress>,
+
+    requests: Queue,
+    /// Operators' requests that wait for their outcome.
+    pending: VecDeque<Pending>,
+
+    peers: Peers,
+    durability_switch: Option<DurabilitySwitch>,
+    /// While the switch makes commits wait for the disk: the last frame from before that began.
+    last_unsynced: Option<u64>,
+    /// The leader's commit index at the last housekeeping. An engine that reaches it has caught up.
+    catch_up_index: Option<u64>,
+    housekeeping_at: Nanos,
     counters: ReplicaCounters,
     published: CounterBlock,
-    publish_at: Nanos,
-    /// When the lease of the lead is next renewed.
-    renew_at: Nanos,
-    /// For the counters of the link.
-    moved: CounterBlock,
-}
-
-counter_set! {
-    /// State of a node of a cluster.
-    pub(crate) struct ReplicaCounters {
-        /// The node's host.
-        host,
-        /// The host's incarnation.
-        incarnation,
-        /// The current term.
-        term,
-        /// The term that the node leads; 0 = it follows.
-        leads,
-        /// The host of the leader, if the node hears one or serves as one; 0 = none.
-        leader,
-        /// Whether the node votes, as far as it knows.
-        votes,
-        /// Number of known voters.
-        voters,
-        /// Number of known learners.
-        learners,
-        /// Index of the last frame in the node's log.
-        last_index,
-        /// Index of the last committed frame.
-        committed_index,
-        /// Index of the last frame that a leader has reported as committed.
-        told_index,
-        /// Index of the last frame that is durable here; with durability "memory", that of the last
-        /// frame.
-        durable_index,
-        /// Frames that the node proposed.
-        proposed,
-        /// Proposed frames that contain only a tick.
-        ticks,
-        /// Messages received.
-        messages,
-        /// Messages not authentic, malformed or of another cluster.
-        unreadable,
-        /// Messages from or to an earlier incarnation of a host.
-        stale_incarnation,
-        /// Authentic messages that had been received before.
-        repeated,
-        /// Authentic messages too old to tell whether they had been received before.
-        outdated,
-        /// Hosts that send messages of version 1, as earlier releases do.
-        earlier_hosts,
-        /// Requests for lost frames.
-        fetches,
-        /// Frames sent on request.
-        frames_served,
-        /// Number of times that an uncommitted end of the log was removed.
-        cuts,
-        /// Bytes of payloads that have no place in the log yet.
-        staged_bytes,
-        /// Segments that were not prepared in time, so that an append had to wait.
-        segments_late,
-        /// Committed frames that the node lacks.
-        behind_frames,
-        /// Time since it had all of them.
-        behind_ms,
-        /// Frames that the slowest voter lacks, as its leader knows.
-        slowest_behind_frames,
-        /// Whether the node was elected, and waits because another venue has the service address.
-        address_taken,
-    }
+    link_published: CounterBlock,
 }
 
 impl<L: ReplicaLog, C: Control> Replica<L, C> {
@@ -207,29 +157,38 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     pub fn open(parts: ReplicaParts<L, C>) -> Self {
         let member = parts.member;
         member.role.set_durable(member.node.log().durable_end());
+        let founding = Founding::new(member.market, member.after_loss);
         Self {
-            heap: HeapReserve::new(member.prefaults_heap),
-            member,
-            intake: Intake::open(parts.inputs, Arc::clone(&parts.progress)),
-            system: SystemClock::default(),
-            alarm: parts.alarm,
-            samples: parts.state_hashes,
-            pending: VecDeque::new(),
-            asked_versions: Nanos::ZERO,
-            term: 0,
-            is_founding: false,
-            unwritten: None,
-            last_unsynced: None,
-            pacing: Pacing::default(),
-            present: None,
+            node: member.node,
+            link: member.link,
             message: Vec::new(),
+            heap: HeapReserve::new(member.prefaults_heap),
+            system_clock: SystemClock::default(),
+            term: 0,
+            role: member.role,
+            stall_max: member.stall_max,
+            renew_at: Nanos::ZERO,
+            lacks_voters: false,
+            founding,
+            surveyed_at: Nanos::ZERO,
+            address_check: member.address_check,
+            outage: member.outage,
+            intake: Intake::open(parts.inputs, Arc::clone(&parts.progress)),
+            pacing: Pacing::default(),
+            alarm: parts.alarm,
+            state_hashes: parts.state_hashes,
             tracer: parts.tracer,
             progress: parts.progress,
+            requests: member.requests,
+            pending: VecDeque::new(),
+            peers: member.peers,
+            durability_switch: member.durability_switch,
+            last_unsynced: None,
+            catch_up_index: None,
+            housekeeping_at: Nanos::ZERO,
             counters: ReplicaCounters::default(),
             published: parts.published,
-            publish_at: Nanos::ZERO,
-            renew_at: Nanos::ZERO,
-            moved: parts.link_published,
+            link_published: parts.link_published,
         }
     }
 
@@ -237,92 +196,233 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     ///
     /// # Errors
     /// The node must stop.
-    pub fn cycle(&mut self, moment: Moment) -> WorkResult {
-        let now = moment.monotonic;
-        if self.term != 0 && now >= self.renew_at {
-            self.renew_at = now.after(RENEW_INTERVAL);
-            self.member.role.renew(self.renew_at.after(self.member.stall_max));
-        }
+    pub fn cycle(&mut self, now: Moment) -> WorkResult {
+        self.renew_lease(now.monotonic);
         self.heap.make();
-        let committed = self.member.node.committed();
-        let mut work = self.member.link.do_work()?;
-        work += self.listen(moment)?;
-        // The market, and the session after a loss, are known to this process alone.
-        let log = self.member.node.log();
-        self.unwritten.take_if(|it| !self.intake.has_first() && it.rest(log, committed).is_empty());
-        let has_first = self.lacks_market()
-            || !self.member.after_loss.is_empty()
-            || (self.is_founding && self.intake.has_first())
-            || (self.term == 0 && self.unwritten.is_some());
-        let ClusterMember { node, link, .. } = &mut self.member;
-        node.hold_promotions(has_first);
-        node.do_work(moment, link)?;
-        for (host, address) in node.newcomers() {
-            if let Err(error) = link.reach(host, address) {
+        let committed_before = self.node.committed();
+
+        let mut work = self.receive_messages(now)?;
+        self.advance_founding(committed_before);
+        self.run_consensus(now)?;
+        self.handle_requests(now)?;
+        self.survey_versions(now.monotonic);
+        // After all that can change the leader, so that only a leader proposes.
+        self.update_role(now)?;
+        self.share_state_hashes();
+        if self.leads() {
+            work += self.propose(now)?;
+        }
+        // Sends the messages of this cycle before it ends.
+        work += self.link.end_cycle()?;
+        if now.monotonic >= self.housekeeping_at {
+            self.do_housekeeping(now)?;
+        }
+
+        // Work wakes the engine, and a commit can come without a message: by this node's own sync.
+        debug_assert!(self.node.committed() >= committed_before, "a commit is final");
+        Ok(work + usize::from(self.node.committed() > committed_before))
+    }
+
+    /// Whether the node has begun a term as the leader. An elected node may still wait for that.
+    const fn leads(&self) -> bool {
+        self.term != 0
+    }
+
+    /// Tells the stages of a leader that its replica does not hang.
+    fn renew_lease(&mut self, now: Nanos) {
+        if self.leads() && now >= self.renew_at {
+            self.renew_at = now.after(RENEW_INTERVAL);
+            self.role.renew(self.renew_at.after(self.stall_max));
+        }
+    }
+
+    /// Gives consensus a burst of messages from the other nodes.
+    fn receive_messages(&mut self, now: Moment) -> WorkResult {
+        let link_work = self.link.do_work()?;
+        let mut work = 0;
+        for _ in 0..MESSAGES_PER_CYCLE_MAX {
+            if !self.link.receive(&mut self.message) {
+                return Ok(link_work + work);
+            }
+            self.counters.messages += 1;
+            // Heartbeats are no work. After work a thread polls quickly for a while, so an idle
+            // one would never rest.
+            work += usize::from(!is_periodic(&self.message));
+            self.node.take(now, &self.message, &mut self.link)?;
+        }
+        Ok(link_work + MESSAGES_PER_CYCLE_MAX)
+    }
+
+    /// Ends the founding once its commands are committed. Until they are proposed no other host
+    /// gets a vote, because it could be elected and does not know them.
+    fn advance_founding(&mut self, committed: u64) {
+        let is_proposing = self.intake.has_first();
+        if !is_proposing {
+            self.founding.end_if_committed(self.node.log(), committed);
+        }
+        let holds = self.founding.awaits_term(self.node.log(), self.leads())
+            || (self.lacks_voters && is_proposing);
+        self.node.hold_promotions(holds);
+    }
+
+    /// Lets consensus answer the messages, run its timers, and commit the frames that a quorum has.
+    fn run_consensus(&mut self, now: Moment) -> Result<(), AgentError> {
+        self.node.do_work(now, &mut self.link)?;
+        for (host, address) in self.node.newcomers() {
+            if let Err(error) = self.link.reach(host, address) {
                 warn!(%error, host, "cannot reach a new host");
             }
         }
-        self.obey(moment)?;
-        self.ask_for_versions(now);
-        self.resign(moment)?;
-        self.follow_or_lead(moment);
-        self.compare();
-        if self.term != 0 {
-            work += self.propose(moment)?;
-        }
-        // Sends the messages of this cycle before it ends.
-        work += self.member.link.end_cycle()?;
-        if now >= self.publish_at {
-            self.switch_durability()?;
-            self.publish(moment);
-        }
-        // Work wakes the engine, and a commit can come without a message: by this node's own sync.
-        Ok(work + usize::from(self.member.node.committed() > committed))
-    }
-
-    /// Takes the writer's steps of [`DurabilitySwitch`].
-    fn switch_durability(&mut self) -> Result<(), AgentError> {
-        let ClusterMember { node, durability_switch: Some(durability_switch), .. } =
-            &mut self.member
-        else {
-            return Ok(());
-        };
-        let is_synced = self.last_unsynced.is_some_and(|last| node.log().synced() >= last);
-        let durability = node.log_mut().sync_from(durability_switch.poll_as_writer(is_synced))?;
-        node.set_durability(durability);
-        let last = self.last_unsynced.unwrap_or(node.log().chain().index);
-        self.last_unsynced = (durability == Durability::Disk).then_some(last);
         Ok(())
     }
 
-    /// Takes a burst of messages from other nodes. The node responds in its `do_work`.
-    fn listen(&mut self, now: Moment) -> WorkResult {
-        let Self { member: ClusterMember { node, link, .. }, message, .. } = self;
-        let mut work = 0;
-        for _ in 0..MESSAGES_PER_CYCLE_MAX {
-            if !link.receive(message) {
-                return Ok(work);
-            }
-            self.counters.messages += 1;
-            // After work a thread polls quickly for a while, and an idle one would never stop.
-            work += usize::from(!is_periodic(message));
-            node.take(now, message, link)?;
+    /// Begins an operator's new request, and answers a pending one whose outcome is known.
+    fn handle_requests(&mut self, now: Moment) -> Result<(), AgentError> {
+        let new = self.requests.take();
+        if new.is_none() && self.pending.is_empty() {
+            return Ok(());
         }
-        Ok(MESSAGES_PER_CYCLE_MAX)
+        let mut context = Context {
+            leader: self.leader(now.monotonic),
+            node: &mut self.node,
+            link: &mut self.link,
+            intake: &mut self.intake,
+            now,
+        };
+        if let Some((request, responder)) = new {
+            info!(?request, "operator's request");
+            self.pending.extend(context.begin(request, responder)?);
+        }
+        // One in each cycle, so that many monitors do not make a cycle longer.
+        if let Some(oldest) = self.pending.pop_front() {
+            self.pending.extend(context.resume(oldest)?);
+        }
+        Ok(())
     }
 
-    /// Sends state hashes to the other nodes. While this node leads, it also records a hash in the
-    /// log once most nodes have agreed.
-    fn compare(&mut self) {
-        let node = &mut self.member.node;
-        while let Some(record) = self.samples.peek() {
-            if let Some(&StateHash { at_sequence: at, hash, .. }) = StateHash::view(record) {
-                node.has_come_to(Sample { at, hash });
-            }
-            self.samples.pop();
+    /// The host that leads: one that this node still hears, or its own once it serves.
+    fn leader(&self, now: Nanos) -> Option<u32> {
+        if self.node.is_leader() && !self.leads() {
+            return None;
         }
-        if self.term != 0
-            && let Some(Sample { at: at_sequence, hash }) = node.agreed()
+        self.node.stand(now).hears.map(|leader| leader.host)
+    }
+
+    /// Until its log has a command, a founder asks all hosts which version of the rules they know.
+    fn survey_versions(&mut self, now: Nanos) {
+        if self.founding.lacks_market(self.node.log())
+            && now.since(self.surveyed_at) >= SURVEY_INTERVAL
+        {
+            self.surveyed_at = now;
+            self.node.survey(&mut self.link);
+        }
+    }
+
+    /// Makes the replica and the stages lead or follow, as consensus has decided.
+    fn update_role(&mut self, now: Moment) -> Result<(), AgentError> {
+        // A stage that has stalled gives up the term.
+        if self.leads() && self.role.is_given_up(self.term) && self.node.is_leader() {
+            self.node.resign(now, &mut self.link)?;
+        }
+        let term = u32::try_from(self.node.term()).expect("terms count elections");
+        if self.leads() && (self.term != term || !self.node.is_leader()) {
+            self.step_down(term);
+        }
+
+        let members = self.node.members();
+        self.role.set_sole_voter(!members.is_joint() && members.voters == [self.node.id()]);
+        let missing_voters = self.node.voters_needed().saturating_sub(members.voters.len());
+        // A term that has had enough voters never lacks them again.
+        self.lacks_voters = missing_voters > 0 && (self.lacks_voters || !self.leads());
+        if !self.leads() && self.may_lead(missing_voters, now.monotonic) {
+            self.begin_term(term, now.wall);
+        }
+
+        if !self.role.has_joined() && self.is_in_quorum(now.monotonic) {
+            self.role.join();
+        }
+        if !self.leads() {
+            // Commands that a follower receives are discarded. No participant was promised
+            // anything, except by a leader that lost its term.
+            self.intake.discard();
+        }
+        Ok(())
+    }
+
+    /// Ends the term that this node has led. Consensus is in `term` now.
+    fn step_down(&mut self, term: u32) {
+        assert!(term >= self.term, "terms only rise");
+        let why = if self.term == term {
+            "no quorum answered within the election timeout, or it has resigned"
+        } else {
+            "another host has begun an election"
+        };
+        warn!(was = self.term, term, leader = ?self.node.leader(), why, "no longer leads");
+        self.term = 0;
+        self.role.set(0);
+    }
+
+    /// Whether the node is elected and may begin its term. Hosts that wait only for their
+    /// promotion make up for `missing_voters`.
+    fn may_lead(&mut self, missing_voters: usize, now: Nanos) -> bool {
+        self.node.is_serving()
+            && self.node.held_promotions() >= missing_voters
+            && !self.node.has_wrong_clock()
+            // Last, because it may begin to probe the address.
+            && self.address_check.may_take(now)
+    }
+
+    /// Begins to lead `term`, at the time `wall` of the system's clock.
+    fn begin_term(&mut self, term: u32, wall: Nanos) {
+        assert!(self.node.is_leader() && term != 0, "only an elected node begins a term");
+        assert_eq!(self.role.term(), 0, "the stages follow between two terms");
+        info!(term, id = %self.node.id(), "leads");
+        self.term = term;
+        self.renew_at = Nanos::ZERO;
+        self.pacing = Pacing::default();
+        // The stages must know before the log can have the start of the term.
+        self.role.set(term);
+        // Nothing that was received before the term may follow its start.
+        self.intake.discard();
+        let start = self.term_start(wall);
+        let founding = self.founding.begin_term(term, self.node.log(), self.node.version_of_all());
+        self.intake.put_first([start.lines(), founding].concat());
+    }
+
+    /// The first command of this node's term.
+    fn term_start(&self, wall: Nanos) -> TermStart {
+        // Elections write frames without commands, also while no broker is served.
+        let log = self.node.log();
+        let mut newest_first = (1..=log.chain().index).rev().map_while(|index| log.header(index));
+        let last_served = newest_first.find(|frame| frame.count > 0);
+        let outage = last_served.map_or(Nanos::ZERO, |frame| wall.since(frame.time));
+        let start = TermStart {
+            header: CommandHeader::internal::<TermStart>(wall),
+            term: self.term,
+            node: self.node.id().host,
+            term_grace_ms: TERM_GRACE_MS,
+            ..TermStart::new_zeroed()
+        };
+        start.with_reopening_ms(self.outage.reopening_ms(outage))
+    }
+
+    /// Whether the node leads enough voters, or hears another node lead.
+    fn is_in_quorum(&self, now: Nanos) -> bool {
+        (self.leads() && !self.lacks_voters)
+            || (!self.node.is_leader() && self.node.stand(now).hears.is_some())
+    }
+
+    /// Sends the engine's state hashes to the other nodes. A leader also records a hash in the log
+    /// once most nodes have agreed on it.
+    fn share_state_hashes(&mut self) {
+        while let Some(record) = self.state_hashes.peek() {
+            if let Some(state) = StateHash::view(record) {
+                self.node.has_come_to(Sample { at: state.at_sequence, hash: state.hash });
+            }
+            self.state_hashes.pop();
+        }
+        if self.leads()
+            && let Some(Sample { at: at_sequence, hash }) = self.node.agreed()
         {
             let header = CommandHeader::internal::<StateHash>(Nanos::ZERO);
             let agreed = StateHash { header, at_sequence, hash, reserved: [0; 24] };
@@ -330,245 +430,74 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         }
     }
 
-    /// Carries out an operator's request, and answers pending ones.
-    fn obey(&mut self, now: Moment) -> Result<(), AgentError> {
-        let new = self.member.requests.take();
-        if new.is_none() && self.pending.is_empty() {
-            return Ok(());
-        }
-        let leader = self.leader(now.monotonic);
-        let Self { member: ClusterMember { node, link, .. }, intake, pending, .. } = self;
-        let mut context = Context { node, link, intake, leader, now };
-        if let Some((request, responder)) = new {
-            info!(?request, "operator's request");
-            pending.extend(context.begin(request, responder)?);
-        }
-        // One in each cycle, so that many monitors do not make a cycle longer.
-        if let Some(oldest) = pending.pop_front() {
-            pending.extend(context.resume(oldest)?);
-        }
-        Ok(())
-    }
-
-    /// The host that leads: one that this node still hears, or its own once it serves.
-    fn leader(&self, now: Nanos) -> Option<u32> {
-        let node = &self.member.node;
-        let waits = node.is_leader() && self.term == 0;
-        node.stand(now).hears.filter(|_| !waits).map(|leader| leader.host)
-    }
-
-    /// Whether this node has a market for a log that has none.
-    fn lacks_market(&self) -> bool {
-        !self.member.market.is_empty() && self.member.node.log().chain().next_sequence == 1
-    }
-
-    /// Until it has written the market, a founder asks all hosts which version they support.
-    fn ask_for_versions(&mut self, now: Nanos) {
-        if self.lacks_market() && now.since(self.asked_versions) >= SURVEY_INTERVAL {
-            self.asked_versions = now;
-            self.member.node.survey(&mut self.member.link);
-        }
-    }
-
-    /// Gives up the leadership if a stage has given up its term.
-    fn resign(&mut self, now: Moment) -> Result<(), AgentError> {
-        let ClusterMember { node, link, role, .. } = &mut self.member;
-        if self.term != 0 && role.is_given_up(self.term) && node.is_leader() {
-            node.resign(now, link)?;
-        }
-        Ok(())
-    }
-
-    /// Tells the stages when the leadership changes, and begins a new term when this node becomes
-    /// the leader.
-    fn follow_or_lead(&mut self, now: Moment) {
-        let ClusterMember { node, role, address_check: address, .. } = &mut self.member;
-        let term = u32::try_from(node.term()).expect("terms count elections");
-        if self.term != 0 && (self.term != term || !node.is_leader()) {
-            let why = if self.term == term {
-                "no quorum answered within the election timeout, or it has resigned"
-            } else {
-                "another host has begun an election"
-            };
-            warn!(was = self.term, term, leader = ?node.leader(), why, "no longer leads");
-            self.term = 0;
-            role.set(0);
-        }
-        let members = node.members();
-        role.set_sole_voter(!members.is_joint() && members.voters == [node.id()]);
-        let lacking = node.voters_needed().saturating_sub(members.voters.len());
-        self.is_founding = lacking > 0 && (self.is_founding || self.term == 0);
-        let may_lead =
-            node.is_serving() && node.held_promotions() >= lacking && !node.has_wrong_clock();
-        if self.term == 0 && may_lead && address.may_take(now.monotonic) {
-            info!(term, id = %node.id(), "leads");
-            (self.term, self.renew_at) = (term, Nanos::ZERO);
-            // The stages must know before the log can have the start of the term.
-            role.set(term);
-            self.intake.discard();
-            self.pacing = Pacing::default();
-            let beginning = self.beginning(term, now.wall);
-            self.intake.put_first(beginning);
-        }
-        let ClusterMember { node, role, .. } = &self.member;
-        let follows = || !node.is_leader() && node.stand(now.monotonic).hears.is_some();
-        if !role.has_joined() && ((self.term != 0 && !self.is_founding) || follows()) {
-            role.join();
-        }
-        if self.term == 0 {
-            // Commands that a follower receives are discarded. No participant was promised
-            // anything, except by a leader that lost its term.
-            self.intake.discard();
-        }
-    }
-
-    /// The first commands of a term: its start, and what the log lacks of the market.
-    fn beginning(&mut self, term: u32, now: Nanos) -> Vec<Line> {
-        let again = std::mem::take(&mut self.member.after_loss);
-        let ClusterMember { node, market, outage, .. } = &self.member;
-        // Elections write frames without commands, also while no broker is served.
-        let mut frames = (1..=node.log().chain().index).rev().map_while(|at| node.log().header(at));
-        let gap = frames.find(|frame| frame.count > 0).map_or(Nanos::ZERO, |it| now.since(it.time));
-        let start = TermStart {
-            header: CommandHeader::internal::<TermStart>(now),
-            term,
-            node: node.id().host,
-            term_grace_ms: TERM_GRACE_MS,
-            ..TermStart::new_zeroed()
-        }
-        .with_reopening_ms(outage.reopening_ms(gap));
-        let is_empty = node.log().chain().next_sequence == 1;
-        if is_empty && market.is_empty() {
-            warn!("the cluster has no market: start one of its nodes with --market FILE");
-        }
-        let mut market = if is_empty { market.clone() } else { Vec::new() };
-        let version = node.version_of_all();
-        if !market.is_empty() && version < VERSION_MAX {
-            warn!(
-                version,
-                "another host runs an earlier release: the log begins with its version of the rules"
-            );
-            market = lowered(&market, version);
-        }
-        let last = node.log().chain().index;
-        if let Some(earlier) = self.unwritten.take().filter(|_| market.is_empty()) {
-            market = earlier.rest(node.log(), last).to_vec();
-        }
-        let commands = [market, again].concat();
-        let first = [start.lines(), &commands].concat();
-        self.unwritten =
-            (!commands.is_empty()).then_some(Unwritten { commands, term, index: last + 1 });
-        first
-    }
-
-    /// Proposes waiting commands.
+    /// Proposes the waiting commands in at most [`FRAMES_PER_CYCLE_MAX`] frames, or else a tick if
+    /// one is due. Returns the number of commands.
     fn propose(&mut self, now: Moment) -> WorkResult {
-        let (mut work, time) = (0, self.member.node.log_time(now));
+        debug_assert!(self.node.is_leader(), "only a leader proposes");
+        debug_assert_eq!(self.node.term(), u64::from(self.term), "and only in its own term");
+        let time = self.node.log_time(now);
         self.intake.set_time(now.monotonic, time);
+        let mut proposed = 0;
         for _ in 0..FRAMES_PER_CYCLE_MAX {
-            if !self.member.node.may_propose() {
-                return Ok(work);
+            if !self.may_propose(now.monotonic) {
+                return Ok(proposed);
             }
-            if let Some(until) = self.pacing.holds(now.monotonic, self.member.node.committed()) {
-                if self.intake.has_waiting() {
-                    wake::at(until);
-                }
-                return Ok(work);
+            // Orders wait for enough voters: none is acknowledged that a quorum does not have.
+            if self.lacks_voters && !self.intake.has_first() {
+                break;
             }
-            // No order is acknowledged that a quorum does not have.
-            let waits = self.is_founding && !self.intake.has_first();
-            let count = if waits { 0 } else { self.intake.gather() };
+            let count = self.intake.gather();
             if count == 0 {
                 break;
             }
             self.intake.trace_batch(&self.tracer);
             self.propose_batch(count, now)?;
             let is_full = count == FRAME_COMMANDS_MAX;
-            self.pacing.note(now.monotonic, self.member.node.log().chain().index, is_full);
-            work += count;
+            self.pacing.note_frame(now.monotonic, self.node.log().chain().index, is_full);
+            proposed += count;
         }
-        let last = self.member.node.log().chain().time;
-        let is_due = is_tick_due(last, time, self.alarm.time()) || time.since(last) >= SILENCE_MAX;
-        if work == 0 && is_due {
+        if proposed == 0 {
+            self.propose_tick_if_due(time, now)?;
+        }
+        Ok(proposed)
+    }
+
+    /// Whether consensus has room for another frame, and the pacing lets it leave now.
+    fn may_propose(&mut self, now: Nanos) -> bool {
+        if !self.node.may_propose() {
+            return false;
+        }
+        let Some(until) = self.pacing.holds(now, self.node.committed()) else { return true };
+        if self.intake.has_waiting() {
+            wake::at(until);
+        }
+        false
+    }
+
+    /// Proposes a frame that only advances log time to `time`, if the engine or [`SILENCE_MAX`]
+    /// needs one.
+    fn propose_tick_if_due(&mut self, time: Nanos, now: Moment) -> Result<(), AgentError> {
+        let last_frame = self.node.log().chain().time;
+        if is_tick_due(last_frame, time, self.alarm.time()) || time.since(last_frame) >= SILENCE_MAX
+        {
             self.intake.gather_tick(time);
             self.propose_batch(1, now)?;
             self.counters.ticks += 1;
         }
-        Ok(work)
+        Ok(())
     }
 
+    /// Proposes the intake's batch of `count` commands as the next frame.
     fn propose_batch(&mut self, count: usize, now: Moment) -> Result<(), AgentError> {
-        let ClusterMember { node, link, .. } = &mut self.member;
+        debug_assert!((1..=FRAME_COMMANDS_MAX).contains(&count), "a batch fits one frame");
         let count = u16::try_from(count).expect("at most FRAME_COMMANDS_MAX");
-        let proposed = node.propose_lines(now, count, self.intake.batch(), link)?;
+        let proposed = self.node.propose_lines(now, count, self.intake.batch(), &mut self.link)?;
         // `may_propose` was true before the batch was gathered, and nothing has changed since.
         let (index, _) = proposed.expect("may_propose was checked");
         self.progress.sequenced.set(index);
         self.tracer.sequenced(index);
         self.counters.proposed += 1;
         Ok(())
-    }
-
-    fn check_address(&mut self, now: Nanos) {
-        let ClusterMember { node, address_check: address, .. } = &mut self.member;
-        let last = node.stand(now).hears.and_then(|_| node.log().header(node.committed()));
-        match last.filter(|frame| u64::from(frame.term) == node.term()) {
-            Some(FrameHeader { count: 1.., .. }) => address.note_served(now),
-            last => address.note(now, last.is_some()),
-        }
-        let waits = node.is_leader() && address.is_taken();
-        if waits && self.counters.address_taken == 0 {
-            warn!(
-                "another venue answers at the service address, so this one does not serve: stop \
-                 the one that was given up; if that is the other, then restart these hosts"
-            );
-        }
-        self.counters.address_taken = waits.into();
-    }
-
-    fn publish(&mut self, moment: Moment) {
-        let now = moment.monotonic;
-        self.publish_at = now.after(PUBLISH_INTERVAL);
-        self.check_address(now);
-        self.member.peers.look(&mut self.member.node, &mut *self.member.link, moment);
-        let node = &self.member.node;
-        self.member.role.set_durable(node.log().durable_end());
-        if self.present.is_some_and(|index| self.progress.applied.get() >= index) {
-            self.member.role.caught_up().set();
-        } else {
-            self.present = node.leaders_commit(now);
-        }
-        let (members, counted) = (node.members(), node.counters());
-        self.counters = ReplicaCounters {
-            host: node.id().host.into(),
-            incarnation: node.id().incarnation.into(),
-            term: node.term(),
-            leads: self.term.into(),
-            leader: self.leader(now).unwrap_or(0).into(),
-            votes: members.voters.contains(&node.id()).into(),
-            voters: members.voters.len() as u64,
-            learners: members.learners.len() as u64,
-            last_index: node.log().chain().index,
-            committed_index: node.committed(),
-            told_index: node.told_committed(),
-            durable_index: node.log().synced(),
-            unreadable: counted.unreadable,
-            stale_incarnation: counted.stale_incarnation,
-            repeated: node.dropped().repeated,
-            outdated: node.dropped().outdated,
-            earlier_hosts: node.earlier_hosts(now) as u64,
-            fetches: counted.fetches,
-            frames_served: counted.frames_served,
-            cuts: counted.cuts,
-            staged_bytes: node.staged_bytes() as u64,
-            segments_late: node.log().segments_late(),
-            behind_frames: node.told_committed().saturating_sub(node.committed()),
-            behind_ms: node.lag().0 / Nanos::from_millis(1).0,
-            slowest_behind_frames: node.slowest_behind(),
-            ..self.counters
-        };
-        self.published.publish_now(&self.counters);
-        self.moved.publish_now(&self.member.link.moved());
     }
 }
 
@@ -578,7 +507,7 @@ impl Agent for Replica<CommandLog, KeptControl> {
     }
 
     fn do_work(&mut self, now: Nanos) -> WorkResult {
-        let wall = self.system.at(now);
+        let wall = self.system_clock.at(now);
         self.cycle(Moment { monotonic: now, wall })
     }
 
@@ -588,16 +517,16 @@ impl Agent for Replica<CommandLog, KeptControl> {
     }
 
     fn on_close(&mut self) -> Result<(), AgentError> {
-        self.publish(Moment { monotonic: steady_time(), wall: real_time() });
+        self.report(Moment { monotonic: steady_time(), wall: real_time() });
         info!(counters = ?self.counters, "replica closed");
-        Ok(self.member.node.log_mut().sync_all()?)
+        Ok(self.node.log_mut().sync_all()?)
     }
 }
 
 impl<L: FrameLog, C> fmt::Debug for Replica<L, C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Replica")
-            .field("node", &self.member.node)
+            .field("node", &self.node)
             .field("leads", &self.term)
             .finish_non_exhaustive()
     }

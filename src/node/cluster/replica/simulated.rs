@@ -9,37 +9,37 @@ use super::{Replica, ReplicaLog};
 impl<L: ReplicaLog, C: Control> Replica<L, C> {
     /// Consensus.
     pub const fn node(&self) -> &Node<L, C> {
-        &self.member.node
+        &self.node
     }
 
     /// Consensus.
     pub const fn node_mut(&mut self) -> &mut Node<L, C> {
-        &mut self.member.node
+        &mut self.node
     }
 
     /// Ends the replica as a kill does.
     pub fn into_node(self) -> Node<L, C> {
-        self.member.node
+        self.node
     }
 
     /// The term in which the gateways serve; 0 = none.
     pub fn served_term(&self) -> u32 {
-        self.member.role.term()
+        self.role.term()
     }
 
     /// Queues an operator's request.
     pub fn request(&self, task: Task) {
-        self.member.requests.put(task);
+        self.requests.put(task);
     }
 
     /// Says whether anybody else answers at the service address.
     pub fn find_address(&mut self, is_taken: bool) {
-        self.member.address_check.answer(is_taken);
+        self.address_check.answer(is_taken);
     }
 
     /// Sets the result of the health checks.
     pub fn set_fitness(&mut self, fitness: Fitness) {
-        self.member.peers.fitness.renew(fitness, Nanos::MAX);
-        self.member.peers.tell(&mut self.member.node, Nanos::ZERO);
+        self.peers.fitness.renew(fitness, Nanos::MAX);
+        self.peers.update_consensus(&mut self.node, Nanos::ZERO);
     }
 }
