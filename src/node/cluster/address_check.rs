@@ -36,8 +36,9 @@ pub struct AddressCheck {
     served_at: Option<Nanos>,
     /// A leader that was paused believes for a moment that it serves, so an outage ends later.
     outage_until: Nanos,
-    asked_until: Nanos,
-    /// In the simulator, this holds the share of the thread.
+    /// Until this time, the last probe is fresh.
+    probed_until: Nanos,
+    /// The simulator has no thread, so this holds the thread's share of `has_answered`.
     simulated: Option<Arc<AtomicBool>>,
 }
 
@@ -46,7 +47,7 @@ impl AddressCheck {
         let venue = config.venue().filter(|it| it.address.is_some() && config.service().is_some());
         let addresses = venue.iter().flat_map(|it| it.probes()).map(SocketAddr::from).collect();
         let mut check = Self { addresses, ..Self::default() };
-        check.ask()?;
+        check.probe()?;
         // On loopback a paused leader answers for ever, and nobody can take an address in use.
         check.addresses.retain(|address| !address.ip().is_loopback());
         Ok(check)
@@ -68,10 +69,11 @@ impl AddressCheck {
         }
     }
 
-    fn ask(&mut self) -> io::Result<()> {
+    /// Starts a thread that connects to the address for as long as something answers.
+    fn probe(&mut self) -> io::Result<()> {
         if self.simulated.is_some() {
-            Self { simulated: self.simulated, has_answered: self.has_answered, .. } =
-                Self::simulated();
+            self.has_answered = Arc::default();
+            self.simulated = Some(Arc::clone(&self.has_answered));
         }
         if self.addresses.is_empty() {
             return Ok(());
@@ -92,16 +94,17 @@ impl AddressCheck {
         Ok(())
     }
 
-    /// Whether a node that is elected may take the address. After an outage it asks first.
+    /// Whether a node that is elected may take the address. After an outage it probes first.
     pub(super) fn may_take(&mut self, now: Nanos) -> bool {
         self.note_time(now);
-        if self.is_free() && (self.asked_until..self.outage_until).contains(&now) {
-            self.asked_until = now.after(FRESH);
-            return self.ask().is_ok() && self.is_free();
+        if self.is_free() && (self.probed_until..self.outage_until).contains(&now) {
+            self.probed_until = now.after(FRESH);
+            return self.probe().is_ok() && self.is_free();
         }
         self.is_free()
     }
 
+    /// Notices an outage: no leader of this cluster has served for [`OUTAGE`].
     fn note_time(&mut self, now: Nanos) {
         if now.since(*self.served_at.get_or_insert(now)) >= OUTAGE {
             self.outage_until = now.after(FRESH);
@@ -111,9 +114,12 @@ impl AddressCheck {
     /// Notes that a leader of this cluster serves: the address is its own.
     pub(super) fn note_served(&mut self, now: Nanos) {
         self.note_time(now);
-        (self.served_at, self.foreign_since) = (Some(now), None);
+        self.served_at = Some(now);
+        self.foreign_since = None;
         if !self.is_free() {
-            (self.has_answered, self.is_foreign) = (Arc::default(), false);
+            // Without this share of its flag, the probing thread ends.
+            self.has_answered = Arc::default();
+            self.is_foreign = false;
         }
     }
 
@@ -121,10 +127,12 @@ impl AddressCheck {
     /// answering meanwhile, it never counts as free again, not even in the other's failover.
     pub(super) fn note_unserved(&mut self, now: Nanos, leader_waits: bool) {
         self.note_time(now);
-        self.foreign_since =
-            self.foreign_since.or(Some(now)).filter(|_| leader_waits && self.is_taken());
-        self.is_foreign |=
-            self.foreign_since.is_some_and(|since| now.since(since) >= FOREIGN_AFTER);
+        if leader_waits && self.is_taken() {
+            let since = *self.foreign_since.get_or_insert(now);
+            self.is_foreign |= now.since(since) >= FOREIGN_AFTER;
+        } else {
+            self.foreign_since = None;
+        }
     }
 
     /// Whether the thread has ended, because nothing answers.
@@ -132,6 +140,7 @@ impl AddressCheck {
         !self.is_foreign && Arc::strong_count(&self.has_answered) == 1
     }
 
+    /// Whether another server has answered at the address, and may still have it.
     pub(super) fn is_taken(&self) -> bool {
         !self.is_free() && self.has_answered.load(Ordering::Relaxed)
     }
@@ -142,13 +151,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_running_node_asks_again_after_an_outage_and_not_in_a_failover() {
-        let stranger = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    fn a_running_node_probes_again_after_an_outage_and_not_in_a_failover() {
+        let other_venue = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         for (served, elected, expected) in
             [(&[1, 9][..], 12, true), (&[1, 9], 19, false), (&[1, 60], 61, false)]
         {
-            let mut check =
-                AddressCheck { addresses: vec![stranger.local_addr().unwrap()], ..<_>::default() };
+            let mut check = AddressCheck {
+                addresses: vec![other_venue.local_addr().unwrap()],
+                ..<_>::default()
+            };
             for at in served {
                 check.note_served(Nanos::from_secs(*at));
             }
@@ -164,7 +175,9 @@ mod tests {
             let mut check = AddressCheck::default();
             let thread = Arc::clone(&check.has_answered);
             thread.store(true, Ordering::Relaxed);
-            (0..=seconds).for_each(|at| check.note_unserved(Nanos::from_secs(at), leader_waits));
+            for at in 0..=seconds {
+                check.note_unserved(Nanos::from_secs(at), leader_waits);
+            }
             assert!(check.is_taken());
             drop(thread);
             assert_eq!(check.is_free(), expected, "{seconds} s");

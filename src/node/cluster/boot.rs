@@ -21,7 +21,7 @@ use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::file::boot_id;
 
 use super::address_check::AddressCheck;
-use super::identity::{Evidence, Found, Life, life, start_up};
+use super::identity::{Evidence, Found, Incarnation, incarnation_of, start_up};
 use super::images::NodeImages;
 use super::installing::{INSTALLED, install, remove_taken};
 use super::peers::{PeerCounters, Peers};
@@ -63,12 +63,17 @@ pub(crate) fn boot(
     let cache_lost = is_cache_lost(config, known.as_ref(), boot_id)?;
     let log_is_empty = is_blank_log(&logs.commands())?;
     if !log_is_empty {
-        check_past(config, known.as_ref(), &start)?;
+        check_existing_log(config, known.as_ref(), &start)?;
     }
-    let (control, new_incarnation) = (known.as_ref(), start.new_incarnation);
-    let evidence = Evidence { control, log_is_empty, cache_lost, new_incarnation, now };
+    let evidence = Evidence {
+        control: known.as_ref(),
+        log_is_empty,
+        cache_lost,
+        new_incarnation: start.new_incarnation,
+        now,
+    };
     // For missing files, this error is more precise than that of opening a damaged log.
-    life(evidence).map_err(|gone| gone.error(config))?;
+    incarnation_of(evidence).map_err(|gone| gone.error(config))?;
     let was = known.unwrap_or_default();
     let snapshots = Snapshots::new(&config.snapshots().directory);
     let (landmark, events_landmark) =
@@ -78,7 +83,7 @@ pub(crate) fn boot(
     let restart = Restart::begin(&snapshots, (&configured, seed))?;
     // If the log is in doubt, all of it is checked.
     let landmark = landmark.filter(|_| !start.new_incarnation && !file.failed_syncs().commands);
-    let open = |cache_lost| open_commands(config, &was, &start, durability, (cache_lost, landmark));
+    let open = |cache_lost| open_commands(config, &was, &start, durability, cache_lost, landmark);
     let last_run = (known.as_ref(), file.failed_syncs(), cache_lost);
     let (mut commands, cache_lost) = open_written_again(config, last_run, open)?;
     let marks = snapshots.newest_first()?.into_iter().flat_map(|path| Snapshots::mark(&path));
@@ -90,7 +95,7 @@ pub(crate) fn boot(
         snapshots: &marks.map(|mark| mark.commands).collect::<Vec<_>>(),
     };
     let started = start_up(Evidence { cache_lost, ..evidence }, found, &mut commands);
-    let (life, begins) = started.map_err(|gone| gone.error(config))?;
+    let (incarnation, begins) = started.map_err(|gone| gone.error(config))?;
 
     let id = NodeId { host: begins.node, incarnation: begins.incarnation };
     if log_is_empty {
@@ -109,7 +114,7 @@ pub(crate) fn boot(
     };
     let cluster_key = secrets::load_cluster_key(&config.control().cluster_key_file)?;
     let limits = known_limits(&commands.reader(), &snapshots)?.unwrap_or(configured);
-    let may_lack = cache_lost || matches!(life, Life::Begins(_));
+    let may_lack = cache_lost || matches!(incarnation, Incarnation::Begins(_));
     if commands.committed() == 0 && !lacks_beginning(&commands.reader()) {
         set_aside(&logs.events(), now)?;
     }
@@ -117,13 +122,19 @@ pub(crate) fn boot(
     options.landmark = events_landmark;
     if may_lack {
         // Later commands may be lost, or no longer known to be committed.
-        (options.unsynced, options.last_index) = (u64::MAX, commands.committed());
+        options.unsynced = u64::MAX;
+        options.last_index = commands.committed();
     }
     let events = derived::open(config, commands.writer(), options, now)?;
     file.begin(&Control { boot_id, ..begins }, cache_lost)?;
     let members = Members::from_records(&begins.members);
-    info!(%id, ?life, ?members, "starting as a node of the cluster");
-    name_missing(&members, cluster);
+    // The field's name and words are those of the released log line.
+    let life = match incarnation {
+        Incarnation::Continues(number) => format!("Goes({number})"),
+        Incarnation::Begins(number) => format!("Begins({number})"),
+    };
+    info!(%id, %life, ?members, "starting as a node of the cluster");
+    warn_of_unlisted_members(&members, cluster);
     remove_taken(config)?;
 
     // The logs belong to this process now, so it may replace the counters file.
@@ -133,7 +144,7 @@ pub(crate) fn boot(
     let Derived { engine, engine_blocks, events, resume, held } =
         derived::recover(config, commands.writer(), events, &limits, restart, &mut counters, now)?;
     let on_close = start.books_out.map(|path| books_to(path, config));
-    let after_loss = day_that_goes_on(config, &was, &engine, now)?;
+    let after_loss = commands_after_loss(config, &was, &engine, now)?;
     let control = SharedControl::new(file);
     let commands_reader = commands.reader();
     let link = match start.link {
@@ -142,9 +153,15 @@ pub(crate) fn boot(
     };
     let settings = Settings { durability, ..settings(config, cluster, id, cluster_key.clone()) };
     let moment = Moment { monotonic: steady_time(), wall: real_time() };
-    let readers = (commands_reader.clone(), events.clone());
     let (blocks, relay) = block_channel();
-    let images = NodeImages::new(config, snapshots, readers, control.clone(), relay);
+    let images = NodeImages::new(
+        config,
+        snapshots,
+        commands_reader.clone(),
+        events.clone(),
+        control.clone(),
+        relay,
+    );
     let role = Role::default();
     let kept = KeptControl::new(control.clone(), role.clone());
     let refuses_version_1 = config.replication().refuses_old_messages;
@@ -200,7 +217,11 @@ pub(crate) fn boot(
 
 /// Fails if an existing log is not of a cluster's node, or if a market file would found the cluster
 /// again.
-fn check_past(config: &Config, known: Option<&Control>, start: &Start) -> Result<(), NodeError> {
+fn check_existing_log(
+    config: &Config,
+    known: Option<&Control>,
+    start: &Start,
+) -> Result<(), NodeError> {
     let directory = || config.logs().directory.clone();
     if known.is_some_and(|known| known.incarnation == 0) {
         return Err(NodeError::WasAlone { directory: directory() });
@@ -214,7 +235,7 @@ fn check_past(config: &Config, known: Option<&Control>, start: &Start) -> Result
 
 /// Warns of members that are missing in the configuration, because this node's transport cannot
 /// reach them.
-fn name_missing(members: &Members, cluster: &config::Cluster) {
+fn warn_of_unlisted_members(members: &Members, cluster: &config::Cluster) {
     for host in members.all().map(|member| member.host) {
         if cluster.peers.iter().all(|peer| peer.host != host) {
             warn!(
@@ -227,7 +248,7 @@ fn name_missing(members: &Members, cluster: &config::Cluster) {
 
 /// Commands that move on to a new generation and session id, if commits may be lost. The lost hosts
 /// may have started days of which this one knows nothing.
-fn day_that_goes_on(
+fn commands_after_loss(
     config: &Config,
     was: &Control,
     engine: &RecoveredEngine,
@@ -249,7 +270,8 @@ fn open_commands(
     was: &Control,
     start: &Start,
     durability: Durability,
-    (cache_lost, landmark): (bool, Option<Landmark>),
+    cache_lost: bool,
+    landmark: Option<Landmark>,
 ) -> Result<CommandLog, NodeError> {
     let logs = config.logs();
     let durable = if start.new_incarnation { Position::FIRST } else { was.durable };

@@ -18,7 +18,7 @@ use rialto_protocol::types::{ClusterKey, Position, SessionId};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::log::{info, warn};
 
-use super::identity::{Evidence, life};
+use super::identity::{Evidence, incarnation_of};
 use super::images::remove;
 use super::link;
 use crate::startup::locks::open_control;
@@ -37,13 +37,18 @@ const ROUNDS_PER_WARNING: u32 = 120;
 #[derive(Debug, Default)]
 struct Heard {
     rounds: u32,
-    /// Hosts whose node runs with an empty log, each with the first and the last round of its
-    /// unbroken answers.
-    empty: BTreeMap<u32, (u32, u32)>,
+    /// Hosts whose node runs with an empty log, each with the rounds of its unbroken answers.
+    empty: BTreeMap<u32, Rounds>,
     /// Hosts that have asked too, and so have a market file.
     asking: BTreeSet<u32>,
     /// The last round in which a node with a log sent a message under another key.
     unreadable: Option<u32>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Rounds {
+    first: u32,
+    last: u32,
 }
 
 impl Heard {
@@ -64,7 +69,7 @@ impl Heard {
             return self.rounds >= ROUNDS_MAX || voters[1..].iter().all(is_heard);
         }
         // The operator has given the market file to this host and not to the others.
-        let waits = |(first, last): &(u32, u32)| last - first >= ROUNDS_MAX + elections;
+        let waits = |rounds: &Rounds| rounds.last - rounds.first >= ROUNDS_MAX + elections;
         let joins = |voter: &&u32| **voter == host || self.empty.get(voter).is_some_and(waits);
         let gives_way = |other: &u32| *other > host && voters.first() != Some(other);
         voters.iter().filter(joins).count() > voters.len() / 2 && self.asking.iter().all(gives_way)
@@ -81,17 +86,19 @@ pub fn founds(config: &Config, new_incarnation: bool) -> Result<bool, NodeError>
     let Some(cluster) = config.cluster().filter(|cluster| cluster.peers.len() > 1) else {
         return Ok(true);
     };
-    let (host, voters) = (config.node().id, cluster.hosts(true));
+    let host = config.node().id;
+    let voters = cluster.hosts(true);
     let key_file = &config.control().cluster_key_file;
     // No other node could read a message under a key that is still to be made.
     let only_listens = || voters.first() == Some(&host) && !key_file.exists();
     // Nodes ignore earlier incarnations, so the node must start in this one or a later one.
     let file = open_control(config)?;
-    let (control, now) = (file.state(), real_time());
+    let control = file.state();
+    let now = real_time();
     let evidence =
         Evidence { control, log_is_empty: true, cache_lost: false, new_incarnation, now };
-    let life = life(evidence).map_err(|gone| gone.error(config))?;
-    let id = NodeId { host, incarnation: life.incarnation() };
+    let incarnation = incarnation_of(evidence).map_err(|gone| gone.error(config))?;
+    let id = NodeId { host, incarnation: incarnation.number() };
     let mut key = if only_listens() {
         let mut bytes = [0; ClusterKey::BYTES];
         random(&mut bytes)?;
@@ -106,7 +113,7 @@ pub fn founds(config: &Config, new_incarnation: bool) -> Result<bool, NodeError>
     let mut heard = Heard::default();
     loop {
         let codec = Codec::new(cluster.number, &key);
-        if let Some(member) = ask(cluster, (id, &codec), &mut *link, &mut heard)? {
+        if let Some(member) = ask(cluster, id, &codec, &mut *link, &mut heard)? {
             info!(member, "the cluster exists: joining it, without the market file");
             return Ok(false);
         }
@@ -151,10 +158,11 @@ pub fn answering_host(config: &Config, key: &ClusterKey) -> Result<Option<u32>, 
     let by_the_clock = u32::try_from(real_time().second()).unwrap_or(u32::MAX);
     let incarnation = known.map_or(by_the_clock, |known| known.incarnation);
     let id = NodeId { host: config.node().id, incarnation };
-    let (mut link, codec) = (link::open(config, cluster, None)?, Codec::new(cluster.number, key));
+    let mut link = link::open(config, cluster, None)?;
+    let codec = Codec::new(cluster.number, key);
     let mut heard = Heard::default();
     while heard.rounds < ROUNDS_MAX {
-        if let Some(host) = ask(cluster, (id, &codec), &mut *link, &mut heard)? {
+        if let Some(host) = ask(cluster, id, &codec, &mut *link, &mut heard)? {
             return Ok(Some(host));
         }
     }
@@ -168,8 +176,8 @@ pub fn answering_host(config: &Config, key: &ClusterKey) -> Result<Option<u32>, 
 /// The node runs, or its files cannot be removed.
 #[doc(hidden)]
 pub fn forget_lone_founding(config: &Config) -> Result<(), NodeError> {
-    let (logs, path) = (config.logs(), config.control().directory.join("control"));
-    let mut file = ControlFile::open(&path)?;
+    let logs = config.logs();
+    let mut file = ControlFile::open(&config.control().directory.join("control"))?;
     let is_lone = |state: &&Control| Members::from_records(&state.members).all().count() == 1;
     let waits = config.cluster().is_some_and(|cluster| cluster.quorum() > 1);
     let Some(&state) = file.state().filter(is_lone) else { return Ok(()) };
@@ -185,14 +193,18 @@ pub fn forget_lone_founding(config: &Config) -> Result<(), NodeError> {
 /// Asks for one round. Returns a host that has a log, if one answers.
 fn ask(
     cluster: &Cluster,
-    (id, codec): (NodeId, &Codec),
+    id: NodeId,
+    codec: &Codec,
     link: &mut dyn link::Link,
     heard: &mut Heard,
 ) -> Result<Option<u32>, NodeError> {
     heard.rounds += 1;
-    let (mut question, mut message, round) = (Vec::new(), Vec::new(), heard.rounds);
+    let round = heard.rounds;
+    let mut question = Vec::new();
     codec.encode(&Packet { from: id, to: None, body: Body::Survey }, &mut question);
-    let (begun, mut ask_at) = (Instant::now(), Duration::ZERO);
+    let mut message = Vec::new();
+    let begun = Instant::now();
+    let mut ask_at = Duration::ZERO;
     while begun.elapsed() < ROUND {
         if begun.elapsed() >= ask_at {
             ask_at += ASK_INTERVAL;
@@ -210,7 +222,8 @@ fn ask(
             let Ok(Packet { from, to, body }) = decoded else { continue };
             match body {
                 Body::Stand(stand) if stand.last.1 == 0 && stand.hears.is_none() => {
-                    heard.empty.entry(from.host).or_insert((round, round)).1 = round;
+                    let only_this = Rounds { first: round, last: round };
+                    heard.empty.entry(from.host).or_insert(only_this).last = round;
                 }
                 Body::Survey if to.is_none() => {
                     heard.asking.insert(from.host);
@@ -220,7 +233,7 @@ fn ask(
             }
         }
     }
-    heard.empty.retain(|_, (_, last)| *last == round);
+    heard.empty.retain(|_, rounds| rounds.last == round);
     Ok(None)
 }
 
@@ -229,7 +242,7 @@ mod tests {
     use super::*;
 
     fn founds(host: u32, (empty, asking): (&[u32], &[u32]), rounds: u32) -> bool {
-        let empty = empty.iter().map(|host| (*host, (1, rounds))).collect();
+        let empty = empty.iter().map(|host| (*host, Rounds { first: 1, last: rounds })).collect();
         let asking = asking.iter().copied().collect();
         Heard { rounds, empty, asking, unreadable: None }.lets_found(host, &[1, 2, 3], 8)
     }

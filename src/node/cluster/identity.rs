@@ -2,15 +2,15 @@
 //! frames returns under a new incarnation, which has promised nothing yet; otherwise it could
 //! contradict its own votes. `boot` opens the files, and acts on the result.
 
-use rialto_consensus::{FrameLog, Members, NodeId};
-use rialto_event_store::{Control, Durability, MEMBERS_MAX, MemberRecord};
+use rialto_consensus::{Members, NodeId};
+use rialto_event_store::{Control, Durability};
 use rialto_protocol::types::{FrameChain, Nanos, Position};
 
 use super::ReplicaLog;
 use crate::startup::data_loss::Gone;
 use crate::storage::durable::RENOUNCED;
 
-/// What is known when a node of a cluster starts.
+/// The facts from which a starting node determines its incarnation.
 #[derive(Clone, Copy, Debug)]
 pub struct Evidence<'a> {
     /// The contents of the control file, if there is one.
@@ -27,18 +27,18 @@ pub struct Evidence<'a> {
 
 /// Whether the node continues its incarnation, with its number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Life {
+pub enum Incarnation {
     /// The node continues: it has everything that it acknowledged.
-    Goes(u32),
+    Continues(u32),
     /// The node returns as a new member: the promises of its earlier incarnation do not bind it.
     Begins(u32),
 }
 
-impl Life {
+impl Incarnation {
     /// The number of the incarnation.
-    pub const fn incarnation(self) -> u32 {
+    pub const fn number(self) -> u32 {
         match self {
-            Self::Goes(incarnation) | Self::Begins(incarnation) => incarnation,
+            Self::Continues(number) | Self::Begins(number) => number,
         }
     }
 }
@@ -48,27 +48,31 @@ impl Life {
 ///
 /// # Errors
 /// The missing part, if the operator should look for it first.
-pub(super) fn life(evidence: Evidence<'_>) -> Result<Life, Gone> {
+pub(super) fn incarnation_of(evidence: Evidence<'_>) -> Result<Incarnation, Gone> {
     let Evidence { control, log_is_empty, cache_lost, new_incarnation, now } = evidence;
     let Some(known) = control else {
         let first = u32::try_from(now.second()).unwrap_or(u32::MAX);
         return if log_is_empty || new_incarnation {
-            Ok(Life::Begins(first))
+            Ok(Incarnation::Begins(first))
         } else {
             Err(Gone::Control)
         };
     };
     let next = known.incarnation + 1;
     if new_incarnation {
-        return Ok(Life::Begins(next));
+        return Ok(Incarnation::Begins(next));
     }
     if log_is_empty {
         // A log that was never durable is lost with every restart of the machine.
         let was_durable = known.durable > Position::FIRST;
-        return if was_durable { Err(Gone::Log(known.durable)) } else { Ok(Life::Begins(next)) };
+        return if was_durable {
+            Err(Gone::Log(known.durable))
+        } else {
+            Ok(Incarnation::Begins(next))
+        };
     }
     let lost = cache_lost && !known.clean && known.durability == Durability::Memory;
-    Ok(if lost { Life::Begins(next) } else { Life::Goes(known.incarnation) })
+    Ok(if lost { Incarnation::Begins(next) } else { Incarnation::Continues(known.incarnation) })
 }
 
 /// The control file of a node that gives up its incarnation. The next start of any release takes it
@@ -116,18 +120,20 @@ pub struct Found<'a> {
 /// The files, the options and the peers contradict each other.
 pub fn start_up(
     evidence: Evidence<'_>,
-    Found { host, founds, durability, image, snapshots }: Found<'_>,
+    found: Found<'_>,
     log: &mut impl ReplicaLog,
-) -> Result<(Life, Control), Gone> {
-    let life = life(evidence)?;
+) -> Result<(Incarnation, Control), Gone> {
+    let Found { host, founds, durability, image, snapshots } = found;
+    let incarnation = incarnation_of(evidence)?;
     let mut was = evidence.control.copied().unwrap_or_default();
     if let Some((members, index)) = image.filter(|(_, index)| *index > was.members_index) {
-        (was.members, was.members_index) = (members.to_records(), index);
+        was.members = members.to_records();
+        was.members_index = index;
     }
     // Snapshots have only committed commands.
     let snapshot = snapshots.iter().copied().find(|end| log.chain_at(end.index) == Some(*end));
     // Giving up a quorum commits the whole log, and the new session must follow its last day.
-    let is_refounded = was.cut && matches!(life, Life::Goes(_));
+    let is_refounded = was.cut && matches!(incarnation, Incarnation::Continues(_));
     let refounded = log.chain_at(was.members_index).filter(|_| is_refounded);
     for FrameChain { index, .. } in [snapshot, refounded].into_iter().flatten() {
         if index > log.committed() {
@@ -136,45 +142,35 @@ pub fn start_up(
     }
     // An earlier incarnation may have known of commits that this one does not.
     if log.chain_at(log.committed()).is_none_or(|committed| was.durable > committed.end) {
-        (was.durable, was.durable_sequence) = (Position::FIRST, 1);
+        was.durable = Position::FIRST;
+        was.durable_sequence = 1;
     }
-    let incarnation = life.incarnation();
     // A change is saved before it commits, so a control file that belongs to this log has all that
     // precede the snapshot. This start has not checked those frames, and Raft would stop at damage.
     let is_known = snapshot.is_some() && was.members_index > 0 && !evidence.new_incarnation;
     let reads_members = log.base().0 == 0 && !is_known;
-    let id = NodeId { host, incarnation };
-    let (vote, members) = members_of(life, (founds, reads_members), id, (&mut was, log));
-    let members_index = if founds { 0 } else { was.members_index };
-    let known = Control { vote, members, members_index, ..was };
-    Ok((life, Control { node: host, incarnation, clean: false, durability, ..known }))
-}
-
-/// The node's vote and the members of the cluster, as far as this node knows.
-fn members_of(
-    life: Life,
-    (founds, reads_members): (bool, bool),
-    id: NodeId,
-    (was, commands): (&mut Control, &impl FrameLog),
-) -> (u64, [MemberRecord; MEMBERS_MAX]) {
-    match life {
-        Life::Goes(_) => (was.vote, was.members),
-        // Only the founder starts as a member; other nodes learn the members from the log.
-        Life::Begins(_) if founds => {
-            (0, Members { voters: vec![id], ..Members::default() }.to_records())
-        }
-        Life::Begins(_) if reads_members => {
-            was.members_index = 0;
-            (0, Members::default().to_records())
-        }
-        Life::Begins(_) => {
+    let id = NodeId { host, incarnation: incarnation.number() };
+    let mut control =
+        Control { node: host, incarnation: id.incarnation, clean: false, durability, ..was };
+    if let Incarnation::Begins(_) = incarnation {
+        control.vote = 0;
+        if founds {
+            // Only the founder starts as a member; other nodes learn the members from the log.
+            control.members = Members { voters: vec![id], ..Members::default() }.to_records();
+        } else if reads_members {
+            control.members = Members::default().to_records();
+            control.members_index = 0;
+        } else {
             // Raft takes the frames up to this index as committed. After a power cut the later ones
             // may be frames that were cut, so the node applies the later changes again.
-            let trusted = commands.committed().max(commands.base().0);
-            was.members_index = was.members_index.min(trusted);
-            (0, was.members)
+            let trusted = log.committed().max(log.base().0);
+            control.members_index = control.members_index.min(trusted);
         }
     }
+    if founds {
+        control.members_index = 0;
+    }
+    Ok((incarnation, control))
 }
 
 #[cfg(test)]
@@ -192,35 +188,41 @@ mod tests {
 
     #[test]
     fn a_killed_process_keeps_its_incarnation() {
-        assert_eq!(life(evidence(Some(&known()))), Ok(Life::Goes(7)));
+        assert_eq!(incarnation_of(evidence(Some(&known()))), Ok(Incarnation::Continues(7)));
     }
 
     #[test]
     fn a_node_that_lost_memory_gets_a_new_incarnation() {
         let known = known();
         let down = Evidence { cache_lost: true, ..evidence(Some(&known)) };
-        assert_eq!(life(down), Ok(Life::Begins(8)));
+        assert_eq!(incarnation_of(down), Ok(Incarnation::Begins(8)));
         let on_disk = Control { durability: Durability::Disk, ..known };
-        assert_eq!(life(Evidence { control: Some(&on_disk), ..down }), Ok(Life::Goes(7)));
+        assert_eq!(
+            incarnation_of(Evidence { control: Some(&on_disk), ..down }),
+            Ok(Incarnation::Continues(7))
+        );
         let stopped = Control { clean: true, ..known };
-        assert_eq!(life(Evidence { control: Some(&stopped), ..down }), Ok(Life::Goes(7)));
+        assert_eq!(
+            incarnation_of(Evidence { control: Some(&stopped), ..down }),
+            Ok(Incarnation::Continues(7))
+        );
         // A log in memory is lost with the machine, or when its files are removed.
         let in_memory = Control { durable: Position::FIRST, clean: true, ..known };
         let gone = Evidence { log_is_empty: true, ..evidence(Some(&in_memory)) };
-        assert_eq!(life(gone), Ok(Life::Begins(8)));
+        assert_eq!(incarnation_of(gone), Ok(Incarnation::Begins(8)));
     }
 
     #[test]
     fn damage_that_hides_the_end_of_the_log_costs_the_incarnation() {
         for clean in [false, true] {
             let was = Control { durability: Durability::Disk, boot_id: [1; 16], clean, ..known() };
-            let life_with = |sound| {
+            let incarnation_with = |sound| {
                 let stored = before_repair(was, LogEnd { known: was.durable, sound });
                 let cache_lost = stored.boot_id != was.boot_id;
-                life(Evidence { cache_lost, ..evidence(Some(&stored)) })
+                incarnation_of(Evidence { cache_lost, ..evidence(Some(&stored)) })
             };
-            assert_eq!(life_with(Position(4_032)), Ok(Life::Begins(8)));
-            assert_eq!(life_with(Position(4_096)), Ok(Life::Goes(7)));
+            assert_eq!(incarnation_with(Position(4_032)), Ok(Incarnation::Begins(8)));
+            assert_eq!(incarnation_with(Position(4_096)), Ok(Incarnation::Continues(7)));
         }
     }
 
@@ -228,16 +230,19 @@ mod tests {
     fn a_missing_durable_log_needs_the_operators_consent() {
         let known = known();
         let gone = Evidence { log_is_empty: true, ..evidence(Some(&known)) };
-        assert_eq!(life(gone), Err(Gone::Log(Position(4_096))));
-        assert_eq!(life(Evidence { new_incarnation: true, ..gone }), Ok(Life::Begins(8)));
-        assert_eq!(life(evidence(None)), Err(Gone::Control));
+        assert_eq!(incarnation_of(gone), Err(Gone::Log(Position(4_096))));
+        assert_eq!(
+            incarnation_of(Evidence { new_incarnation: true, ..gone }),
+            Ok(Incarnation::Begins(8))
+        );
+        assert_eq!(incarnation_of(evidence(None)), Err(Gone::Control));
     }
 
     #[test]
     fn a_node_without_a_control_file_takes_the_time_as_incarnation() {
         let blank = Evidence { log_is_empty: true, ..evidence(None) };
-        assert_eq!(life(blank), Ok(Life::Begins(1_800_000_000)));
+        assert_eq!(incarnation_of(blank), Ok(Incarnation::Begins(1_800_000_000)));
         let told = Evidence { new_incarnation: true, ..evidence(None) };
-        assert_eq!(life(told), Ok(Life::Begins(1_800_000_000)));
+        assert_eq!(incarnation_of(told), Ok(Incarnation::Begins(1_800_000_000)));
     }
 }

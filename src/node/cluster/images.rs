@@ -64,9 +64,9 @@ pub(super) struct NodeImages {
     control: SharedControl,
     relay: BlockRelay,
     open: Vec<OpenImage>,
-    taking: Option<Taking>,
+    receiving: Option<IncomingImage>,
     /// The last logged reason why there was no image, to log each reason only once.
-    said: Option<String>,
+    last_warning: Option<String>,
 }
 
 /// An image that is being sent to other nodes.
@@ -75,14 +75,14 @@ struct OpenImage {
     name: u64,
     description: Description,
     snapshot: File,
-    /// Commands and events, each with the progress of its check.
-    logs: [(OpenRange, FrameCheck); 2],
+    commands: CheckedLog,
+    events: CheckedLog,
     used: Nanos,
 }
 
 /// An image that is being received.
 #[derive(Debug)]
-struct Taking {
+struct IncomingImage {
     description: Description,
     snapshot: File,
     commands: LogCopy,
@@ -104,24 +104,70 @@ impl Description {
         is_name && is_small && self.commands.is_sound() && self.events.is_sound()
     }
 
-    /// Splits `length` bytes from `offset` on by the file that they belong to: its number, the
-    /// offset in it, and the length.
-    fn pieces(&self, offset: u64, length: usize) -> Vec<(usize, u64, usize)> {
+    /// Splits `length` bytes from `offset` on by the file that they belong to.
+    fn pieces(&self, offset: u64, length: usize) -> Vec<Piece> {
+        let files = [
+            (ImageFile::Snapshot, self.snapshot_bytes),
+            (ImageFile::Commands, self.commands.bytes()),
+            (ImageFile::Events, self.events.bytes()),
+        ];
         let mut pieces = Vec::new();
-        let (mut at, mut left) = (offset, length as u64);
-        let sizes = [self.snapshot_bytes, self.commands.bytes(), self.events.bytes()];
-        let mut begins = 0;
-        for (which, size) in sizes.into_iter().enumerate() {
-            let end = begins + size;
-            if at < end && left > 0 {
-                let piece = left.min(end - at);
-                let count = usize::try_from(piece).expect("no more than `length`");
-                pieces.push((which, at - begins, count));
-                (at, left) = (at + piece, left - piece);
+        let mut at = offset;
+        let mut left = length as u64;
+        let mut file_start = 0;
+        for (file, size) in files {
+            let file_end = file_start + size;
+            if at < file_end && left > 0 {
+                let bytes = left.min(file_end - at);
+                let length = usize::try_from(bytes).expect("no more than `length`");
+                pieces.push(Piece { file, offset: at - file_start, length });
+                at += bytes;
+                left -= bytes;
             }
-            begins = end;
+            file_start = file_end;
         }
         pieces
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+enum ImageFile {
+    Snapshot,
+    Commands,
+    Events,
+}
+
+/// The bytes of a part of an image that belong to one file.
+#[derive(Clone, Copy, Debug)]
+struct Piece {
+    file: ImageFile,
+    offset: u64,
+    length: usize,
+}
+
+/// A log of an open image, with the progress of its check.
+#[derive(Debug)]
+struct CheckedLog {
+    range: OpenRange,
+    check: FrameCheck,
+}
+
+impl CheckedLog {
+    fn new(range: OpenRange) -> Self {
+        let check = range.check_from(0);
+        Self { range, check }
+    }
+
+    fn read(&mut self, offset: u64, bytes: &mut [u8]) -> Result<(), StoreFailure> {
+        if offset == 0 {
+            self.check = self.range.check_from(0);
+        }
+        if self.range.check_from(offset).end() < self.check.end().plus(UNCHECKED_BYTES_MAX) {
+            self.range.read_checked(&mut self.check, offset, bytes)?;
+        } else {
+            self.range.read_at(offset, bytes)?;
+        }
+        Ok(())
     }
 }
 
@@ -129,24 +175,22 @@ impl NodeImages {
     pub(super) fn new(
         config: &Config,
         snapshots: Snapshots,
-        (commands, events): (Reader, Reader),
+        commands: Reader,
+        events: Reader,
         control: SharedControl,
         relay: BlockRelay,
     ) -> Self {
-        let (directory, is_archived) =
-            (config.logs().directory.clone(), config.archive().is_some());
-        let (open, taking, said) = (Vec::new(), None, None);
         Self {
-            directory,
-            is_archived,
+            directory: config.logs().directory.clone(),
+            is_archived: config.archive().is_some(),
             snapshots,
             commands,
             events,
             control,
             relay,
-            open,
-            taking,
-            said,
+            open: Vec::new(),
+            receiving: None,
+            last_warning: None,
         }
     }
 
@@ -193,17 +237,22 @@ impl NodeImages {
             bytes = description.bytes(),
             "sending an image to another node"
         );
-        let logs = [commands, events].map(|log| {
-            let check = log.check_from(0);
-            (log, check)
+        self.open.push(OpenImage {
+            name,
+            description,
+            snapshot,
+            commands: CheckedLog::new(commands),
+            events: CheckedLog::new(events),
+            used: now,
         });
-        self.open.push(OpenImage { name, description, snapshot, logs, used: now });
         Ok(self.open.last())
     }
 
-    fn say(&mut self, error: &StoreFailure) {
-        if self.said.replace(error.to_string()) != self.said {
+    fn warn_once(&mut self, error: &StoreFailure) {
+        let reason = Some(error.to_string());
+        if reason != self.last_warning {
             warn!(%error, "cannot create an image for another node");
+            self.last_warning = reason;
         }
     }
 
@@ -217,19 +266,12 @@ impl OpenImage {
         let (offset, length) = span(&self.description, part)?;
         bytes.resize(length, 0);
         let mut rest = bytes.as_mut_slice();
-        for (which, at, count) in self.description.pieces(offset, length) {
-            let (piece, remainder) = rest.split_at_mut(count);
-            if let Some((log, check)) = which.checked_sub(1).map(|it| &mut self.logs[it]) {
-                if at == 0 {
-                    *check = log.check_from(0);
-                }
-                if log.check_from(at).end() < check.end().plus(UNCHECKED_BYTES_MAX) {
-                    log.read_checked(check, at, piece)?;
-                } else {
-                    log.read_at(at, piece)?;
-                }
-            } else {
-                self.snapshot.read_exact_at(piece, at)?;
+        for Piece { file, offset, length } in self.description.pieces(offset, length) {
+            let (piece, remainder) = rest.split_at_mut(length);
+            match file {
+                ImageFile::Snapshot => self.snapshot.read_exact_at(piece, offset)?,
+                ImageFile::Commands => self.commands.read(offset, piece)?,
+                ImageFile::Events => self.events.read(offset, piece)?,
             }
             rest = remainder;
         }
@@ -249,7 +291,10 @@ fn span(description: &Description, part: u64) -> std::io::Result<(u64, usize)> {
 impl Images for NodeImages {
     fn offer(&mut self, now: Nanos, index: u64, description: &mut Vec<u8>) -> Option<Offer> {
         let opened = self.open(now, index).map(|image| image.map(|image| image.name));
-        let name = opened.map_err(|error| self.say(&error)).ok()??;
+        if let Err(error) = &opened {
+            self.warn_once(error);
+        }
+        let name = opened.ok()??;
         let image = self.open.iter().find(|image| image.name == name)?;
         let described = postcard::to_stdvec(&image.description).ok()?;
         if described.len() > IMAGE_DESCRIPTION_BYTES_MAX {
@@ -266,7 +311,11 @@ impl Images for NodeImages {
             return false;
         };
         image.used = now;
-        image.read(part, bytes).map_err(|error| self.say(&error)).is_ok()
+        let read = image.read(part, bytes);
+        if let Err(error) = &read {
+            self.warn_once(error);
+        }
+        read.is_ok()
     }
 
     fn read_block(&mut self, block: LogBlock) -> Vec<u8> {
@@ -291,7 +340,7 @@ impl Images for NodeImages {
     }
 
     fn begin(&mut self, offer: &Offer, description: &[u8]) -> Result<bool, StoreFailure> {
-        self.taking = None;
+        self.receiving = None;
         let described: Option<Description> = postcard::from_bytes(description).ok();
         let parts = |bytes: u64| bytes.div_ceil(IMAGE_PART_BYTES_MAX as u64);
         let Some(description) = described.filter(|described| {
@@ -315,22 +364,22 @@ impl Images for NodeImages {
         let [commands, events] = LOGS.map(|log| incoming.join(log));
         let commands = LogCopy::create(&commands, description.commands)?;
         let events = LogCopy::create(&events, description.events)?;
-        self.taking = Some(Taking { description, snapshot, commands, events });
+        self.receiving = Some(IncomingImage { description, snapshot, commands, events });
         Ok(true)
     }
 
     fn take(&mut self, part: u64, mut bytes: &[u8]) -> Result<(), StoreFailure> {
-        let Some(taking) = &mut self.taking else { return Ok(()) };
-        let (offset, length) = span(&taking.description, part)?;
+        let Some(receiving) = &mut self.receiving else { return Ok(()) };
+        let (offset, length) = span(&receiving.description, part)?;
         if length != bytes.len() {
             return Err(format!("part {part} of an image has {} bytes", bytes.len()).into());
         }
-        for (which, at, count) in taking.description.pieces(offset, length) {
-            let (piece, remainder) = bytes.split_at(count);
-            match which {
-                0 => taking.snapshot.write_all_at(piece, at)?,
-                1 => taking.commands.write_at(at, piece)?,
-                _ => taking.events.write_at(at, piece)?,
+        for Piece { file, offset, length } in receiving.description.pieces(offset, length) {
+            let (piece, remainder) = bytes.split_at(length);
+            match file {
+                ImageFile::Snapshot => receiving.snapshot.write_all_at(piece, offset)?,
+                ImageFile::Commands => receiving.commands.write_at(offset, piece)?,
+                ImageFile::Events => receiving.events.write_at(offset, piece)?,
             }
             bytes = remainder;
         }
@@ -338,7 +387,8 @@ impl Images for NodeImages {
     }
 
     fn finish(&mut self) -> Result<bool, StoreFailure> {
-        let Some(Taking { description, snapshot, commands, events }) = self.taking.take() else {
+        let Some(IncomingImage { description, snapshot, commands, events }) = self.receiving.take()
+        else {
             return Ok(false);
         };
         snapshot.sync_all()?;

@@ -48,7 +48,7 @@ pub(super) fn install(config: &Config) -> Result<Option<Description>, NodeError>
         (None, _) => Err("its description is missing or invalid".to_owned()),
         (Some(_), false) => Ok(()),
         (Some(description), true) => {
-            prove(&installed, description).map_err(|error| error.to_string())
+            verify(&installed, description).map_err(|error| error.to_string())
         }
     };
     let (Some(description), Ok(())) = (description, &sound) else {
@@ -81,10 +81,11 @@ pub(super) fn remove_taken(config: &Config) -> Result<(), NodeError> {
 }
 
 /// Checks that all parts are undamaged and belong together.
-fn prove(installed: &Path, description: &Description) -> Result<(), NodeError> {
+fn verify(installed: &Path, description: &Description) -> Result<(), NodeError> {
     let snapshots = Snapshots::new(&installed.join(SNAPSHOTS));
     let [commands, events] = LOGS.map(|log| Reader::open(&installed.join(log)));
-    let (commands, events) = (commands?, events?);
+    let commands = commands?;
+    let events = events?;
     for log in [&commands, &events] {
         let mut log = log.clone();
         while log.next_frame()?.is_some() {}
@@ -92,7 +93,8 @@ fn prove(installed: &Path, description: &Description) -> Result<(), NodeError> {
     let limits = known_limits(&commands, &snapshots)?;
     let useless = || NodeError::commands_retired(&commands, &snapshots, &[]);
     let limits = limits.ok_or_else(useless)?;
-    let (commands_end, events_end) = (commands.committed(), events.committed());
+    let commands_end = commands.committed();
+    let events_end = events.committed();
     let resumed = resume(&snapshots, (&limits, index_seed()?), commands.clone(), events)?;
     let is_end = resumed.commands.position() == commands_end
         && resumed.events.position() == events_end
@@ -108,14 +110,15 @@ fn put_in_place(config: &Config, installed: &Path) -> std::io::Result<()> {
     for entry in fs::read_dir(installed.join(SNAPSHOTS))? {
         let from = entry?.path();
         let Some(name) = from.file_name() else { continue };
-        let (unfinished, to) = (snapshots.join("image.new"), snapshots.join(name));
+        let unfinished = snapshots.join("image.new");
         fs::copy(&from, &unfinished)?;
         fs::File::open(&unfinished)?.sync_all()?;
-        fs::rename(&unfinished, &to)?;
+        fs::rename(&unfinished, snapshots.join(name))?;
     }
     sync_directory(snapshots)?;
     for log in LOGS {
-        let (from, to) = (installed.join(log), directory.join(log));
+        let from = installed.join(log);
+        let to = directory.join(log);
         if from.exists() {
             remove(&to)?;
             fs::rename(&from, &to)?;

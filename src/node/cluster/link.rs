@@ -24,7 +24,7 @@ use super::port::{self, PortWire};
 use crate::NodeError;
 
 counter_set! {
-    /// What a transport between nodes has moved and lost.
+    /// The messages that a transport between nodes has moved and lost.
     pub struct LinkCounters {
         /// Messages sent, counted once for each host.
         sent,
@@ -74,7 +74,7 @@ pub trait Link: Transport + Send {
     #[doc(hidden)]
     fn use_small_packets(&mut self) {}
 
-    /// What was moved and lost so far; zeroes for a transport that does not count.
+    /// The messages moved and lost so far; zeroes for a transport that does not count.
     fn moved(&self) -> LinkCounters {
         LinkCounters::default()
     }
@@ -149,12 +149,12 @@ impl Link for AeronTransport {
     }
 }
 
+/// Copies the bytes of a `received` message to `message`. Returns whether there was one.
 fn keep(received: Option<(u32, &[u8])>, message: &mut Vec<u8>) -> bool {
     message.clear();
-    received.is_some_and(|(_, bytes)| {
-        message.extend_from_slice(bytes);
-        true
-    })
+    let Some((_host, bytes)) = received else { return false };
+    message.extend_from_slice(bytes);
+    true
 }
 
 /// A transport in `cluster.network`, which is told the members' addresses of new hosts.
@@ -222,7 +222,8 @@ pub(crate) fn open(
     counters: Option<&mut CounterFile>,
 ) -> Result<Box<dyn Link>, NodeError> {
     crate::FEATURES.check_replication(config, "the configuration".as_ref())?;
-    let (host, path) = (config.node().id, config.replication());
+    let host = config.node().id;
+    let path = config.replication();
     let (own, peers): (Vec<&Peer>, Vec<&Peer>) =
         cluster.peers.iter().partition(|peer| peer.host == host);
     let bind = path.address_of(own.first().expect("the configuration is proven").address);
@@ -233,7 +234,7 @@ pub(crate) fn open(
     let link = match &cluster.transport {
         ClusterTransport::Udp => over_udp(config, &hosts, published)?,
         #[cfg(feature = "aeron")]
-        ClusterTransport::Aeron(aeron) => over_aeron(config, (cluster, aeron), hosts)?,
+        ClusterTransport::Aeron(aeron) => over_aeron(config, cluster, aeron, hosts)?,
         #[cfg(not(feature = "aeron"))]
         ClusterTransport::Aeron(_) => {
             unreachable!("the features were checked")
@@ -263,9 +264,11 @@ fn over_udp(
 #[cfg(feature = "aeron")]
 fn over_aeron(
     config: &Config,
-    (cluster, aeron): (&config::Cluster, &config::Aeron),
-    UdpConfig { host, bind, peers, mtu }: UdpConfig,
+    cluster: &config::Cluster,
+    aeron: &config::Aeron,
+    hosts: UdpConfig,
 ) -> Result<Box<dyn Link>, NodeError> {
+    let UdpConfig { host, bind, peers, mtu } = hosts;
     let payload = match aeron.payload {
         config::PayloadStream::Multicast { group, interface, ttl } => {
             // Aeron wants an interface of the kernel even if it then uses a DPDK port, and knows

@@ -1,5 +1,5 @@
-//! The replica's part in health: gives consensus this node's fitness, publishes what the other
-//! nodes report, and logs what changes.
+//! The replica's part in health: gives consensus this node's fitness, publishes the other
+//! nodes' reports, and logs their changes.
 
 use std::sync::Arc;
 
@@ -113,7 +113,7 @@ impl Peers {
         }
     }
 
-    /// Tells consensus what the other threads have found.
+    /// Gives consensus the fitness, the settings and the identity that other threads have set.
     pub(super) fn update_consensus(
         &mut self,
         node: &mut Node<impl FrameLog, impl Control>,
@@ -127,7 +127,7 @@ impl Peers {
         node.set_jump_limit(self.jump_limit);
     }
 
-    /// Called whenever the replica publishes its counters.
+    /// Exchanges health with consensus, logs changes, and publishes the counters.
     pub(super) fn refresh(
         &mut self,
         node: &mut Node<impl FrameLog, impl Control>,
@@ -135,16 +135,7 @@ impl Peers {
         now: Moment,
     ) {
         self.update_consensus(node, now.monotonic);
-        for (host, why) in node.take_mismatches() {
-            let remedy = match why {
-                Mismatch::EarlierRelease => "upgrade that host",
-                _ => {
-                    "both logs are kept; stop the hosts whose log you give up, empty them, and let \
-                     them join again"
-                }
-            };
-            error!(host, "host {host} {why}, so it shares no cluster with this one: {remedy}");
-        }
+        log_mismatches(node);
         let seen = node.overview(now.monotonic);
         let mut last = self.last;
         if seen.narrow_host != 0 && last.small_packets_for == 0 {
@@ -178,19 +169,11 @@ impl Peers {
                 .with(Troubles::CLOCK, node.has_wrong_clock());
             warn!(%troubles, "unfit to lead: handing over to a fitter voter");
         }
-        // Access files differ for a moment at each change.
-        let [differ, differed] = [seen.differing_settings.into(), last.differing_settings]
-            .map(|it| it & !ACCESS_FILE_BIT);
-        if differ & !differed != 0 {
-            warn!(
-                settings = setting_names(differ),
-                host = seen.differing_host,
-                "settings that must be equal differ on another host: correct the file and restart \
-                 that node"
-            );
-        } else if differ == 0 && differed != 0 {
-            info!("the settings of all hosts that answer are equal again");
-        }
+        log_differing_settings(
+            seen.differing_settings.into(),
+            last.differing_settings,
+            seen.differing_host,
+        );
         let offsets = node.clock_offsets(now).map(|(host, ms)| (ms.unsigned_abs(), host.into()));
         let (clock_offset_ms, clock_host) = offsets.max().unwrap_or_default();
         let [mut member_hosts, mut voting_hosts, mut answering_hosts] = [0; 3];
@@ -227,5 +210,36 @@ impl Peers {
             others_hear_probes: node.share_probes(now.monotonic, self.fitness.probes()).into(),
         };
         self.published.publish_now(&self.last);
+    }
+}
+
+/// Logs the hosts that have turned out to be of another cluster.
+fn log_mismatches(node: &mut Node<impl FrameLog, impl Control>) {
+    for (host, why) in node.take_mismatches() {
+        let remedy = match why {
+            Mismatch::EarlierRelease => "upgrade that host",
+            _ => {
+                "both logs are kept; stop the hosts whose log you give up, empty them, and let \
+                     them join again"
+            }
+        };
+        error!(host, "host {host} {why}, so it shares no cluster with this one: {remedy}");
+    }
+}
+
+/// Logs a change in the bits of the settings that differ on other hosts, such as `host`.
+fn log_differing_settings(now: u64, before: u64, host: u32) {
+    // Access files differ for a moment at each change.
+    let differ = now & !ACCESS_FILE_BIT;
+    let differed = before & !ACCESS_FILE_BIT;
+    if differ & !differed != 0 {
+        warn!(
+            settings = setting_names(differ),
+            host,
+            "settings that must be equal differ on another host: correct the file and restart \
+                 that node"
+        );
+    } else if differ == 0 && differed != 0 {
+        info!("the settings of all hosts that answer are equal again");
     }
 }

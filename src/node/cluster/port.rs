@@ -107,7 +107,9 @@ impl Wire for PortWire {
         self.now = now;
         if now >= self.resolve_at {
             self.resolve_at = now.after(RESOLVE_INTERVAL);
-            peers.for_each(|peer| self.port.resolve(*peer.ip()));
+            for peer in peers {
+                self.port.resolve(*peer.ip());
+            }
         }
         // Sends the stack's own frames, and those for which the device had no room before.
         self.port.flush();

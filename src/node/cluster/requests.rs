@@ -65,7 +65,8 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
         responder: Responder,
     ) -> Result<Option<Pending>, AgentError> {
         let Self { node, link, intake, leader, now } = self;
-        let (link, now) = (&mut **link, *now);
+        let link = &mut **link;
+        let now = *now;
         let wait =
             |awaited, responder| Ok(Some(Pending { awaited, begun: now.monotonic, responder }));
         let reply = match task {
@@ -91,14 +92,13 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
                      correct it or, if it is right, {CONFIRM}"
                 )))
             }
-            Task::Node(Request::Promote) => {
-                let called = node.campaign(now, link)?.map_err(refusal);
-                let no_vote =
-                    Refusal::other("this node does not vote, so it cannot lead: ask a voter");
-                called.and(
-                    node.has_vote().then(|| "the node calls an election".to_owned()).ok_or(no_vote),
-                )
-            }
+            Task::Node(Request::Promote) => match node.campaign(now, link)? {
+                Err(refused) => Err(refusal(refused)),
+                Ok(()) if node.has_vote() => Ok("the node calls an election".to_owned()),
+                Ok(()) => {
+                    Err(Refusal::other("this node does not vote, so it cannot lead: ask a voter"))
+                }
+            },
             Task::Node(Request::Transfer) => {
                 let text = "this node does not lead, or no other node votes";
                 let to = node.hand_over().ok_or_else(|| Refusal::new(Cause::NotLeader, text));
@@ -146,7 +146,8 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
 
     /// Answers a request if its outcome is known, and returns it otherwise.
     pub(super) fn resume(&mut self, mut pending: Pending) -> Result<Option<Pending>, AgentError> {
-        let (now, waited) = (self.now, self.now.monotonic.since(pending.begun));
+        let now = self.now;
+        let waited = now.monotonic.since(pending.begun);
         let reply = match &mut pending.awaited {
             Awaited::Peers => (waited >= PEERS_TIME)
                 .then(|| serde_json::to_string(&self.node.peers(now)).map_err(Refusal::other)),
@@ -161,8 +162,9 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
             Awaited::Activation { version, term, index } => {
                 let node = &*self.node;
                 let leads = node.is_leader() && node.term() == *term;
-                if leads && !self.intake.has_first() {
-                    index.get_or_insert(node.log().chain().index);
+                // Once the intake has passed the command on, the log has it.
+                if leads && index.is_none() && !self.intake.has_first() {
+                    *index = Some(node.log().chain().index);
                 }
                 let is_done = leads && index.is_some_and(|index| index <= node.committed());
                 let text = || format!("all nodes use version {version} of the rules from now on");

@@ -14,7 +14,9 @@ pub struct Role(Arc<Terms>);
 
 #[derive(Debug, Default)]
 struct Terms {
+    /// The term that the node leads; 0 = it follows.
     leads: AtomicU32,
+    /// The highest term that a stage has given up.
     given_up: AtomicU32,
     /// The steady time at which the term is given up, unless the replica renews it.
     until: AtomicU64,
@@ -35,6 +37,7 @@ impl Role {
 
     /// Sets the term that the node leads; 0 = it follows.
     pub(super) fn set(&self, term: u32) {
+        // First, so that no stage sees the new term with the expired lease of an earlier one.
         self.renew(Nanos::MAX);
         self.0.leads.store(term, Ordering::Release);
     }
@@ -88,7 +91,7 @@ impl Role {
         Position(self.0.durable.load(Ordering::Acquire))
     }
 
-    /// Sets what [`Role::durable`] returns.
+    /// Sets the position that [`Role::durable`] returns.
     pub(super) fn set_durable(&self, end: Position) {
         self.0.durable.store(end.0, Ordering::Release);
     }
@@ -114,13 +117,13 @@ pub(crate) struct Led<A> {
     role: Role,
     term: u32,
     stall_max: Nanos,
-    seen: Nanos,
+    last_cycle: Nanos,
 }
 
 impl<A: Leads> Led<A> {
     /// `stall_max` is the shortest silence of a leader before an election.
     pub(crate) const fn new(stage: A, role: Role, stall_max: Nanos) -> Self {
-        Self { stage, role, term: 0, stall_max, seen: Nanos::ZERO }
+        Self { stage, role, term: 0, stall_max, last_cycle: Nanos::ZERO }
     }
 }
 
@@ -130,10 +133,11 @@ impl<A: Leads> Agent for Led<A> {
     }
 
     fn do_work(&mut self, now: Nanos) -> WorkResult {
-        let stall = now.since(self.seen);
-        self.seen = now;
+        let stall = now.since(self.last_cycle);
+        self.last_cycle = now;
         if self.term != 0 && stall >= self.stall_max && !self.role.is_sole_voter() {
-            let (stage, term) = (self.name(), self.term);
+            let stage = self.name();
+            let term = self.term;
             warn!(stage, term, ?stall, "stalled for an election timeout: no longer leads");
             self.role.give_up(term);
         }
@@ -165,37 +169,37 @@ mod tests {
 
     /// Records its calls.
     #[derive(Default)]
-    struct Front(Vec<Told>);
+    struct Recorder(Vec<Call>);
 
     #[derive(Debug, PartialEq, Eq)]
-    enum Told {
+    enum Call {
         Lead(u32),
         Follow,
         Work,
     }
 
-    impl Agent for Front {
+    impl Agent for Recorder {
         fn name(&self) -> &'static str {
-            "front"
+            "recorder"
         }
 
         fn do_work(&mut self, _now: Nanos) -> WorkResult {
-            self.0.push(Told::Work);
+            self.0.push(Call::Work);
             Ok(0)
         }
     }
 
-    impl Leads for Front {
+    impl Leads for Recorder {
         fn lead(&mut self, term: u32) {
-            self.0.push(Told::Lead(term));
+            self.0.push(Call::Lead(term));
         }
 
         fn follow(&mut self) {
-            self.0.push(Told::Follow);
+            self.0.push(Call::Follow);
         }
     }
 
-    fn told(led: &mut Led<Front>, at_ms: u64) -> Vec<Told> {
+    fn calls(led: &mut Led<Recorder>, at_ms: u64) -> Vec<Call> {
         led.do_work(Nanos::from_millis(at_ms)).unwrap();
         std::mem::take(&mut led.stage.0)
     }
@@ -203,31 +207,31 @@ mod tests {
     #[test]
     fn a_stalled_stage_follows_first_and_leads_again_only_in_the_next_term() {
         let role = Role::default();
-        let mut led = Led::new(Front::default(), role.clone(), STALL_MAX);
+        let mut led = Led::new(Recorder::default(), role.clone(), STALL_MAX);
         // The time before the first call is not a stall.
-        assert_eq!(told(&mut led, 5_000), [Told::Work]);
+        assert_eq!(calls(&mut led, 5_000), [Call::Work]);
         role.set(7);
-        assert_eq!(told(&mut led, 6_000), [Told::Lead(7), Told::Work]);
-        assert_eq!(told(&mut led, 6_099), [Told::Work]);
+        assert_eq!(calls(&mut led, 6_000), [Call::Lead(7), Call::Work]);
+        assert_eq!(calls(&mut led, 6_099), [Call::Work]);
         assert!(!role.is_given_up(7));
-        assert_eq!(told(&mut led, 6_199), [Told::Follow, Told::Work]);
+        assert_eq!(calls(&mut led, 6_199), [Call::Follow, Call::Work]);
         assert!(role.is_given_up(7));
         // Consensus has not resigned yet.
-        assert_eq!((role.term(), told(&mut led, 6_200)), (7, vec![Told::Work]));
+        assert_eq!((role.term(), calls(&mut led, 6_200)), (7, vec![Call::Work]));
         role.set(0);
-        assert_eq!(told(&mut led, 6_201), [Told::Work]);
+        assert_eq!(calls(&mut led, 6_201), [Call::Work]);
         role.set(8);
-        assert_eq!(told(&mut led, 6_202), [Told::Lead(8), Told::Work]);
+        assert_eq!(calls(&mut led, 6_202), [Call::Lead(8), Call::Work]);
     }
 
     #[test]
     fn a_stage_stops_serving_when_the_replica_hangs() {
         let role = Role::default();
-        let mut led = Led::new(Front::default(), role.clone(), STALL_MAX);
+        let mut led = Led::new(Recorder::default(), role.clone(), STALL_MAX);
         role.set(3);
         role.renew(Nanos::from_millis(1_050));
-        assert_eq!(told(&mut led, 1_000), [Told::Lead(3), Told::Work]);
-        assert_eq!(told(&mut led, 1_051), [Told::Follow, Told::Work]);
+        assert_eq!(calls(&mut led, 1_000), [Call::Lead(3), Call::Work]);
+        assert_eq!(calls(&mut led, 1_051), [Call::Follow, Call::Work]);
         role.renew(Nanos::MAX);
         assert_eq!(role.serves(Nanos::from_millis(1_052)), 0, "another node may have led since");
     }
@@ -235,26 +239,26 @@ mod tests {
     #[test]
     fn a_stall_costs_the_lead_only_once_another_node_votes() {
         let role = Role::default();
-        let mut led = Led::new(Front::default(), role.clone(), STALL_MAX);
+        let mut led = Led::new(Recorder::default(), role.clone(), STALL_MAX);
         role.set(3);
         role.set_sole_voter(true);
         role.renew(Nanos::from_millis(1_050));
-        assert_eq!(told(&mut led, 1_000), [Told::Lead(3), Told::Work]);
-        assert_eq!(told(&mut led, 5_000), [Told::Work]);
+        assert_eq!(calls(&mut led, 1_000), [Call::Lead(3), Call::Work]);
+        assert_eq!(calls(&mut led, 5_000), [Call::Work]);
         role.set_sole_voter(false);
-        assert_eq!(told(&mut led, 9_000), [Told::Follow, Told::Work]);
+        assert_eq!(calls(&mut led, 9_000), [Call::Follow, Call::Work]);
     }
 
     #[test]
     fn a_term_given_up_by_one_stage_ends_for_all() {
         let role = Role::default();
-        let mut stages = [Front::default(), Front::default()]
-            .map(|front| Led::new(front, role.clone(), STALL_MAX));
+        let mut stages = [Recorder::default(), Recorder::default()]
+            .map(|stage| Led::new(stage, role.clone(), STALL_MAX));
         role.set(3);
         for led in &mut stages {
-            assert_eq!(told(led, 1_000), [Told::Lead(3), Told::Work]);
+            assert_eq!(calls(led, 1_000), [Call::Lead(3), Call::Work]);
         }
-        assert_eq!(told(&mut stages[0], 2_000), [Told::Follow, Told::Work]);
-        assert_eq!(told(&mut stages[1], 1_050), [Told::Follow, Told::Work]);
+        assert_eq!(calls(&mut stages[0], 2_000), [Call::Follow, Call::Work]);
+        assert_eq!(calls(&mut stages[1], 1_050), [Call::Follow, Call::Work]);
     }
 }

@@ -57,15 +57,17 @@ const SHARED: [(&str, Value); 24] = [
     // The password and the order of the servers in the URL may differ.
     ("venue.applications", |config| Some(venue(config)?.applications.is_some().to_string())),
     ("api", |config| {
-        let (listen, api) = (venue(config)?.listen(Endpoint::Api).port(), &venue(config)?.api);
+        let listen = venue(config)?.listen(Endpoint::Api).port();
+        let api = &venue(config)?.api;
         let port = api.port.map(|port| port.to_string()).unwrap_or_default();
-        let (tls, limits) = (api.tls.is_some(), (api.connections_max, api.connections_each));
+        let tls = api.tls.is_some();
+        let limits = format!("{} {} {}", api.rate, api.connections_max, api.connections_each);
         let lists = [&api.names, &api.trusted_proxies].map(|list| sorted(list.iter().cloned()));
-        let (rate, header, lists) = (api.rate, &api.proxy_header, lists.join(" / "));
-        Some(format!("{listen} {port} {tls} {rate} {} {} {header} {lists}", limits.0, limits.1))
+        Some(format!("{listen} {port} {tls} {limits} {} {}", api.proxy_header, lists.join(" / ")))
     }),
     ("fix", |config| {
-        let (listen, fix) = (venue(config)?.listen(Endpoint::Fix).port(), &venue(config)?.fix);
+        let listen = venue(config)?.listen(Endpoint::Fix).port();
+        let fix = &venue(config)?.fix;
         Some(format!("{listen} {} {}", fix.comp_id, fix.tls.is_some()))
     }),
     ("fix.session", |config| {
