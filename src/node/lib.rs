@@ -42,7 +42,8 @@ pub use administration::reload::check_certificates;
 #[doc(hidden)]
 pub use cluster::{
     AddressCheck, ClusterMember, Evidence, Found, LogEnd, Peers, Replica, ReplicaLog, ReplicaParts,
-    Role, answering_host, before_repair, forget_lone_founding, founds, setting_names, start_up,
+    Role, answering_host, before_repair, forget_lone_founding, founds, has_unfinished_market,
+    setting_names, start_up,
 };
 pub use cluster::{Link, LinkCounters};
 #[doc(hidden)]
@@ -97,7 +98,8 @@ pub const FEATURES: config::Features = config::Features {
     aeron: cfg!(feature = "aeron"),
 };
 
-/// Makes the commands that define a market. Called only once the log is known to be empty.
+/// Makes the commands that define a market. Called only once the log is known to be empty, or to
+/// be that of a cluster whose founder was stopped before it had written its whole market.
 pub type MakeMarket = Box<dyn FnOnce() -> Result<Vec<Line>, ConfigError>>;
 
 /// Options of one start of a node, besides its configuration.

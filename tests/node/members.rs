@@ -98,6 +98,29 @@ fn a_founder_is_not_stopped_by_a_late_answer_of_an_empty_host() {
     eventually("both nodes vote", || joiner.stat("replica.voters") == 2);
 }
 
+#[test]
+fn a_founder_that_is_stopped_before_its_market_writes_it_with_its_first_secrets() {
+    let cluster = Cluster::unstarted("");
+    let launch = |host| {
+        let setup = Setup { host, ..Setup::default() };
+        Node::launch_at(cluster.site(&setup, FAILOVER_MS / 2, [&[1, 2, 3], &[]]))
+    };
+    let mut founder = launch(1);
+    eventually("it has a log", || counter(&founder.site.logs, "replica.committed_index") > Some(0));
+    let [market, secrets] =
+        [founder.site.market(), founder.site.secrets()].map(|path| path.display().to_string());
+    let first_secrets = std::fs::read_to_string(format!("{secrets}.unconfirmed")).unwrap();
+    founder.kill9();
+    founder.launch(&["--market", &market, "--secrets", &secrets]);
+    founder.site.await_log_times("starting as a node of the cluster", 2);
+    founder.stop_in_order();
+    founder.launch(&["--market", &market, "--secrets", &secrets]);
+    let _joiner = launch(2);
+    founder.awaits_ready();
+    assert_eq!(std::fs::read_to_string(&secrets).unwrap(), first_secrets);
+    Broker::with_a_bid(&founder);
+}
+
 /// Starts three voters, the highest first. Returns the hosts that made secrets for a market.
 fn start_with_market_files(hosts: &[u32]) -> Vec<u32> {
     let cluster = Cluster::unstarted("");

@@ -21,10 +21,12 @@ use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::file::boot_id;
 
 use super::address_check::AddressCheck;
+use super::founding::has_unfinished_market;
 use super::identity::{Evidence, Found, Incarnation, incarnation_of, start_up};
 use super::images::NodeImages;
 use super::installing::{INSTALLED, install, remove_taken};
 use super::peers::{PeerCounters, Peers};
+use super::replica::Logged;
 use super::{ClusterMember, ConsensusNode, KeptControl, Role, link};
 use crate::administration::exchange;
 use crate::startup::boot::{
@@ -109,6 +111,10 @@ pub(crate) fn boot(
             let market = [exchange::founding(config)?, market].concat();
             let first = first_commands(&configured, &market, &day);
             rehearse(&configured, seed, &first, now)?;
+            // Outside a venue, the market file may have changed, or the secrets may be lost.
+            if config.venue().is_none() && Logged::of(&first, &commands) == Logged::Other {
+                return Err(NodeError::MarketIncomplete { directory: logs.directory.clone() });
+            }
             (first, Some(day.session))
         }
     };
@@ -226,8 +232,8 @@ fn check_existing_log(
     if known.is_some_and(|known| known.incarnation == 0) {
         return Err(NodeError::WasAlone { directory: directory() });
     }
-    // A venue's founder brings its market until the log has it.
-    if start.market.is_some() && config.venue().is_none() {
+    // A founder brings its market until the log has it.
+    if start.market.is_some() && config.venue().is_none() && !has_unfinished_market(config)? {
         return Err(NodeError::MarketNotWanted { directory: directory() });
     }
     Ok(())

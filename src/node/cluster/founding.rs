@@ -190,6 +190,21 @@ pub fn forget_lone_founding(config: &Config) -> Result<(), NodeError> {
     removed.map_err(|source| NodeError::SetAside { directory: logs.directory.clone(), source })
 }
 
+/// Whether the stopped node of `config` has founded its cluster, and has not written its whole
+/// market. Until it has, it is the only voter.
+///
+/// # Errors
+/// The command log cannot be read.
+pub fn has_unfinished_market(config: &Config) -> Result<bool, NodeError> {
+    // The start names the remedy for a control file that is missing or damaged.
+    let Ok(control) = Control::read(&config.control().directory.join("control")) else {
+        return Ok(false);
+    };
+    let voters = Members::from_records(&control.members).voters;
+    let is_only_voter = voters.iter().map(|voter| voter.host).eq([config.node().id]);
+    Ok(config.cluster().is_some() && is_only_voter && !has_begun(config)?)
+}
+
 /// Asks for one round. Returns a host that has a log, if one answers.
 fn ask(
     cluster: &Cluster,

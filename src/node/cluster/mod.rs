@@ -22,7 +22,7 @@ mod settings;
 
 pub use address_check::AddressCheck;
 pub(super) use boot::boot;
-pub use founding::{answering_host, forget_lone_founding, founds};
+pub use founding::{answering_host, forget_lone_founding, founds, has_unfinished_market};
 pub(crate) use identity::renounced;
 pub use identity::{Evidence, Found, LogEnd, before_repair, start_up};
 pub(crate) use link::open as open_link;

@@ -8,6 +8,7 @@
 
 mod founding;
 mod housekeeping;
+mod logged;
 mod pacing;
 mod simulated;
 
@@ -32,6 +33,7 @@ use zerocopy::FromZeros as _;
 
 use self::founding::Founding;
 pub(crate) use self::housekeeping::ReplicaCounters;
+pub(super) use self::logged::Logged;
 use self::pacing::Pacing;
 use super::address_check::AddressCheck;
 use super::heap::HeapReserve;
@@ -68,7 +70,8 @@ pub struct ClusterMember<L: FrameLog = CommandLog, C = KeptControl> {
     pub peers: Peers,
     /// Keeps an elected node from serving while another venue has the service address.
     pub address_check: AddressCheck,
-    /// The first commands of an empty log; empty if another node has founded the cluster.
+    /// The first commands of the log, of which the replica writes those that it lacks; empty if the
+    /// cluster is founded, or another node founds it.
     pub market: Vec<Line>,
     /// Commands that restart the trading day after the start of the first term, if commits may have
     /// been lost.
@@ -157,7 +160,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     pub fn open(parts: ReplicaParts<L, C>) -> Self {
         let member = parts.member;
         member.role.set_durable(member.node.log().durable_end());
-        let founding = Founding::new(member.market, member.after_loss);
+        let founding = Founding::new(member.market, member.after_loss, member.node.log());
         Self {
             node: member.node,
             link: member.link,

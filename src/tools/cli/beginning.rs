@@ -1,11 +1,13 @@
 //! The market file of `rialto run`. An empty log begins with it, unless the node joins a cluster
-//! that exists. If the log already has a market, the node only logs how the file differs. The
-//! secrets of the first ports are shown or published only once they are valid.
+//! that exists. A cluster's founder that was stopped in the middle of the market finishes it. If the
+//! log already has a market, the node only logs how the file differs. The secrets of the first ports
+//! are shown or published only once they are valid.
 //!
 //! A venue begins with the files that `rialto init` has left in the control directory. A host
 //! without them never founds one.
 
 use std::cell::RefCell;
+use std::mem::ManuallyDrop;
 use std::path::Path;
 use std::rc::Rc;
 use std::{fs, io};
@@ -20,7 +22,7 @@ use rialto_config::{Config, ConfigError};
 use rialto_control_plane::registry::{Expect, Grant, Role, Table, Write};
 use rialto_engine::Engine;
 use rialto_event_store::is_blank_log;
-use rialto_node::{MakeMarket, founds, has_begun};
+use rialto_node::{MakeMarket, founds, has_begun, has_unfinished_market};
 use rialto_protocol::types::{Line, Nanos};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::log::{info, warn};
@@ -64,6 +66,16 @@ fn staff_rows(path: &Path, grant: &Grant) -> io::Result<Vec<Line>> {
     Ok(commands)
 }
 
+/// The secrets that an unfinished first start has prepared for `file`, if they are for the ports of
+/// `market`. The log may have some of those ports.
+fn left_over(file: &Path, market: &Market) -> Option<PortSecrets> {
+    // Its drop would remove the only copy.
+    let prepared = ManuallyDrop::new(PreparedSecrets::left_for(file)?);
+    let secrets = prepared.read().ok()?;
+    let names: Vec<_> = market.port_names().collect();
+    names.iter().all(|name| secrets.get(*name).is_some()).then(|| secrets.only(&names))
+}
+
 #[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
 fn ignore(error: ConfigError) {
     warn!(%error, "the market file is invalid and ignored; the market of the log stays in force");
@@ -79,7 +91,12 @@ impl<'a> Beginning<'a> {
         new_incarnation: bool,
     ) -> Result<Self, CliError> {
         let is_empty = is_blank_log(&config.logs().commands())?;
-        let founds = is_empty && founds(config, new_incarnation)?;
+        let founds = if is_empty {
+            founds(config, new_incarnation)?
+        } else {
+            // Secrets that were handed over must stay the valid ones.
+            secrets.is_none_or(|file| !file.exists()) && has_unfinished_market(config)?
+        };
         let read = Market::load(files.1).and_then(|market| {
             market.defines_something()?;
             market.fits(config)?;
@@ -154,9 +171,14 @@ impl<'a> Beginning<'a> {
             }));
         }
         let (file, made) = (self.secrets.map(Path::to_owned), Rc::clone(&self.made));
+        let is_empty = self.is_empty;
         Some(Box::new(move || {
             let key = load_or_create_cluster_key(&key_file)?;
-            let secrets = PortSecrets::generate(market.port_names())?;
+            let left = file.as_deref().filter(|_| !is_empty).and_then(|it| left_over(it, &market));
+            let secrets = match left {
+                Some(secrets) => secrets,
+                None => PortSecrets::generate(market.port_names())?,
+            };
             let commands = market.commands(&key, &secrets, now).concat();
             *made.borrow_mut() = Some(match file {
                 Some(path) => Made::Prepared(secrets.prepare(&path)?),
@@ -261,5 +283,18 @@ impl<'a> Beginning<'a> {
         // If the log cannot be read: unneeded secrets are better than missing ones.
         let is_valid = || has_begun(self.config).unwrap_or(true);
         if self.made.borrow().is_some() && is_valid() { self.hand_over() } else { Ok(()) }
+    }
+}
+
+impl Drop for Beginning<'_> {
+    /// Keeps the prepared secrets of a founder that has begun its log, for the start that finishes
+    /// the market.
+    fn drop(&mut self) {
+        if let Some(Made::Prepared(secrets)) = self.made.take()
+            && self.config.cluster().is_some()
+            && !is_blank_log(&self.config.logs().commands()).unwrap_or(false)
+        {
+            std::mem::forget(secrets);
+        }
     }
 }

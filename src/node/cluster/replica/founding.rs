@@ -1,22 +1,27 @@
 //! The commands that only this process knows, and that must follow the start of its term: a
 //! founder's market, and the new session after a loss of commits.
 //!
-//! A market takes many frames, so a leader can lose its lead among them. It then writes the rest in
-//! its next term.
+//! A market takes many frames, so a founder can lose its lead among them, or be killed. It then
+//! writes the rest in its next term.
 
 use rialto_consensus::FrameLog;
 use rialto_engine::VERSION_MAX;
-use rialto_protocol::types::command::Put;
-use rialto_protocol::types::{Line, PutAction, Record as _, split_record};
-use rialto_runtime::log::warn;
+use rialto_protocol::types::{Line, split_record};
+use rialto_runtime::log::{error, info, warn};
 
+use super::logged::{Logged, continues_in_next};
 use crate::startup::boot::lowered;
 
 /// How far the commands have come on their way into the log.
 #[derive(Debug)]
 pub(super) enum Founding {
     /// This process has not led yet.
-    Waiting { market: Vec<Line>, after_loss: Vec<Line> },
+    Waiting {
+        market: Vec<Line>,
+        /// Whether an earlier process has begun the log, and has not finished the market.
+        is_interrupted: bool,
+        after_loss: Vec<Line>,
+    },
     /// A term has begun with the commands, and they are not all committed. `market` is kept for
     /// the case that the term ends before the log has any.
     Writing { market: Vec<Line>, attempt: Attempt },
@@ -34,11 +39,26 @@ pub(super) struct Attempt {
 }
 
 impl Founding {
-    pub(super) fn new(market: Vec<Line>, after_loss: Vec<Line>) -> Self {
+    pub(super) fn new(market: Vec<Line>, after_loss: Vec<Line>, log: &impl FrameLog) -> Self {
         if market.is_empty() && after_loss.is_empty() {
             return Self::Done;
         }
-        Self::Waiting { market, after_loss }
+        let mut is_interrupted = false;
+        if !market.is_empty() && !has_no_command(log) {
+            match Logged::of(&market, log) {
+                Logged::Nothing | Logged::AllBut(_) => {
+                    info!("the log has only a part of the market: this node will write the rest");
+                    is_interrupted = true;
+                }
+                Logged::All => {}
+                Logged::Other => error!(
+                    "the log begins with other commands than this node's market, which is \
+                     therefore not written: if no trading day starts, empty all hosts and found \
+                     the cluster again"
+                ),
+            }
+        }
+        Self::Waiting { market, is_interrupted, after_loss }
     }
 
     /// Whether this process has a market for a log that has no command.
@@ -54,7 +74,9 @@ impl Founding {
     /// Whether commands wait for a term of this node to write them.
     pub(super) fn awaits_term(&self, log: &impl FrameLog, leads: bool) -> bool {
         match self {
-            Self::Waiting { after_loss, .. } => self.lacks_market(log) || !after_loss.is_empty(),
+            Self::Waiting { is_interrupted, after_loss, .. } => {
+                self.lacks_market(log) || *is_interrupted || !after_loss.is_empty()
+            }
             Self::Writing { .. } => self.lacks_market(log) || !leads,
             Self::Done => false,
         }
@@ -69,8 +91,13 @@ impl Founding {
             warn!("the cluster has no market: start one of its nodes with --market FILE");
         }
         let (market, commands) = match std::mem::replace(self, Self::Done) {
-            Self::Waiting { market, after_loss } => {
-                let missing = if is_new_log { for_version(&market, version) } else { Vec::new() };
+            Self::Waiting { market, after_loss, .. } => {
+                // The log is compared again, because another leader may have changed it.
+                let missing = match Logged::of(&market, log) {
+                    Logged::Nothing => for_version(&market, version),
+                    Logged::AllBut(rest) => rest,
+                    Logged::All | Logged::Other => Vec::new(),
+                };
                 (market, [missing, after_loss].concat())
             }
             Self::Writing { market, attempt } => {
@@ -131,11 +158,6 @@ impl Attempt {
 
 fn has_no_command(log: &impl FrameLog) -> bool {
     log.chain().next_sequence == 1
-}
-
-/// Whether `command` is a part of a row that takes effect only with its last part.
-fn continues_in_next(command: &[Line]) -> bool {
-    Put::view(command).is_some_and(|put| put.action == PutAction::Part.byte())
 }
 
 /// The market for a new log, in a cluster whose hosts all know `version` of the rules.

@@ -89,6 +89,60 @@ fn a_founder_that_loses_its_lead_writes_the_rest_of_its_market_and_no_row_in_hal
 }
 
 #[test]
+fn a_founder_that_is_killed_twice_writes_each_row_of_its_market_once() {
+    const ROWS: u16 = 1_000;
+    let plan = Plan { voters: 3, learners: 0, durability: Durability::Disk, ..Plan::lags(1, 0) };
+    let mut world = World::new(plan);
+    world.calm = true;
+    let row = |key: u16| {
+        Put::parts(Table::FACTS, &key.to_le_bytes(), PutAction::Store, Put::ANY, &[0; 900])
+    };
+    for host in 1..=3 {
+        world.stop(host);
+    }
+    world.staging_bytes = rialto_consensus::STAGING_BYTES_MAX;
+    world.host_mut(1).large_market =
+        (0..ROWS).flat_map(row).flat_map(|it| it.lines().to_vec()).collect();
+    for host in 1..=3 {
+        world.start(host);
+    }
+
+    // Images replace the beginning of the log, so it is read while it grows.
+    let mut frames_read = 0;
+    let mut parts = Vec::new();
+    let mut stored = Vec::new();
+    let mut kills_at = vec![3_000, 100];
+    while world.now < Nanos::from_secs(20) && world.checks.acknowledged() == 0 {
+        let step = if kills_at.is_empty() { 1_000 } else { 10 };
+        world.run_until(world.now.after(Nanos::from_micros(step)));
+        let log = world.host(1).node().unwrap().log();
+        while let Some(frame) = log.payload(frames_read + 1) {
+            frames_read += 1;
+            for command in records(frame) {
+                // The start of a term drops the parts of an unfinished row.
+                let Some(put) = Put::view(command) else {
+                    parts.clear();
+                    continue;
+                };
+                parts.push(*put);
+                if put.action == PutAction::Store.byte() {
+                    stored.push(std::mem::take(&mut parts));
+                }
+            }
+        }
+        let written = log.chain().next_sequence;
+        if kills_at.pop_if(|commands| written >= *commands).is_some() {
+            assert!(stored.len() < ROWS.into(), "the market is unfinished");
+            world.stop(1);
+            world.start(1);
+        }
+    }
+    assert_eq!(stored.len(), usize::from(ROWS));
+    assert!(stored.into_iter().eq((0..ROWS).map(row)));
+    assert!(kills_at.is_empty() && world.checks.acknowledged() > 0);
+}
+
+#[test]
 fn a_voter_returns_after_a_spare_has_run_in_its_place() {
     check(Flaw::TrustAnyIncarnation, (3, Durability::Memory), |world| {
         pass(world, 2);
