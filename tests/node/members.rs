@@ -118,7 +118,7 @@ fn a_founder_that_is_stopped_before_its_market_writes_it_with_its_first_secrets(
     let _joiner = launch(2);
     founder.awaits_ready();
     assert_eq!(std::fs::read_to_string(&secrets).unwrap(), first_secrets);
-    Broker::with_a_bid(&founder);
+    let _alfa = Broker::with_a_bid(&founder);
 }
 
 /// Starts three voters, the highest first. Returns the hosts that made secrets for a market.

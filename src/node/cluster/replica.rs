@@ -54,7 +54,7 @@ const RENEW_INTERVAL: Nanos = Nanos::from_millis(500);
 /// Limit of messages that are handled in a duty cycle.
 const MESSAGES_PER_CYCLE_MAX: usize = 64;
 
-/// A node as a member of its cluster: the parts of a replica that exist before the stages are wired.
+/// A node as a member of its cluster: the parts of a replica that exist before the wiring.
 pub struct ClusterMember<L: FrameLog = CommandLog, C = KeptControl> {
     /// Consensus over the command log.
     pub node: Node<L, C>,

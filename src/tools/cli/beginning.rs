@@ -1,7 +1,7 @@
 //! The market file of `rialto run`. An empty log begins with it, unless the node joins a cluster
-//! that exists. A cluster's founder that was stopped in the middle of the market finishes it. If the
-//! log already has a market, the node only logs how the file differs. The secrets of the first ports
-//! are shown or published only once they are valid.
+//! that exists. A cluster's founder that was stopped in the middle of the market finishes it. If
+//! the log already has a market, the node only logs how the file differs. The secrets of the first
+//! ports are shown or published only once they are valid.
 //!
 //! A venue begins with the files that `rialto init` has left in the control directory. A host
 //! without them never founds one.
