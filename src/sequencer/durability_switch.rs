@@ -59,8 +59,8 @@ impl DurabilitySwitch {
     /// Takes the writer's next step. `is_synced` says that its commits wait for the disk, and that
     /// all earlier frames are durable.
     ///
-    /// Returns `None` if commits count in memory. Otherwise they must wait for the disk, and the log
-    /// is known to be durable up to the returned position.
+    /// Returns `None` if commits count in memory. Otherwise they must wait for the disk, and the
+    /// log is known to be durable up to the returned position.
     #[inline]
     #[must_use]
     pub fn poll_as_writer(&self, is_synced: bool) -> Option<Position> {

@@ -46,9 +46,9 @@ struct Head {
 }
 
 impl Intake {
-    /// Merges `inputs`. With equal receive times, the earlier ring in the list goes first. The first
-    /// rings are those of the gateways in `progress`, whose commands wait for each other's older
-    /// arrivals.
+    /// Merges `inputs`. With equal receive times, the earlier ring in the list goes first. The
+    /// first rings are those of the gateways in `progress`, whose commands wait for each other's
+    /// older arrivals.
     ///
     /// # Panics
     /// If there are fewer rings than gateways.
