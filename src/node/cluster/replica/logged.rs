@@ -8,7 +8,7 @@ use rialto_consensus::FrameLog;
 use rialto_protocol::types::command::{
     ActivateVersion, CommandHeader, DayStart, Put, StateHash, TermStart, Tick,
 };
-use rialto_protocol::types::{Line, Nanos, PutAction, Record as _, split_record};
+use rialto_protocol::types::{Line, Nanos, PutAction, Record, split_record};
 
 use crate::startup::boot::lowered;
 
@@ -49,12 +49,12 @@ impl Logged {
             let Some(mut payload) = payload else { return Self::Other };
             while let Ok((logged, rest_of_frame)) = split_record(payload) {
                 payload = rest_of_frame;
-                if TermStart::view(logged).is_some() {
+                if view_as::<TermStart>(logged).is_some() {
                     // It drops the parts of an unfinished row.
                     unmatched = missing;
                     continue;
                 }
-                if Tick::view(logged).is_some() || StateHash::view(logged).is_some() {
+                if view_as::<Tick>(logged).is_some() || view_as::<StateHash>(logged).is_some() {
                     continue;
                 }
                 let Ok((own, rest_of_market)) = split_record(unmatched) else { return Self::All };
@@ -80,25 +80,31 @@ impl Logged {
     }
 }
 
+/// The command, if it is of the kind `T`.
+fn view_as<T: Record>(command: &[Line]) -> Option<&T> {
+    let header = CommandHeader::view(command)?;
+    if header.kind == T::KIND { T::view(command) } else { None }
+}
+
 /// Whether `command` is a part of a row that takes effect only with its last part.
 pub(super) fn continues_in_next(command: &[Line]) -> bool {
-    Put::view(command).is_some_and(|put| put.action == PutAction::Part.byte())
+    view_as::<Put>(command).is_some_and(|put| put.action == PutAction::Part.byte())
 }
 
 /// The log's version of the rules, if it was lowered for a host with an earlier release.
 fn earlier_version(logged: &[Line], own: &[Line]) -> Option<u32> {
-    let version = ActivateVersion::view(logged)?.version;
-    (version < ActivateVersion::view(own)?.version).then_some(version)
+    let version = view_as::<ActivateVersion>(logged)?.version;
+    (version < view_as::<ActivateVersion>(own)?.version).then_some(version)
 }
 
 /// Whether two commands are the same but for what each start makes anew.
 fn is_same(logged: &[Line], own: &[Line]) -> bool {
-    if DayStart::view(logged).is_some() && DayStart::view(own).is_some() {
+    if view_as::<DayStart>(logged).is_some() && view_as::<DayStart>(own).is_some() {
         // Each start takes today's date and a new session id.
         return true;
     }
-    if let Some(logged) = Put::view(logged)
-        && let Some(own) = Put::view(own)
+    if let Some(logged) = view_as::<Put>(logged)
+        && let Some(own) = view_as::<Put>(own)
     {
         // Values are sealed with a random nonce, and the identity of the exchange is random.
         return logged.table == own.table

@@ -107,12 +107,13 @@ fn a_founder_that_is_killed_twice_writes_each_row_of_its_market_once() {
         world.start(host);
     }
 
-    // Images replace the beginning of the log, so it is read while it grows.
     let mut frames_read = 0;
     let mut parts = Vec::new();
     let mut stored = Vec::new();
     let mut kills_at = vec![3_000, 100];
     while world.now < Nanos::from_secs(20) && world.checks.acknowledged() == 0 {
+        // A real node deletes no frame before the last command of its market.
+        world.host_mut(1).next_image = u64::MAX;
         let step = if kills_at.is_empty() { 1_000 } else { 10 };
         world.run_until(world.now.after(Nanos::from_micros(step)));
         let log = world.host(1).node().unwrap().log();
@@ -120,11 +121,12 @@ fn a_founder_that_is_killed_twice_writes_each_row_of_its_market_once() {
             frames_read += 1;
             for command in records(frame) {
                 // The start of a term drops the parts of an unfinished row.
-                let Some(put) = Put::view(command) else {
+                let Some(put) = Put::view(command).filter(|put| put.header.kind == Put::KIND)
+                else {
                     parts.clear();
                     continue;
                 };
-                parts.push(*put);
+                parts.extend_from_slice(command);
                 if put.action == PutAction::Store.byte() {
                     stored.push(std::mem::take(&mut parts));
                 }
@@ -138,7 +140,7 @@ fn a_founder_that_is_killed_twice_writes_each_row_of_its_market_once() {
         }
     }
     assert_eq!(stored.len(), usize::from(ROWS));
-    assert!(stored.into_iter().eq((0..ROWS).map(row)));
+    assert!(stored.concat() == world.host(1).large_market, "each row once, and in order");
     assert!(kills_at.is_empty() && world.checks.acknowledged() > 0);
 }
 
