@@ -194,7 +194,10 @@ mod tests {
         for words in [&["--rate", "9", "--tls-certificate", file][..], &[&joined]] {
             let words: Vec<_> = words.iter().map(ToString::to_string).collect();
             let ends = expiry(&certificate_option(&words).unwrap()).unwrap();
-            assert_eq!(Date::of(Nanos::from_secs(ends)).to_string(), "2126-10-30");
+            assert_eq!(
+                Date::of(rialto_protocol::types::Nanos::from_secs(ends)).to_string(),
+                "2126-10-30"
+            );
         }
         assert_eq!(certificate_option(&["--tls-key=k".to_owned()]), None);
         assert!(expiry(&Path::new(file).with_file_name("key.pem")).is_err());

@@ -5,7 +5,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 
 use rialto_event_store::{Options, Writer};
-use rialto_protocol::types::{Cause, FrameKind, Line};
+use rialto_protocol::types::{Cause, FrameKind, Line, Nanos};
 
 use super::*;
 
