@@ -16,6 +16,7 @@ mod market;
 mod ouch;
 mod ouch42;
 mod record;
+mod sessions;
 mod snapshot;
 mod soup;
 mod ufo;
@@ -34,6 +35,7 @@ static TARGET: LazyLock<fn(&[u8])> =
         "ouch" => ouch::target,
         "ouch42" => ouch42::target,
         "record" => record::target,
+        "sessions" => sessions::target,
         "snapshot" => snapshot::target,
         "soup" => soup::target,
         "ufo" => ufo::target,

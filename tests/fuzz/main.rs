@@ -16,6 +16,7 @@ mod market;
 mod ouch;
 mod ouch42;
 mod record;
+mod sessions;
 mod snapshot;
 mod soup;
 mod ufo;
@@ -45,6 +46,11 @@ fn ouch_from_either_side() {
 #[test]
 fn ouch_4_2_from_either_side() {
     replay("ouch42", ouch42::target, 40_000);
+}
+
+#[test]
+fn sessions_of_a_whole_exchange() {
+    replay("sessions", sessions::target, 100);
 }
 
 #[test]
