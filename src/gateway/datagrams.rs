@@ -172,7 +172,7 @@ impl Core {
                         &mut self.command,
                     )
                 {
-                    self.admit(size, origin, transport);
+                    self.push_command(size, origin, transport);
                 } else {
                     self.counters.datagrams_refused += 1;
                     return None;

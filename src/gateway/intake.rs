@@ -55,7 +55,7 @@ enum Read {
     /// It has no further whole packet.
     All,
     /// Its session has left the queue, or has ended.
-    Left,
+    LeftQueue,
 }
 
 /// Filling the queue.
@@ -219,7 +219,7 @@ impl Core {
         work: &mut usize,
         transport: &mut WithArrivals<T>,
     ) -> Read {
-        let Some(slot) = self.slot_of_token(token) else { return Read::Left };
+        let Some(slot) = self.slot_of_token(token) else { return Read::LeftQueue };
         let span = Span { slot, end, arrived };
         loop {
             let read = self.read_message(span, work, transport);
@@ -272,14 +272,14 @@ impl Core {
     ) -> Read {
         let Span { slot, end, arrived } = span;
         let now = self.now;
-        let Some(connection) = &mut self.connections[slot as usize] else { return Read::Left };
+        let Some(connection) = &mut self.connections[slot as usize] else { return Read::LeftQueue };
         let id = match (connection.login, connection.link) {
             (LoginState::Up { .. } | LoginState::None, Link::Tcp(id)) => id,
             (LoginState::Held { login, not_before }, _) if now >= not_before => {
                 return self.read_login(slot, &login, arrived, transport);
             }
             // The bytes after a login stay unread until it is accepted.
-            _ => return Read::Left,
+            _ => return Read::LeftQueue,
         };
 
         // The throttle goes by the time of arrival. Otherwise a wait in the queue would make a
@@ -316,7 +316,7 @@ impl Core {
                     }
                     let origin = Origin { port, epoch, arrived };
                     match self.make_command(message, origin) {
-                        Ok(size) => self.admit(size, origin, transport),
+                        Ok(size) => self.push_command(size, origin, transport),
                         Err(violation) => return self.end_violation(slot, violation, transport),
                     }
                 }
@@ -328,7 +328,7 @@ impl Core {
             }
             Some(Request::Logout) => {
                 self.disconnect(slot, DownReason::Logout, transport);
-                return Read::Left;
+                return Read::LeftQueue;
             }
             Some(Request::Question(text)) => {
                 if let Some(question) = Question::parse(text) {
@@ -354,7 +354,12 @@ impl Core {
 
     /// Hands the first `size` lines of `self.command` to the sequencer; 0 for an ignored message.
     #[inline]
-    pub(super) fn admit<T: Transport>(&mut self, size: usize, origin: Origin, transport: &T) {
+    pub(super) fn push_command<T: Transport>(
+        &mut self,
+        size: usize,
+        origin: Origin,
+        transport: &T,
+    ) {
         if size == 0 {
             return;
         }
@@ -387,7 +392,7 @@ impl Core {
         self.decide_login(slot, login, arrived, transport);
         match self.connections[slot as usize] {
             Some(ClientConnection { login: LoginState::Up { .. }, .. }) => Read::Partly,
-            _ => Read::Left,
+            _ => Read::LeftQueue,
         }
     }
 }
@@ -398,7 +403,7 @@ impl Core {
     /// `is_first` says that it was within the limit until now.
     #[cold]
     fn hold_back<T: Transport>(&mut self, slot: u32, is_first: bool, transport: &mut T) -> Read {
-        let Some(connection) = &mut self.connections[slot as usize] else { return Read::Left };
+        let Some(connection) = &mut self.connections[slot as usize] else { return Read::LeftQueue };
         // The input of a stopped firm must not wait, because it could outlast the stop.
         if let LoginState::Up { port, .. } = connection.login
             && self.stopped.contains(port, &self.ports)
@@ -408,7 +413,7 @@ impl Core {
         self.counters.throttled += u64::from(is_first);
         connection.throttled = connection.throttled.saturating_add(1);
         self.arm_timer(slot);
-        Read::Left
+        Read::LeftQueue
     }
 
     fn end_flood_in_queue<T: Transport>(
@@ -418,7 +423,7 @@ impl Core {
         transport: &mut T,
     ) -> Read {
         self.end_flood(slot, why, transport);
-        Read::Left
+        Read::LeftQueue
     }
 
     /// Ends a session that sends too much, and drops its unread input. The connection is closed in
@@ -451,6 +456,6 @@ impl Core {
         }
         self.counters.violations += 1;
         self.disconnect(slot, DownReason::Violation, transport);
-        Read::Left
+        Read::LeftQueue
     }
 }

@@ -1,6 +1,6 @@
 //! A node: opens the logs, restores the engine, and connects the stages with rings.
 //!
-//! [`Node::start_shown`] is the place to begin. Its steps are in the folders:
+//! [`Node::start_and_inspect`] is the place to begin. Its steps are in the folders:
 //!
 //! | folder | job |
 //! |---|---|
@@ -168,33 +168,33 @@ impl Node {
     /// # Errors
     /// [`NodeError`] says what is wrong and how to repair it. Nothing was sent to participants.
     pub fn start(config: &Config, start: Start, now: Nanos) -> Result<Self, NodeError> {
-        Self::start_shown(config, start, now, &mut |_| ())
+        Self::start_and_inspect(config, start, now, &mut |_| ())
     }
 
-    /// As [`Node::start`], and passes the recovered engine to `see` before participants are served.
+    /// As [`Node::start`], and passes the recovered engine to `inspect` before any stage runs.
     ///
     /// # Errors
     /// As [`Node::start`].
     #[doc(hidden)]
-    pub fn start_shown(
+    pub fn start_and_inspect(
         config: &Config,
         mut start: Start,
         now: Nanos,
-        see: &mut dyn FnMut(&Engine),
+        inspect: &mut dyn FnMut(&Engine),
     ) -> Result<Self, NodeError> {
         FEATURES.check(config, Path::new("the configuration"))?;
         crash::abort_on_panic();
         let bench = start.bench.take();
         let start_shadow = start.shadow.take();
-        let founds = start.market.is_some();
+        let has_market_file = start.market.is_some();
 
         // 1. Recover the logs and the engine. The work beside the order path takes its first state
         // from them now, because the stages will own them.
         let mut booted = recover(config, start, now)?;
-        let mut periodic = PeriodicWork::new(config, &mut booted, founds)?;
+        let mut periodic = PeriodicWork::new(config, &mut booted, has_market_file)?;
         let services = PreparedServices::new(config, &mut booted, &periodic, start_shadow)?;
         let supervisor = services.supervisor(config, &mut booted);
-        see(booted.engine.engine());
+        inspect(booted.engine.engine());
 
         // 2. Wire the stages.
         if config.prefaults() {
@@ -272,7 +272,7 @@ impl Node {
     fn is_ready(&self) -> bool {
         match &self.periodic.role {
             None => self.pipeline.is_ready(),
-            Some(role) => role.has_joined() && !self.periodic.founds,
+            Some(role) => role.has_joined() && !self.periodic.awaits_first_day,
         }
     }
 

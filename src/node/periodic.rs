@@ -45,7 +45,7 @@ pub(crate) struct PeriodicWork {
     /// Whether the node leads; `None` without a cluster.
     pub(crate) role: Option<Role>,
     /// Whether the node started with a market file, and no trading day has started yet.
-    pub(crate) founds: bool,
+    pub(crate) awaits_first_day: bool,
 
     // Operators and their files.
     pub(crate) requests: Queue,
@@ -87,11 +87,11 @@ pub(crate) struct PeriodicWork {
 }
 
 impl PeriodicWork {
-    /// Begins with the recovered state. `founds` says whether the node starts with a market file.
+    /// Begins with the recovered state. `has_market_file` says whether the node starts with one.
     pub(crate) fn new(
         config: &Config,
         booted: &mut Booted,
-        founds: bool,
+        has_market_file: bool,
     ) -> Result<Self, NodeError> {
         let key_ring = KeyRing::new(config, &booted.cluster_key, booted.engine.engine())?;
         // Before the watchdog, whose probes carry the identity that this step finds.
@@ -115,7 +115,7 @@ impl PeriodicWork {
         let is_between_days = engine.day().is_none() && engine.last_session().is_some();
         Ok(Self {
             role: member.map(|member| member.role.clone()),
-            founds,
+            awaits_first_day: has_market_file,
             requests: member.map(|member| member.requests.clone()).unwrap_or_default(),
             access,
             reload,
@@ -255,7 +255,7 @@ impl PeriodicWork {
                 self.exchange.note(record.lines)?;
                 match LogEvent::parse(record.lines) {
                     Ok(LogEvent::DayStarted(day)) => {
-                        self.founds = false;
+                        self.awaits_first_day = false;
                         self.health.day_open = true;
                         self.sync_commits_from = None;
                         self.control.update(|state| {

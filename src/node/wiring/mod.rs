@@ -120,7 +120,8 @@ pub(crate) fn wire(
     let mut commands = gateways.commands;
     commands.push(proposals);
     let inputs = SequencerInputs { commands, state_hashes };
-    let sequencer = sequencer(booted.sequencing, booted.durability, inputs, &signals, counters);
+    let sequencer =
+        open_sequencer(booted.sequencing, booted.durability, inputs, &signals, counters);
 
     // 3. The engine applies committed commands, and writes the event log.
     let engine = EngineAgent::open(EngineParts {
@@ -177,7 +178,7 @@ pub(crate) fn wire_observer(mut booted: Booted) -> Stages {
     let (_, traces) = ring(TRACE_RING_LINES, 1);
 
     let inputs = SequencerInputs { commands: vec![proposals], state_hashes };
-    let replica = sequencer(booted.sequencing, booted.durability, inputs, &signals, counters);
+    let replica = open_sequencer(booted.sequencing, booted.durability, inputs, &signals, counters);
     let engine = EngineAgent::open(EngineParts {
         recovered: booted.engine,
         state_hashes: hashes_producer,
@@ -221,7 +222,7 @@ struct SequencerInputs {
 }
 
 /// Makes the stage that writes the command log: the sequencer, or in a cluster the replica.
-fn sequencer(
+fn open_sequencer(
     mode: SequencingMode,
     durability: Durability,
     inputs: SequencerInputs,

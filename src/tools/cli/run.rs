@@ -134,7 +134,7 @@ pub(super) fn run_to_end(
     let hung_up = signals::reload()?;
     let books_out = start.books_out.clone();
     let keeps_incarnation = !start.new_incarnation;
-    let started = Node::start_shown(config, start, now, &mut |engine| {
+    let started = Node::start_and_inspect(config, start, now, &mut |engine| {
         if let Some(beginning) = beginning {
             beginning.compare(engine);
         }
