@@ -1,9 +1,11 @@
 //! The fast path: what the most frequent commands skip.
 //!
-//! - An order or a Replace takes it in continuous trading, if the new order is ordinary: see
+//! - Every order and Replace skips the general parser and dispatch, unless a timer is due.
+//! - An ordinary order in continuous trading, also that of a Replace, is admitted as `is_fast`: see
 //!   `order_manager::terms`. It skips the checks of rare terms, and if it rests on arrival, also
 //!   matching. All other checks are the same code for every order.
-//! - A cancel takes it if it removes a whole order that is fully displayed and does not expire.
+//! - A cancel has a shorter handler if it removes a whole order that is fully displayed and does
+//!   not expire.
 //!
 //! The fast path only saves time: the result is the same as without it, which a test compares.
 //!

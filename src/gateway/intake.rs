@@ -30,8 +30,8 @@ use super::with_arrivals::WithArrivals;
 
 /// Network events handled in one duty cycle.
 pub(super) const NET_EVENTS_PER_CYCLE_MAX: usize = 256;
-/// Messages read in one duty cycle. A gateway on the sequencer's thread runs twice in each of its
-/// cycles, and so fills the frames that the sequencer writes at once.
+/// Messages read in one duty cycle. On one thread with sequencer and engine, order entry runs twice
+/// in each turn, and so can fill the four frames that the sequencer writes in one cycle.
 const MESSAGES_PER_CYCLE_MAX: usize = 2 * FRAME_COMMANDS_MAX;
 /// This many bytes of heartbeats or debug packets count as a message.
 const BYTES_PER_MESSAGE: usize = 64;
@@ -311,6 +311,7 @@ impl Core {
             None => {}
             Some(Request::Message(message)) => {
                 if let LoginState::Up { port, epoch } = connection.login {
+                    // A firm that is stopped may send only a limited number of requests.
                     if !self.stopped.take(port, message, &self.ports, now) {
                         return self.end_flood_in_queue(slot, TOO_MANY_REQUESTS, transport);
                     }

@@ -71,6 +71,7 @@ impl Window {
     ) {
         for batch in &mut self.batches {
             // A batch may pass several stages in one call.
+            // The sequencer has taken all lines that were pushed and no longer wait in the ring.
             if let Awaits::Sequencer(lines) = *batch
                 && lines + self.ring.waiting() <= self.lines
             {

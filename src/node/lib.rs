@@ -205,6 +205,7 @@ impl Node {
             Some((service, access)) => {
                 wiring::wire(config, service, booted, access, bench.as_ref())?
             }
+            // Only an observer has no service for participants.
             None => wiring::wire_observer(booted),
         };
         let samples = std::mem::take(&mut stages.samples);
@@ -298,6 +299,7 @@ impl Node {
 
         let stages_stopped = self.pipeline.stop();
         self.pipeline.latency.close();
+        // Publishes the last counters of the DPDK ports: at `Nanos::MAX` that is always due.
         self.pipeline.devices.poll(Nanos::MAX);
         let services_stopped = self.services.stop();
 
@@ -321,6 +323,7 @@ impl Node {
     /// Hands the leadership over before the node stops, which is faster than an election.
     fn hand_over(&self) {
         let Some(role) = &self.periodic.role else { return };
+        // The term of a role is 0 while the node does not lead.
         if role.term() == 0 {
             return;
         }
@@ -364,5 +367,5 @@ const HAND_OVER_MAX: Duration = Duration::from_secs(1);
 /// After this time, the log says that the node waits for other nodes.
 const QUORUM_NOTICE: Duration = Duration::from_secs(1);
 const READY_POLL_INTERVAL: Duration = Duration::from_millis(1);
-/// Longer than the interval before, so as not to disturb the stages' cores. A stop is not urgent.
+/// Long, so as not to disturb the stages' cores. A stop is not urgent.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(20);

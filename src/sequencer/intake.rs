@@ -1,5 +1,5 @@
 //! Merges the commands that wait to be sequenced by receive time, and cuts them into batches. It
-//! only reads and converts the commands' receive time.
+//! changes nothing in a command but its receive time, which it converts to log time.
 
 use std::sync::Arc;
 

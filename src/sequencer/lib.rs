@@ -2,9 +2,8 @@
 //!
 //! It merges the commands in its rings by receive time and cuts them into batches. A batch holds
 //! the commands that are waiting, at most [`FRAME_COMMANDS_MAX`]; no timer delays it. Each batch
-//! becomes a frame with a log time, and the frames of a duty cycle are committed at its end. The
-//! sequencer's only state is the end of the log, and the difference between log time and the other
-//! clocks.
+//! becomes a frame with a log time, and the frames of a duty cycle are committed at its end, or
+//! with [`Durability::Disk`] once they are synced. The sequencer keeps no state of the market.
 //!
 //! In a cluster, the node's replica takes the sequencer's place. It uses the same [`Intake`], and
 //! leaves appending and committing to consensus.
@@ -197,8 +196,8 @@ impl Sequencer {
         }
     }
 
-    /// Appends the waiting commands in at most [`FRAMES_PER_CYCLE_MAX`] frames, and returns their
-    /// number.
+    /// Appends the waiting commands in at most [`FRAMES_PER_CYCLE_MAX`] frames, and returns the
+    /// number of commands.
     #[inline]
     fn append_commands(&mut self, time: Nanos) -> WorkResult {
         let mut appended = 0;

@@ -89,6 +89,7 @@ impl Engine {
             }
             return;
         }
+        // `admit` only checks. The cash or shares are held in `trade`.
         match self.manager.admit(order, named, self.now, |id| self.books.best_bid(id)) {
             Ok(admitted) => self.accept(order, &admitted, identity, out),
             Err(reason) => self.reject(order, identity, reason, out),

@@ -56,7 +56,7 @@ impl Composite {
 
     /// Runs the agent with index `agent` a second time in each duty cycle, right after the one with
     /// index `predecessor`. This is for a stage at both ends of the pipeline, so that answers leave
-    /// in the cycle in which their requests arrived.
+    /// in the cycle in which the predecessor has made them.
     #[must_use]
     pub fn revisiting(mut self, agent: usize, predecessor: usize) -> Self {
         let after = self.visits.iter().position(|&visited| visited == predecessor);
@@ -127,7 +127,7 @@ impl Agent for Composite {
     }
 }
 
-/// Makes all threads that share it stop after their current duty cycle.
+/// Makes all threads that share it finish their pending work, and stop.
 #[derive(Clone, Debug, Default)]
 pub struct StopFlag(Arc<AtomicBool>);
 

@@ -110,7 +110,8 @@ layout! {
         pub port: PortId,
         /// The epoch of that port's session.
         pub epoch: Epoch,
-        /// When the gateway received the message. Only for measurements: it decides no outcome.
+        /// When the gateway received the message. The sequencer merges its rings by this time. In
+        /// the log it is only for measurements, and decides no outcome.
         pub receive_time: Nanos,
     }
 }
