@@ -10,7 +10,7 @@ use rialto::agent::{Agent, AgentThread, Composite, Idle, ReadyFlag, StopFlag, Wo
 use rialto::counters::CounterBlock;
 use rialto::engine::{EngineAgent, EngineParts, FrameList, RecoveredEngine, RecoveryParts};
 use rialto::event_store::{LogKind, Options, Reader, Writer};
-use rialto::market_data::{MarketData, MarketDataConfig};
+use rialto::market_data::{FeedStart, MarketData, MarketDataParts, Publishes};
 use rialto::net::{DATAGRAM_LINES_MAX, Datagram};
 use rialto::ring::{Consumer, ring};
 use rialto::types::{FrameSink as _, Nanos};
@@ -96,12 +96,19 @@ fn run_pipeline(
     let engine = EngineAgent::open(EngineParts::standalone(recovered));
     let (datagrams_in, datagrams) = ring(16 * 1024, DATAGRAM_LINES_MAX);
     let group = "239.1.2.3:4567".parse().unwrap();
-    let market_data = MarketData::new(
-        MarketDataConfig { group, term: 1, ready: ReadyFlag::default() },
-        reader,
-        datagrams_in,
-        CounterBlock::none(),
-    );
+    let market_data = MarketData::open(MarketDataParts {
+        group,
+        price_decimals: rialto::wire::itch::PRICE_DECIMALS,
+        events: reader,
+        start: FeedStart::AtReader,
+        publishes: Publishes::InTerm(1),
+        ready: ReadyFlag::default(),
+        datagrams: datagrams_in,
+        progress: std::sync::Arc::default(),
+        published: CounterBlock::none(),
+        published_caps: CounterBlock::none(),
+    })
+    .unwrap();
     let frames = commands.clone();
     let feeder = Feeder { log: to_feed, frames, next: 0, frames_per_cycle };
     let (done, is_done) = channel();
