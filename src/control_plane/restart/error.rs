@@ -334,7 +334,7 @@ impl NodeError {
     }
 
     #[must_use]
-    pub fn front(error: impl std::error::Error + Send + Sync + 'static) -> Self {
+    pub fn order_entry(error: impl std::error::Error + Send + Sync + 'static) -> Self {
         Self::Front(Box::new(error))
     }
 

@@ -257,5 +257,5 @@ impl Gateways {
 #[cfg(feature = "tls")]
 fn certificate(entry: &OrderEntry) -> Result<Option<Identity>, NodeError> {
     let read = entry.tls.as_ref().map(|tls| identity(&tls.certificate, &tls.key));
-    read.transpose().map_err(NodeError::front)
+    read.transpose().map_err(NodeError::order_entry)
 }

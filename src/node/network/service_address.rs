@@ -59,7 +59,7 @@ impl Addresses {
         let ways = ways.into_iter().filter(|(from, to)| from != to && !to.ip().is_unspecified());
         let forwarder = |(from, to)| Forwarder { from, to, listener: None, connections: vec![] };
         Ok(Self {
-            lease: lease.transpose().map_err(NodeError::front)?,
+            lease: lease.transpose().map_err(NodeError::order_entry)?,
             forwarders: ways.map(forwarder).collect(),
             is_leased: false,
             is_failing: false,

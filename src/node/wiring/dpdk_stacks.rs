@@ -45,12 +45,12 @@ impl DpdkStacks<'_> {
             (0..entry.shards).map(|shard| name_of(shard) + ".queue").collect();
         let queues = devices
             .open(self.config, port, Stage::OrderEntry.name(), &queue_names, counters)
-            .map_err(NodeError::front)?;
+            .map_err(NodeError::order_entry)?;
         let feed_port = network.feed.as_ref().and_then(|feed| feed.port.as_ref());
         let mut feed_queue = None;
         if let Some(port) = feed_port {
             let opened = devices.open(self.config, port, "feed", &[], counters);
-            feed_queue = opened.map_err(NodeError::front)?.pop();
+            feed_queue = opened.map_err(NodeError::order_entry)?.pop();
         }
 
         let spread = queues[0].spread(entry.shards, *entry.listen.ip());
@@ -87,12 +87,12 @@ impl DpdkStacks<'_> {
                 feed_group: Some(feed_group),
             };
             let stack = Stack::with_options(self.stack_config(), queue, published, options);
-            stacks.push(stack.map_err(NodeError::front)?);
+            stacks.push(stack.map_err(NodeError::order_entry)?);
         }
 
         // The capture's thread starts only when all taps exist.
         devices.capture = Some(Capturing::start(capture, counters).map_err(NodeError::Thread)?);
-        devices.reload(self.config).map_err(NodeError::front)?;
+        devices.reload(self.config).map_err(NodeError::order_entry)?;
         Ok(stacks)
     }
 

@@ -78,7 +78,7 @@ impl<'a> Transports<'a> {
         // Shards bind with `SO_REUSEPORT`, which would not fail beside another node's shards.
         if entry.backend == Backend::Kernel && entry.shards > 1 {
             kernel::is_free(entry.listen).map_err(|source| {
-                NodeError::front(KernelError::Listen { address: entry.listen, source })
+                NodeError::order_entry(KernelError::Listen { address: entry.listen, source })
             })?;
         }
         Ok(Self {
@@ -110,14 +110,15 @@ impl<'a> Transports<'a> {
                 Ok(AnyTransport::Dpdk(self.stacks.next().expect("each shard has a stack")))
             }
             GatewaySpec::OrderEntry { .. } => {
-                let sockets = sockets(self.order_entry_settings()).map_err(NodeError::front)?;
+                let sockets =
+                    sockets(self.order_entry_settings()).map_err(NodeError::order_entry)?;
                 Ok(AnyTransport::Kernel(sockets.watching(Some(self.access.list()))))
             }
             #[cfg(feature = "tls")]
             GatewaySpec::Tls => {
                 let settings = self.tls_settings();
                 let slots = settings.connections_max;
-                let sockets = sockets(settings).map_err(NodeError::front)?;
+                let sockets = sockets(settings).map_err(NodeError::order_entry)?;
                 let mut renewals = self.access.identity().expect("TLS has a certificate");
                 let identity = Identity::clone(&renewals.changed().expect("a new watch has one"));
                 Ok(AnyTransport::Tls(Tls::from_parts(TlsParts {
@@ -131,7 +132,8 @@ impl<'a> Transports<'a> {
             #[cfg(not(feature = "tls"))]
             GatewaySpec::Tls => unreachable!("the start has checked the features"),
             GatewaySpec::Local { listen } => {
-                let sockets = sockets(self.local_settings(listen)).map_err(NodeError::front)?;
+                let sockets =
+                    sockets(self.local_settings(listen)).map_err(NodeError::order_entry)?;
                 Ok(AnyTransport::Kernel(sockets))
             }
             GatewaySpec::Operators => {
