@@ -323,7 +323,8 @@ fn is_sound_trade(terms: &TradeTerms) -> bool {
 #[cfg(test)]
 mod tests {
     use rialto_protocol::types::command::{
-        AccountUpdate, DayEnd, FirmDefine, InstrumentDefine, InstrumentName, Tick, Transfer,
+        AccountUpdate, Command, DayEnd, FirmDefine, InstrumentDefine, InstrumentName, Tick,
+        Transfer,
     };
     use rialto_protocol::types::{
         AccountId, ListingRules, Price, Quantity, Side, Suspension, TimeInForce, UserRefNum,
