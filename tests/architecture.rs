@@ -240,10 +240,14 @@ fn inner_crates_log_under_their_public_paths() {
 
 #[test]
 fn only_one_file_looks_inside_raw_node() {
-    let files = production_files(&["src/consensus"]).filter(|file| file.code.contains("raft.raft"));
-    assert_none(
-        &files.map(|file| format!("{}: use node/raft_ext.rs", file.path)).collect::<Vec<_>>(),
-    );
+    const ALLOWED: &str = "src/consensus/node/raft_ext.rs";
+    let mut broken = Vec::new();
+    for file in production_files(&["src/consensus"]) {
+        if file.path != ALLOWED && file.code.contains("raft.raft") {
+            broken.push(format!("{}: use {ALLOWED}", file.path));
+        }
+    }
+    assert_none(&broken);
 }
 
 #[test]
