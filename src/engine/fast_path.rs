@@ -9,7 +9,7 @@
 //!
 //! The fast path only saves time: the result is the same as without it, which a test compares.
 //!
-//! The functions on this path are `#[inline(always)]`: calls took up to a tenth of the time.
+//! The small steps of this path are `#[inline(always)]`: calls took up to a tenth of the time.
 
 use rialto_protocol::types::command::{Cancel, Identity, NewOrder, Replace};
 use rialto_protocol::types::{CancelReason, Line, OrderRef, Quantity, Record};
@@ -25,9 +25,9 @@ const ORDER_WITH_ID: u8 = NewOrder::LINES + 1;
 const REPLACE_WITH_ID: u8 = Replace::LINES + 1;
 
 impl Engine {
-    /// Carries out the command that begins at `lines[0]` without parsing it, if it is an order, a
-    /// Replace, or a cancel for the fast path. Returns the lines after it, or `None` if nothing has
-    /// changed.
+    /// Carries out the command that begins at `lines[0]` without the general parser, if it is any
+    /// order or Replace, or a simple cancel. Returns the lines after it. `None` means that nothing
+    /// has changed, and the command must take the general path.
     pub(super) fn apply_fast<'a>(
         &mut self,
         lines: &'a [Line],
@@ -64,17 +64,17 @@ impl Engine {
         &mut self,
         order: &NewOrder,
         admitted: &AdmittedOrder,
-        shown_as: OrderRef,
+        reference: OrderRef,
     ) {
         let incoming = Incoming {
-            order: shown_as,
+            order: reference,
             side: admitted.side.into(),
             price: admitted.limit,
             open: order.quantity,
             display: Quantity::MAX,
         };
         let handle = self.books.collect(admitted.instrument, Section::Continuous, &incoming);
-        let open = self.open_order(order, admitted, shown_as, admitted.executed);
+        let open = self.open_order(order, admitted, reference, admitted.executed);
         self.manager.hold_resting(&open, order.quantity, admitted.notional);
         self.manager.open_order(handle, open, admitted.owner);
     }

@@ -26,7 +26,7 @@
 //!
 //! Epoch, user reference number, message rates and the client order id are checked earlier. A
 //! failed check changes nothing. After the last check, the balances that the order needs are opened
-//! if they do not exist.
+//! if they do not exist, and the order is noted in the account's duplicate window.
 //!
 //! Every order passes these checks. Two groups of them are skipped by one branch each: those of
 //! rare [`terms`](super::terms), and those of order entry and open orders, while the `room` of the

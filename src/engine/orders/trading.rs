@@ -89,7 +89,7 @@ impl Engine {
             }
             return;
         }
-        // `admit` only checks. The cash or shares are held in `trade`.
+        // `admit` checks the cash or shares, but only `trade` holds them.
         match self.manager.admit(order, named, self.now, |id| self.books.best_bid(id)) {
             Ok(admitted) => self.accept(order, &admitted, identity, out),
             Err(reason) => self.reject(order, identity, reason, out),
@@ -149,7 +149,8 @@ impl Engine {
         let reference = OrderRef(self.emit_with(route, event, out));
         self.identify(order, admitted, identity, reference, out);
         self.trade(order, admitted, outcome, reference, out);
-        if order.cross_type == b'C' {
+        let is_on_close = order.cross_type == b'C';
+        if is_on_close {
             self.keep_for_close(order, identity);
         }
     }
