@@ -73,7 +73,7 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
         self.send_answers(events, now);
         let output = self.send_other_output(now);
         self.run_housekeeping(now);
-        // Input comes last, so that the next stage takes a new order with no other work in between.
+        // Input is the last step, so that a new order waits for none of the others.
         let input = self.receive_orders(now);
 
         let work = events.frames + events.datagrams + output + input;

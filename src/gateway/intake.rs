@@ -178,6 +178,7 @@ impl Core {
             && let Some(Entry { time, item }) = self.arrivals.begin()
         {
             work += 1;
+            // The part of the entry that stays at the head of the queue, if any.
             let rest = match item {
                 Item::Bytes { token, end } => {
                     let read = self.read_bytes(token, end, time, &mut work, transport);
@@ -337,6 +338,7 @@ impl Core {
                 }
             }
         }
+        // Only now, because the request borrows the connection's buffer.
         transport.consume(id, consumed);
         if consumed == span_bytes { Read::All } else { Read::Partly }
     }

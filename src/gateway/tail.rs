@@ -34,6 +34,7 @@ impl Core {
             // Every event can be parsed, because the engine that wrote the log is not newer than
             // this program.
             let Ok(event) = LogEvent::parse(record.lines) else { continue };
+            // The log may begin in the middle of a day whose definitions were removed.
             if self.awaits_day && !matches!(event, LogEvent::DayStarted(_)) {
                 continue;
             }

@@ -2,7 +2,8 @@
 //!
 //! The logs take any amount, so the ring alone would not push back on brokers when the engine or
 //! the gateway itself is the slowest stage. Answers cannot be counted, because some commands have
-//! none. So the last command of each batch is followed through the stages.
+//! none. So the commands are counted in batches of [`BATCH_COMMANDS`], and the last command of each
+//! is followed through the stages. These batches are unrelated to those of the sequencer.
 
 use std::collections::VecDeque;
 
@@ -61,16 +62,17 @@ impl Window {
         }
     }
 
-    /// Forgets the batches that are answered. The gateway has `read` the event log up to there.
+    /// Forgets the batches that are answered. The gateway has read the event log up to `read`, and
+    /// `committed` returns that log's commit position.
     #[inline]
     pub(super) fn advance(
         &mut self,
         progress: &Progress,
         read: Position,
-        end: impl Fn() -> Position,
+        committed: impl Fn() -> Position,
     ) {
+        // A batch may pass several stages in one call.
         for batch in &mut self.batches {
-            // A batch may pass several stages in one call.
             // The sequencer has taken all lines that were pushed and no longer wait in the ring.
             if let Awaits::Sequencer(lines) = *batch
                 && lines + self.ring.waiting() <= self.lines
@@ -80,7 +82,8 @@ impl Window {
             if let Awaits::Engine(index) = *batch
                 && index <= progress.applied.get()
             {
-                *batch = Awaits::Gateway(end());
+                // Read after `applied`, so that the position includes the events of that frame.
+                *batch = Awaits::Gateway(committed());
             }
         }
         while matches!(self.batches.front(), Some(&Awaits::Gateway(end)) if end <= read) {
