@@ -104,6 +104,7 @@ impl Intake {
     /// number.
     pub fn gather(&mut self) -> usize {
         self.batch.clear();
+        // No command is before a limit of zero, so `next_ring` computes each limit anew.
         self.limits.fill(Nanos::ZERO);
         let mut count = 0;
         let mut mass_cancels = 0;
@@ -112,7 +113,7 @@ impl Intake {
             if !self.take_next() {
                 break;
             }
-            let kind = self.batch[start].0[0];
+            let [kind, ..] = self.batch[start].0;
             mass_cancels += usize::from(kind == MassCancel::KIND);
             count += 1;
         }
@@ -136,10 +137,10 @@ impl Intake {
         Nanos(received.0.saturating_add_signed(self.log_time_offset))
     }
 
-    /// Fills the batch with a [`Tick`], which only advances time.
-    pub fn gather_tick(&mut self, now: Nanos) {
+    /// Fills the batch with a [`Tick`], which only advances log time to `time`.
+    pub fn gather_tick(&mut self, time: Nanos) {
         self.batch.clear();
-        let header = CommandHeader::internal::<Tick>(now);
+        let header = CommandHeader::internal::<Tick>(time);
         self.batch.extend_from_slice(Tick { header, reserved: [0; 40] }.lines());
     }
 
@@ -210,6 +211,7 @@ impl Intake {
     fn next_ring(&mut self) -> Option<usize> {
         loop {
             let Head { received, ring } = self.oldest(0)?;
+            // Only the rings of the brokers' gateways have a limit.
             if self.limits.get(ring).is_none_or(|limit| received < *limit) {
                 return Some(ring);
             }
@@ -244,6 +246,7 @@ impl Intake {
             }
             let unread = marks.unread.get();
             if unread == 0 {
+                // That gateway has no unread request.
                 continue;
             }
             // With equal receive times, the earlier ring goes first.

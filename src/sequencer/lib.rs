@@ -301,6 +301,7 @@ impl Agent for Sequencer {
             return self.commit_once_synced(now);
         }
         self.switch_durability();
+        // A change to the disk has just begun a sync.
         if self.is_syncing() {
             return Ok(1);
         }

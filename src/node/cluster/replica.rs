@@ -201,6 +201,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     /// The node must stop.
     pub fn cycle(&mut self, now: Moment) -> WorkResult {
         self.renew_lease(now.monotonic);
+        // Only the first cycle does this: the reserve must be made on the replica's own thread.
         self.heap.make();
         let committed_before = self.node.committed();
 
