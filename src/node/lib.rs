@@ -37,6 +37,7 @@ use std::{fmt, thread};
 
 #[doc(hidden)]
 pub use administration::exchange::{KEYS_BLOCKED, LAST_BACKUP};
+use administration::reload::ReloadSource;
 #[doc(hidden)]
 pub use administration::reload::check_certificates;
 #[doc(hidden)]
@@ -184,6 +185,7 @@ impl Node {
     ) -> Result<Self, NodeError> {
         FEATURES.check(config, Path::new("the configuration"))?;
         crash::abort_on_panic();
+        // `recover` consumes `start`, so the options of the later steps are taken out first.
         let bench = start.bench.take();
         let start_shadow = start.shadow.take();
         let has_market_file = start.market.is_some();
@@ -208,6 +210,7 @@ impl Node {
             // Only an observer has no service for participants.
             None => wiring::wire_observer(booted),
         };
+        // The services get these in step 4, when the threads own the stages.
         let samples = std::mem::take(&mut stages.samples);
 
         // 3. Spawn their threads. A session id counts as used before a stage can send it, but not
@@ -239,7 +242,7 @@ impl Node {
         for (program, companion) in self.supervisor.companions() {
             self.periodic.health.watch_program(*program, companion.failing());
         }
-        self.periodic.reload.source = Some((reload, path.to_owned()));
+        self.periodic.reload.source = Some(ReloadSource { flag: reload, path: path.to_owned() });
     }
 
     /// Waits until the gateways serve and the feed is published, after each has read the earlier

@@ -28,10 +28,18 @@ counter_set! {
     }
 }
 
+/// When and from where the configuration is read again.
+pub(crate) struct ReloadSource {
+    /// The flag that the signal sets.
+    pub(crate) flag: Arc<AtomicBool>,
+    /// The node's file.
+    pub(crate) path: PathBuf,
+}
+
 /// Waits for SIGHUP.
 pub(crate) struct Reload {
-    /// The flag that the signal sets, and the node's file.
-    pub(crate) source: Option<(Arc<AtomicBool>, PathBuf)>,
+    /// `None` until the node supervises its companions.
+    pub(crate) source: Option<ReloadSource>,
     /// The settings that the nodes of a cluster compare.
     pub(crate) settings: Option<SharedSettings>,
     counters: ReloadCounters,
@@ -66,7 +74,7 @@ impl Reload {
         supervisor: &Supervisor,
         devices: &Devices,
     ) {
-        let Some((flag, path)) = &self.source else { return };
+        let Some(ReloadSource { flag, path }) = &self.source else { return };
         if !flag.swap(false, Ordering::Relaxed) {
             return;
         }

@@ -136,7 +136,9 @@ struct OwnParts {
     commands: Producer,
     ready: ReadyFlag,
     samples: Option<Samples>,
-    first: Option<FirstGateway>,
+    /// The two parts of [`FirstGateway`]; `None` for all other gateways.
+    feed: Option<Consumer>,
+    traces: Option<Traces>,
     counters: CounterBlock,
     rejects: Option<CounterBlock>,
 }
@@ -150,7 +152,9 @@ impl GatewayFactory<'_> {
         first: FirstGateway,
         counters: &mut CounterFile,
     ) -> Result<Gateways, NodeError> {
-        let mut first = Some(first);
+        // The first gateway takes these.
+        let mut feed = Some(first.datagrams);
+        let mut traces = Some(first.traces);
         let mut agents = Vec::new();
         let mut local_gateway = None;
         let mut rings = Vec::new();
@@ -164,7 +168,8 @@ impl GatewayFactory<'_> {
                 commands: producer,
                 ready: ReadyFlag::default(),
                 samples: spec.serves_brokers().then(Samples::default),
-                first: first.take(),
+                feed: feed.take(),
+                traces: traces.take(),
                 counters: counters.block(&spec.name(self.order_entry), GatewayCounters::NAMES),
                 // Each gateway reads all events, so one counts the engine's rejects for all.
                 rejects: (index == 0).then(|| counters.block("rejects.engine", Rejects::NAMES)),
@@ -224,11 +229,8 @@ impl GatewayFactory<'_> {
         own: OwnParts,
         transport: T,
     ) -> Result<Box<dyn Agent>, NodeError> {
-        let OwnParts { spec, index, commands, ready, samples, first, counters, rejects } = own;
-        let (feed, traces) = match first {
-            Some(FirstGateway { datagrams, traces }) => (Some(datagrams), Some(traces)),
-            None => (None, None),
-        };
+        let OwnParts { spec, index, commands, ready, samples, feed, traces, counters, rejects } =
+            own;
         let shards = self.order_entry.shards.into();
         let opened = Gateway::open(GatewayParts {
             config: self.config(spec, ready, traces),

@@ -55,7 +55,8 @@ pub(super) struct Transports<'a> {
 }
 
 impl<'a> Transports<'a> {
-    /// Claims the service address, which the shards of order entry then share.
+    /// Prepares what the shards of order entry share: opens the DPDK ports, or checks that the
+    /// address of their kernel sockets is free. [`Self::open_for`] opens the sockets.
     pub(super) fn open(
         config: &'a Config,
         service: &'a Service,
@@ -162,7 +163,7 @@ impl<'a> Transports<'a> {
             frames_per_second_per_source_max: entry.frames_per_second_per_source_max,
             shut: self.shut,
             service: (entry.interface.clone())
-                .map(|interface| (interface, network().expect("the configuration is proven"))),
+                .map(|interface| (interface, network().expect("the configuration was checked"))),
             ..KernelConfig::new(entry.listen)
         }
     }
