@@ -7,6 +7,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -98,6 +99,22 @@ def test_no_request_is_lost(
     assert sorted(venue.orders) == sorted(it.number for it in resting)
     with sandbox.connect() as again:
         assert open_orders(again) == open_orders(venue)
+
+
+def test_a_timer_counts_from_its_call_while_another_thread_waits(
+    sandbox: Sandbox, pool: ThreadPoolExecutor
+) -> None:
+    with sandbox.connect() as venue:
+        venue.after(0)
+        timers = (it for it in venue if isinstance(it, rialto.Timer))
+        next(timers)
+        waiting = pool.submit(next, timers)
+        # In a quiet market, the last event is then older than the timer is long.
+        time.sleep(2)
+        began = time.monotonic()
+        venue.after(1)
+        waiting.result(TIMEOUT_SECONDS)
+        assert time.monotonic() - began > 0.9
 
 
 def test_closing_ends_the_wait_of_another_thread_and_refuses_later_requests(

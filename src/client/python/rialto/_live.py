@@ -70,7 +70,8 @@ class Live:
             if _question(symbol) not in self.session.answers:
                 self.scale(symbol)
 
-    def _now(self) -> int:
+    def now(self) -> int:
+        """The venue's present time, in nanoseconds since midnight."""
         return self._offset + time.monotonic_ns()
 
     def age(self) -> float:
@@ -103,23 +104,23 @@ class Live:
             was_marked = session.marks > 0
             session.poll()
             while self._has_answer():
-                yield OUCH, self._now(), session.inbox.popleft()
+                yield OUCH, self.now(), session.inbox.popleft()
             if session.deadline is None and not (session.has_ended or session.inbox):
                 self._read_feed()
-                late = self._now() - timers[0][0] if timers else -1
+                late = self.now() - timers[0][0] if timers else -1
                 if late >= 0 and not session.marks and not self._holds_timer(timers[0][0]):
                     # A timer waits for the answers to all that was sent before it. If it was
                     # missed, fills of resting orders may be on their way too.
                     if was_marked or (late < MISSED_NANOS and not session.unanswered()):
                         self._backlog.fired_at = time.monotonic()
-                        yield TIMER, self._now(), b""
+                        yield TIMER, self.now(), b""
                     else:
                         session.mark()
-                now = self._now()
+                now = self.now()
                 end = now + TURN_NANOS
                 while self._backlog.messages and now < end:
                     yield FEED, now, self._backlog.pop()
-                    now = self._now()
+                    now = self.now()
             yield IDLE, 0, b""
         yield from self._last_items()
 
@@ -145,7 +146,7 @@ class Live:
             if reads_feed and self._backlog.messages:
                 return
             if reads_feed and timers and not (session.marks or session.has_ended):
-                seconds = min(seconds, max(timers[0][0] - self._now(), 0) / 1e9)
+                seconds = min(seconds, max(timers[0][0] - self.now(), 0) / 1e9)
         session.wait(seconds, self.feed.sockets if reads_feed else ())
 
     def _last_items(self) -> Iterator[Item]:
@@ -157,12 +158,12 @@ class Live:
             except RialtoError:
                 has_failed = True
             while self._backlog.messages:
-                yield FEED, self._now(), self._backlog.pop()
+                yield FEED, self.now(), self._backlog.pop()
                 heard = time.monotonic()
             if has_failed or self.feed.has_ended or time.monotonic() > heard + CLOSE_SECONDS:
                 break
             yield IDLE, 0, b""
-        yield END, self._now(), b""
+        yield END, self.now(), b""
 
     def send(self, _time: int, message: bytes) -> None:
         self.session.send(message)

@@ -150,6 +150,8 @@ class Venue:
         # Held during `close`, and during a step of a replay. It is taken before the guard.
         self._driver = threading.RLock()
         self._is_closed = self._has_ended = False
+        # Whether a thread waits for the next event, so that `now` is out of date.
+        self._is_idle = False
         # Events that are applied already, so that the books are full from the start.
         opening: list[Event] = []
         if descriptor := os.environ.get("RIALTO_LOCKSTEP"):
@@ -300,10 +302,13 @@ class Venue:
         """Asks for a `Timer` after so much of the venue's time, counted from `now`.
 
         Live, it fires only after the answers to all earlier requests, so an outage delays it.
+        While another thread waits for an event, the time counts from this call instead.
         """
-        due = self.now + max(round(seconds * 1e9), 1)
+        nanos = max(round(seconds * 1e9), 1)
         with self._guard.lock:
-            heapq.heappush(self._timers, (due, next(self._timer_ids), tag))
+            link = self._link
+            start = link.now() if self._is_idle and isinstance(link, Live) else self.now
+            heapq.heappush(self._timers, (start + nanos, next(self._timer_ids), tag))
 
     def close(self) -> None:
         """Waits for the last answers, applies them to `orders` and `positions`, and logs out.
@@ -361,7 +366,9 @@ class Venue:
         lock = self._guard.lock
         for kind, time, message in self._items:
             if kind == IDLE:
+                self._is_idle = True
                 yield None
+                self._is_idle = False
                 continue
             self.now = time
             if kind == FEED:
