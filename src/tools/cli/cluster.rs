@@ -315,6 +315,9 @@ fn status(config: &Config, as_json: bool) -> Result<(), CliError> {
         );
     } else if is_running && value("quorum_lost") == 1 {
         println!("no quorum: voters have lost their memory; run `rialto cluster recover-quorum`");
+        if is_forming {
+            println!("but if the venue has never traded, start its first host instead");
+        }
     } else if is_running && quorum > 0 && voters > 0 {
         if is_forming || (leader == 0 && reachable < needed) {
             println!("no quorum: {needed} voters are needed, and {reachable} can be reached");

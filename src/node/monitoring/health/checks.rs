@@ -289,6 +289,12 @@ fn leader(facts: &Facts) -> Option<Outcome> {
     } else if facts.is("replica.address_taken") {
         let remedy = "stop the venue that was given up; if that is the other, restart these hosts";
         failed("another venue answers at the service address", remedy)
+    } else if facts.is("replica.quorum_lost") && (1..quorum).contains(&voters) {
+        // A founder is the only voter until it has written the whole market.
+        let remedy = "if the venue has never traded, start its first host, which alone can finish \
+                      the market; otherwise start all hosts that are left and, unless the venue has \
+                      been restored elsewhere, run `rialto cluster recover-quorum`";
+        failed("no quorum: the cluster was still forming when it lost its voters", remedy)
     } else if facts.is("replica.quorum_lost") {
         let remedy = "if the venue has been restored elsewhere, stop these hosts, or both would \
                       trade; otherwise start all hosts that are left, and run `rialto cluster \

@@ -188,6 +188,14 @@ fn a_cluster_that_waits_for_an_operator_names_the_command() {
 }
 
 #[test]
+fn hosts_that_wait_for_their_founder_advise_to_start_it() {
+    let found =
+        diagnosis(&[("replica.leader", 0), ("replica.voters", 1), ("replica.quorum_lost", 1)]);
+    let remedy = found.findings[0].remedy.unwrap();
+    assert!(remedy.starts_with("if the venue has never traded, start its first host"), "{remedy}");
+}
+
+#[test]
 fn a_week_of_holidays_makes_nothing_overdue_and_three_trading_days_do() {
     let aged = |days: u64, third_last_end: u64| {
         summary(&[
