@@ -1,8 +1,10 @@
 //! Completes a user's market file with the firms, accounts and ports that a sandbox needs.
 
+use std::env;
 use std::path::Path;
 
 use rialto_config::{decimal, market};
+use rialto_control_plane::programs::VENUE;
 use rialto_manual::help::warn;
 use rialto_runtime::agent::real_time;
 use toml::{Table, Value};
@@ -66,14 +68,18 @@ impl Market {
             Error::in_file(path, why)
         })?;
         let now = real_time();
-        if let Some(pause) = given.pause_at(now) {
+        market.has_calendar = given.calendar().is_some();
+        market.begins_in_break = given.break_at(now).is_some();
+        // Breaks are made by a companion, and the plan warns if that is missing.
+        let has_breaks = env::current_exe().is_ok_and(|this| this.with_file_name(VENUE).exists());
+        if let Some(pause) = given.pause_at(now)
+            && (has_breaks || !market.begins_in_break)
+        {
             warn(format_args!(
                 "{pause}, so orders may wait or be rejected now; `rialto sandbox fault open` \
                  begins continuous trading"
             ));
         }
-        market.has_calendar = given.calendar().is_some();
-        market.begins_in_break = given.break_at(now).is_some();
         market.custom_ports = given.port_names().map(|port| port.text()).collect();
         Ok(market)
     }
