@@ -225,7 +225,9 @@ fn a_script_is_entered_whole_or_fails_with_the_cause() {
     let node = Node::start();
     let windows = "\u{feff}buy 1 ACME 20.01\r\nbuy 2 ACME 20.02\r\n";
     let utf16: Vec<_> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    for script in [windows.as_bytes(), &utf16, b"buy 1 ACME 20.01\rbuy 2 ACME 20.02\rquit\rnotes"] {
+    let old_mac = b"buy 1 ACME 20.01\rbuy 2 ACME 20.02\rquit\rnotes";
+    let commented = b"# two bids\nbuy 1 ACME 20.01\n  # buy 9 ACME 20.09\nbuy 2 ACME 20.02\n";
+    for script in [windows.as_bytes(), &utf16, old_mac, commented] {
         let (succeeded, entered, said) = scripted(&node, "0", script);
         assert_eq!((succeeded, entered), (true, vec![1, 2]), "{said}");
     }

@@ -84,14 +84,14 @@ pub(super) fn queued(script: &[Line]) -> Receiver<Result<Line, String>> {
     receiver
 }
 
-/// The lines of a stream that are not blank. Each error names its line.
+/// The lines of a stream that are neither blank nor a comment. Each error names its line.
 fn requests(
     stream: impl BufRead,
     decimals: Option<u8>,
 ) -> impl Iterator<Item = Result<Line, String>> {
     (1..).zip(Lines::new(stream)).filter_map(move |(number, text)| match text {
         Err(error) => Some(Err(error.to_string())),
-        Ok(text) if text.trim().is_empty() => None,
+        Ok(text) if text.trim().is_empty() || text.trim_start().starts_with('#') => None,
         Ok(text) => Some(match read_action(&text, decimals) {
             Ok(action) => Ok(Line { number, text, action }),
             Err(why) => Err(format!("line {number}: {why}")),
