@@ -158,7 +158,7 @@ impl Peers {
         if seen.is_quorum_lost && last.quorum_lost == 0 {
             warn!(
                 "too many voters have lost their memory: if no host leads, run `rialto cluster \
-                 recover-quorum`"
+                 recover-quorum`; but if the venue has never traded, start its first host"
             );
         }
         if seen.hand_overs > last.hand_overs {
