@@ -1,6 +1,6 @@
-//! Tests a valid command of every `CommandKind`, and the same command with each field at 0, at 1 and
-//! at its largest value. The invariants hold each time, and the command gets an answer or is counted as
-//! ignored.
+//! Tests a valid command of every `CommandKind`, and the same command with each field at 0, at 1
+//! and at its largest value. The invariants hold each time, and the command gets an answer or is
+//! counted as ignored.
 
 use std::ops::Range;
 

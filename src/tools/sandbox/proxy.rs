@@ -15,7 +15,7 @@ const CONNECTIONS_MAX: usize = 128;
 /// Reads that wait for their delay. Beyond them the client gets backpressure.
 const WAITING_MAX: usize = 1_024;
 const READ_BYTES: usize = 4_096;
-/// A connection names its port within so many bytes.
+/// A connection names its port within this many bytes.
 const HEAD_BYTES: usize = 256;
 /// The user name in a SoupBinTCP Login Request.
 const NAME: std::ops::Range<usize> = 3..9;

@@ -71,7 +71,7 @@ pub struct Args {
     /// Prices and orders are the same for the same seed.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// The market has traded for so many minutes when the brokers begin [default: 120 until Ctrl-C,
+    /// The market has traded this many minutes when the brokers begin [default: 120 until Ctrl-C,
     /// else 0].
     #[arg(long, value_name = "MINUTES", conflicts_with = "drop")]
     #[arg(value_parser = clap::value_parser!(u64).range(..=600))]

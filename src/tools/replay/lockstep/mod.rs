@@ -73,7 +73,7 @@ pub(crate) struct Options {
     /// Plot its profit and position in this SVG file.
     #[arg(long, value_name = "FILE", requires = "lockstep")]
     plot: Option<PathBuf>,
-    /// End the run if the program thinks for so long at a time.
+    /// End the run if the program thinks for this long at a time.
     #[arg(long, value_name = "SECONDS", default_value_t = 60, requires = "lockstep")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     timeout: u32,

@@ -122,7 +122,7 @@ struct Arguments {
     /// How long to wait for anything before the run fails.
     #[arg(long, value_name = "SECONDS", default_value_t = 240)]
     patience: u64,
-    /// Adds so many OUCH brokers that enter orders at a steady rate.
+    /// Adds this many OUCH brokers that enter orders at a steady rate.
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u8).range(..=16))]
     brokers: u8,
     /// Orders per second of each of these brokers.
