@@ -28,7 +28,7 @@ use serde_json::{Map, Value, json};
 pub struct Args {
     /// The node's logs directory [default: that of `RIALTO_CONFIG`, else of /etc/rialto/node.toml].
     directory: Option<PathBuf>,
-    /// Print the counters at this interval in seconds, with their increase per second, until interrupted.
+    /// Print the counters at this interval in seconds, with their rates, until interrupted.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=3600))]
     watch: Option<u64>,
     /// Print JSON, one object per line.
