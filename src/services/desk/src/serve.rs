@@ -146,7 +146,7 @@ async fn serve<T: Serialize + Send + 'static>(
     let work = move || {
         let secret = head.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
         let secret = secret.and_then(|value| value.strip_prefix("Bearer "));
-        let person = secret.ok_or(DeskError::Unauthenticated);
+        let person = secret.ok_or(DeskError::Stranger);
         let person = person.and_then(|secret| staff::authenticate(desk.staff()?, secret));
         let (name, done) = match person {
             Ok(person) => (person.name.clone(), work(&desk, &person)),

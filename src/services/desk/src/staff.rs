@@ -99,7 +99,7 @@ pub(crate) fn has_scope(staff: &[Person], name: &str, scope: Scope) -> bool {
 pub(crate) fn authenticate(staff: Vec<Person>, secret: &str) -> Result<Person, DeskError> {
     let hash = hash(secret);
     let owns = |person: &Person| person.is_valid() && person.sha256.eq_ignore_ascii_case(&hash);
-    staff.into_iter().find(owns).ok_or(DeskError::Unauthenticated)
+    staff.into_iter().find(owns).ok_or(DeskError::Stranger)
 }
 
 fn hash(secret: &str) -> String {
