@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rialto_event_store::{Durability, Writer};
 use rialto_protocol::types::Line;
 use rialto_protocol::types::command::TermStart;
-use rialto_runtime::agent::{Alarm, SystemClock, Tracer};
+use rialto_runtime::agent::{Alarm, Progress, SystemClock, Tracer};
 use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::ring::Consumer;
 
@@ -39,6 +39,16 @@ impl Sequencer {
             progress: Arc::default(),
             published,
         })
+    }
+
+    /// Tells the gateways which frames are appended, and waits for their older arrivals. It must be
+    /// called before the first duty cycle.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sharing(self, progress: Arc<Progress>) -> Self {
+        let mut intake = Intake::open(self.intake.inputs, Arc::clone(&progress));
+        intake.put_first(self.intake.first);
+        Self { intake, progress, ..self }
     }
 
     /// Reports to `tracer` when the traced order passes the sequencer.

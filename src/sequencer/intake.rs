@@ -17,10 +17,10 @@ const MASS_CANCELS_PER_FRAME_MAX: usize = 8;
 #[derive(Debug)]
 pub struct Intake {
     /// The node's own records that precede those in the rings, such as the start of a term.
-    first: Vec<Line>,
+    pub(crate) first: Vec<Line>,
     /// Lines of `first` that are in a batch already.
     first_taken: usize,
-    inputs: Vec<Consumer>,
+    pub(crate) inputs: Vec<Consumer>,
     batch: Vec<Line>,
     /// Log time minus the steady time in which stages record receive times.
     log_time_offset: i64,
