@@ -52,6 +52,14 @@ MOVED = {
         [1, 2].iter().all(|host| venue.log_text(*host).contains("and verified"))
     });
     // The newest snapshot then lies""",
+    # A node that has just started counts as lagging, so the leader refuses a transfer to it.
+    "comes_to_have(next, leader);\n    let config =": """comes_to_have(next, leader);
+    rialto_site::eventually("the successor is fit, and the leader knows", || {
+        cluster.counter(next, "health.checked_s") > 0
+            && cluster.counter(next, "health.troubles") == 0
+            && cluster.counter(leader, "replica.fit_voters") == 2
+    });
+    let config =""",
     '#[path = "../src/main.rs"]': f'#[path = "{ROOT}/src/main.rs"]',
 }
 # Files without tests whose helpers use inner items that are gone. Those of a later release, which
