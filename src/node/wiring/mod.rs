@@ -215,8 +215,8 @@ struct Signals {
 
 /// The rings that the sequencer or the replica reads.
 struct SequencerInputs {
-    /// Those of the gateways, then that of the node's own proposals. With equal receive times, the
-    /// earlier ring goes first.
+    /// The gateways' rings, then the ring of the node's own proposals. With equal receive times,
+    /// the earlier ring goes first.
     commands: Vec<Consumer>,
     state_hashes: Consumer,
 }

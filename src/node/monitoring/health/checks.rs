@@ -292,8 +292,8 @@ fn leader(facts: &Facts) -> Option<Outcome> {
     } else if facts.is("replica.quorum_lost") && (1..quorum).contains(&voters) {
         // A founder is the only voter until it has written the whole market.
         let remedy = "if the venue has never traded, start its first host, which alone can finish \
-                      the market; otherwise start all hosts that are left and, unless the venue has \
-                      been restored elsewhere, run `rialto cluster recover-quorum`";
+                      the market; otherwise start all hosts that are left and, unless the venue \
+                      has been restored elsewhere, run `rialto cluster recover-quorum`";
         failed("no quorum: the cluster was still forming when it lost its voters", remedy)
     } else if facts.is("replica.quorum_lost") {
         let remedy = "if the venue has been restored elsewhere, stop these hosts, or both would \
