@@ -96,8 +96,8 @@ const fn stop_rank(stage: Stage) -> u8 {
     }
 }
 
-/// Takes the stages of one thread out of `agents`. Order entry runs a second time right after the
-/// engine, so that answers leave before the feed and the operators get their turn. Only trades
+/// Takes the stages of one thread out of `agents`. Order entry runs a second time when the engine
+/// has worked, so that answers leave before the feed and the operators get their turn. Only trades
 /// wait for the feed.
 fn compose(placed: &[Stage], agents: &mut Vec<StageAgent>) -> Composite {
     let mut taken = Vec::new();

@@ -23,8 +23,8 @@ const LAST_CYCLES_MAX: u32 = 10_000;
 /// The agents of one thread, run in pipeline order.
 pub struct Composite {
     agents: Vec<Box<dyn Agent>>,
-    /// Indices into `agents`, in the order of a duty cycle.
-    visits: Vec<usize>,
+    /// In the order of a duty cycle.
+    visits: Vec<Visit>,
     duty: Duty,
     /// The number of duty cycles so far.
     cycle: u64,
@@ -32,11 +32,20 @@ pub struct Composite {
     is_woken: bool,
 }
 
+/// A call of one agent in a duty cycle.
+#[derive(Clone, Copy, Debug)]
+struct Visit {
+    /// Its index in the composite's agents.
+    agent: usize,
+    /// Whether the call is only for the work of the last agent that had its first visit.
+    is_second: bool,
+}
+
 impl Composite {
     /// Runs `agents` in this order.
     #[must_use]
     pub fn new(agents: Vec<Box<dyn Agent>>) -> Self {
-        let visits = (0..agents.len()).collect();
+        let visits = (0..agents.len()).map(|agent| Visit { agent, is_second: false }).collect();
         let duty = Duty::new(agents.len());
         Self { agents, visits, duty, cycle: 0, is_woken: false }
     }
@@ -54,31 +63,48 @@ impl Composite {
         self.duty.clone()
     }
 
-    /// Runs the agent with index `agent` a second time in each duty cycle, right after the one with
-    /// index `predecessor`. This is for a stage at both ends of the pipeline, so that answers leave
-    /// in the cycle in which the predecessor has made them.
+    /// Runs the agent with index `agent` a second time whenever the one with index `predecessor`
+    /// has worked, right after it. This is for a stage at both ends of the pipeline, so that
+    /// answers leave in the cycle in which the predecessor has made them.
     #[must_use]
     pub fn revisiting(mut self, agent: usize, predecessor: usize) -> Self {
-        let after = self.visits.iter().position(|&visited| visited == predecessor);
-        self.visits.insert(after.map_or(self.visits.len(), |at| at + 1), agent);
+        let after = self.visits.iter().position(|visit| visit.agent == predecessor);
+        let place = after.map_or(self.visits.len(), |at| at + 1);
+        self.visits.insert(place, Visit { agent, is_second: true });
         self
+    }
+
+    /// Makes the visits of one duty cycle. After each, `note` gets the agent's index and its work.
+    #[inline]
+    fn visit_agents(&mut self, now: Nanos, mut note: impl FnMut(usize, usize)) -> WorkResult {
+        let mut work = 0;
+        let mut has_predecessor_worked = false;
+        for &Visit { agent, is_second } in &self.visits {
+            if is_second && !has_predecessor_worked {
+                continue;
+            }
+            let done = self.agents[agent].do_work(now)?;
+            note(agent, done);
+            work += done;
+            if !is_second {
+                has_predecessor_worked = done > 0;
+            }
+        }
+        Ok(work)
     }
 
     /// A duty cycle that measures how long each agent works.
     #[cold]
     fn do_timed_work(&mut self, now: Nanos) -> WorkResult {
-        let mut work = 0;
+        let duty = self.duty();
         let mut begun = steady_time();
-        for &visited in &self.visits {
-            let done = self.agents[visited].do_work(now)?;
+        self.visit_agents(now, |agent, done| {
             let ended = steady_time();
             if done > 0 {
-                self.duty.note_agent(visited, ended.since(begun));
+                duty.note_agent(agent, ended.since(begun));
             }
-            work += done;
             begun = ended;
-        }
-        Ok(work)
+        })
     }
 }
 
@@ -102,11 +128,7 @@ impl Agent for Composite {
         if is_sampled {
             return self.do_timed_work(now);
         }
-        let mut work = 0;
-        for &visited in &self.visits {
-            work += self.agents[visited].do_work(now)?;
-        }
-        Ok(work)
+        self.visit_agents(now, |_, _| ())
     }
 
     fn before_last_cycles(&mut self) -> Result<(), AgentError> {
@@ -288,7 +310,7 @@ mod tests {
 
         fn do_work(&mut self, _now: Nanos) -> WorkResult {
             self.1.lock().unwrap().push(self.0);
-            Ok(1)
+            Ok(usize::from(self.0 != "idle engine"))
         }
     }
 
@@ -302,5 +324,17 @@ mod tests {
         let mut composite = Composite::new(agents.into()).revisiting(0, 1);
         assert_eq!(composite.do_work(Nanos::ZERO).unwrap(), 4);
         assert_eq!(*seen.lock().unwrap(), ["gateway", "engine", "gateway", "feed"]);
+    }
+
+    #[test]
+    fn no_agent_is_revisited_after_one_that_had_no_work() {
+        let seen = Arc::default();
+        let agents = ["gateway", "idle engine", "feed"].map(|name| {
+            let agent: Box<dyn Agent> = Box::new(Named(name, Arc::clone(&seen)));
+            agent
+        });
+        let mut composite = Composite::new(agents.into()).revisiting(0, 1);
+        assert_eq!(composite.do_work(Nanos::ZERO).unwrap(), 2);
+        assert_eq!(*seen.lock().unwrap(), ["gateway", "idle engine", "feed"]);
     }
 }
