@@ -52,6 +52,7 @@ impl SystemClock {
 
     /// The time of the system's clock at the steady time `now`.
     #[doc(hidden)]
+    #[inline]
     pub fn at(&mut self, now: Nanos) -> Nanos {
         if now >= self.read_at {
             self.read_at = now.after(READ_INTERVAL);
@@ -63,6 +64,7 @@ impl SystemClock {
 
 /// Difference between the system's clock and steady time. The fastest of several readings counts,
 /// because an interruption in the middle of a reading would add to the difference.
+#[cold]
 fn ahead() -> i64 {
     let readings = [(); 3].map(|()| {
         let before = steady_time();

@@ -44,6 +44,7 @@ impl LogClock {
     /// Log time at the steady time `now`, while the system's clock shows `real`. It never
     /// decreases.
     #[doc(hidden)]
+    #[inline]
     pub fn at(&mut self, now: Nanos, real: Nanos) -> Nanos {
         let passed = now.since(self.seen);
         self.seen = self.seen.max(now);
@@ -51,7 +52,9 @@ impl LogClock {
         let free = self.time.after(passed);
         self.time = Nanos(real.0.clamp(free.0 - most, free.0.saturating_add(most)));
         self.is_established = true;
-        self.tell(real);
+        if self.time != real || self.agrees_at.is_some() {
+            self.tell(real);
+        }
         self.time
     }
 
@@ -69,6 +72,7 @@ impl LogClock {
     }
 
     /// Logs when log time and the system's clock begin to differ, and when they are equal again.
+    #[cold]
     fn tell(&mut self, real: Nanos) {
         let ahead = self.time.since(real);
         let behind = real.since(self.time);

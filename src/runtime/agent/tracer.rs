@@ -11,6 +11,8 @@ use std::time::Instant;
 
 use rialto_protocol::types::{Nanos, PortId};
 
+use crate::sys::clock::since_boot;
+
 /// Traces one order at a time. Shared by the stages.
 #[derive(Clone, Debug, Default)]
 pub struct Tracer(Option<Arc<Shared>>);
@@ -43,13 +45,13 @@ pub const STAGES: [&str; 7] =
 
 #[derive(Debug)]
 struct Shared {
-    start: Instant,
     /// The number of traces so far, and in the lowest byte the last step of the current one, or
     /// [`IDLE`].
     state: AtomicU64,
     port: AtomicU32,
     receive_time: AtomicU64,
     index: AtomicU64,
+    /// When each step was reached, by [`Tracer::clock`].
     stamps: [AtomicU64; STAGES.len() + 1],
 }
 
@@ -61,13 +63,20 @@ impl Tracer {
     #[must_use]
     pub fn new() -> Self {
         Self(Some(Arc::new(Shared {
-            start: Instant::now(),
             state: AtomicU64::new(u64::from(IDLE)),
             port: AtomicU32::new(0),
             receive_time: AtomicU64::new(0),
             index: AtomicU64::new(0),
             stamps: Default::default(),
         })))
+    }
+
+    /// Reads the clock of the timestamps. It takes less than half the instructions of [`Instant`].
+    #[doc(hidden)]
+    #[must_use]
+    #[inline]
+    pub fn clock() -> Nanos {
+        since_boot()
     }
 
     /// Whether a new trace can start.
@@ -80,12 +89,17 @@ impl Tracer {
     /// Starts to trace the first command of `port` with this receive time. `received` is when the
     /// poll began that brought it.
     pub fn begin(&self, received: Instant, port: PortId, receive_time: Nanos) {
+        let age = Nanos(u64::try_from(received.elapsed().as_nanos()).unwrap_or(u64::MAX));
+        self.begin_at(Self::clock().since(age), port, receive_time);
+    }
+
+    /// As [`Tracer::begin`], for a time of [`Tracer::clock`].
+    #[doc(hidden)]
+    pub fn begin_at(&self, received: Nanos, port: PortId, receive_time: Nanos) {
         let Some((shared, state)) = self.is_at(IDLE) else { return };
         shared.port.store(port.0, Ordering::Relaxed);
         shared.receive_time.store(receive_time.0, Ordering::Relaxed);
-        let received = received.saturating_duration_since(shared.start).as_nanos();
-        let received = u64::try_from(received).unwrap_or(u64::MAX);
-        shared.stamps[Step::Received as usize].store(received, Ordering::Relaxed);
+        shared.stamps[Step::Received as usize].store(received.0, Ordering::Relaxed);
         shared.stamp(Step::Parsed);
         let next = (state >> 8) + 1;
         shared.state.store(next << 8 | u64::from(Step::Parsed as u8), Ordering::Release);
@@ -93,6 +107,7 @@ impl Tracer {
 
     /// Port and receive time of the command that the sequencer should look for.
     #[must_use]
+    #[inline]
     pub fn command(&self) -> Option<(PortId, Nanos)> {
         let (shared, _) = self.is_at(Step::Parsed as u8)?;
         let port = PortId(shared.port.load(Ordering::Relaxed));
@@ -100,6 +115,7 @@ impl Tracer {
     }
 
     /// Notes that the command was appended in the frame with this index.
+    #[inline]
     pub fn sequenced(&self, index: u64) {
         if let Some((shared, _)) = self.is_at(Step::Taken as u8) {
             shared.index.store(index, Ordering::Relaxed);
@@ -110,6 +126,7 @@ impl Tracer {
     /// Whether the traced order's last step is `step`, and its frame has this index. Event frames
     /// have the index of their command frame.
     #[must_use]
+    #[inline]
     pub fn is_in(&self, step: Step, index: u64) -> bool {
         let at = self.is_at(step as u8);
         at.is_some_and(|(shared, _)| shared.index.load(Ordering::Relaxed) == index)
@@ -126,17 +143,15 @@ impl Tracer {
     #[inline]
     pub fn reach(&self, step: Step) {
         let before = (step as u8).wrapping_sub(1);
-        let Some((shared, state)) = self.is_at(before) else { return };
-        shared.stamp(step);
-        let reached = state & !0xFF | u64::from(step as u8);
-        // If this fails, the trace was given up meanwhile.
-        let _given_up =
-            shared.state.compare_exchange(state, reached, Ordering::AcqRel, Ordering::Relaxed);
+        if let Some((shared, state)) = self.is_at(before) {
+            shared.advance(state, step);
+        }
     }
 
     /// Ends the trace of an order that was sent, and returns the nanoseconds of each of its
     /// [`STAGES`].
     #[must_use]
+    #[inline]
     pub fn finish(&self) -> Option<[u64; STAGES.len()]> {
         let (shared, _) = self.is_at(Step::Sent as u8)?;
         let stamp = |at: usize| shared.stamps[at].load(Ordering::Relaxed);
@@ -152,6 +167,7 @@ impl Tracer {
         }
     }
 
+    #[inline]
     fn is_at(&self, step: u8) -> Option<(&Shared, u64)> {
         let shared = self.0.as_deref()?;
         let state = shared.state.load(Ordering::Acquire);
@@ -161,8 +177,17 @@ impl Tracer {
 
 impl Shared {
     fn stamp(&self, step: Step) {
-        let now = u64::try_from(self.start.elapsed().as_nanos()).unwrap_or(u64::MAX);
-        self.stamps[step as usize].store(now, Ordering::Relaxed);
+        self.stamps[step as usize].store(Tracer::clock().0, Ordering::Relaxed);
+    }
+
+    /// Moves the trace whose state was `state` on to `step`. Most orders are not traced.
+    #[cold]
+    fn advance(&self, state: u64, step: Step) {
+        self.stamp(step);
+        let reached = state & !0xFF | u64::from(step as u8);
+        // If this fails, the trace was given up meanwhile.
+        let _given_up =
+            self.state.compare_exchange(state, reached, Ordering::AcqRel, Ordering::Relaxed);
     }
 }
 

@@ -46,6 +46,7 @@ impl<T> Publisher<T> {
 impl<T> Watch<T> {
     /// The value, if it has changed since the last call. A change in progress is returned by a
     /// later call.
+    #[inline]
     pub fn changed(&mut self) -> Option<Arc<T>> {
         let version = self.shared.version.load(Ordering::Acquire);
         if version == self.seen {

@@ -123,6 +123,7 @@ impl CounterBlock {
 
     /// Whether it is time to publish. If so, the next value belongs to the first counter. A block
     /// is always due at [`Nanos::MAX`].
+    #[inline]
     pub fn is_due(&mut self, now: Nanos) -> bool {
         if now < self.due_at || self.shared.is_none() {
             return false;
