@@ -1,8 +1,8 @@
 //! Readers of a log: they follow the writer in order, or read anywhere before the commit position.
 //!
 //! Readers never slow the writer and never see uncommitted bytes. They test all checksums, with one
-//! exception: a stage of the node that keeps up with the writer skips the checksum of the payload,
-//! which has just been written to memory.
+//! exception: a stage of the node that keeps up with the writer skips those of frames that its own
+//! process has just written to memory.
 //!
 //! An order passes [`Reader::next_frame`] and [`Frame::records`]. Seeks and lookups serve replays,
 //! recovery and tools.
@@ -44,7 +44,7 @@ pub struct Reader {
     /// For a frozen log: the chain after the last frame that was returned in order.
     proven: Option<FrameChain>,
     /// Whether the reader is in the writer's process, and was at the commit position after the last
-    /// payload that it checked. It then skips the checksums of fresh payloads.
+    /// payload that it checked. It then skips the checksums of fresh frames.
     is_tailing: bool,
     /// Whether the reader has reached the commit position since its last seek. Fresh frames are
     /// then in memory, and are read without the system call that finds unreadable sectors.
@@ -152,6 +152,7 @@ impl Reader {
 
     /// As [`Reader::next_frame`], but a frame that is not `wanted` stays the next one.
     #[doc(hidden)]
+    #[inline]
     pub fn next_frame_if(
         &mut self,
         wanted: impl FnOnce(&Frame<'_>) -> bool,
@@ -161,15 +162,29 @@ impl Reader {
             self.has_caught_up = true;
             return Ok(None);
         }
+        self.read_frame_if(committed, wanted)
+    }
+
+    /// Reads the next frame, which ends at or before `committed`.
+    fn read_frame_if(
+        &mut self,
+        committed: Position,
+        wanted: impl FnOnce(&Frame<'_>) -> bool,
+    ) -> Result<Option<Frame<'_>>, StoreError> {
         let start = self.log.next_start(self.end);
         let is_fresh = start.plus(FRESH_BYTES) >= committed;
+        let is_trusted = self.is_tailing && is_fresh;
         let pages = if self.has_caught_up && is_fresh { Pages::Recent } else { Pages::Old };
         let segment = hold(&self.log, &mut self.following, start, pages)?;
-        let frame = frame_at(&self.log, segment, start, pages)?;
+        let trusted = if is_trusted { segment.unchecked_frame(start) } else { None };
+        let frame = match trusted {
+            Some(frame) => frame,
+            None => frame_at(&self.log, segment, start, pages)?,
+        };
         if !wanted(&frame) {
             return Ok(None);
         }
-        let is_trusted = self.is_tailing && is_fresh;
+
         if !is_trusted {
             check_payload(&self.log, &frame)?;
             // No writer has recovered a frozen log, so the reader checks its hash chain, too.
@@ -178,6 +193,7 @@ impl Reader {
             }
             self.is_tailing = self.log.has_local_writer && frame.end() >= committed;
         }
+
         // The reader moves last, so that a frame that has failed a check stays the next one.
         self.end = frame.end();
         self.has_caught_up |= self.end >= committed;
@@ -568,6 +584,7 @@ impl RecordStarts {
 const SEARCHES_MAX: usize = 8;
 
 /// Returns the segment that contains `at`, and keeps it in `held` for the next call.
+#[inline]
 pub(crate) fn hold<'a>(
     log: &Log,
     held: &'a mut Option<LogSegment>,
@@ -575,20 +592,28 @@ pub(crate) fn hold<'a>(
     pages: Pages,
 ) -> Result<&'a LogSegment, StoreError> {
     let number = log.segment_number(at);
-    let segment = match held.take() {
-        Some(segment) if segment.memory.number() == number => segment,
-        _ => loop {
-            match log.segment(number, pages) {
-                Ok(segment) => break segment,
-                Err(SegmentError::Damage(damage)) => log.await_repair(at, damage)?,
-                Err(SegmentError::Retired) => return Err(log.retired(at)),
-                Err(SegmentError::Io(error)) => {
-                    return Err(StoreError::io("map", &log.segment_path(number))(error));
-                }
+    if held.as_ref().is_none_or(|segment| segment.memory.number() != number) {
+        // The old segment is released first, because a repair may be awaited for long.
+        *held = None;
+        *held = Some(map_segment(log, at, pages)?);
+    }
+    Ok(held.as_ref().expect("it was just set"))
+}
+
+/// Maps the segment that contains `at`, again and again while a repair can be awaited.
+#[cold]
+fn map_segment(log: &Log, at: Position, pages: Pages) -> Result<LogSegment, StoreError> {
+    let number = log.segment_number(at);
+    loop {
+        match log.segment(number, pages) {
+            Ok(segment) => return Ok(segment),
+            Err(SegmentError::Damage(damage)) => log.await_repair(at, damage)?,
+            Err(SegmentError::Retired) => return Err(log.retired(at)),
+            Err(SegmentError::Io(error)) => {
+                return Err(StoreError::io("map", &log.segment_path(number))(error));
             }
-        },
-    };
-    Ok(held.insert(segment))
+        }
+    }
 }
 
 /// The committed frame that contains `position`. Only its header is checked.

@@ -8,9 +8,10 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader, LINE_BYTES, Line, Position};
 use rialto_runtime::sys::log_memory::Segment;
 use rialto_runtime::sys::sectors::BLOCK_BYTES;
+use zerocopy::FromBytes as _;
 
-use crate::Damage;
 use crate::log::{Log, LogSegment, checked_header, payload_lines, payload_start};
+use crate::{Damage, Frame};
 
 /// One system call loads pages up to the next multiple of this.
 const STEP_BYTES: u64 = 64 << 10;
@@ -82,6 +83,16 @@ impl LogSegment {
     ) -> Result<&FrameHeader, Damage> {
         self.load(log, start, FRAME_HEADER_BYTES as u64, pages)?;
         checked_header(self.memory.lines(start, 1), start)
+    }
+
+    /// The committed frame at `start`, which this process has just written: its pages are in
+    /// memory, and it needs no checksum. `None` if it is evidently no frame.
+    #[inline]
+    pub(crate) fn unchecked_frame(&self, start: Position) -> Option<Frame<'_>> {
+        let line = Line::bytes(self.memory.lines(start, 1)?);
+        let header = FrameHeader::ref_from_bytes(line).ok()?;
+        let payload = self.memory.lines(payload_start(start), payload_lines(header))?;
+        (header.start == start).then_some(Frame { header, payload })
     }
 
     /// Loads the payload of a frame in this segment. Its checksum is not checked.

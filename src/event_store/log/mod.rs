@@ -161,8 +161,10 @@ impl Log {
     }
 
     /// The number of the segment that contains `at`.
+    #[inline]
     pub(crate) fn segment_number(&self, at: Position) -> u64 {
-        at.0 / self.memory.segment_bytes()
+        // The size is a power of two, and a division takes up to 90 cycles.
+        at.0 >> self.memory.segment_bytes().trailing_zeros()
     }
 
     /// The path of segment `number`.
@@ -230,6 +232,7 @@ impl Log {
     }
 
     /// The position of the next frame after one that ends at `end`.
+    #[inline]
     pub(crate) fn next_start(&self, end: Position) -> Position {
         FrameChain { end, ..FrameChain::empty(self.memory.segment_bytes()) }.next_start()
     }

@@ -165,6 +165,13 @@ impl LogMemory {
         &self.directory
     }
 
+    /// Whether the log's file system is in memory.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_volatile(&self) -> bool {
+        self.is_volatile
+    }
+
     /// The size of the log's segments.
     #[must_use]
     pub const fn segment_bytes(&self) -> u64 {
@@ -436,6 +443,7 @@ impl LogWriter {
     /// # Panics
     /// If the lines would be before the commit position or outside the segment, or if the segment
     /// belongs to another log or was mapped for reading. This is a defect of the caller.
+    #[inline]
     pub fn write(&mut self, segment: &Segment, at: Position, lines: &[Line]) {
         let bytes = Line::bytes(lines);
         let first = self.place(segment, at, bytes.len());
@@ -490,10 +498,13 @@ impl LogWriter {
 
     /// Prefetches up to `count` lines from position `at` on, which will be written soon. Usually
     /// they are not in the CPU's cache, and a write would have to wait for them.
+    #[inline]
     pub fn prefetch(&self, segment: &Segment, at: Position, count: usize) {
-        for line in (at.0..).step_by(LINE_BYTES).take(count) {
-            let Some(offset) = segment.offset(Position(line), LINE_BYTES) else { break };
-            prefetch_at(segment.map.as_ptr().wrapping_add(offset));
+        // A prefetch beyond the segment does no harm, so the addresses need no check.
+        let offset = to_usize(at.0.wrapping_sub(segment.start));
+        let first = segment.map.as_ptr().wrapping_add(offset);
+        for line in 0..count {
+            prefetch_at(first.wrapping_add(line * LINE_BYTES));
         }
     }
 
@@ -503,6 +514,7 @@ impl LogWriter {
     /// # Panics
     /// If the segment belongs to another log, or `at` is not a multiple of the line size.
     #[must_use]
+    #[inline]
     pub fn written<'a>(
         &'a self,
         segment: &'a Segment,
