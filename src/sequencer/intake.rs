@@ -22,6 +22,8 @@ pub struct Intake {
     first_taken: usize,
     pub(crate) inputs: Vec<Consumer>,
     batch: Vec<Line>,
+    /// Whether `batch` has ended for lack of commands, not at a limit.
+    is_drained: bool,
     /// Log time minus the steady time in which stages record receive times.
     log_time_offset: i64,
     /// The steady time of this duty cycle.
@@ -62,6 +64,7 @@ impl Intake {
             first_taken: 0,
             inputs,
             batch: Vec::with_capacity(FRAME_COMMANDS_MAX * RECORD_LINES_MAX),
+            is_drained: true,
             log_time_offset: 0,
             now: Nanos::ZERO,
             progress,
@@ -102,15 +105,28 @@ impl Intake {
 
     /// Fills the batch with waiting commands, at most [`FRAME_COMMANDS_MAX`], and returns their
     /// number.
+    #[inline]
     pub fn gather(&mut self) -> usize {
         self.batch.clear();
+        self.is_drained = self.is_empty();
+        if self.is_drained { 0 } else { self.fill_batch() }
+    }
+
+    /// Whether no record waits at all. This costs much less than a search for the oldest.
+    #[inline]
+    fn is_empty(&self) -> bool {
+        !self.has_first() && self.inputs.iter().all(Consumer::is_empty)
+    }
+
+    fn fill_batch(&mut self) -> usize {
         // No command is before a limit of zero, so `next_ring` computes each limit anew.
         self.limits.fill(Nanos::ZERO);
         let mut count = 0;
         let mut mass_cancels = 0;
         while count < FRAME_COMMANDS_MAX && mass_cancels < MASS_CANCELS_PER_FRAME_MAX {
             let start = self.batch.len();
-            if !self.take_next() {
+            self.is_drained = self.is_empty() || !self.take_next();
+            if self.is_drained {
                 break;
             }
             let [kind, ..] = self.batch[start].0;
@@ -118,6 +134,15 @@ impl Intake {
             count += 1;
         }
         count
+    }
+
+    /// Whether the last [`Intake::gather`] has taken all commands that could be sequenced, so that
+    /// another one in this duty cycle is not worth its time.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub const fn is_drained(&self) -> bool {
+        self.is_drained
     }
 
     /// Begins a duty cycle, in which the steady time `now` equals the log time `time`.

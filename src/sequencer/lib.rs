@@ -210,6 +210,9 @@ impl Sequencer {
             self.append_batch(count, time)?;
             self.tracer.sequenced(self.log.chain().index);
             appended += count;
+            if self.intake.is_drained() {
+                break;
+            }
         }
         Ok(appended)
     }

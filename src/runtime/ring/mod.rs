@@ -83,7 +83,16 @@ impl Consumer {
         Some(&self.head[..self.head_lines])
     }
 
+    /// Whether [`Consumer::peek`] would return no record.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.head_lines == 0 && self.ring.is_empty()
+    }
+
     /// Removes the record that [`Consumer::peek`] returned.
+    #[inline]
     pub fn pop(&mut self) {
         self.head_lines = 0;
     }
