@@ -7,11 +7,9 @@ use rialto_protocol::wire::{ouch, ouch42, soup, ufo};
 
 use super::tokens::Tokens;
 
-/// Buffers for the packet that is being built.
+/// The buffer for the packet that is being built.
 #[derive(Debug)]
 pub(super) struct Encoder {
-    message: [u8; ouch::OUT_MAX],
-    message42: [u8; ouch42::OUT_MAX],
     packet: [u8; PACKET_BYTES_MAX],
 }
 
@@ -19,7 +17,9 @@ const PACKET_BYTES_MAX: usize = soup::HEADER_BYTES + MESSAGE_BYTES_MAX;
 const MESSAGE_BYTES_MAX: usize =
     if ouch::OUT_MAX > RECORD_BYTES_MAX { ouch::OUT_MAX } else { RECORD_BYTES_MAX };
 const RECORD_BYTES_MAX: usize = RECORD_LINES_MAX * LINE_BYTES;
+const _: () = assert!(ouch42::OUT_MAX <= MESSAGE_BYTES_MAX);
 const _: () = assert!(MESSAGE_BYTES_MAX <= ufo::MESSAGE_BYTES_MAX);
+const FITS: &str = "a packet holds the longest message";
 
 /// One message of a session's stream, as a packet.
 #[derive(Clone, Copy, Debug)]
@@ -56,11 +56,7 @@ pub(super) enum Form<'a> {
 
 impl Encoder {
     pub(super) fn new() -> Self {
-        Self {
-            message: [0; ouch::OUT_MAX],
-            message42: [0; ouch42::OUT_MAX],
-            packet: [0; PACKET_BYTES_MAX],
-        }
+        Self { packet: [0; PACKET_BYTES_MAX] }
     }
 
     /// Builds the packet for an event, whose record is `lines`. Timestamps count from `midnight`.
@@ -79,22 +75,27 @@ impl Encoder {
         let sequence = logged.sequence;
         let timestamp = logged.time.since(midnight).0;
         let copy_of = if let Form::CopyOf(port) = form { Some(port) } else { None };
-        let message = match form {
-            Form::Record => Line::bytes(lines),
+        // The message is written in its place, and the header once its size is known.
+        let (header, message) = self.packet.split_at_mut(soup::HEADER_BYTES);
+        let size = match form {
+            Form::Record => {
+                let record = Line::bytes(lines);
+                message[..record.len()].copy_from_slice(record);
+                Some(record.len())
+            }
             Form::Message | Form::CopyOf(_) => {
                 let stamp = ouch::Stamp { sequence, timestamp, copy_of };
-                let size = ouch::emit_logged(event, &stamp, &mut self.message);
-                &self.message[..size.unwrap_or(0)]
+                ouch::emit_logged(event, &stamp, message.first_chunk_mut().expect(FITS))
             }
             Form::Message42(tokens) => {
                 let stamp = ouch42::Stamp { sequence, timestamp };
                 let token_of = |number| tokens.token_of(number);
-                let size = ouch42::emit_logged(event, &stamp, token_of, &mut self.message42);
-                &self.message42[..size.unwrap_or(0)]
+                ouch42::emit_logged(event, &stamp, token_of, message.first_chunk_mut().expect(FITS))
             }
         };
-        let size = soup::Packet::SequencedData(message).emit(&mut self.packet);
-        Sequenced { packet: &self.packet[..size.expect("the buffer holds the longest message")] }
+        let size = size.unwrap_or(0);
+        header.copy_from_slice(&soup::sequenced_header(size).expect(FITS));
+        Sequenced { packet: &self.packet[..soup::HEADER_BYTES + size] }
     }
 }
 

@@ -243,6 +243,7 @@ fn emit_number(mut number: u64, field: &mut [u8]) {
 
 /// The header of a sequenced message of `payload` bytes, `None` if a packet cannot be that long.
 #[must_use]
+#[inline]
 pub fn sequenced_header(payload: usize) -> Option<[u8; HEADER_BYTES]> {
     header(kind::SEQUENCED_DATA, payload)
 }
