@@ -71,6 +71,9 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
         }
         // Answers leave before all other output, so that they wait for none of it.
         self.send_answers(events, now);
+        if self.may_wait_for_next_poll(now) {
+            return Ok(events.frames);
+        }
         let output = self.send_other_output(now);
         self.run_housekeeping(now);
         // Input is the last step, so that a new order waits for none of the others.
@@ -187,7 +190,16 @@ impl<T: Transport> Gateway<T> {
         &self.core.counters
     }
 
+    /// Whether the rest of this duty cycle has nothing to do that could not wait for the
+    /// transport's next poll. The gateways on loopback poll at intervals, and their idle cycles
+    /// would delay the orders of their thread.
+    #[inline]
+    fn may_wait_for_next_poll(&mut self, now: Nanos) -> bool {
+        self.transport.is_between_polls(now) && self.relay.is_none() && self.core.is_at_rest()
+    }
+
     /// Starts to serve if this node leads, and the log has its term and day; `false` if not.
+    #[cold]
     fn try_to_serve(&mut self, events: EventsRead) -> io::Result<bool> {
         let day = self.core.day.map(|day| day.session);
         // The definitions of the market follow the start of a day, so the log must be read to its
@@ -201,11 +213,13 @@ impl<T: Transport> Gateway<T> {
     }
 
     /// Sends the feed's waiting datagrams, if this gateway sends the feed. Returns their number.
+    #[inline]
     fn relay_feed(&mut self) -> usize {
         let Some(relay) = &mut self.relay else { return 0 };
         relay.send(&mut self.transport, &self.progress, self.tail.position(), self.core.now)
     }
 
+    #[inline]
     fn publish_counters(&mut self, now: Nanos) {
         self.transport.publish(now);
         if self.published.is_due(now) {

@@ -203,6 +203,16 @@ impl Core {
         self.window.clear();
     }
 
+    /// Whether no session waits to be read, or to be sent more than its new events.
+    #[inline]
+    pub(super) fn is_at_rest(&self) -> bool {
+        self.arrivals.is_empty()
+            && self.arrivals.oldest_held().is_none()
+            && self.lagging.is_empty()
+            && !self.history.has_jobs()
+            && self.peers.unsent() == 0
+    }
+
     /// Starts to serve.
     pub(super) fn begin_to_serve(&mut self) {
         let term = self.leadership.serve();

@@ -89,10 +89,15 @@ impl History {
         self.lent += 1;
     }
 
+    /// Whether the history thread has yet to return a job.
+    pub(super) const fn has_jobs(&self) -> bool {
+        self.lent > 0
+    }
+
     /// The next job that the history thread has finished.
     #[inline]
     pub(super) fn take_back(&mut self) -> Option<Job> {
-        if self.lent == 0 {
+        if !self.has_jobs() {
             return None;
         }
         let job = self.worker.as_mut()?.take()?;

@@ -160,6 +160,11 @@ impl<T: Transport> Transport for WithArrivals<T> {
     }
 
     #[inline]
+    fn is_between_polls(&mut self, now: Nanos) -> bool {
+        self.inner.is_between_polls(now)
+    }
+
+    #[inline]
     fn confirm(&mut self) {
         self.inner.confirm();
     }

@@ -34,8 +34,14 @@ impl EventQueue {
     }
 
     /// Whether the user must take events before the transport may add more.
+    #[inline]
     pub(super) fn is_full(&self) -> bool {
         self.events.len() >= EVENTS_PER_CONNECTION * self.waiting.len()
+    }
+
+    #[inline]
+    pub(super) fn is_empty(&self) -> bool {
+        self.events.is_empty()
     }
 
     /// Removes all events.

@@ -161,6 +161,13 @@ pub trait Transport: Send {
     /// Returns the amount of work done.
     fn poll(&mut self, now: Nanos) -> usize;
 
+    /// Whether [`Transport::poll`] and [`Transport::flush`] would do nothing now, because the
+    /// transport polls at intervals and has nothing to send or report.
+    #[doc(hidden)]
+    fn is_between_polls(&mut self, _now: Nanos) -> bool {
+        false
+    }
+
     /// The next event. Events of a connection come in order. `Readable` is reported after each
     /// arrival, but not again for bytes left unread. After a refused [`Transport::send`],
     /// `Writable` or `Closed` always follows.

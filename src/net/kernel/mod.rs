@@ -241,8 +241,8 @@ impl KernelTransport {
     /// must make it, or it would miss what has arrived.
     #[inline]
     fn may_skip_poll(&self) -> bool {
-        let is_idle = self.busy.is_empty() && self.unreported() == 0;
-        is_idle && self.clock.now() < self.next_poll_at && !wake::is_final_poll()
+        let is_idle = || self.busy.is_empty() && self.unreported() == 0;
+        self.clock.now() < self.next_poll_at && is_idle() && !wake::is_final_poll()
     }
 
     /// Asks epoll which sockets have become ready, and marks their connections as busy.
@@ -310,6 +310,7 @@ impl KernelTransport {
     }
 
     /// The number of reads whose arrival the user has not taken yet.
+    #[inline]
     fn unreported(&self) -> usize {
         self.reorder.as_ref().map_or(0, Reorder::len)
     }
@@ -505,6 +506,12 @@ impl Transport for KernelTransport {
         work += self.read(now);
         work += self.serve();
         work
+    }
+
+    #[inline]
+    fn is_between_polls(&mut self, now: Nanos) -> bool {
+        self.clock.advance(now);
+        self.may_skip_poll() && self.events.is_empty()
     }
 
     fn report_arrivals(&mut self) -> Option<TimestampSource> {
