@@ -99,8 +99,14 @@ impl Wheel {
     /// All calls together walk at most one turn, because every timer is due less than a turn after
     /// the cursor.
     #[doc(hidden)]
+    #[inline]
     pub fn due(&mut self, now: Nanos) -> Option<u32> {
-        let now = now.0 / TICK.0;
+        let tick = now.0 / TICK.0;
+        if self.cursor < tick { self.due_until(tick) } else { None }
+    }
+
+    /// Moves the cursor towards the tick `now`, as far as the first timer.
+    fn due_until(&mut self, now: u64) -> Option<u32> {
         self.cursor = self.cursor.max(now.saturating_sub(TURN));
         while self.cursor < now {
             let slot = self.heads[bucket(self.cursor + 1)];

@@ -228,6 +228,7 @@ impl Device for DpdkDevice {
         self.port.receive()
     }
 
+    #[inline]
     fn room(&mut self) -> usize {
         self.port.room()
     }
@@ -236,16 +237,19 @@ impl Device for DpdkDevice {
         self.port.transmit(length, write)
     }
 
+    #[inline]
     fn flush(&mut self) -> usize {
         self.port.flush()
     }
 
+    #[inline]
     fn publish(&mut self, now: Nanos) {
         if let Some(counters) = &mut self.counters {
             counters.refresh(now);
         }
     }
 
+    #[inline]
     fn offloads(&self) -> Offloads {
         Offloads {
             verifies: self.port.verifies_checksums(),
@@ -270,16 +274,19 @@ impl Device for DpdkDevice {
         self.port.hear(&groups);
     }
 
+    #[inline]
     fn link_epoch(&self) -> Option<u32> {
         let epoch = self.link_epoch.load(Ordering::Relaxed);
         let is_up = epoch & DOWN == 0;
         is_up.then_some(epoch)
     }
 
+    #[inline]
     fn mac(&self) -> MacAddress {
         MacAddress(self.port.mac())
     }
 
+    #[inline]
     fn mtu(&self) -> usize {
         self.port.mtu().into()
     }
@@ -290,6 +297,7 @@ impl FrameBurst for Burst {
         Self::next_frame(self)
     }
 
+    #[inline]
     fn next_checksum(&self) -> Checksum {
         match Self::next_checksum(self) {
             FrameChecksum::Unknown => Checksum::Unknown,

@@ -325,8 +325,16 @@ impl Port {
     }
 
     /// The number of frames that [`Port::transmit`] can take now. A flush may increase it.
+    #[inline]
     pub fn room(&mut self) -> usize {
-        // The buffers are allocated now, so that a frame for which there was room cannot fail.
+        if usize::from(self.ready) < Self::OUTBOX_MAX {
+            self.refill();
+        }
+        usize::from(self.ready - self.queued)
+    }
+
+    /// Allocates buffers in advance, so that a frame for which there was room cannot fail.
+    fn refill(&mut self) {
         while usize::from(self.ready) < Self::OUTBOX_MAX {
             // SAFETY: the pool is alive, since `self` holds it.
             let mbuf = unsafe { dpdk_sys::rialto_mbuf_alloc(self.started.pool.as_ptr()) };
@@ -336,7 +344,6 @@ impl Port {
             self.outbox[usize::from(self.ready)] = mbuf;
             self.ready += 1;
         }
-        usize::from(self.ready - self.queued)
     }
 
     /// Queues a frame of `length` bytes, which `write` fills. It is sent by the next flush. Returns
@@ -363,10 +370,12 @@ impl Port {
     }
 
     /// Passes queued frames to the driver, and returns how many it took. The others remain queued.
+    #[inline]
     pub fn flush(&mut self) -> usize {
-        if self.queued == 0 {
-            return 0;
-        }
+        if self.queued == 0 { 0 } else { self.transmit_queued() }
+    }
+
+    fn transmit_queued(&mut self) -> usize {
         // SAFETY: the port is open, and only `self` uses this queue; `outbox[..queued]` are frames
         // that belong to `self`, and those that the driver takes are removed from it below.
         let taken = unsafe {

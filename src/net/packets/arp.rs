@@ -4,9 +4,10 @@
 //! packet updates the entry of its sender, but only a request for that address adds one (RFC 826).
 //! Hosts that were only heard never take the place of a host to which something is sent.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::net::Ipv4Addr;
 
+use foldhash::{HashMap, HashMapExt as _};
 use rialto_protocol::types::Nanos;
 
 use super::ethernet::MacAddress;

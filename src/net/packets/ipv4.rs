@@ -53,7 +53,8 @@ impl Ipv4Header {
         }
         let packet = packet.get(..total_len)?;
         let (header, payload) = packet.split_at(header_len);
-        if word(6) & MORE_FRAGMENTS_AND_OFFSET != 0 || checksum(sum(0, header)) != 0 {
+        let header_sum = sum(sum(0, fixed), &header[Self::LEN..]);
+        if word(6) & MORE_FRAGMENTS_AND_OFFSET != 0 || checksum(header_sum) != 0 {
             return None;
         }
         let address =
@@ -118,10 +119,17 @@ impl Ipv4Header {
 /// Adds `bytes` to a one's complement sum. Only the last part of a sum may have an odd length. At
 /// most 64 KiB can be added without overflow.
 #[must_use]
+#[inline]
 pub fn sum(start: u32, bytes: &[u8]) -> u32 {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let last = rest.first().map_or(0, |&byte| u32::from(byte) << 8);
-    pairs.iter().fold(start + last, |sum, &pair| sum + u32::from(u16::from_be_bytes(pair)))
+    // The sum can be taken over wider words, and in the other byte order (RFC 1071, section 2).
+    let (words, rest) = bytes.as_chunks::<4>();
+    let last = rest.iter().rev().fold(0, |word, &byte| word << 8 | u64::from(byte));
+    let words = words.iter().map(|&word| u64::from(u32::from_le_bytes(word)));
+    // Without a check for overflow in each step, the compiler uses vector instructions.
+    let wide = words.fold(last, u64::wrapping_add);
+    let [a, b, c, d, e, f, ..] = wide.to_le_bytes();
+    let word = |pair| u32::from(u16::from_be_bytes(pair));
+    start + word([a, b]) + word([c, d]) + word([e, f])
 }
 
 /// The checksum for a sum. It is zero if the summed data includes its correct checksum.

@@ -46,6 +46,8 @@ pub(super) struct StackConnection {
     pub(super) deadline: Nanos,
     /// Whether the connection is in the stack's queue of those that have something to send.
     pub(super) dirty: bool,
+    /// Whether it is in the stack's list of those whose timers must be armed again.
+    pub(super) is_unscheduled: bool,
     /// Whether `Ended` was reported.
     ended: bool,
     /// The oldest received bytes, if they had to be copied because they wrapped around the end of
@@ -128,6 +130,7 @@ impl StackConnection {
             retransmissions: 0,
             deadline: Nanos::MAX,
             dirty: false,
+            is_unscheduled: false,
             ended: false,
             straddling,
             unread: 0,

@@ -94,7 +94,7 @@ impl<D: Device> Stack<D> {
             let sent = self.take_turn(slot, EGRESS_SEGMENTS_PER_TURN_MAX.min(left));
             // A turn without a segment also counts, because it takes time.
             left -= sent.max(1);
-            self.refresh(slot);
+            self.refresh_lazily(slot);
         }
         EGRESS_SEGMENTS_PER_CYCLE_MAX - left
     }

@@ -161,6 +161,7 @@ impl<D: Device> Stack<D> {
         }
     }
 
+    #[cold]
     fn take_arp(&mut self, from: MacAddress, packet: &[u8]) {
         let Some(packet) = ArpPacket::parse(packet) else {
             self.counters.malformed += 1;
@@ -301,7 +302,7 @@ impl<D: Device> Stack<D> {
             // The usual case: data or an acknowledgment for a connection.
             Some(slot) => {
                 self.receive_segment(slot, from, packet, payload);
-                self.refresh(slot);
+                self.refresh_lazily(slot);
             }
             None if listening && segment.opens() => self.accept(from, peer, packet),
             None if segment.resets() => {}
@@ -323,6 +324,7 @@ impl<D: Device> Stack<D> {
     /// smoltcp would accept any number in the window, which an attacker can hit with some
     /// 262,144 guesses. A genuine reset with another number is repeated correctly after a challenge
     /// (RFC 5961 3).
+    #[cold]
     fn take_reset(&mut self, slot: u32, ip: &Ipv4Header, packet: &[u8], segment: Segment) {
         let ahead = self.connections[slot as usize].progress.ahead(segment);
         if ahead == 0 {
@@ -340,6 +342,7 @@ impl<D: Device> Stack<D> {
     /// then connect again. If the segment was forged, nothing happens. smoltcp ignores such
     /// segments, so it is given a keep-alive instead, which it acknowledges within its own rate
     /// limit.
+    #[cold]
     fn challenge(&mut self, slot: u32, ip: &Ipv4Header, segment: Segment) {
         let connection = &self.connections[slot as usize];
         // In a handshake smoltcp repeats its answer anyway.
@@ -352,6 +355,7 @@ impl<D: Device> Stack<D> {
 
     /// Starts a handshake in a free slot. Requests above a limit are dropped without an answer:
     /// genuine peers repeat them.
+    #[cold]
     fn accept(&mut self, from: MacAddress, peer: SocketAddrV4, packet: &[u8]) {
         let now = self.clock.now();
         if !self.source_limit.take_request(from, *peer.ip(), now) {
@@ -427,6 +431,7 @@ impl<D: Device> Stack<D> {
     }
 
     /// Lets smoltcp answer a packet without a connection: with a reset, or with an echo reply.
+    #[cold]
     fn answer(&mut self, to: MacAddress, packet: &[u8]) {
         let mut link = Link::with(&mut self.device, to, packet);
         self.interface.poll_ingress_single(

@@ -10,7 +10,7 @@ use smoltcp::time::Instant;
 
 use crate::device::{Device, Offloads};
 use crate::ethernet::{ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
-use crate::ipv4::{Ipv4Header, PROTOCOL_TCP, checksum};
+use crate::ipv4::{Ipv4Header, PROTOCOL_TCP, checksum, sum};
 use crate::tcp::Progress;
 
 /// Gives smoltcp access to a device for one call.
@@ -146,16 +146,21 @@ pub(super) struct Outgoing<'a, D> {
 
 /// Prepares a packet for a device that fills in the checksum; `false` if the packet is not a TCP
 /// segment.
+#[inline]
 fn leave_checksum(packet: &mut [u8]) -> bool {
-    let Some((ip, _)) = Ipv4Header::parse(packet) else { return false };
-    let Some(field) = packet.get_mut(TCP_CHECKSUM).filter(|_| ip.protocol == PROTOCOL_TCP) else {
+    if packet.len() < TCP_CHECKSUM.end || packet[PROTOCOL] != PROTOCOL_TCP {
         return false;
-    };
-    field.copy_from_slice(&(!checksum(ip.pseudo_sum())).to_be_bytes());
+    }
+    // smoltcp has just written the header, so it is not parsed and checked again.
+    let segment_bytes = u32::try_from(packet.len() - Ipv4Header::LEN).expect("below the MTU");
+    let pseudo_sum = sum(u32::from(PROTOCOL_TCP) + segment_bytes, &packet[ADDRESSES]);
+    packet[TCP_CHECKSUM].copy_from_slice(&(!checksum(pseudo_sum)).to_be_bytes());
     true
 }
 
-/// Position of the checksum in a segment of smoltcp, whose IPv4 header has no options.
+/// Positions in a packet of smoltcp, whose IPv4 header has no options.
+const PROTOCOL: usize = 9;
+const ADDRESSES: Range<usize> = 12..Ipv4Header::LEN;
 const TCP_CHECKSUM: Range<usize> = Ipv4Header::LEN + 16..Ipv4Header::LEN + 18;
 
 impl<D: Device> phy::TxToken for Outgoing<'_, D> {

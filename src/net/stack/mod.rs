@@ -36,13 +36,14 @@ mod segments;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Arc;
 use std::time::Instant;
 
+use foldhash::{HashMap, HashMapExt as _};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::Watch;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _};
@@ -128,7 +129,7 @@ pub struct Stack<D> {
     no_sockets: SocketSet<'static>,
     /// All slots, in use or free.
     connections: Vec<StackConnection>,
-    /// The slot of each peer's connection.
+    /// The slot of each peer's connection. The hash has a random seed, as peers choose the keys.
     by_peer: HashMap<SocketAddrV4, u32>,
     /// The slots without a connection.
     free: Vec<u32>,
@@ -136,6 +137,8 @@ pub struct Stack<D> {
     half_open: VecDeque<ConnectionId>,
     /// Connections with something to send, each at most once.
     dirty: VecDeque<u32>,
+    /// Connections that have changed since their timers were armed, each at most once.
+    unscheduled: Vec<u32>,
     /// The early probe timers that connections have started in this duty cycle.
     just_sent: Vec<ProbeTimer>,
     /// When a poll last left no frame in the device.
@@ -223,6 +226,7 @@ impl<D: Device> Stack<D> {
             free: free_slots(slots),
             half_open: VecDeque::with_capacity(HALF_OPEN_MAX),
             dirty: VecDeque::with_capacity(slots),
+            unscheduled: Vec::with_capacity(slots),
             just_sent: Vec::with_capacity(2 * slots),
             drained_at: Nanos::ZERO,
             timers: Wheel::new(slots, clock.now()),
@@ -327,6 +331,41 @@ impl<D: Device> Stack<D> {
     /// Must be called after any change of a connection. Reports its new bytes and its events,
     /// releases it if it is finished, and otherwise schedules its next turn.
     fn refresh(&mut self, slot: u32) {
+        if self.report_changes(slot) {
+            self.schedule(slot);
+        }
+    }
+
+    /// As [`Stack::refresh`], on an order's way in or out. Asking smoltcp for its next timer takes
+    /// long, so that is left to [`Stack::schedule_changed`]: once for many segments, and mostly
+    /// after the answer has left.
+    fn refresh_lazily(&mut self, slot: u32) {
+        let is_alive = self.report_changes(slot);
+        let connection = &mut self.connections[slot as usize];
+        if is_alive && !connection.is_unscheduled {
+            connection.is_unscheduled = true;
+            self.unscheduled.push(slot);
+        }
+    }
+
+    /// Schedules the connections that [`Stack::refresh_lazily`] has left. A dirty one gets a turn
+    /// anyway, and is refreshed after that.
+    #[inline]
+    fn schedule_changed(&mut self) {
+        for at in 0..self.unscheduled.len() {
+            let slot = self.unscheduled[at];
+            let connection = &mut self.connections[slot as usize];
+            connection.is_unscheduled = false;
+            if connection.phase != Phase::Free && !connection.dirty {
+                self.schedule(slot);
+            }
+        }
+        self.unscheduled.clear();
+    }
+
+    /// Reports a connection's new bytes and its events, and releases it if it is finished. Returns
+    /// whether it still exists.
+    fn report_changes(&mut self, slot: u32) -> bool {
         self.counters.visits += 1;
         let now = self.clock.now();
         let connection = &mut self.connections[slot as usize];
@@ -344,16 +383,15 @@ impl<D: Device> Stack<D> {
             self.note_neighbour(slot);
             self.route(slot, self.connections[slot as usize].neighbour);
         }
-        if is_alive {
-            self.schedule(slot, now);
-        } else {
+        if !is_alive {
             self.release(slot);
         }
+        is_alive
     }
 
     /// Marks a connection as dirty if it has something to send now, and arms its next timer.
-    #[inline]
-    fn schedule(&mut self, slot: u32, now: Nanos) {
+    fn schedule(&mut self, slot: u32) {
+        let now = self.clock.now();
         let connection = &self.connections[slot as usize];
         let recovery = &connection.recovery;
         let send_at = match self.interface.poll_at(recovery.smoltcp_time(now), &connection.sockets)
@@ -361,8 +399,11 @@ impl<D: Device> Stack<D> {
             Some(at) if connection.may_send() => recovery.real_time(at),
             _ => Nanos::MAX,
         };
-        let timer = send_at.min(connection.deadline).min(recovery.probe_at);
-        if send_at <= now || recovery.probe_at <= now || recovery.is_due() {
+        let turn_at = send_at.min(recovery.probe_at);
+        let has_turn = turn_at <= now || recovery.is_due();
+        // A turn that is due needs no timer, which would only fire again and again until the flush.
+        let timer = if has_turn { connection.deadline } else { turn_at.min(connection.deadline) };
+        if has_turn {
             self.mark_dirty(slot);
         }
         if timer != Nanos::MAX {
@@ -371,8 +412,8 @@ impl<D: Device> Stack<D> {
     }
 
     /// Takes over a change of the allowed addresses, and resets the connections that it excludes.
-    fn apply_access_changes(&mut self) {
-        let Some(access) = self.access_changes.as_mut().and_then(Watch::changed) else { return };
+    #[cold]
+    fn apply_access(&mut self, access: Arc<AccessList>) {
         let linger_until = self.clock.now().after(LINGER);
         for slot in 0..u32::try_from(self.connections.len()).unwrap_or(u32::MAX) {
             let connection = &mut self.connections[slot as usize];
@@ -415,6 +456,7 @@ impl<D: Device> Stack<D> {
     }
 
     /// Whether the device has room for this many frames, after sending queued frames if needed.
+    #[inline]
     fn has_room(&mut self, frames: usize) -> bool {
         if self.device.room() >= frames {
             return true;
@@ -424,6 +466,7 @@ impl<D: Device> Stack<D> {
     }
 
     /// Hands the queued frames to the card: first those of the feed's own port, if there is one.
+    #[inline]
     fn flush_device(&mut self) {
         if let Some(port) = self.feed.as_mut().and_then(|feed| feed.port.as_mut()) {
             self.counters.tx_frames += port.flush() as u64;
@@ -504,7 +547,9 @@ impl<D: Device> Transport for Stack<D> {
             return work + self.discard_burst();
         }
         // Before any frame is read, so that a peer that was just blocked gets no order in.
-        self.apply_access_changes();
+        if let Some(access) = self.access_changes.as_mut().and_then(Watch::changed) {
+            self.apply_access(access);
+        }
         self.maintain_presence();
         work += self.run_timers();
         work += self.ingress();
@@ -592,8 +637,10 @@ impl<D: Device> Transport for Stack<D> {
         if self.is_shut {
             return 0;
         }
+        self.schedule_changed();
         let work = self.egress();
         self.flush_device();
+        self.schedule_changed();
         work
     }
 

@@ -81,6 +81,7 @@ impl<D: Device> Stack<D> {
     }
 
     /// Answers to `from` in future, if `packet` has the sequence numbers that only the peer knows.
+    #[cold]
     pub(super) fn follow_peer(
         &mut self,
         slot: u32,

@@ -162,6 +162,7 @@ impl<D: Device> Stack<D> {
     }
 
     /// Repeats the peer's last ACK to smoltcp, once with each of `windows`.
+    #[cold]
     fn repeat_ack(&mut self, slot: u32, windows: &[u16]) {
         let connection = &mut self.connections[slot as usize];
         let has_ended = match connection.socket().state() {
