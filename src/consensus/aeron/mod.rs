@@ -6,6 +6,10 @@
 //! holds a payload back. That payload and all following ones are then sent to each host directly,
 //! as over UDP, until the stream continues. No host is waited for, and a host that cannot keep up
 //! later requests what it missed.
+//!
+//! The media driver works on demand: its sender runs when messages are queued, its receiver when
+//! packets may have come, and the subscriptions are read only after that. Its timers, flow control
+//! and repairs get a whole step every [`STEP_INTERVAL`], and before the thread sleeps.
 
 mod channel;
 mod early_demux;
@@ -20,7 +24,7 @@ use inlet::Inlet;
 pub use rialto_net::aeron::AeronError;
 use rialto_net::aeron::{Driver, Sending};
 use rialto_protocol::types::Nanos;
-use rialto_runtime::agent::wake;
+use rialto_runtime::agent::{steady_time, wake};
 use rialto_runtime::log::{info, warn};
 use rusteron_media_driver::{AeronExclusivePublication, AeronOfferError, AeronSubscription};
 
@@ -35,6 +39,10 @@ pub const MTU_MAX: usize = 65_504 + IP_AND_UDP_BYTES;
 /// See [`MTU_MAX`].
 pub const MTU_MIN: usize = 1_280;
 const IP_AND_UDP_BYTES: usize = 20 + 8;
+/// Interval of the driver's whole steps, each of which takes about 1 us. It is short beside the
+/// 500 us that a receiver may wait before it requests a lost packet, and even a line of 10 Gbit/s
+/// uses only a quarter of the smallest usual window in that time.
+const STEP_INTERVAL: Nanos = Nanos::from_micros(100);
 /// Maximum number of parts that one call reads in search of a complete message.
 const PARTS_AT_ONCE_MAX: usize = 64;
 /// Messages that are read from a stream before the next has its turn. So a burst of payloads is
@@ -151,9 +159,12 @@ pub struct AeronTransport {
     turn: usize,
     /// Messages that this source has given in its turn.
     streak: usize,
-    /// Whether all sources were silent when they were last read.
-    is_read: bool,
+    /// This many sources from `turn` on may have a message; the others have been found silent since
+    /// the driver last received.
+    unread_sources: usize,
+    /// Whether a publication may hold messages that the driver has not tried to send.
     has_unsent: bool,
+    next_step_at: Nanos,
     counters: AeronCounters,
     config: AeronConfig,
     silence: Silence,
@@ -240,8 +251,9 @@ impl AeronTransport {
             sources: Vec::new(),
             turn: 0,
             streak: 0,
-            is_read: true,
+            unread_sources: 0,
             has_unsent: false,
+            next_step_at: Nanos::ZERO,
             counters: AeronCounters::default(),
             config: config.clone(),
             silence,
@@ -295,6 +307,7 @@ impl AeronTransport {
         self.peers.retain(|peer| peer.host != host);
         self.sources.retain(|source| source.host != host);
         self.turn = 0;
+        self.unread_sources = 0;
         self.config.peers.retain(|(peer, _)| *peer != host);
         self.join(host, address)?;
         self.config = config;
@@ -331,23 +344,57 @@ impl AeronTransport {
     /// # Errors
     /// [`AeronError::Stopped`]: the transport cannot be used any more.
     pub fn do_work(&mut self) -> Result<usize, AeronError> {
-        self.has_unsent = false;
-        let work = self.driver.cycle()? + self.drain()?;
+        self.do_work_at(steady_time())
+    }
+
+    /// As [`AeronTransport::do_work`], for a caller that knows the steady time.
+    ///
+    /// # Errors
+    /// As there.
+    #[doc(hidden)]
+    pub fn do_work_at(&mut self, now: Nanos) -> Result<usize, AeronError> {
+        // Only a whole step tells a thread that is about to sleep what should wake it.
+        if now >= self.next_step_at || wake::is_final_poll() {
+            return self.take_whole_step(now);
+        }
+        let work = self.send_queued()?;
+        let received = self.driver.receive(now)?;
+        if received > 0 {
+            self.expect_messages();
+        }
+        Ok(work + Driver::work_of(received))
+    }
+
+    #[cold]
+    fn take_whole_step(&mut self, now: Nanos) -> Result<usize, AeronError> {
+        self.next_step_at = now.after(STEP_INTERVAL);
+        let work = self.driver.cycle()?;
+        // The step may have reached its limit of datagrams, or made room for more.
+        self.has_unsent = work > 0;
+        self.expect_messages();
         for error in self.driver.new_errors() {
             warn!(error, "Aeron's media driver reports an error");
         }
-        Ok(work)
+        Ok(work + self.drain()?)
     }
 
-    /// Whether messages were queued since [`AeronTransport::do_work`].
+    /// Passes the queued messages to the network, if there are any. Returns the amount of work.
+    ///
+    /// # Errors
+    /// As [`AeronTransport::do_work`].
     #[doc(hidden)]
-    #[must_use]
-    pub const fn has_unsent(&self) -> bool {
-        self.has_unsent
+    pub fn send_queued(&mut self) -> Result<usize, AeronError> {
+        if !self.has_unsent {
+            return Ok(0);
+        }
+        let work = Driver::work_of(self.driver.send()?);
+        // A burst may exceed the datagrams of one call, and then goes on in the next duty cycle.
+        self.has_unsent = work > 0;
+        Ok(work + self.drain()?)
     }
 
-    /// Steps the driver until the payloads have left, or the network takes no more.
-    fn drain(&self) -> Result<usize, AeronError> {
+    /// Runs the driver's sender until the payloads have left, or the network takes no more.
+    fn drain(&mut self) -> Result<usize, AeronError> {
         let mut work = 0;
         let mut before = None;
         loop {
@@ -356,8 +403,13 @@ impl AeronTransport {
                 return Ok(work);
             }
             before = Some(sent);
-            work += self.driver.step()?;
+            work += self.driver.send()?;
         }
+    }
+
+    /// Notes that any source may have a new message.
+    const fn expect_messages(&mut self) {
+        self.unread_sources = self.sources.len();
     }
 
     /// The next complete message, and the host whose stream it came from. `None` if there is none
@@ -372,9 +424,10 @@ impl AeronTransport {
 
     /// Reads the streams in turn until a part completes a message, and returns its source.
     fn find_whole(&mut self) -> Option<usize> {
-        let mut silent = 0;
-        self.is_read = false;
         for _ in 0..PARTS_AT_ONCE_MAX {
+            if self.unread_sources == 0 {
+                return None;
+            }
             let at = self.turn;
             let Source { subscription, inlet, .. } = self.sources.get_mut(at)?;
             let mut is_whole = false;
@@ -391,14 +444,12 @@ impl AeronTransport {
             if is_silent || self.streak == STREAK_MAX {
                 self.turn = (at + 1) % self.sources.len();
                 self.streak = 0;
+                // A source that has only used up its turn is read again after all others.
+                self.unread_sources =
+                    if is_silent { self.unread_sources - 1 } else { self.sources.len() };
             }
             if is_whole {
                 return Some(at);
-            }
-            silent = if is_silent { silent + 1 } else { 0 };
-            if silent == self.sources.len() {
-                self.is_read = true;
-                return None;
             }
         }
         wake::at(Nanos::ZERO);
@@ -466,8 +517,10 @@ impl Transport for AeronTransport {
     }
 
     fn has_unread(&mut self) -> bool {
-        self.is_read = self.is_read && !self.driver.step().is_ok_and(|work| work > 0);
-        !self.is_read
+        if self.unread_sources == 0 && self.driver.step().is_ok_and(|bytes| bytes > 0) {
+            self.expect_messages();
+        }
+        self.unread_sources > 0
     }
 
     fn publish(&mut self, message: &[u8]) {

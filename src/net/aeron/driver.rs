@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use rialto_protocol::types::Nanos;
+#[cfg(feature = "dpdk")]
+use rialto_runtime::agent::steady_time;
 use rialto_runtime::agent::wake;
 use rusteron_media_driver::bindings::aeron_threading_mode_enum;
 use rusteron_media_driver::{
@@ -21,6 +23,8 @@ use socket2::{Domain, Socket, Type};
 use super::{AeronError, directory};
 #[cfg(feature = "dpdk")]
 use crate::dpdk::aeron::{Bindings, Datagrams};
+#[cfg(feature = "dpdk")]
+use crate::dpdk::aeron_agents::{run_receiver, run_sender};
 
 /// Socket buffer to request from the kernel, and maximum number of bytes that a sender has in
 /// flight: a quarter of a second of payloads at 8 MB/s. The window must fit into the socket's
@@ -224,13 +228,11 @@ impl Driver {
         let stopped = |source| AeronError::Stopped { said: said(&source) };
         #[cfg(feature = "dpdk")]
         if let Some(port) = &self.port {
-            port.receive();
+            port.receive(steady_time());
         }
         let work = self.media.main_do_work().map_err(stopped)?;
         #[cfg(feature = "dpdk")]
-        if let Some(port) = &self.port {
-            port.flush();
-        }
+        self.flush_port();
         let more = self.client.main_do_work().map_err(stopped)?;
         if work > 0 || more > 0 {
             // A message may wait in its stream now, or the next step may have to respond.
@@ -239,11 +241,62 @@ impl Driver {
         Ok(usize::try_from(work).unwrap_or(0) + usize::try_from(more).unwrap_or(0))
     }
 
-    /// A step for a duty cycle. Status messages and heartbeats never end, so they do not count as
-    /// work, which would keep an idle thread awake.
+    /// A step for a duty cycle. Returns its [work](Driver::work_of).
     #[doc(hidden)]
     pub fn cycle(&self) -> Result<usize, AeronError> {
-        Ok(self.step()? / CONTROL_BYTES_MAX)
+        self.step().map(Self::work_of)
+    }
+
+    /// The work of a duty cycle that has moved this many bytes. Status messages and heartbeats
+    /// never end, so they do not count as work, which would keep an idle thread awake.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn work_of(bytes: usize) -> usize {
+        bytes / CONTROL_BYTES_MAX
+    }
+
+    /// The part of a step that sends what the publications hold. Returns the number of bytes. Flow
+    /// control and repairs still need whole steps.
+    #[cfg(feature = "dpdk")]
+    #[doc(hidden)]
+    pub fn send(&mut self) -> Result<usize, AeronError> {
+        let bytes = run_sender(&mut self.media);
+        self.flush_port();
+        Ok(bytes)
+    }
+
+    /// The part of a step that receives for the subscriptions. Returns the number of bytes.
+    #[cfg(feature = "dpdk")]
+    #[doc(hidden)]
+    pub fn receive(&mut self, now: Nanos) -> Result<usize, AeronError> {
+        // Only the receiver can tell whether its kernel sockets have packets.
+        if self.port.as_ref().is_some_and(|port| !port.receive(now)) {
+            return Ok(0);
+        }
+        let bytes = run_receiver(&mut self.media);
+        self.flush_port();
+        Ok(bytes)
+    }
+
+    /// A whole step: its parts can be run only from the module `dpdk`, which allows C calls.
+    #[cfg(not(feature = "dpdk"))]
+    #[doc(hidden)]
+    pub fn send(&mut self) -> Result<usize, AeronError> {
+        self.step()
+    }
+
+    /// A whole step, as for [`Driver::send`].
+    #[cfg(not(feature = "dpdk"))]
+    #[doc(hidden)]
+    pub fn receive(&mut self, _now: Nanos) -> Result<usize, AeronError> {
+        self.step()
+    }
+
+    #[cfg(feature = "dpdk")]
+    fn flush_port(&self) {
+        if let Some(port) = &self.port {
+            port.flush();
+        }
     }
 
     /// Number of NAKs sent: requests to a publisher for lost packets.

@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::ops::DerefMut;
 
-use rialto_runtime::agent::steady_time;
+use rialto_protocol::types::Nanos;
 
 use crate::Device;
 use crate::device::RX_BURST_MAX;
@@ -21,8 +21,8 @@ impl<D: Device, P: DerefMut<Target = DatagramPort<D>> + Send> Datagrams for P {
         DatagramPort::join(self, group)
     }
 
-    fn receive(&mut self, take: &mut dyn FnMut(SocketAddrV4, SocketAddrV4, &[u8])) {
-        self.poll(steady_time());
+    fn receive(&mut self, now: Nanos, take: &mut dyn FnMut(SocketAddrV4, SocketAddrV4, &[u8])) {
+        self.poll(now);
         while let Some((from, to, payload)) = self.next_datagram() {
             take(from, to, payload);
         }

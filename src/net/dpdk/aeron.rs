@@ -12,6 +12,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::{Mutex, MutexGuard};
 use std::{fmt, ptr, slice};
 
+use rialto_protocol::types::Nanos;
 use rusteron_media_driver::AeronDriverContext;
 use rusteron_media_driver::bindings::{
     self as c, aeron_driver_context_t as Context,
@@ -32,7 +33,7 @@ pub trait Datagrams: Send {
 
     /// Receives a burst of at most `BURST_MAX` datagrams, and shows the sender, the receiver
     /// and the payload of each.
-    fn receive(&mut self, take: &mut dyn FnMut(SocketAddrV4, SocketAddrV4, &[u8]));
+    fn receive(&mut self, now: Nanos, take: &mut dyn FnMut(SocketAddrV4, SocketAddrV4, &[u8]));
 
     /// Queues a datagram from the UDP port `from`; `false` if it should be tried again.
     fn send(&mut self, from: u16, to: SocketAddrV4, payload: &[u8]) -> bool;
@@ -68,9 +69,20 @@ struct State {
     port: Box<dyn Datagrams>,
     window_bytes: usize,
     sockets: Vec<Socket>,
-    /// The packets that wait for each poller: the sender's and the receiver's.
-    queues: Vec<(usize, VecDeque<Packet>)>,
+    /// One for the driver's sender, and one for its receiver.
+    queues: Vec<Queue>,
+    /// Buffers for the packets of all queues. The last was used last, and so is in the cache.
+    #[expect(clippy::vec_box, reason = "packets move between here and the queues")]
+    spare: Vec<Box<Packet>>,
     last_port: u16,
+}
+
+/// The packets that wait for one of the driver's pollers. They are boxed, so that only their
+/// addresses move.
+struct Queue {
+    poller: usize,
+    is_receivers: bool,
+    packets: VecDeque<Box<Packet>>,
 }
 
 /// A bound UDP address of the port. Transports and pollers are identified by their pointers.
@@ -87,6 +99,13 @@ struct Packet {
     length: usize,
     from: SocketAddrV4,
     to: SocketAddrV4,
+}
+
+impl Packet {
+    fn empty() -> Box<Self> {
+        let nowhere = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
+        Box::new(Self { bytes: [0; PACKET_BYTES_MAX], length: 0, from: nowhere, to: nowhere })
+    }
 }
 
 impl Bindings {
@@ -116,8 +135,14 @@ impl Bindings {
         // Random, so that a restarted node does not get the answers to its last life.
         let [low, high, ..] = RandomState::new().hash_one(0).to_le_bytes();
         let last_port = u16::from_le_bytes([low, high]);
-        let state =
-            State { port, window_bytes, sockets: Vec::new(), queues: Vec::new(), last_port };
+        let state = State {
+            port,
+            window_bytes,
+            sockets: Vec::new(),
+            queues: Vec::new(),
+            spare: Vec::new(),
+            last_port,
+        };
         Self(Box::leak(Box::new(Table { functions, state: Mutex::new(Some(state)) })))
     }
 
@@ -131,24 +156,30 @@ impl Bindings {
         }
     }
 
-    /// Receives a burst for the driver's next step. Packets for no socket are dropped. While a
-    /// poller has no room for a burst, packets wait in the port.
-    pub(crate) fn receive(&self) {
-        let Some(State { port, sockets, queues, .. }) = &mut *self.0.lock() else { return };
-        if queues.iter().any(|(_, queue)| queue.len() + BURST_MAX > PACKETS_MAX) {
-            return;
+    /// Receives a burst for the driver's next step, and returns whether its receiver has packets.
+    /// Packets for no socket are dropped. While a poller has no room for a burst, packets wait in
+    /// the port.
+    pub(crate) fn receive(&self, now: Nanos) -> bool {
+        let Some(State { port, sockets, queues, spare, .. }) = &mut *self.0.lock() else {
+            return false;
+        };
+        if queues.iter().all(|queue| queue.packets.len() + BURST_MAX <= PACKETS_MAX) {
+            port.receive(now, &mut |from, to, payload| {
+                let socket = sockets.iter().find(|socket| socket.local == to);
+                if let Some(poller) = socket.and_then(|socket| socket.poller)
+                    && let Some(queue) = queues.iter_mut().find(|queue| queue.poller == poller)
+                    && payload.len() <= PACKET_BYTES_MAX
+                    && let Some(mut packet) = spare.pop()
+                {
+                    packet.bytes[..payload.len()].copy_from_slice(payload);
+                    packet.length = payload.len();
+                    packet.from = from;
+                    packet.to = to;
+                    queue.packets.push_back(packet);
+                }
+            });
         }
-        port.receive(&mut |from, to, payload| {
-            let poller = sockets.iter().find(|socket| socket.local == to).and_then(|it| it.poller);
-            let queue = queues.iter_mut().find(|(known, _)| Some(*known) == poller);
-            if let Some((_, queue)) = queue
-                && payload.len() <= PACKET_BYTES_MAX
-            {
-                let mut bytes = [0; PACKET_BYTES_MAX];
-                bytes[..payload.len()].copy_from_slice(payload);
-                queue.push_back(Packet { bytes, length: payload.len(), from, to });
-            }
-        });
+        queues.iter().any(|queue| queue.is_receivers && !queue.packets.is_empty())
     }
 
     /// Sends what the driver's last step has queued.
@@ -220,15 +251,32 @@ impl State {
         self.sockets.iter_mut().find(|socket| socket.transport == transport.addr())
     }
 
-    /// The next packet for `poller`, and its transport.
-    fn next(&mut self, poller: usize) -> Option<(*mut Transport, Packet)> {
-        let (_, queue) = self.queues.iter_mut().find(|(known, _)| *known == poller)?;
+    /// Adds the queue of a poller, with all memory that it will need.
+    fn add_queue(&mut self, poller: usize, is_receivers: bool) {
+        let packets = VecDeque::with_capacity(PACKETS_MAX);
+        self.queues.push(Queue { poller, is_receivers, packets });
+        self.spare.extend((0..PACKETS_MAX).map(|_| Packet::empty()));
+    }
+
+    /// Takes the `used` packet back, and returns the next one for `poller` with its transport.
+    fn next(
+        &mut self,
+        poller: usize,
+        used: Option<Box<Packet>>,
+    ) -> Option<(*mut Transport, Box<Packet>)> {
+        if let Some(used) = used {
+            self.spare.push(used);
+        }
+        let queue = self.queues.iter_mut().find(|queue| queue.poller == poller)?;
         loop {
-            // A socket can be closed while its packets wait.
-            let packet = queue.pop_front()?;
+            let packet = queue.packets.pop_front()?;
             let is_for = |it: &&Socket| it.local == packet.to && it.poller == Some(poller);
-            if let Some(socket) = self.sockets.iter().find(is_for) {
-                return Some((ptr::with_exposed_provenance_mut(socket.transport), packet));
+            match self.sockets.iter().find(is_for) {
+                Some(socket) => {
+                    return Some((ptr::with_exposed_provenance_mut(socket.transport), packet));
+                }
+                // A socket can be closed while its packets wait.
+                None => self.spare.push(packet),
             }
         }
     }
@@ -253,10 +301,9 @@ unsafe fn read_address(address: *const Address) -> Option<SocketAddrV4> {
 
 fn address_of(from: SocketAddrV4) -> Address {
     let mut address = Address { ss_family: AF_INET, __ss_padding: [0; 118], __ss_align: 0 };
-    let bytes = from.port().to_be_bytes().into_iter().chain(from.ip().octets());
-    for (place, byte) in address.__ss_padding.iter_mut().zip(bytes) {
-        *place = c_char::from_ne_bytes([byte]);
-    }
+    let as_char = |byte| c_char::from_ne_bytes([byte]);
+    address.__ss_padding[..2].copy_from_slice(&from.port().to_be_bytes().map(as_char));
+    address.__ss_padding[2..6].copy_from_slice(&from.ip().octets().map(as_char));
     address
 }
 
@@ -386,7 +433,11 @@ unsafe extern "C" fn local_address(
     unsafe { c::aeron_format_source_identity(text, room, &raw mut address) }
 }
 
-unsafe extern "C" fn poller_init(poller: *mut Poller, context: *mut Context, _: Affinity) -> c_int {
+unsafe extern "C" fn poller_init(
+    poller: *mut Poller,
+    context: *mut Context,
+    owner: Affinity,
+) -> c_int {
     // SAFETY: Aeron found this function in the table of this context.
     let pointer = unsafe { installed(context) };
     // SAFETY: the poller is valid, and nobody else uses it before this function returns.
@@ -395,9 +446,9 @@ unsafe extern "C" fn poller_init(poller: *mut Poller, context: *mut Context, _: 
     fields.transports.array = ptr::null_mut();
     fields.transports.length = 0;
     fields.bindings_clientd = pointer;
-    let queue = (poller.addr(), VecDeque::with_capacity(PACKETS_MAX));
+    let is_receivers = owner == Affinity::AERON_UDP_CHANNEL_TRANSPORT_AFFINITY_RECEIVER;
     // SAFETY: `install` has set this pointer.
-    unsafe { Table::at(pointer) }.with(|state| state.queues.push(queue));
+    unsafe { Table::at(pointer) }.with(|state| state.add_queue(poller.addr(), is_receivers));
     0
 }
 
@@ -436,8 +487,11 @@ unsafe extern "C" fn poll(
     // SAFETY: `poller_init` has stored its table there.
     let table = unsafe { Table::at(pointer) };
     let mut count = 0;
+    let mut used = None;
     // The lock is free while the driver handles a packet, because it may answer at once.
-    while let Some((transport, mut packet)) = table.with(|it| it.next(poller.addr())).flatten() {
+    while let Some((transport, mut packet)) =
+        table.with(|state| state.next(poller.addr(), used.take())).flatten()
+    {
         // SAFETY: the transport is valid, because `close` would have removed its socket.
         let Transport { data_paths, dispatch_clientd, destination_clientd, .. } =
             unsafe { transport.read() };
@@ -460,6 +514,7 @@ unsafe extern "C" fn poll(
         }
         // SAFETY: `bytes_received` is a valid variable of the caller.
         unsafe { *bytes_received += length_of(packet.length) };
+        used = Some(packet);
         count += 1;
     }
     count
@@ -485,7 +540,7 @@ mod tests {
             false
         }
 
-        fn receive(&mut self, take: &mut dyn FnMut(SocketAddrV4, SocketAddrV4, &[u8])) {
+        fn receive(&mut self, _: Nanos, take: &mut dyn FnMut(SocketAddrV4, SocketAddrV4, &[u8])) {
             self.0.by_ref().take(BURST_MAX).for_each(|n| take(OWN, OWN, &n.to_le_bytes()));
         }
 
@@ -502,13 +557,19 @@ mod tests {
         let bindings = Bindings::new(Box::new(Ring(0..400)), 0);
         bindings.0.with(|state| {
             state.sockets.push(Socket { transport: 2, local: OWN, poller: Some(POLLER) });
-            state.queues.push((POLLER, VecDeque::new()));
+            state.add_queue(POLLER, true);
         });
         let mut numbers = Vec::new();
         for polls in 1..=4 {
-            (0..20).for_each(|_| bindings.receive());
-            while let Some((_, packet)) = bindings.0.with(|state| state.next(POLLER)).flatten() {
+            for _ in 0..20 {
+                assert!(bindings.receive(Nanos::ZERO));
+            }
+            let mut used = None;
+            while let Some((_, packet)) =
+                bindings.0.with(|it| it.next(POLLER, used.take())).flatten()
+            {
                 numbers.push(u16::from_le_bytes([packet.bytes[0], packet.bytes[1]]));
+                used = Some(packet);
             }
             assert_eq!(numbers.len(), (polls * PACKETS_MAX).min(400));
         }

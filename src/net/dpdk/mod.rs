@@ -5,6 +5,8 @@
 
 #[cfg(feature = "aeron")]
 pub(crate) mod aeron;
+#[cfg(feature = "aeron")]
+pub(crate) mod aeron_agents;
 mod card;
 pub(crate) mod drivers;
 mod eal;

@@ -14,6 +14,7 @@ use rialto_consensus::udp::{BatchCounters, Sockets, UdpConfig, UdpTransport, Wir
 use rialto_consensus::{PayloadMode, Transport};
 #[cfg(feature = "aeron")]
 use rialto_net::aeron::Driver;
+use rialto_protocol::types::Nanos;
 #[cfg(feature = "aeron")]
 use rialto_runtime::agent::AgentError;
 use rialto_runtime::agent::{WorkResult, steady_time};
@@ -54,6 +55,12 @@ pub trait Link: Transport + Send {
         Ok(0)
     }
 
+    /// The call of [`Link::do_work`] at the beginning of a duty cycle, at the steady time `now`.
+    #[doc(hidden)]
+    fn begin_cycle(&mut self, _now: Nanos) -> WorkResult {
+        self.do_work()
+    }
+
     /// The call of [`Link::do_work`] at the end of a duty cycle.
     #[doc(hidden)]
     fn end_cycle(&mut self) -> WorkResult {
@@ -86,7 +93,16 @@ impl<W: Wire + Send> Link for UdpTransport<W> {
     }
 
     fn do_work(&mut self) -> WorkResult {
-        Self::do_work(self, steady_time());
+        self.begin_cycle(steady_time())
+    }
+
+    fn begin_cycle(&mut self, now: Nanos) -> WorkResult {
+        Self::do_work(self, now);
+        Ok(0)
+    }
+
+    fn end_cycle(&mut self) -> WorkResult {
+        self.flush();
         Ok(0)
     }
 
@@ -125,9 +141,12 @@ impl Link for AeronTransport {
         Self::do_work(self).map_err(AgentError::from)
     }
 
+    fn begin_cycle(&mut self, now: Nanos) -> WorkResult {
+        self.do_work_at(now).map_err(AgentError::from)
+    }
+
     fn end_cycle(&mut self) -> WorkResult {
-        // A step of the driver visits every stream, also if it moves nothing.
-        if self.has_unsent() { Link::do_work(self) } else { Ok(0) }
+        self.send_queued().map_err(AgentError::from)
     }
 
     fn receive(&mut self, message: &mut Vec<u8>) -> bool {
@@ -188,6 +207,10 @@ impl Link for InNetwork {
 
     fn do_work(&mut self) -> WorkResult {
         self.link.do_work()
+    }
+
+    fn begin_cycle(&mut self, now: Nanos) -> WorkResult {
+        self.link.begin_cycle(now)
     }
 
     fn end_cycle(&mut self) -> WorkResult {

@@ -242,7 +242,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
 
     /// Gives consensus a burst of messages from the other nodes.
     fn receive_messages(&mut self, now: Moment) -> WorkResult {
-        let link_work = self.link.do_work()?;
+        let link_work = self.link.begin_cycle(now.monotonic)?;
         let mut work = 0;
         for _ in 0..MESSAGES_PER_CYCLE_MAX {
             if !self.link.receive(&mut self.message) {
@@ -253,6 +253,11 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             // one would never rest.
             work += usize::from(!is_periodic(&self.message));
             self.node.take(now, &self.message, &mut self.link)?;
+            // The answers need no further message. The other followers' acknowledgments are read
+            // in the next cycle, when the answers have left.
+            if self.node.has_just_decided_all() {
+                return Ok(link_work + work.max(1));
+            }
         }
         Ok(link_work + MESSAGES_PER_CYCLE_MAX)
     }
@@ -459,6 +464,9 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             let is_full = count == FRAME_COMMANDS_MAX;
             self.pacing.note_frame(now.monotonic, self.node.log().chain().index, is_full);
             proposed += count;
+            if self.intake.is_drained() {
+                break;
+            }
         }
         if proposed == 0 {
             self.propose_tick_if_due(time, now)?;
