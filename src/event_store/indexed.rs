@@ -12,7 +12,8 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 use rialto_protocol::types::{
-    FRAME_HEADER_BYTES, FrameChain, FrameHeader, Line, Position, SEGMENT_HEADER_BYTES,
+    FRAME_HEADER_BYTES, FrameChain, FrameHeader, FrameSink as _, Line, Position,
+    SEGMENT_HEADER_BYTES,
 };
 
 use crate::log::loading::Pages;
@@ -168,13 +169,38 @@ impl IndexedWriter {
     pub fn append(&mut self, header: &FrameHeader, payload: &[Line]) -> Result<(), StoreError> {
         assert_eq!(header.index, self.starts.last + 1, "a frame after a gap");
         self.writer.append(header, payload)?;
+        self.note_appended(header);
+        Ok(())
+    }
+
+    /// As [`IndexedWriter::append`], for a frame that the caller has sealed. `chain` is the chain
+    /// after it, so the frame is not hashed again.
+    ///
+    /// # Errors
+    /// As [`Writer::append`].
+    ///
+    /// # Panics
+    /// As [`IndexedWriter::append`].
+    #[doc(hidden)]
+    pub fn append_sealed(
+        &mut self,
+        header: &FrameHeader,
+        payload: &[Line],
+        chain: &FrameChain,
+    ) -> Result<(), StoreError> {
+        assert_eq!(header.index, self.starts.last + 1, "a frame after a gap");
+        self.writer.sealed(header, payload, chain)?;
+        self.note_appended(header);
+        Ok(())
+    }
+
+    fn note_appended(&mut self, header: &FrameHeader) {
         self.starts.note(header.start);
         if self.recent.len() == RECENT_MAX {
             self.recent.pop_front();
         }
         self.recent.push_back(*header);
         self.make_room_for_segments();
-        Ok(())
     }
 
     /// Commits all frames up to this index, so that readers see them. A commit cannot be undone.

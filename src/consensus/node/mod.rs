@@ -90,6 +90,8 @@ pub struct Node<L: FrameLog, C> {
     pub(crate) channels: Channels,
     /// Buffer in which messages are encoded.
     pub(crate) buffer: Vec<u8>,
+    /// Whether a message was taken since [`Node::do_work`].
+    has_new_messages: bool,
 
     // Replication, as the leader.
     /// The proposal that has no frame yet. It is set only within [`Node::propose`].
@@ -191,6 +193,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             codec: Codec::new(settings.cluster, &settings.key),
             channels: Channels::new(message_versions, now.wall, timing.election_timeout()),
             buffer: Vec::new(),
+            has_new_messages: false,
             proposal: None,
             flows: Flows::default(),
             notice_due: None,
@@ -232,6 +235,39 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         transport: &mut impl Transport,
     ) -> Result<(), NodeFailure> {
         self.log_mut().collect(now.monotonic);
+        if self.has_work(now.monotonic) {
+            self.has_new_messages = false;
+            self.do_due_work(now, transport)?;
+        }
+        self.schedule_wake_up(now.monotonic);
+        Ok(())
+    }
+
+    /// Whether this node leads, and the messages taken since [`Node::do_work`] have completed the
+    /// quorum for its last frame.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn has_just_decided_all(&self) -> bool {
+        let last = self.log().chain().index;
+        self.is_leader() && self.committed < last && self.raft.commit_index() == last
+    }
+
+    /// Whether anything has happened that [`Node::do_due_work`] must react to. In most duty cycles
+    /// nothing has, also in the one that proposes an order.
+    #[inline]
+    fn has_work(&self, now: Nanos) -> bool {
+        let awaits_disk =
+            !self.unpersisted.is_empty() || self.log().synced() < self.log().chain().index;
+        // Raft has work without a message after a request of an operator.
+        self.has_new_messages || awaits_disk || now >= self.due() || self.raft.has_ready()
+    }
+
+    fn do_due_work(
+        &mut self,
+        now: Moment,
+        transport: &mut impl Transport,
+    ) -> Result<(), NodeFailure> {
         // The taken messages come before the ticks, because they may avert a timeout.
         self.drive_raft(now, transport)?;
         if now.monotonic >= self.next_tick {
@@ -247,8 +283,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.lag.note(self.leader_heard_at, self.committed, self.announced_commit);
         self.request_missing_payloads(now.monotonic, transport);
         self.request_image(now, transport);
-
-        self.schedule_wake_up(now.monotonic);
         Ok(())
     }
 
@@ -304,6 +338,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// Tells a thread that sleeps between its duty cycles when to run the next one.
     fn schedule_wake_up(&self, now: Nanos) {
+        if !wake::is_final_poll() {
+            return;
+        }
         let due = self.due();
         // Work that is still overdue waits for a message or the disk, so it is no reason to spin.
         wake::at(if due > now { due } else { self.next_tick });

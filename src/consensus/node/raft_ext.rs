@@ -23,6 +23,13 @@ pub(crate) trait RaftExt<T> {
     /// Raft draws the timeout from the thread's random numbers, which a simulation cannot repeat.
     fn set_election_timeout(&mut self, ticks: usize);
 
+    /// Whether Raft builds appends for a follower whose log it has matched. It has no setting for a
+    /// caller that makes those itself, but builds none while their limit is zero.
+    fn set_builds_appends(&mut self, follower: u64, builds: bool);
+
+    /// The commit index, without the cost of a whole status.
+    fn commit_index(&self) -> u64;
+
     /// Raft steps down only without a quorum, not after a stall or the leader's own removal.
     fn step_down(&mut self);
 
@@ -57,6 +64,14 @@ impl<T: Storage> RaftExt<T> for RawNode<T> {
 
     fn set_election_timeout(&mut self, ticks: usize) {
         self.raft.set_randomized_election_timeout(ticks);
+    }
+
+    fn set_builds_appends(&mut self, follower: u64, builds: bool) {
+        self.raft.adjust_max_inflight_msgs(follower, builds.into());
+    }
+
+    fn commit_index(&self) -> u64 {
+        self.raft.raft_log.committed
     }
 
     fn step_down(&mut self) {

@@ -9,6 +9,7 @@ use rialto_event_store::Durability;
 use rialto_protocol::types::{Cause, FrameHeader, FrameKind, Line, Nanos};
 
 use crate::codec::{copy_to_lines, header_of};
+use crate::node::raft_ext::RaftExt as _;
 use crate::storage::raft_storage::is_change;
 use crate::{Control, FrameLog, Moment, Node, NodeFailure, Transport};
 
@@ -30,12 +31,6 @@ pub(super) struct DeferredMessage {
     /// Number of that step.
     step: u64,
     message: Message,
-}
-
-/// A frame on its way into the log.
-struct Frame {
-    header: FrameHeader,
-    payload: Vec<Line>,
 }
 
 impl<L: FrameLog, C: Control> Node<L, C> {
@@ -149,15 +144,13 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
         debug_assert_eq!(entry.index, self.log().chain().index + 1, "the log has no gaps");
 
-        let Frame { header, payload } = if self.leads_term(entry.term) {
-            self.seal_own_frame(now, entry)
+        if self.leads_term(entry.term) {
+            self.append_own_frame(now, entry)?;
         } else {
-            self.take_received_frame(now, entry)
-        };
-        debug_assert_eq!(header.index, entry.index);
-        debug_assert_eq!(u64::from(header.term), entry.term);
-        self.log_mut().append(&header, &payload)?;
-        self.staging.recycle(payload);
+            self.append_received_frame(now, entry)?;
+        }
+        debug_assert_eq!(self.log().chain().index, entry.index);
+        debug_assert_eq!(u64::from(self.log().chain().term), entry.term);
         Ok(())
     }
 
@@ -177,9 +170,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.is_leader() && term == self.term()
     }
 
-    /// Builds the frame of an entry that this node proposed, or that Raft added as the leader. This
-    /// gives the commands their sequence numbers and their time.
-    fn seal_own_frame(&mut self, now: Moment, entry: &Entry) -> Frame {
+    /// Builds and appends the frame of an entry that this node proposed, or that Raft added as the
+    /// leader. This gives the commands their sequence numbers and their time.
+    fn append_own_frame(&mut self, now: Moment, entry: &Entry) -> Result<(), NodeFailure> {
         let mut kind = FrameKind::Noop;
         let mut count = 0;
         let mut payload = Vec::new();
@@ -198,18 +191,22 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let time = self.log_time(now).max(chain.time.after(Nanos(1)));
         let term = u32::try_from(entry.term).expect("terms count elections");
         let header = chain.seal(kind, Cause { index: entry.index, term, time }, count, &payload);
-        Frame { header, payload }
+        self.log_mut().append_sealed(&header, &payload, &chain)?;
+        self.staging.recycle(payload);
+        Ok(())
     }
 
-    /// Joins an entry that a leader has sent with its staged payload.
-    fn take_received_frame(&mut self, now: Moment, entry: &Entry) -> Frame {
+    /// Appends an entry that a leader has sent, with its staged payload.
+    fn append_received_frame(&mut self, now: Moment, entry: &Entry) -> Result<(), NodeFailure> {
         let header = header_of(entry);
         let payload = self.take_staged_payload(&header);
         // Frames of earlier terms can be of any age, so the clock does not follow them.
         if entry.term == self.term() {
             self.follow_time(now, header.time);
         }
-        Frame { header, payload }
+        self.log_mut().append(&header, &payload)?;
+        self.staging.recycle(payload);
+        Ok(())
     }
 
     fn take_staged_payload(&mut self, header: &FrameHeader) -> Vec<Line> {
@@ -277,7 +274,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         if !self.is_leader() || self.channels.is_earlier_release() {
             return;
         }
-        let decided = self.committed + 1..=self.raft.status().hs.commit;
+        let decided = self.committed + 1..=self.raft.commit_index();
         // A frame with a damaged header may be such a change.
         let is_no_change =
             |&index: &u64| self.log().header(index).is_some() && !is_change(self.log(), index);
@@ -288,7 +285,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// Lets the readers of the log, such as the engine, see the frames up to this index.
     fn commit(&mut self, index: u64) {
-        debug_assert!(index <= self.raft.status().hs.commit, "only Raft decides commits");
+        debug_assert!(index <= self.raft.commit_index(), "only Raft decides commits");
         // A leader may have committed the frame ahead of its disk.
         if index <= self.committed {
             return;

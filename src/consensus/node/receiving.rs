@@ -52,6 +52,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         if crate::sabotage::FLAW.get() == Some(crate::sabotage::Flaw::ForgetVotes) {
             super::raft_ext::RaftExt::forget_vote(&mut self.raft);
         }
+        self.has_new_messages = true;
         let Some(incoming) = self.decode(message) else {
             self.counters.unreadable += 1;
             return Ok(());

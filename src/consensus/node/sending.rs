@@ -158,7 +158,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     fn send_raft_append(&mut self, mut append: Message, transport: &mut impl Transport) {
         let to = NodeId::from_raft(append.to);
         let (base, _) = self.log().base();
-        if self.flows.of(to).is_some_and(|flow| flow.sent >= Some(base)) {
+        if self.flows.of(to).is_some_and(|flow| flow.makes_appends(base)) {
             return;
         }
         let mut entries = append.take_entries().into_vec();

@@ -11,6 +11,7 @@ use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader, Nanos};
 use crate::codec::{Body, ENVELOPE_BYTES, MESSAGE_ENTRIES_MAX, entry_of};
 use crate::health::ANSWER_AGE_MAX;
 use crate::node::Node;
+use crate::node::raft_ext::RaftExt as _;
 use crate::replication::lag::Lag;
 use crate::replication::window::Window;
 use crate::storage::{Control, FrameLog};
@@ -58,6 +59,8 @@ pub(crate) struct Flow {
     paused_until: Nanos,
     /// Whether an append waits for that time.
     is_append_waiting: bool,
+    /// Whether Raft was last told to build the follower's appends; `None` before it is first told.
+    raft_builds_appends: Option<bool>,
 }
 
 /// A leader's flows.
@@ -112,6 +115,7 @@ impl Flow {
             needs_append: false,
             paused_until: Nanos::ZERO,
             is_append_waiting: false,
+            raft_builds_appends: None,
         }
     }
 
@@ -130,6 +134,12 @@ impl Flow {
         if matches!(self.multicast, Multicast::Tested { index } if index <= matched) {
             self.multicast = Multicast::Heard;
         }
+    }
+
+    /// Whether the appends come from this flow, in a log that begins after the index `base`. Raft
+    /// makes them while it searches for the end of the follower's log, or if that is before `base`.
+    pub(crate) fn makes_appends(&self, base: u64) -> bool {
+        self.sent >= Some(base)
     }
 
     /// Whether flow control allows another append.
@@ -221,6 +231,19 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 }
             };
             flows[at].update(now, progress, self.committed);
+        }
+        self.spare_raft_its_appends();
+    }
+
+    /// Keeps Raft from building appends that would only be dropped, because a flow makes them.
+    fn spare_raft_its_appends(&mut self) {
+        let (base, _) = self.log().base();
+        for flow in &mut self.flows.all {
+            let builds = !flow.makes_appends(base);
+            if flow.raft_builds_appends != Some(builds) {
+                flow.raft_builds_appends = Some(builds);
+                self.raft.set_builds_appends(flow.to.raft(), builds);
+            }
         }
     }
 

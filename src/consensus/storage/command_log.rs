@@ -153,9 +153,21 @@ impl CommandLog {
         let committed = self.writer().committed();
         self.disk.as_ref().map_or(committed, |disk| committed.min(disk.synced.position))
     }
+
+    /// Back pressure before the `next` frame: a start assumes that a power loss has harmed no more
+    /// than [`UNSYNCED_BYTES_MAX`].
+    fn wait_if_disk_lags(&mut self, next: &FrameHeader) -> Result<(), StoreError> {
+        if let Some(disk) = &mut self.disk
+            && next.start.plus(FRAME_BYTES_MAX) > disk.synced.position.plus(UNSYNCED_BYTES_MAX)
+        {
+            disk.wait(self.log.chain())?;
+        }
+        Ok(())
+    }
 }
 
 impl FrameLog for CommandLog {
+    #[inline]
     fn chain(&self) -> &FrameChain {
         self.log.chain()
     }
@@ -183,19 +195,24 @@ impl FrameLog for CommandLog {
         self.old.want(frames, &self.log, self.committed)
     }
 
+    #[inline]
     fn collect(&mut self, now: Nanos) {
         self.old.collect(now);
     }
 
     fn append(&mut self, header: &FrameHeader, payload: &[Line]) -> Result<(), StoreFailure> {
-        if let Some(disk) = &mut self.disk {
-            // Back pressure: a start assumes that a power loss has harmed no more than this.
-            let end = header.start.plus(FRAME_BYTES_MAX);
-            if end.0 > disk.synced.position.0 + UNSYNCED_BYTES_MAX {
-                disk.wait(self.log.chain())?;
-            }
-        }
+        self.wait_if_disk_lags(header)?;
         Ok(self.log.append(header, payload)?)
+    }
+
+    fn append_sealed(
+        &mut self,
+        header: &FrameHeader,
+        payload: &[Line],
+        chain: &FrameChain,
+    ) -> Result<(), StoreFailure> {
+        self.wait_if_disk_lags(header)?;
+        Ok(self.log.append_sealed(header, payload, chain)?)
     }
 
     fn cut(&mut self, last: u64) -> Result<(), StoreFailure> {
@@ -224,6 +241,7 @@ impl FrameLog for CommandLog {
         Ok(())
     }
 
+    #[inline]
     fn synced(&self) -> u64 {
         self.disk.as_ref().map_or(self.log.chain().index, |disk| disk.synced.index)
     }

@@ -53,6 +53,18 @@ pub trait FrameLog {
     /// If the disk is full or fails. The frame is then not in the log.
     fn append(&mut self, header: &FrameHeader, payload: &[Line]) -> Result<(), StoreFailure>;
 
+    /// As [`FrameLog::append`], for a frame that this node has sealed. `chain` is the chain after
+    /// it, so the log need not hash the frame again.
+    #[doc(hidden)]
+    fn append_sealed(
+        &mut self,
+        header: &FrameHeader,
+        payload: &[Line],
+        _chain: &FrameChain,
+    ) -> Result<(), StoreFailure> {
+        self.append(header, payload)
+    }
+
     /// Removes all frames after the one with index `last`.
     ///
     /// # Errors
