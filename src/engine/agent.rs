@@ -76,6 +76,8 @@ pub struct EngineBlocks {
     pub engine: CounterBlock,
     /// For [`FastPathCounters`].
     pub fast_path: CounterBlock,
+    /// For the counters of the event log.
+    pub event_log: CounterBlock,
 }
 
 counter_set! {
@@ -84,6 +86,14 @@ counter_set! {
     pub struct FastPathCounters {
         /// Commands that took the fast path.
         fast_path_commands,
+    }
+}
+
+counter_set! {
+    /// Waits of the event log.
+    struct EventLogCounters {
+        /// New segments that were not prepared in time, so that the engine had to wait.
+        segments_late,
     }
 }
 
@@ -102,12 +112,13 @@ counter_set! {
 }
 
 impl EngineBlocks {
-    /// Adds both blocks to `file`.
+    /// Adds the blocks to `file`.
     #[must_use]
     pub fn new(file: &mut CounterFile) -> Self {
         Self {
             engine: file.block("engine", &[EngineCounters::NAMES, EngineGauges::NAMES].concat()),
             fast_path: file.block("engine", FastPathCounters::NAMES),
+            event_log: file.block("engine", EventLogCounters::NAMES),
         }
     }
 }
@@ -129,6 +140,7 @@ impl EngineParts {
             published: EngineBlocks {
                 engine: CounterBlock::none(),
                 fast_path: CounterBlock::none(),
+                event_log: CounterBlock::none(),
             },
             on_close: None,
         }
@@ -248,6 +260,7 @@ impl EngineAgent {
         }
     }
 
+    #[cold]
     fn publish_counters(&mut self) {
         let gauges = EngineGauges {
             events: self.engine.chain().next_sequence - 1,
@@ -260,6 +273,8 @@ impl EngineAgent {
         gauges.publish(&mut self.published.engine);
         let fast_path = FastPathCounters { fast_path_commands: self.engine.fast_path_commands() };
         self.published.fast_path.publish_now(&fast_path);
+        let event_log = EventLogCounters { segments_late: self.events.segments_late() };
+        self.published.event_log.publish_now(&event_log);
     }
 }
 

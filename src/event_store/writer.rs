@@ -268,14 +268,18 @@ impl Writer {
     }
 
     /// Makes the segment of the frame that will start at `start` the current one.
+    #[inline]
     fn enter_segment(&mut self, start: Position) -> Result<(), StoreError> {
         let number = self.log.segment_number(start);
-        if number != self.segment.memory.number() {
-            self.segment = match self.blank.pop() {
-                Some(segment) => segment,
-                None => self.preparer.take(number)?,
-            };
-        }
+        if number == self.segment.memory.number() { Ok(()) } else { self.take_segment(number) }
+    }
+
+    #[cold]
+    fn take_segment(&mut self, number: u64) -> Result<(), StoreError> {
+        self.segment = match self.blank.pop() {
+            Some(segment) => segment,
+            None => self.preparer.take(number)?,
+        };
         Ok(())
     }
 
@@ -398,6 +402,7 @@ impl Writer {
     /// # Panics
     /// If this lowers the commit position or passes the last frame, which is a defect of the
     /// caller.
+    #[inline]
     pub fn commit(&mut self, to: Position) {
         self.memory.commit(to);
     }
@@ -412,6 +417,7 @@ impl Writer {
 
     /// The commit position.
     #[must_use]
+    #[inline]
     pub fn committed(&self) -> Position {
         self.memory.committed()
     }
@@ -456,6 +462,13 @@ impl Writer {
     #[must_use]
     pub fn retirement(&self) -> Retirement {
         self.preparer.retirement()
+    }
+
+    /// Lets a log on a disk prepare more than one segment ahead while it fills one in less than
+    /// five seconds: at most 256 MiB, and only while the disk stays below `disk_percent_max`.
+    #[doc(hidden)]
+    pub fn prepare_more_segments(&self, disk_percent_max: u8) {
+        self.preparer.allow_more(disk_percent_max);
     }
 
     /// Number of appends that had to wait for their segment to be prepared.

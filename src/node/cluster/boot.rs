@@ -307,6 +307,7 @@ fn open_commands(
     })?;
     drop(progress);
     say_opened(kind, &recovered);
+    log.writer().prepare_more_segments(logs.refuse_orders_percent);
     // Only committed frames are ever recorded as durable.
     log.commit_below(durable);
     Ok(log)

@@ -467,6 +467,7 @@ pub(crate) fn open_log(
         opened => opened,
     };
     let (writer, recovered) = opened?;
+    writer.prepare_more_segments(logs.refuse_orders_percent);
     drop(progress);
     say_opened(kind, &recovered);
     Ok((writer, recovered))

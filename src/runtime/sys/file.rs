@@ -210,10 +210,20 @@ pub fn free_bytes(path: &Path) -> io::Result<u64> {
 /// # Errors
 /// An error of the operating system.
 pub fn used_percent(path: &Path) -> io::Result<u64> {
+    used_percent_with(path, 0)
+}
+
+/// The [`used_percent`] that the file system would have with `more_bytes` in it.
+///
+/// # Errors
+/// An error of the operating system.
+#[doc(hidden)]
+pub fn used_percent_with(path: &Path, more_bytes: u64) -> io::Result<u64> {
     let answer = statvfs(path)?;
     let used = answer.f_blocks.saturating_sub(answer.f_bfree);
     let all = used.saturating_add(answer.f_bavail);
-    Ok(used.saturating_mul(100).checked_div(all).unwrap_or(100))
+    let more = more_bytes.div_ceil(answer.f_frsize.max(1));
+    Ok(used.saturating_add(more).saturating_mul(100).checked_div(all).unwrap_or(100))
 }
 
 fn statvfs(path: &Path) -> io::Result<libc::statvfs> {
