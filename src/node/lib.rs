@@ -212,6 +212,7 @@ impl Node {
         };
         // The services get these in step 4, when the threads own the stages.
         let samples = std::mem::take(&mut stages.samples);
+        lock_stages_in_memory();
 
         // 3. Spawn their threads. A session id counts as used before a stage can send it, but not
         // earlier, so that a start that fails uses up none.
@@ -363,6 +364,18 @@ fn recover(config: &Config, mut start: Start, now: Nanos) -> Result<Booted, Node
         );
     }
     Ok(booted)
+}
+
+/// Keeps the stages' memory from being swapped out, if the host allows it. The node trades either
+/// way, and `rialto hw check` reports a limit that is too low.
+fn lock_stages_in_memory() {
+    match rialto_runtime::sys::heap_lock::lock_heap() {
+        Ok(0) => {}
+        Ok(_) => info!("the heap is locked in memory"),
+        Err(error) => {
+            info!(%error, "the heap is not locked in memory: that needs `ulimit -l unlimited`");
+        }
+    }
 }
 
 /// If the leadership is not handed over within this time, there is no node to take it.

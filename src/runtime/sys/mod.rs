@@ -16,6 +16,8 @@ pub mod epoll;
 pub mod file;
 #[doc(hidden)]
 pub mod frame_filter;
+#[doc(hidden)]
+pub mod heap_lock;
 pub mod interface;
 pub mod listener;
 pub mod log_memory;
