@@ -136,7 +136,11 @@ def must_trade(sandbox: Sandbox) -> None:
         if not venue.books["VINO"].ask:
             until(venue, lambda _: venue.books["VINO"].ask)
         order = venue.enter("B", 30, "VINO", 600_000)
-    assert order.filled == 30
+        # The book is thin after an opening, and a trader may cancel its only ask at once. The order
+        # then rests until the next one.
+        fill = until(venue, lambda _: order.filled)
+    # An auction's fill has another letter.
+    assert order.filled == 30 and fill.liquidity in ("A", "R")
 
 
 @pytest.mark.parametrize("hours", [("40:00:00", "41:00:00"), ("00:00:01", "00:00:02")])
