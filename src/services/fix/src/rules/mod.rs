@@ -121,7 +121,7 @@ pub(crate) fn check(message: &RawMessage<'_>, version: Version) -> Result<(), Fa
     let violation = match rule {
         Some(rule) => {
             let has_groups = rule.tags.iter().any(|tag| tag.presence == InGroup);
-            match first_violation(message, rule, version) {
+            match first_violation(message, rule, version, dictionaries) {
                 None if !has_groups => return Ok(()),
                 Some((tag, Violation::Value(code, text))) => return Err(session(tag, code, text)),
                 violation => violation,
@@ -167,6 +167,7 @@ fn first_violation(
     message: &RawMessage<'_>,
     rule: &Rule,
     version: Version,
+    dictionaries: fn() -> &'static Dictionaries,
 ) -> Option<(u32, Violation)> {
     // A cancel lowers risk, so it is carried out whatever it has besides what selects its orders.
     let counts = |tag| match rule.kind {
@@ -184,7 +185,7 @@ fn first_violation(
         let (number, value) = (field.tag, field.as_bytes());
         let index = rule.tags.iter().position(|tag| tag.number == number && tag.is_in(version));
         let fault = form_fault(number, value)
-            .or_else(|| index.and_then(|_| value_fault(number, value, version)));
+            .or_else(|| index.and_then(|_| value_fault(number, value, version, dictionaries)));
         if let Some(fault) = fault {
             return Some((number, fault));
         }
@@ -224,8 +225,14 @@ fn form_fault(tag: u32, value: &[u8]) -> Option<Violation> {
 }
 
 /// The fault of a value that the FIX version does not allow for this tag. Usual values need no
-/// dictionary, which is slow to load.
-fn value_fault(tag: u32, value: &[u8], version: Version) -> Option<Violation> {
+/// dictionary, which is slow to load. Those of a cancel or mass cancel must need none, because a
+/// gateway that has just started would hold the request back until the load has ended.
+fn value_fault(
+    tag: u32,
+    value: &[u8],
+    version: Version,
+    dictionaries: fn() -> &'static Dictionaries,
+) -> Option<Violation> {
     const FORMAT: Violation = Violation::Value(6, "the value has the wrong format for the tag");
     const RANGE: Violation = Violation::Value(5, "the tag has no such value in this FIX version");
     let value = str::from_utf8(value).unwrap_or_default();
@@ -235,7 +242,8 @@ fn value_fault(tag: u32, value: &[u8], version: Version) -> Option<Violation> {
         (1 | 11 | 37 | 41 | 55 | 58 | 60 | 336, _)
         | (54, [b'1'..=b'9' | b'A'..=b'G'])
         | (21 | 40 | 59, [b'1'..=b'3'])
-        | (59, [b'0'..=b'7']) => None,
+        | (59, [b'0'..=b'7'])
+        | (530, [b'1' | b'7']) => None,
         // The dictionary of FIX 5.0 SP2 has later sides too, which a reject could not echo.
         (54, _) => Some(RANGE),
         (38 | 44, _) => (!FieldType::Float.is_valid_value(value)).then_some(FORMAT),
@@ -316,6 +324,28 @@ mod tests {
     use ironfix_dictionary::MemberRef;
 
     use super::*;
+    use crate::wire::{Inbound, push_frame};
+
+    #[test]
+    fn cancels_and_mass_cancels_do_not_wait_for_the_dictionaries() {
+        let unloaded = || panic!("the request has asked for the dictionaries");
+        for fields in [
+            "35=F|11=off|41=bid|55=ACME|54=1|38=100|60=20270301-12:00:00|",
+            "35=q|11=all|530=7|60=20270301-12:00:00|",
+            "35=q|11=bids|530=1|55=ACME|54=1|60=20270301-12:00:00|",
+        ] {
+            let mut frame = Vec::new();
+            push_frame(&mut frame, "FIX.4.4", &[fields.replace('|', "\u{1}").as_bytes()]);
+            let message = Inbound::parse(&frame).unwrap().message;
+            let kind = message.msg_type().as_str();
+            let rule = inbound::RULES.iter().find(|rule| rule.kind == kind).unwrap();
+            // A required group would make `check` use the dictionaries too.
+            assert!(rule.tags.iter().all(|tag| tag.presence != InGroup));
+            for version in [Version::Fix44, Version::Fix50Sp2] {
+                assert_eq!(first_violation(&message, rule, version, unloaded), None, "{fields}");
+            }
+        }
+    }
 
     #[test]
     fn the_dictionary_defines_every_tag_for_its_message() {
