@@ -1,0 +1,310 @@
+//! Aeron over ports of our own stack, on a switch in memory that loses and reorders frames.
+//!
+//! Nine of ten duty cycles run only the media driver's sender or receiver, which are not Aeron's
+//! public interface. These tests must pass before another version of Aeron is used.
+
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::time::{Duration, Instant};
+
+use rialto::agent::steady_time;
+use rialto::consensus::Transport as _;
+use rialto::consensus::aeron::{AeronConfig, AeronTransport, PayloadStream};
+use rialto::net::MemoryDevice;
+use rialto::net::aeron::Driver;
+use rialto::net::device::{Device, FrameBurst as _};
+use rialto::net::ethernet::{EthernetHeader, MacAddress};
+use rialto::net::ipv4::Ipv4Network;
+use rialto::net::stack::DatagramPort;
+use rialto::types::Nanos;
+use rialto_site::{SOON, Scratch};
+
+const LEADER: usize = 0;
+const FOLLOWERS: [usize; 2] = [1, 2];
+/// Receive descriptors of a port, which give a stream a window of 512 KiB.
+const DESCRIPTORS: u16 = 1_024;
+/// Simulated duration of a duty cycle.
+const CYCLE: Nanos = Nanos::from_micros(10);
+/// Payloads that the leader publishes ahead of the followers that it waits for.
+const IN_FLIGHT_MAX: usize = 50;
+
+#[test]
+fn lost_frames_are_sent_again() {
+    let mut cluster = Cluster::connected();
+    cluster.switch.loses_every = Some(7);
+    cluster.replicate(1_000, &FOLLOWERS);
+    assert!(cluster.switch.impaired > 300);
+    cluster.assert_all_heard_once_in_order(1_000);
+}
+
+#[test]
+fn reordered_frames_are_put_in_order() {
+    let mut cluster = Cluster::connected();
+    cluster.switch.delays_every = Some(5);
+    cluster.replicate(1_000, &FOLLOWERS);
+    assert!(cluster.switch.impaired > 300);
+    cluster.assert_all_heard_once_in_order(1_000);
+}
+
+#[test]
+fn a_slow_follower_gets_everything() {
+    let mut cluster = Cluster::connected();
+    cluster.hosts[2].works_every = 40;
+    cluster.replicate(1_000, &FOLLOWERS);
+    cluster.assert_all_heard_once_in_order(1_000);
+}
+
+#[test]
+fn a_stopped_follower_delays_no_other_and_hears_the_leader_when_it_continues() {
+    let mut cluster = Cluster::connected();
+    cluster.hosts[2].works_every = u64::MAX;
+    // Several windows of the stopped host.
+    cluster.replicate(2_000, &[1]);
+    assert!(cluster.hosts[1].heard.iter().copied().eq(0..2_000));
+    assert!(cluster.hosts[2].heard.is_empty());
+
+    cluster.hosts[2].works_every = 1;
+    let mut number = 2_000;
+    cluster.until("the follower hears a new payload", |cluster| {
+        // It may have missed payloads, which consensus would fetch.
+        if cluster.cycles % 20 == 0 {
+            cluster.hosts[LEADER].transport.publish(&payload(number));
+            number += 1;
+        }
+        cluster.hosts[2].heard.last() >= Some(&2_000)
+    });
+}
+
+/// A payload of one to three packets that begins with its number.
+fn payload(number: usize) -> Vec<u8> {
+    let mut bytes = number.to_le_bytes().to_vec();
+    bytes.resize(200 + number % 3 * 1_400, number.to_le_bytes()[0]);
+    bytes
+}
+
+struct Cluster {
+    hosts: Vec<Host>,
+    switch: Switch,
+    cycles: u64,
+    now: Nanos,
+    _directory: Scratch,
+}
+
+struct Host {
+    transport: AeronTransport,
+    /// The host has a duty cycle in one of so many.
+    works_every: u64,
+    /// The numbers of the payloads that it has received; for the leader, of the acknowledgments.
+    heard: Vec<usize>,
+}
+
+impl Cluster {
+    /// Three hosts whose streams are all connected.
+    fn connected() -> Self {
+        let directory = Scratch::in_memory();
+        let mut switch = Switch::default();
+        let hosts = (1..=3).map(|number| Host::start(number, &directory, &mut switch)).collect();
+        let mut cluster =
+            Self { hosts, switch, cycles: 0, now: steady_time(), _directory: directory };
+        // A follower that joins a stream late has missed its beginning, so both must have heard a
+        // payload that went to nobody directly.
+        let mut number = 0;
+        cluster.until("all streams are connected", |cluster| {
+            let leader = &mut cluster.hosts[LEADER];
+            let directly = leader.transport.counters().published_directly;
+            number += 1;
+            leader.transport.publish(&payload(number));
+            let is_streamed = leader.transport.counters().published_directly == directly;
+            for _ in 0..20 {
+                cluster.cycle();
+            }
+            let heard = &cluster.hosts[LEADER].heard;
+            is_streamed && heard.iter().filter(|heard| **heard == number).count() == 2
+        });
+        for host in &mut cluster.hosts {
+            host.heard.clear();
+        }
+        cluster
+    }
+
+    /// Publishes `count` payloads, and runs until these followers have acknowledged all of them.
+    fn replicate(&mut self, count: usize, followers: &[usize]) {
+        let mut published = 0;
+        self.until("all payloads are acknowledged", |cluster| {
+            let heard = followers.iter().map(|&at| cluster.hosts[at].heard.len()).min().unwrap();
+            if published < count.min(heard + IN_FLIGHT_MAX) {
+                cluster.hosts[LEADER].transport.publish(&payload(published));
+                published += 1;
+            }
+            cluster.hosts[LEADER].heard.len() >= count * followers.len()
+        });
+    }
+
+    #[track_caller]
+    fn assert_all_heard_once_in_order(&self, count: usize) {
+        for at in FOLLOWERS {
+            assert!(self.hosts[at].heard.iter().copied().eq(0..count), "follower {at}");
+        }
+        assert_eq!(self.hosts[LEADER].heard.len(), 2 * count);
+    }
+
+    #[track_caller]
+    fn until(&mut self, what: &str, mut is_so: impl FnMut(&mut Self) -> bool) {
+        let start = Instant::now();
+        while !is_so(self) {
+            self.cycle();
+            let counters = self.hosts[LEADER].transport.counters();
+            assert!(start.elapsed() < SOON, "{what}: {counters:?}");
+        }
+    }
+
+    fn cycle(&mut self) {
+        self.cycles += 1;
+        self.now = self.now.after(CYCLE);
+        for host in &mut self.hosts {
+            if self.cycles % host.works_every == 0 {
+                host.cycle(self.now);
+            }
+        }
+        self.switch.forward();
+    }
+}
+
+impl Host {
+    fn start(number: u8, directory: &Scratch, switch: &mut Switch) -> Self {
+        let place = |number| SocketAddrV4::new(Ipv4Addr::new(10, 9, 1, number), 9_200);
+        let address = *place(number).ip();
+        let group = SocketAddrV4::new(Ipv4Addr::new(239, 9, 1, 1), 9_201);
+        let others = (1..=3).filter(|other| *other != number);
+        let config = AeronConfig {
+            host: number.into(),
+            directory: directory.join(number.to_string()),
+            bind: place(number),
+            peers: others.map(|other| (other.into(), place(other))).collect(),
+            voters: 3,
+            votes: true,
+            // Aeron wants an interface of the kernel, although it sends nothing there.
+            payload: PayloadStream::Multicast { group, interface: Ipv4Addr::LOCALHOST, ttl: 1 },
+            mtu: 1_500,
+        };
+        let network = Ipv4Network::new(address, 24).unwrap();
+        let port = Box::new(DatagramPort::new(switch.plug(number), network, None, 1).unwrap());
+        let start = |directory: &_, bytes, silence| {
+            Driver::start_over((port, DESCRIPTORS), directory, bytes, silence)
+        };
+        let transport = AeronTransport::with_driver(&config, Duration::from_mins(1), start);
+        Self { transport: transport.unwrap(), works_every: 1, heard: Vec::new() }
+    }
+
+    /// A duty cycle as a replica's. A follower acknowledges each new payload with its number.
+    fn cycle(&mut self, now: Nanos) {
+        self.transport.do_work_at(now).unwrap();
+        while let Some((from, message)) = self.transport.receive() {
+            let number = usize::from_le_bytes(*message.first_chunk().unwrap());
+            if from != 1 {
+                self.heard.push(number);
+                continue;
+            }
+            assert!(message == payload(number), "payload {number} is damaged");
+            // A payload that flow control holds back is also sent directly, and so comes twice.
+            if self.heard.last() < Some(&number) {
+                self.heard.push(number);
+                self.transport.send(from, &number.to_le_bytes());
+            }
+        }
+        self.transport.send_queued().unwrap();
+    }
+}
+
+/// Forwards frames between the hosts' cards, and drops those for a card whose ring is full.
+#[derive(Default)]
+struct Switch {
+    ports: Vec<SwitchPort>,
+    loses_every: Option<u64>,
+    /// One of so many frames is overtaken by the next frame to the same card.
+    delays_every: Option<u64>,
+    /// Frames that were lost or delayed.
+    impaired: u64,
+}
+
+struct SwitchPort {
+    wire: MemoryDevice,
+    card: MacAddress,
+    frames: u64,
+    delayed: Option<Vec<u8>>,
+}
+
+impl Switch {
+    fn plug(&mut self, number: u8) -> Card {
+        let (near, wire) = MemoryDevice::pair(DESCRIPTORS.into());
+        let mac = MacAddress([2, 0, 0, 0, 1, number]);
+        self.ports.push(SwitchPort { wire, card: mac, frames: 0, delayed: None });
+        Card { wire: near, mac }
+    }
+
+    fn forward(&mut self) {
+        for from in 0..self.ports.len() {
+            while let Some(mut burst) = self.ports[from].wire.receive() {
+                while let Some(frame) = burst.next_frame() {
+                    let (header, _) = EthernetHeader::parse(frame).unwrap();
+                    let is_for_all = header.destination.0[0] & 1 == 1;
+                    for to in (0..self.ports.len()).filter(|to| *to != from) {
+                        if is_for_all || header.destination == self.ports[to].card {
+                            self.deliver(to, frame);
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    fn deliver(&mut self, to: usize, frame: &[u8]) {
+        let port = &mut self.ports[to];
+        port.frames += 1;
+        let is_hit = |every: Option<u64>| every.is_some_and(|every| port.frames % every == 0);
+        if is_hit(self.loses_every) {
+            self.impaired += 1;
+        } else if is_hit(self.delays_every) {
+            self.impaired += 1;
+            port.delayed = Some(frame.to_vec());
+        } else {
+            for frame in [Some(frame), port.delayed.take().as_deref()].into_iter().flatten() {
+                port.wire.transmit(frame.len(), |sent| sent.copy_from_slice(frame));
+            }
+            port.wire.flush();
+        }
+    }
+}
+
+/// A host's end of a wire, with an Ethernet address of its own.
+struct Card {
+    wire: MemoryDevice,
+    mac: MacAddress,
+}
+
+impl Device for Card {
+    type Burst = <MemoryDevice as Device>::Burst;
+
+    fn receive(&mut self) -> Option<Self::Burst> {
+        self.wire.receive()
+    }
+
+    fn room(&mut self) -> usize {
+        self.wire.room()
+    }
+
+    fn transmit<R>(&mut self, length: usize, write: impl FnOnce(&mut [u8]) -> R) -> Option<R> {
+        self.wire.transmit(length, write)
+    }
+
+    fn flush(&mut self) -> usize {
+        self.wire.flush()
+    }
+
+    fn mac(&self) -> MacAddress {
+        self.mac
+    }
+
+    fn mtu(&self) -> usize {
+        self.wire.mtu()
+    }
+}
