@@ -9,6 +9,7 @@ mod crash;
 mod cutting;
 mod damage;
 mod following;
+mod preparing;
 mod process;
 mod reading;
 mod repair;
