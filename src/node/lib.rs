@@ -212,7 +212,6 @@ impl Node {
         };
         // The services get these in step 4, when the threads own the stages.
         let samples = std::mem::take(&mut stages.samples);
-        lock_stages_in_memory();
 
         // 3. Spawn their threads. A session id counts as used before a stage can send it, but not
         // earlier, so that a start that fails uses up none.
@@ -269,6 +268,8 @@ impl Node {
                 );
             }
         }
+        // Only now do the stages' threads have their stacks and their own parts of the heap.
+        lock_stages_in_memory();
         self.periodic.announce_ready(&self.pipeline.devices)?;
         self.services.lease_address_now();
         Ok(true)
@@ -367,7 +368,7 @@ fn recover(config: &Config, mut start: Start, now: Nanos) -> Result<Booted, Node
 }
 
 /// Keeps the stages' memory from being swapped out, if the host allows it. The node trades either
-/// way, and `rialto hw check` reports a limit that is too low.
+/// way.
 fn lock_stages_in_memory() {
     match rialto_runtime::sys::heap_lock::lock_heap() {
         Ok(0) => {}

@@ -1,11 +1,14 @@
-//! The checks of the host at the node's start. A script stands for the program `rialto-hw`, because
-//! its results must not depend on the machine that runs the tests.
+//! The checks of the host at the node's start, and the memory that it locks there. A script stands
+//! for the program `rialto-hw`, because its results must not depend on the machine of the tests.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
+use std::process::Command;
 
 use rialto::counters::CounterReader;
-use rialto_site::{Node, Setup, Site, eventually, fails, must_say};
+use rialto_site::{Node, Setup, Site, eventually, fails, must_say, succeeds};
+
+use crate::traffic::Traffic;
 
 const FAILS: &str = r#"{"checks":[
     {"id":"clocksource","status":"fail","current":"hpet","wanted":"tsc"},
@@ -85,4 +88,59 @@ fn a_node_that_requires_the_checks_starts_only_if_none_fails() {
     must_say(&said, &["the host was not checked", "rialto-hw"]);
     let node = Node::start_at(install("require", Some(&format!("echo '{WARNS}'"))));
     await_totals(&node, [0, 1, 0, 0]);
+}
+
+/// The files of a node that prefers speed to saving memory, as one that spins does by default.
+fn prefaulting() -> Site {
+    let site = Site::new(&Setup::default());
+    site.configure("capacity.prefault = true");
+    site
+}
+
+/// The KiB that the node has locked, and those of its mapped log segments among them.
+fn locked_kib(node: &Node) -> (u64, u64) {
+    let maps = fs::read_to_string(format!("/proc/{}/smaps", node.process_id())).unwrap();
+    let (mut all, mut segments, mut is_segment) = (0, 0, false);
+    for line in maps.lines() {
+        if let Some(kib) = line.strip_prefix("Locked:") {
+            let kib: u64 = kib.trim().trim_end_matches(" kB").parse().unwrap();
+            all += kib;
+            segments += if is_segment { kib } else { 0 };
+        } else if !line.split(' ').next().unwrap().ends_with(':') {
+            is_segment = line.contains(".seg");
+        }
+    }
+    (all, segments)
+}
+
+#[test]
+fn the_heap_is_locked_where_the_host_allows_it_but_never_the_logs() {
+    // Another program tries to lock more than a node does.
+    let trial = "import ctypes, mmap
+size = 16 << 30
+memory = mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE | 0x4000)  # MAP_NORESERVE
+address = ctypes.byref(ctypes.c_char.from_buffer(memory))
+print(ctypes.CDLL(None).mlock2(address, ctypes.c_size_t(size), 1))  # MLOCK_ONFAULT";
+    let is_allowed = succeeds(Command::new("python3").args(["-c", trial])).trim() == "0";
+    let node = Node::start_at(prefaulting());
+    let (all, segments) = locked_kib(&node);
+    assert_eq!((all > 1_024, segments), (is_allowed, 0), "{all} KiB are locked");
+}
+
+#[test]
+fn a_node_that_may_not_lock_its_heap_locks_nothing_and_trades() {
+    let mut site = prefaulting();
+    let program = site.disk.join("limited");
+    // In a user namespace even root is held to the limit.
+    let node = env!("CARGO_BIN_EXE_rialto");
+    let script = format!("#!/bin/sh\nulimit -l 4096\nexec unshare --map-root-user {node} \"$@\"\n");
+    fs::write(&program, script).unwrap();
+    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
+    site.program = Some(program);
+    let node = Node::start_at(site);
+    node.site.await_log("the heap is not locked in memory");
+    assert_eq!(locked_kib(&node), (0, 0));
+    let traffic = Traffic::start(&node, 2);
+    traffic.wait(100);
+    traffic.finish();
 }

@@ -11,7 +11,7 @@ use std::{fs, io, ptr};
 use super::memory::is_sparing;
 
 /// Locks the heap as far as it is mapped now, and returns the size of its mappings. A process that
-/// saves memory locks nothing.
+/// saves memory locks nothing, because it could not give locked pages back to the kernel.
 ///
 /// # Errors
 /// An error of the operating system, mostly because `ulimit -l` is too low. Nothing is locked then,
