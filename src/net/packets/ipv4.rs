@@ -266,6 +266,20 @@ mod tests {
         assert_eq!(checksum(sum(0, &known)), 0xb861);
     }
 
+    proptest::proptest! {
+        #[test]
+        fn the_sum_is_that_of_the_words_in_network_order(bytes: Vec<u8>, start in 0..1_u32 << 20) {
+            let word = |pair: &[u8]| u32::from(pair[0]) << 8 | pair.get(1).map_or(0, |&low| low.into());
+            let naive = start + bytes.chunks(2).map(word).sum::<u32>();
+            assert_eq!(checksum(sum(start, &bytes)), checksum(naive));
+        }
+    }
+
+    #[test]
+    fn the_longest_sum_does_not_overflow() {
+        assert_eq!(checksum(sum(0, &vec![0xff; 1 << 16])), 0);
+    }
+
     #[test]
     fn a_packet_is_parsed_without_its_padding() {
         let mut packet = header().emit().to_vec();

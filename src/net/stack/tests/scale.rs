@@ -69,6 +69,19 @@ fn an_orders_cost_does_not_depend_on_the_number_of_sessions() {
 }
 
 #[test]
+fn a_timer_that_is_due_fires_once() {
+    let (mut bench, mut sessions) = established(1);
+    let (player, _) = &mut sessions[0];
+    // No answer follows, so the acknowledgment waits for its timer.
+    player.says(&mut bench, &ORDER);
+    assert!(bench.cycle().is_empty());
+    let before = bench.stack.counters.visits;
+    settle(&mut bench);
+    let visits = bench.stack.counters.visits - before;
+    assert!(visits <= 6, "{visits} visits");
+}
+
+#[test]
 fn only_unfinished_handshakes_count_toward_their_bound() {
     let mut config = StackConfig { connections_max: SESSIONS, ..config() };
     (config.rx_buffer_bytes, config.tx_buffer_bytes) = (4_096, 4_096);
