@@ -29,6 +29,8 @@ pub(crate) struct Host {
     kernel: String,
     dpdk: Option<String>,
     rialto: &'static str,
+    /// The kind of build, as `--version` names it.
+    build: &'static str,
     /// The load average of the last minute.
     load: String,
     /// The source of the timestamps: always the measuring program, because no device here takes
@@ -80,6 +82,7 @@ impl Host {
             kernel: text("/proc/sys/kernel/osrelease").trim().to_owned(),
             dpdk: dpdk_version(),
             rialto: BUILD,
+            build: rialto_manual::version::build_kind(),
             load: text("/proc/loadavg").split(' ').next().unwrap_or_default().to_owned(),
             stamps: "software",
             noisy: jitter.iter().any(Jitter::is_noisy),

@@ -11,7 +11,7 @@ use clap::builder::StyledStr;
 use clap::{Command, Error, FromArgMatches, Parser};
 
 use crate::terminal::{size, width};
-use crate::version::{IS_TRIAL, marked_as_trial};
+use crate::version::with_build_kind;
 
 /// Longer lines are hard to read.
 const COLUMNS_MAX: usize = 100;
@@ -29,7 +29,7 @@ pub fn parse<T: Parser>() -> T {
 /// # Errors
 /// They are wrong, or ask for help.
 pub fn try_parse<T: FromArgMatches>(command: impl Fn() -> Command) -> Result<T, Error> {
-    let command = || if IS_TRIAL { marked_as_trial(command()) } else { command() };
+    let command = || with_build_kind(command());
     let mut plain = command().term_width(0);
     let matches = plain.try_get_matches_from_mut(std::env::args_os()).or_else(|error| {
         let (columns, _) = match error.use_stderr() {
