@@ -68,8 +68,11 @@ impl ClientOrderId {
 
     /// Whether the order has no id.
     #[must_use]
+    #[inline]
     pub fn is_none(&self) -> bool {
-        *self == Self::NONE
+        // Each order is asked this several times, and `==` would call `memcmp`.
+        let (words, _) = self.0.as_chunks::<4>();
+        words.iter().fold(0, |any, &word| any | u32::from_ne_bytes(word)) == 0
     }
 
     /// Whether this is a valid id. A record read from a log may hold any bytes.
