@@ -268,6 +268,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         now: Moment,
         transport: &mut impl Transport,
     ) -> Result<(), NodeFailure> {
+        let takes_step = self.raft.has_ready();
         // The taken messages come before the ticks, because they may avert a timeout.
         self.drive_raft(now, transport)?;
         if now.monotonic >= self.next_tick {
@@ -275,8 +276,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             self.run_periodic_tasks(now, transport)?;
         }
 
-        // As the leader.
-        self.replicate(now.monotonic, transport);
+        // As the leader. A step sends the appends itself.
+        if !takes_step {
+            self.replicate(now.monotonic, transport);
+        }
         self.send_commit_notices(now.monotonic, transport);
 
         // As a follower.
