@@ -38,6 +38,8 @@ BUILD := cargo build --release --locked --workspace
 TRIAL := $(BUILD) --config .config/demo.toml
 VENUE := rialto $(addprefix rialto-,api archive desk fix hw metrics reporter top venue)
 RIALTO := $${CARGO_TARGET_DIR:-target}/release/rialto
+# Where hwconfig/dist.sh puts the production build.
+PRODUCTION := $${CARGO_TARGET_DIR:-target}/dist/rialto
 .DEFAULT_GOAL := help
 .PHONY: help run build install cluster soak bench check test test-all test-long surface dist deb setup setup-aeron setup-bench setup-deb setup-lab setup-test
 
@@ -52,9 +54,9 @@ run: $(if $(filter memif,$(RUN_BACKEND)),setup,setup-lab) ## build, then the dem
 build: setup ## add the other programs of a venue to the demo's, in target/release
 	@$(TRIAL) $(addprefix --bin ,$(VENUE))
 
-install: setup ## build all programs fully optimised, and install them; PREFIX=~/.cargo
-	@$(BUILD) --bins
-	@install -Dv -t $(PREFIX)/bin $(VENUE:rialto%=$(RIALTO)%) $(RIALTO)-bench $(RIALTO)-checker
+install: setup ## make the production build, and install it; PREFIX=~/.cargo PGO=no
+	@hwconfig/dist.sh --may-lack pgo --may-lack aeron
+	@install -Dv -t $(PREFIX)/bin $(VENUE:rialto%=$(PRODUCTION)%) $(PRODUCTION)-bench $(PRODUCTION)-checker
 
 cluster: setup-aeron setup-lab ## build, then three nodes over DPDK and Aeron whose leader fails in four ways; KILLS=3
 	@rm -rf target/cluster
@@ -68,12 +70,11 @@ soak: setup-test setup-lab ## build, then a whole venue under all faults, checke
 	@$(RIALTO)-checker target/soak --timed --minutes $(MINUTES) --python .python/bin/python \
 		$(if $(SEED),--seed $(SEED)) $(if $(RELEASED),--released $(RELEASED),$(if $(filter dpdk,$(BACKEND)),--dpdk-aeron))
 
-# All programs, so that none of the demo's build is measured.
-bench: setup-bench ## build (up to half an hour), then the headline figures, and the other benchmarks for some minutes
-	@$(BUILD) --bins
-	@$(RIALTO) bench day --headline --quick
-	@$(RIALTO) bench day --headline --quick --backend dpdk --transport multicast
-	@$(RIALTO) bench all --quick
+bench: setup-bench ## make the production build, then the headline figures, and the other benchmarks; PGO=no
+	@hwconfig/dist.sh --may-lack pgo --may-lack aeron
+	@$(PRODUCTION) bench day --headline --quick
+	@$(PRODUCTION) bench day --headline --quick --backend dpdk --transport multicast
+	@$(PRODUCTION) bench all --quick
 
 check: ## in minutes: format, lints, unit tests of what changed, golden tests, structure
 	@.ci/check.sh
@@ -91,10 +92,10 @@ surface: setup-aeron setup-test ## rewrite the lists of public items and options
 	@cargo test --workspace --features aeron --locked --no-run --quiet
 	@tests/surface/check.py --write
 
-dist: setup-aeron ## the programs rialto and rialto-bench, optimised for what they do most often
+dist: setup-aeron ## the production build in target/dist: with Aeron, link-time and profile-guided optimisation
 	@hwconfig/dist.sh
 
-deb: setup-deb ## a Debian package with all programs, in target/debian, tried in a tree of its own
+deb: setup-deb ## a Debian package of the production build, in target/debian, tried in a tree of its own; PGO=no
 	@hwconfig/deb.sh
 
 setup: ## system packages and tool chain, where missing

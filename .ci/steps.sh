@@ -36,7 +36,7 @@ trap print_times EXIT
 
 # Scripts that are older than their linters.
 UNLINTED=(
-    ':!hwconfig/'{deb.sh,dist.sh,lab.sh,setup.sh,debian/boot.sh,debian/try.sh}
+    ':!hwconfig/'{deb.sh,lab.sh,setup.sh,debian/boot.sh,debian/try.sh}
     ':!src/services/api/tests/'{schemathesis/hooks.py,schemathesis/run.sh}
     ':!src/services/fix/tests/quickfix/day.py'
     ':!src/services/hw/tests/fixtures'

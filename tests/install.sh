@@ -50,7 +50,7 @@ cd "$scratch"
 CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0 cargo install --locked --debug "${unoptimised[@]}" \
     --root "$root" --target-dir "$root/build" --git "file://$checkout" "${packages[@]}"
 git clone "$checkout" rialto
-CARGO_TARGET_DIR=$root/build make -C rialto install PREFIX="$scratch/made"
+CARGO_TARGET_DIR=$root/build make -C rialto install PGO=no PREFIX="$scratch/made"
 diff <(ls "$root/bin") <(ls made/bin)
 
 for programs in "$root/bin" "$scratch/made/bin"; do

@@ -10,11 +10,15 @@ use crate::network::site::{FEED, ORDER_ENTRY};
 use crate::network::{self, BROKERS_ADDRESS, LabError};
 
 /// The node, which dies with the demo.
-pub(super) fn node(files: &Files) -> Result<Command, LabError> {
+pub(super) fn node(args: &Args, files: &Files) -> Result<Command, LabError> {
     let mut command = network::rialto()?;
     command.args(["run", "--child-of", &process::id().to_string()]);
     command.arg("--config").arg(&files.config_file).arg("--market").arg(&files.market_file);
     command.arg("--secrets").arg(&files.secrets).arg("--books-out").arg(&files.node_books);
+    if args.bench_echo {
+        // No broker connects from this port.
+        command.arg("--bench-echo=1-1");
+    }
     Ok(command)
 }
 

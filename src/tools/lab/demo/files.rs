@@ -158,6 +158,7 @@ mod tests {
             history: None,
             drop: None,
             report: false,
+            bench_echo: false,
             inside_with_logs: None,
             page: None,
         };

@@ -83,6 +83,9 @@ pub struct Args {
     /// needs rialto-reporter beside this program.
     #[arg(long)]
     report: bool,
+    /// Order entry is ready to echo, as in a benchmark: set by the training of `make dist`.
+    #[arg(long, hide = true)]
+    bench_echo: bool,
     /// Set for the inner process: the directory of the node's logs.
     #[arg(long, hide = true)]
     inside_with_logs: Option<PathBuf>,

@@ -144,7 +144,8 @@ fn arguments(args: &Args, dir: &Path, logs: &Path, duration: u32, page: RawFd) -
         .chain(drop)
         .chain(history)
         .flat_map(|(name, value)| [name.to_owned(), value]);
-    ["demo".to_owned()].into_iter().chain(words).collect()
+    let echo = args.bench_echo.then(|| "--bench-echo".to_owned());
+    ["demo".to_owned()].into_iter().chain(words).chain(echo).collect()
 }
 
 /// Makes the directory of the node's logs: in memory if they fit, else on the disk of `dir`. Also

@@ -118,7 +118,7 @@ impl<'a> Show<'a> {
             Place::Lab => {
                 // The subscriber comes first, so that it hears everything.
                 let subscriber = start("feed", commands::subscriber(args, files)?, FEED_READY)?;
-                let node = start("node", commands::node(files)?, READY)?;
+                let node = start("node", commands::node(args, files)?, READY)?;
                 let mut brokers = Vec::new();
                 for number in 0..args.brokers {
                     let command = commands::broker(args, files, number)?;
@@ -128,7 +128,7 @@ impl<'a> Show<'a> {
             }
             Place::Host(host) => {
                 // The node comes first, because memif's client connects only once.
-                let node = start("node", commands::node(files)?, READY)?;
+                let node = start("node", commands::node(args, files)?, READY)?;
                 let clients = start("clients", commands::clients(args, files, host)?, READY)?;
                 (node, clients, vec![clients])
             }
