@@ -5,8 +5,10 @@
 source "$(dirname "$0")/steps.sh"
 
 PARTS=(features rustdoc tests dpdk-aeron disks alerts heavy seeds fuzz released install package guests)
-PARTS+=(dependencies advisories)
+PARTS+=(dist instructions dependencies advisories)
 
+# Only the part `dist` trains the node.
+export PGO=no
 export RIALTO_SEED=${RIALTO_SEED:-$((RANDOM << 15 | RANDOM))}
 export PROPTEST_RNG_SEED=$RIALTO_SEED
 echo "RIALTO_SEED=$RIALTO_SEED"
@@ -42,6 +44,19 @@ check_alerts() {
     target/debug/rialto-checker target/alerts --alerts hwconfig/prometheus/alerts.yml \
         --seed "$RIALTO_SEED" --day-seconds 600 --election-ms 2000 "$@"
     rm -r target/alerts
+}
+
+# The production build must compute what every other build does, and survive the loss of its leader.
+check_dist() {
+    local rialto=target/dist/rialto logs
+    PGO=yes hwconfig/dist.sh
+    "$rialto" --version | grep -x 'production build: Aeron, LTO, PGO'
+    for logs in tests/released/format-*; do
+        "$rialto" log replay "$logs/commands" --events "$logs/events" | grep ': equal$'
+    done
+    rm -rf target/cluster
+    "$rialto" cluster drill --backend dpdk --cluster-backend dpdk --transport aeron --aeron-feed \
+        --election-ms auto --kills 3 --dir target/cluster
 }
 
 # Before the tests of mixed clusters, so that the compiler does not starve the others.
@@ -106,6 +121,12 @@ part() {
             cargo build --release --locked --workspace --bins
             target/release/rialto-checker target/heavy --heavy-member
             rm -r target/heavy
+            ;;
+        dist) check_dist ;;
+        instructions)
+            # The test's own crate instantiates the gateway, as the node's crate does for the node.
+            cargo nextest run "${ALL[@]}" --release --config profile.release.package.rialto.opt-level=3 \
+                --test pipeline --no-capture instructions::
             ;;
         install) tests/install.sh ;;
         package) PROFILE=dev hwconfig/deb.sh ;;

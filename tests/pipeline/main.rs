@@ -1,13 +1,16 @@
 //! The agents of a node on one thread, run cycle by cycle in simulated time: fairness between
-//! sessions, hostile participants, and the memory that each stage takes.
+//! sessions, hostile participants, and the memory and instructions that each stage takes.
 #![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
+#[cfg(all(feature = "aeron", feature = "dpdk"))]
+mod aeron_port;
 mod agents;
 #[path = "../../src/services/reporter/src/bench/commands.rs"]
 mod commands;
 mod datagrams;
 mod fairness;
 mod hostile;
+mod instructions;
 mod namespace;
 mod network;
 mod orders;
