@@ -189,7 +189,7 @@ impl Control {
             self.subscribers.serve(stream)?;
             return Ok(String::new());
         }
-        match Fault::try_parse_from(words).map_err(|why| why.to_string().replace("error:", ""))? {
+        match Fault::try_parse_from(words).map_err(|error| reason(&error))? {
             Fault::Drop { datagrams } => {
                 self.subscribers.to_drop.store(datagrams, Ordering::Relaxed);
                 Ok(format!("the next {datagrams} datagrams are dropped"))
@@ -224,4 +224,11 @@ impl Control {
             }
         }
     }
+}
+
+/// Why a request cannot be parsed. Most come from a program, which cannot "try '--help'".
+fn reason(error: &clap::Error) -> String {
+    let text = error.to_string().replace("error:", "");
+    let (reason, _) = text.split_once("For more information").unwrap_or((&text, ""));
+    reason.trim_end().to_owned()
 }

@@ -161,8 +161,9 @@ def test_a_market_opens_outside_its_hours_and_after_its_day(
         must_trade(sandbox)
 
 
-def test_a_market_opens_in_its_break(tmp_path: Path) -> None:
+def test_a_market_opens_in_its_break(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     with Sandbox("--no-page", market=market_in_a_break(tmp_path), rate=20) as sandbox:
+        assert "the market has a break until 14:00:00" in capsys.readouterr().err
         with pytest.raises(RialtoError, match="has a break"):
             sandbox.set_phase("continuous")
         sandbox.open_market()
@@ -174,7 +175,9 @@ def test_a_sandbox_without_the_program_for_its_calendar_says_so_at_its_start(
 ) -> None:
     program = shutil.copy(os.environ["RIALTO_PROGRAM"], tmp_path)
     with Sandbox("--no-page", market=market_in_a_break(tmp_path), rate=0, program=program):
-        assert "rialto-venue is missing, so the market file's calendar" in capsys.readouterr().err
+        warnings = capsys.readouterr().err
+    assert "rialto-venue is missing, so the market file's calendar" in warnings
+    assert "has a break" not in warnings
 
 
 @pytest.mark.parametrize(
@@ -202,8 +205,9 @@ def test_a_phase_that_the_market_cannot_take_raises_the_reason(sandbox: Sandbox)
         ("closed", "NOPE", "instrument NOPE does not exist"),
         ("continuous", "GLAS", "GLAS is already in the phase continuous"),
     ]:
-        with pytest.raises(RialtoError, match=reason):
+        with pytest.raises(RialtoError, match=reason) as raised:
             sandbox.set_phase(phase, symbol)
+        assert "--help" not in str(raised.value)
 
 
 def test_a_market_beyond_a_limit_is_named_by_its_own_file(tmp_path: Path) -> None:
