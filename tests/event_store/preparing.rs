@@ -27,7 +27,7 @@ fn prepared_after_a_burst(scratch: &Scratch, disk_percent_max: Option<u8>) -> us
     eventually("the next segment is prepared", || scratch.segment(current + 1).exists());
     // The preparer finishes the segment that it is working on.
     drop(writer);
-    (current + 1..).take_while(|number| scratch.segment(*number).exists()).count()
+    (1..=AHEAD_MAX).filter(|ahead| scratch.segment(current + ahead).exists()).count()
 }
 
 #[test]

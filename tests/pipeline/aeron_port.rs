@@ -161,7 +161,7 @@ impl Cluster {
         self.cycles += 1;
         self.now = self.now.after(CYCLE);
         for host in &mut self.hosts {
-            if self.cycles % host.works_every == 0 {
+            if self.cycles.is_multiple_of(host.works_every) {
                 host.cycle(self.now);
             }
         }
@@ -260,7 +260,8 @@ impl Switch {
     fn deliver(&mut self, to: usize, frame: &[u8]) {
         let port = &mut self.ports[to];
         port.frames += 1;
-        let is_hit = |every: Option<u64>| every.is_some_and(|every| port.frames % every == 0);
+        let is_hit =
+            |every: Option<u64>| every.is_some_and(|every| port.frames.is_multiple_of(every));
         if is_hit(self.loses_every) {
             self.impaired += 1;
         } else if is_hit(self.delays_every) {

@@ -79,16 +79,20 @@ fn trade() {
         let price = 200_000 + number % 70 * 100;
         broker.send(&path, &packet(&order(number, Side::Buy, "ACME", price, TimeInForce::Day)));
         if is_counted {
-            measured_order(&mut path)
+            measured_order(&mut path);
         } else {
-            cycle(&mut path)
+            cycle(&mut path);
         }
         let answer = broker.receive(&path);
         let (answer, _) = soup::parse(&answer, 1_024).unwrap().expect("answered in one cycle");
         assert!(matches!(answer, Packet::SequencedData([b'A', ..])), "{answer:?}");
 
         settle(&mut path, &mut broker);
-        if is_counted { measured_idle_cycle(&mut path) } else { cycle(&mut path) }
+        if is_counted {
+            measured_idle_cycle(&mut path);
+        } else {
+            cycle(&mut path);
+        }
     }
 }
 

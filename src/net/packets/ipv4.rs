@@ -126,10 +126,9 @@ pub fn sum(start: u32, bytes: &[u8]) -> u32 {
     let last = rest.iter().rev().fold(0, |word, &byte| word << 8 | u64::from(byte));
     let words = words.iter().map(|&word| u64::from(u32::from_le_bytes(word)));
     // Without a check for overflow in each step, the compiler uses vector instructions.
-    let wide = words.fold(last, u64::wrapping_add);
-    let [a, b, c, d, e, f, ..] = wide.to_le_bytes();
-    let word = |pair| u32::from(u16::from_be_bytes(pair));
-    start + word([a, b]) + word([c, d]) + word([e, f])
+    let wide = words.fold(last, u64::wrapping_add).to_le_bytes();
+    let word = |at: usize| u32::from(u16::from_be_bytes([wide[at], wide[at + 1]]));
+    start + word(0) + word(2) + word(4)
 }
 
 /// The checksum for a sum. It is zero if the summed data includes its correct checksum.
