@@ -91,7 +91,8 @@ counter_set! {
 
 counter_set! {
     /// Waits of the event log.
-    struct EventLogCounters {
+    #[doc(hidden)]
+    pub struct EventLogCounters {
         /// New segments that were not prepared in time, so that the engine had to wait.
         segments_late,
     }

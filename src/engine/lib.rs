@@ -51,7 +51,9 @@ use rialto_runtime::counters::counter_set;
 use serde::{Deserialize, Serialize};
 
 #[doc(hidden)]
-pub use self::agent::{Crash, EngineBlocks, EngineParts, RecoveredEngine, RecoveryParts};
+pub use self::agent::{
+    Crash, EngineBlocks, EngineParts, EventLogCounters, RecoveredEngine, RecoveryParts,
+};
 pub use self::agent::{
     EngineAgent, EngineGauges, FastPathCounters, OnClose, RecoveryError, Replayed,
 };

@@ -3,7 +3,7 @@
 
 use rialto_consensus::udp::BatchCounters;
 use rialto_control_plane::supervisor::{CompanionCounters, UNCONFINED, WatchCounters};
-use rialto_engine::{EngineCounters, EngineGauges, FastPathCounters};
+use rialto_engine::{EngineCounters, EngineGauges, EventLogCounters, FastPathCounters};
 use rialto_gateway::GatewayCounters;
 #[cfg(feature = "aeron")]
 use rialto_market_data::recovery::AeronLineCounters;
@@ -48,6 +48,7 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         ("durable", DurableCounters::NAMES.to_vec()),
         ("engine", [EngineCounters::NAMES, EngineGauges::NAMES].concat()),
         ("engine", FastPathCounters::NAMES.to_vec()),
+        ("engine", EventLogCounters::NAMES.to_vec()),
         ("latency.recent", vec!["p50_ns", "p99_ns"]),
         ("reporter", vec!["behind_bytes"]),
         ("shadow", CompanionCounters::NAMES.to_vec()),
