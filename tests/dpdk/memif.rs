@@ -2,6 +2,7 @@
 //! itself and sees all frames of the stack: there is no kernel between them that could answer, add
 //! or drop anything.
 
+use std::fs;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::process::Command;
 use std::time::Instant;
@@ -16,8 +17,10 @@ use rialto::net::stack::Counters;
 use rialto::net::udp::UdpHeader;
 use rialto::net::{ClientHost, DATAGRAM_BYTES_MAX, Device as _, DpdkDevice, Transport as _};
 
+use crate::LAB;
 use crate::lab::{
-    BESIDE_THE_SERVER, OURS, PATIENCE, PORT, THEIRS, both_ends, device, echo, now, serve, stack,
+    BESIDE_THE_SERVER, OURS, PATIENCE, PORT, THEIRS, apart, both_ends, device, echo, now, serve,
+    stack,
 };
 
 const GROUP: Ipv4Addr = Ipv4Addr::new(239, 9, 0, 7);
@@ -48,6 +51,18 @@ fn memif_carries_arp_pings_group_reports_and_the_longest_frames() {
         far.answers_for_the_quiet_host();
         far.is_no_host_whose_address_is_given();
         far.echoes_over_tcp();
+    });
+}
+
+/// DPDK's interrupt thread outlives the port, and may still read memif's record of a socket.
+#[test]
+fn the_memory_of_dpdk_stays_mapped_when_the_last_port_is_closed() {
+    apart(&[LAB], || {
+        let is_mapped = || fs::read_to_string("/proc/self/maps").unwrap().contains("memfd:nohuge");
+        let device = device("net_memif0,role=server,socket=rialto-lab");
+        assert!(is_mapped());
+        drop(device);
+        assert!(is_mapped());
     });
 }
 

@@ -9,11 +9,11 @@ use tracing::{debug, error, info, warn};
 
 use super::{DpdkError, numa, reason};
 
-/// A running EAL. Pools and ports share it; it ends when the last of them is dropped.
+/// A running EAL. Pools and ports share it. When the last of them is dropped, it gives up its files
+/// of huge pages; if it has none, its memory stays until the process ends.
 #[derive(Debug)]
 pub struct Eal {
-    /// Prevents construction except by [`Eal::start`].
-    _started: (),
+    has_files: bool,
 }
 
 static STARTED: AtomicBool = AtomicBool::new(false);
@@ -79,7 +79,8 @@ impl Eal {
         if result < 0 {
             return Err(failed(result));
         }
-        Ok(Arc::new(Self { _started: () }))
+        let has_files = !arguments.iter().any(|it| it == "--in-memory" || it == "--no-huge");
+        Ok(Arc::new(Self { has_files }))
     }
 
     /// The first error lines that DPDK has logged in this process.
@@ -101,6 +102,11 @@ impl Eal {
 
 impl Drop for Eal {
     fn drop(&mut self) {
+        // The cleanup unmaps EAL's memory but leaves its interrupt thread running. That thread then
+        // crashes the process if it still watches a socket, as one of `net_memif`.
+        if !self.has_files {
+            return;
+        }
         // SAFETY: EAL is running, since `self` exists, and only this drop ends it. All pools, ports
         // and buffers hold an Arc of `self`, so none is left.
         let result = unsafe { dpdk_sys::rialto_eal_cleanup() };
