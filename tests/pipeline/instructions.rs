@@ -1,8 +1,11 @@
 //! Bounds the instructions of an idle duty cycle, and of one order from its frame to its answer.
 //!
 //! Valgrind's callgrind counts them. Time is simulated and the device is in memory, so the counts
-//! do not depend on the host or its load. They have a meaning only in a release build, in which
+//! do not depend on the host's load. They have a meaning only in a release build, in which
 //! `make test-long PARTS=instructions` runs these tests.
+//!
+//! The counts are higher than a node's: this device allocates its frames, this cycle always
+//! visits the gateway twice, and an order's cycle also encodes the feed.
 
 use std::process::Command;
 use std::{env, fs, hint};
@@ -17,8 +20,8 @@ use crate::orders::{order, packet};
 use crate::uncounted::Uncounted;
 
 /// The bounds are about 5 % above the counts. Lower one when a change has lowered its count.
-const IDLE_CYCLE_MAX: u64 = 1;
-const ORDER_MAX: u64 = 1;
+const IDLE_CYCLE_MAX: u64 = 2_700;
+const ORDER_MAX: u64 = 18_100;
 
 /// Set in the process that valgrind runs.
 const COUNTED: &str = "RIALTO_COUNTED";
