@@ -1,6 +1,7 @@
 //! `rialto client` as brokers' scripts use it: requests, output and exit status.
 
-use std::io::Write as _;
+use std::fs::{self, File};
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Command, Output, Stdio};
 
 use rialto::wire::ouch::{Options, Outbound};
@@ -198,8 +199,8 @@ fn a_refused_login_gives_the_reason_and_an_ended_day_can_be_read() {
 /// the accepted orders, and its own messages.
 fn scripted(node: &Node, sequence: &str, script: &[u8]) -> (bool, Vec<u64>, String) {
     let file = node.site.disk.join("orders.txt");
-    std::fs::write(&file, script).unwrap();
-    with_input(node, sequence, std::fs::File::open(file).unwrap().into())
+    fs::write(&file, script).unwrap();
+    with_input(node, sequence, File::open(file).unwrap().into())
 }
 
 /// As [`scripted`], through a pipe.
@@ -218,6 +219,25 @@ fn with_input(node: &Node, sequence: &str, input: Stdio) -> (bool, Vec<u64>, Str
     let accepted = messages.map(Result::unwrap).filter(|message| message["type"] == "accepted");
     let quantities = accepted.map(|message| message["quantity"].as_u64().unwrap()).collect();
     (status.success(), quantities, String::from_utf8(stderr).unwrap())
+}
+
+#[test]
+fn the_answers_to_a_long_script_are_printed_while_it_is_sent() {
+    // Half of these are more than the sockets' buffers hold.
+    const ORDERS: usize = 300_000;
+    let node = Node::start();
+    let script = node.site.disk.join("script");
+    fs::write(&script, "buy 1 ACME 24.00 ioc\n".repeat(ORDERS)).unwrap();
+    let mut command = command(&node, "ALFA01");
+    command.stdin(File::open(script).unwrap()).stdout(Stdio::piped());
+    let mut client = command.spawn().unwrap();
+    // The client waits once this pipe is full.
+    let mut printed = BufReader::new(client.stdout.take().unwrap()).lines();
+    let is_accepted = printed.any(|line| line.unwrap().contains("accepted"));
+    let entered = node.stat("order_entry.messages_in");
+    client.kill().unwrap();
+    client.wait().unwrap();
+    assert!(is_accepted && entered < ORDERS as u64 / 2, "{entered} orders before the first answer");
 }
 
 #[test]

@@ -177,6 +177,8 @@ impl<'a, W: Write> Terminal<'a, W> {
                         Err(why) if is_person => self.refuse(&why)?,
                         Err(why) => return Ok(Some(format!("line {}: {why}", line.number))),
                     }
+                    // A file always has a next line, and its answers must not wait for its end.
+                    self.listen(Duration::ZERO, stop)?;
                 }
                 Err(TryRecvError::Disconnected) => break,
                 Err(TryRecvError::Empty) if self.is_unread && heard_at.elapsed() > LAST_LINES => {
