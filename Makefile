@@ -19,6 +19,7 @@ SEED ?=
 RELEASED ?=
 # The parts of `make test-long` to run: by default all.
 PARTS ?=
+# With PGO=no, `make dist`, `install`, `deb` and `bench` make a plain release build, in a third of the time.
 # `make install` puts the programs into its `bin`, as `cargo install` does.
 PREFIX ?= $(or $(CARGO_HOME),$(HOME)/.cargo)
 
@@ -54,7 +55,7 @@ run: $(if $(filter memif,$(RUN_BACKEND)),setup,setup-lab) ## build, then the dem
 build: setup ## add the other programs of a venue to the demo's, in target/release
 	@$(TRIAL) $(addprefix --bin ,$(VENUE))
 
-install: setup ## make the production build, and install it; PREFIX=~/.cargo PGO=no
+install: setup ## make the production build, and install it; PREFIX=~/.cargo PGO=yes
 	@hwconfig/dist.sh --may-lack pgo --may-lack aeron
 	@install -Dv -t $(PREFIX)/bin $(VENUE:rialto%=$(PRODUCTION)%) $(PRODUCTION)-bench $(PRODUCTION)-checker
 
@@ -70,7 +71,7 @@ soak: setup-test setup-lab ## build, then a whole venue under all faults, checke
 	@$(RIALTO)-checker target/soak --timed --minutes $(MINUTES) --python .python/bin/python \
 		$(if $(SEED),--seed $(SEED)) $(if $(RELEASED),--released $(RELEASED),$(if $(filter dpdk,$(BACKEND)),--dpdk-aeron))
 
-bench: setup-bench ## make the production build, then the headline figures, and the other benchmarks; PGO=no
+bench: setup-bench ## make the production build, then the headline figures, and the other benchmarks; PGO=yes
 	@hwconfig/dist.sh --may-lack pgo --may-lack aeron
 	@$(PRODUCTION) bench day --headline --quick
 	@$(PRODUCTION) bench day --headline --quick --backend dpdk --transport multicast
@@ -92,10 +93,10 @@ surface: setup-aeron setup-test ## rewrite the lists of public items and options
 	@cargo test --workspace --features aeron --locked --no-run --quiet
 	@tests/surface/check.py --write
 
-dist: setup-aeron ## the production build in target/dist: with Aeron, link-time and profile-guided optimisation
+dist: setup-aeron ## the production build in target/dist: with Aeron, link-time and profile-guided optimisation; PGO=yes
 	@hwconfig/dist.sh
 
-deb: setup-deb ## a Debian package of the production build, in target/debian, tried in a tree of its own; PGO=no
+deb: setup-deb ## a Debian package of the production build, in target/debian, tried in a tree of its own; PGO=yes
 	@hwconfig/deb.sh
 
 setup: ## system packages and tool chain, where missing

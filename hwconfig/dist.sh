@@ -105,8 +105,18 @@ train() {
         obstacle="the training has failed, and its files are in $counting/run; see above"
         return
     fi
-    "$profdata" merge --output "$profile" "$counts"
+    if ! "$profdata" merge --output "$profile" "$counts" || ! is_readable "$profile"; then
+        obstacle="$profdata makes no profile that the compiler can read; use that of LLVM $llvm"
+        rm -f "$profile"
+    fi
     rm -r "$counts"
+}
+
+# The compiler only warns of a profile that it cannot read, and then builds without it.
+is_readable() {
+    local said
+    said=$(rustc -O "-Cprofile-use=$1" --emit=obj -o "$counting/trial.o" - <<<'fn main() {}' 2>&1)
+    [[ -z $said ]] || { echo "$said" >&2 && return 1; }
 }
 
 # The line that `--version` prints about the optimised programs.
