@@ -374,7 +374,11 @@ fn lock_stages_in_memory() {
         Ok(0) => {}
         Ok(_) => info!("the heap is locked in memory"),
         Err(error) => {
-            info!(%error, "the heap is not locked in memory: that needs `ulimit -l unlimited`");
+            info!(
+                %error,
+                "the heap is not locked in memory: that needs `ulimit -l unlimited`, or the \
+                 capability CAP_IPC_LOCK"
+            );
         }
     }
 }
