@@ -127,13 +127,20 @@ kind() {
     echo "production build: $aeron, LTO, $pgo"
 }
 
-case ${PROFILE:-dist} in
-    dev) plain=debug && build_all dev ;;
-    release | dist) plain=release && build_all release ;;
-    *) stop "PROFILE must be dist, release or dev, not $PROFILE" ;;
-esac
+# Other programs use a variable of this name too, so another value is no error.
+if [[ ! ${PROFILE:=dist} =~ ^(dist|release|dev)$ ]]; then
+    say "warning: PROFILE=$PROFILE is ignored, because it is not dist, release or dev"
+    PROFILE=dist
+fi
+if [[ $PROFILE == dev ]]; then
+    plain=debug
+    build_all dev
+else
+    plain=release
+    build_all release
+fi
 
-if [[ ${PROFILE:-dist} != dist || ${PGO:-yes} == no ]]; then
+if [[ $PROFILE != dist || ${PGO:-yes} == no ]]; then
     collect "$target/$plain" "${OPTIMISED[@]}" "${OTHERS[@]}"
     say "$target/dist has a $plain build, without LTO and PGO"
     exit
