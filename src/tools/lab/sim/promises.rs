@@ -34,10 +34,12 @@ impl World {
                 process.acknowledged = log.header(index).map(|it| (index, it.term));
             }
         }
-        if let Some((index, term)) = process.acknowledged
+        // The promise ends when a later leader cuts the frame, even if yet another sends it again.
+        let is_in_log = |&(index, term): &_| log.header(index).is_some_and(|it| it.term == term);
+        process.acknowledged = process.acknowledged.filter(is_in_log);
+        if let Some((index, _)) = process.acknowledged
             && file.durability == Durability::Disk
             && index > log.synced()
-            && log.header(index).is_some_and(|it| it.term == term)
         {
             self.checks.violation(format!("node {id} acknowledges frame {index} before its disk"));
         }

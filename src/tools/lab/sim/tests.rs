@@ -56,6 +56,7 @@ fn seeds_that_once_failed_have_no_violation_and_converge() {
         (7_301_012, 8, "a former leader campaigns after frames were retired unapplied"),
         (7_301_150, 8, "a voter is lost, and then a learner whose promotion is in the logs"),
         (7_301_801, 24, "the only host that has applied a promotion is to lose its log"),
+        (8_501_575, 60, "an acknowledged frame is cut, and a later leader sends it again"),
     ] {
         let outcome = run(&Plan::new(seed, seconds));
         assert!(outcome.violations.is_empty() && outcome.converged, "{case}: {outcome:#?}");
