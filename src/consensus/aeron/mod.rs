@@ -9,7 +9,7 @@
 //!
 //! The media driver works on demand: its sender runs when messages are queued, its receiver when
 //! packets may have come, and the subscriptions are read only after that. Its timers, flow control
-//! and repairs get a whole step every [`STEP_INTERVAL`], and before the thread sleeps.
+//! and repairs get a whole step every 100 microseconds, and before the thread sleeps.
 
 mod channel;
 mod early_demux;
