@@ -100,7 +100,9 @@ fn prefaulting() -> Site {
 /// The KiB that the node has locked, and those of its mapped log segments among them.
 fn locked_kib(node: &Node) -> (u64, u64) {
     let maps = fs::read_to_string(format!("/proc/{}/smaps", node.process_id())).unwrap();
-    let (mut all, mut segments, mut is_segment) = (0, 0, false);
+    let mut all = 0;
+    let mut segments = 0;
+    let mut is_segment = false;
     for line in maps.lines() {
         if let Some(kib) = line.strip_prefix("Locked:") {
             let kib: u64 = kib.trim().trim_end_matches(" kB").parse().unwrap();

@@ -91,7 +91,7 @@ struct Cluster {
 
 struct Host {
     transport: AeronTransport,
-    /// The host has a duty cycle in one of so many.
+    /// The host runs in every n-th of the cluster's duty cycles.
     works_every: u64,
     /// The numbers of the payloads that it has received; for the leader, of the acknowledgments.
     heard: Vec<usize>,
@@ -219,8 +219,9 @@ impl Host {
 #[derive(Default)]
 struct Switch {
     ports: Vec<SwitchPort>,
+    /// Every n-th frame to a card is lost.
     loses_every: Option<u64>,
-    /// One of so many frames is overtaken by the next frame to the same card.
+    /// Every n-th frame to a card is overtaken by the next one.
     delays_every: Option<u64>,
     /// Frames that were lost or delayed.
     impaired: u64,

@@ -107,7 +107,10 @@ impl Preparer {
     pub(crate) fn take(&mut self, number: u64) -> Result<LogSegment, StoreError> {
         let Channels { ready, taken } = self.channels.as_ref().expect("missing only during drop");
         let note_taken = || taken.send(Instant::now()).expect(THREAD_LIVES);
-        let waiting = ready.try_recv().ok().inspect(|_| note_taken());
+        let waiting = ready.try_recv().ok();
+        if waiting.is_some() {
+            note_taken();
+        }
         let segment = if let Some(Ok(segment)) = waiting {
             segment
         } else {

@@ -268,7 +268,10 @@ mod tests {
     proptest::proptest! {
         #[test]
         fn the_sum_is_that_of_the_words_in_network_order(bytes: Vec<u8>, start in 0..1_u32 << 20) {
-            let word = |pair: &[u8]| u32::from(pair[0]) << 8 | pair.get(1).map_or(0, |&low| low.into());
+            let word = |pair: &[u8]| {
+                let low = pair.get(1).copied().unwrap_or(0);
+                u32::from(u16::from_be_bytes([pair[0], low]))
+            };
             let naive = start + bytes.chunks(2).map(word).sum::<u32>();
             assert_eq!(checksum(sum(start, &bytes)), checksum(naive));
         }

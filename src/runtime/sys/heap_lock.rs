@@ -24,7 +24,9 @@ pub fn lock_heap() -> io::Result<usize> {
     let heap: Vec<_> = maps.lines().filter_map(heap_range).collect();
     for (locked, range) in heap.iter().enumerate() {
         if let Err(error) = lock(range) {
-            heap[..locked].iter().for_each(unlock);
+            for earlier in &heap[..locked] {
+                unlock(earlier);
+            }
             return Err(error);
         }
     }
