@@ -52,7 +52,7 @@ enum Command {
     Book(cli::views::BookArgs),
     /// Print the candles of an instrument: prices and volume per interval.
     Candles(cli::views::CandlesArgs),
-    /// Print an instrument's trades of this session.
+    /// Print an instrument's trades of today.
     Trades(cli::views::TradesArgs),
     /// Print the counters of a node, or explain them.
     Stat(cli::stat::Args),

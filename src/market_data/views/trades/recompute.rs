@@ -76,27 +76,8 @@ impl Trades {
         let Some(day) = history.days.iter_mut().find(has_it) else { return Ok(()) };
         if let Some(mut entry) = day.entry(id)? {
             // Any trade of that second may have been amended, in any session.
-            let mut amended = HashMap::new();
             events.seek(day.mark.began.max(events.beginning().end))?;
-            events.read_rare(events.committed(), &mut |record| {
-                amended.extend(match LogEvent::parse(record.lines) {
-                    Ok(LogEvent::TradeBusted(e)) => Some((e.terms.match_number, None)),
-                    Ok(LogEvent::TradeCorrected(e)) => {
-                        Some((e.terms.match_number, Some(e.terms.price)))
-                    }
-                    Ok(rialto_protocol::events! {
-                        TermStarted DayStarted DayEnded TimePassed SystemMessage Refused
-                        VenueLimitsSet StateConfirmed VersionActivated CurrencyDefined FirmDefined
-                        PortDefined AccountDefined BalanceChanged InstrumentDefined TradingAction
-                        FeeSet RiskLimitSet CalendarSet PriceBandSet SharesSplit TimeZoneSet
-                        FeeRemoved ShortSalesSet PortWentUp PortWentDown EntrySwitched
-                        AccountAnswered Modified Accepted Rested Executed Canceled Rejected Replaced
-                        Reduced Restated SelfMatchCanceled MassCanceled CrossTraded Indication
-                        CancelRejected FillBusted FillCorrected Reprinted OrderIdentified RowPut
-                        TickTableDefined InstrumentNamed ActionNoted IssueDefined
-                    }) | Err(_) => None,
-                });
-            })?;
+            let amended = read_amendments(events)?;
             let [seconds, minutes] =
                 [entry.seconds, entry.minutes].map(|last| Series::ending_with(id, last));
             let held = &mut Held { seconds, minutes, tape: VecDeque::new() };
@@ -119,6 +100,47 @@ impl Trades {
         }
         Ok(())
     }
+}
+
+impl Trade {
+    /// Applies the log's busts and corrections to trades that a [`Trades`] no longer holds, because
+    /// their session has ended. The oldest trade must come first.
+    ///
+    /// # Errors
+    /// If the log cannot be read.
+    #[doc(hidden)]
+    pub fn amend_all(trades: &mut [Self], events: &mut Reader) -> Result<(), StoreError> {
+        let Some(oldest) = trades.first() else { return Ok(()) };
+        events.seek_to_sequence(oldest.match_number.0)?;
+        let amended = read_amendments(events)?;
+        for trade in trades {
+            *trade = as_it_stands(*trade, &amended);
+        }
+        Ok(())
+    }
+}
+
+/// The busts and corrections from the reader's position on: the new price, or `None` for a bust.
+fn read_amendments(events: &mut Reader) -> Result<HashMap<MatchNumber, Option<Price>>, StoreError> {
+    let mut amended = HashMap::new();
+    events.read_rare(events.committed(), &mut |record| {
+        amended.extend(match LogEvent::parse(record.lines) {
+            Ok(LogEvent::TradeBusted(e)) => Some((e.terms.match_number, None)),
+            Ok(LogEvent::TradeCorrected(e)) => Some((e.terms.match_number, Some(e.terms.price))),
+            Ok(rialto_protocol::events! {
+                TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
+                StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined
+                AccountDefined BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet
+                CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp
+                PortWentDown EntrySwitched AccountAnswered Modified Accepted Rested Executed
+                Canceled Rejected Replaced Reduced Restated SelfMatchCanceled MassCanceled
+                CrossTraded Indication CancelRejected FillBusted FillCorrected Reprinted
+                OrderIdentified RowPut TickTableDefined InstrumentNamed ActionNoted IssueDefined
+            })
+            | Err(_) => None,
+        });
+    })?;
+    Ok(amended)
 }
 
 /// Rebuilds a session's candles that have this trade.

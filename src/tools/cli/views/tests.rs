@@ -4,7 +4,7 @@ use std::io::Write as _;
 
 use rialto_admin::units::show_time;
 use rialto_engine::tests::days::{EventLog, Exchange};
-use rialto_market_data::views::Resolution;
+use rialto_market_data::views::{Amended, Resolution};
 use rialto_protocol::types::Date;
 use serde_json::json;
 
@@ -230,6 +230,25 @@ fn today_has_the_trades_of_all_sessions_of_its_date_and_of_no_other() {
     let book = Book::new(&follower, find(&follower, named("ACME")).unwrap(), 10).to_string();
     assert!(book.contains("last 10.0000 in an earlier session"), "{book}");
     assert!(book.contains("volume 30   trades 2"), "{book}");
+}
+
+#[test]
+fn a_trade_of_an_earlier_session_shows_its_later_bust_or_correction() {
+    let log = market(&[
+        "A1 sell 1 100 ACME @10.00",
+        "B1 buy 1 10 ACME @10.00",
+        "B1 buy 2 20 ACME @10.00",
+        "B1 buy 3 30 ACME @10.00",
+        "day end",
+        "day start 20260302 generation=2",
+        "bust B1.1 A1.1 erroneous",
+        "correct B1.2 A1.1 @9.50 erroneous",
+    ]);
+    let tape = trades::of_today(&node(&log), named("ACME"), 9).unwrap();
+    let shown: Vec<_> = tape.trades.iter().map(|trade| (trade.price.0, trade.amended)).collect();
+    let expected =
+        [(100_000, Some(Amended::Busted)), (95_000, Some(Amended::Corrected)), (100_000, None)];
+    assert_eq!(shown, expected);
 }
 
 #[test]

@@ -66,6 +66,7 @@ pub(super) fn of_today(node: &NodeArgs, symbol: Symbol, count: usize) -> Result<
     let mut ahead = follower.events().clone();
     let starts = ahead.days_back().map(|(frame, _)| frame.start);
     let mut later_sessions: Vec<_> = starts.take_while(|start| *start > ahead.position()).collect();
+    let has_ended_sessions = !later_sessions.is_empty();
     while let Some(&next_session) = later_sessions.last()
         && let Some(frame) = ahead.next_frame()?
     {
@@ -81,6 +82,10 @@ pub(super) fn of_today(node: &NodeArgs, symbol: Symbol, count: usize) -> Result<
     let instrument = find(&follower, symbol)?;
     let mut trades = tapes.remove(&instrument.id()).unwrap_or_default();
     trades.drain(..trades.len().saturating_sub(count));
+    if has_ended_sessions {
+        // An operator may have busted or corrected a trade after its tape was saved.
+        Trade::amend_all(&mut trades, &mut ahead)?;
+    }
     Ok(Tape { trades, price_decimals: instrument.price_decimals() })
 }
 
