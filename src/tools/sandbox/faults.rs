@@ -124,8 +124,17 @@ pub(super) fn request(args: &FaultArgs) -> Result<()> {
     Ok(())
 }
 
-/// The way to the main thread, once that is free for failovers. It answers with the page's link.
-pub(super) type Failovers = Arc<OnceLock<Sender<Sender<Option<String>>>>>;
+/// Work for the main thread, which owns the venue's processes, with the channel for its answer.
+#[derive(Debug)]
+pub(super) enum Task {
+    /// The answer is the page's new link.
+    Failover(Sender<Option<String>>),
+    /// The answer comes when the traders quote every share.
+    Quote(Sender<()>),
+}
+
+/// The way to the main thread, once that is free for tasks. It is busy while a record is played.
+pub(super) type Tasks = Arc<OnceLock<Sender<Task>>>;
 
 /// The server that injects faults on request.
 #[derive(Debug)]
@@ -138,7 +147,7 @@ pub(super) struct Control {
     /// The names of the ports that the user may log in to.
     pub(super) ports: Vec<String>,
     pub(super) subscribers: Arc<Subscribers>,
-    pub(super) failovers: Failovers,
+    pub(super) tasks: Tasks,
 }
 
 impl Control {
@@ -208,7 +217,7 @@ impl Control {
             Fault::Failover => {
                 let busy = || "a failover must wait until the record has been played".to_owned();
                 let (reply, replies) = channel();
-                let _seen_below = self.failovers.get().ok_or_else(busy)?.send(reply).is_ok();
+                let _seen_below = self.tasks.get().ok_or_else(busy)?.send(Task::Failover(reply));
                 let page = replies.recv().map_err(|_| "the sandbox has ended".to_owned())?;
                 let page = page.map(|url| format!("; page {url}")).unwrap_or_default();
                 Ok(format!("the exchange is back{page}"))
@@ -217,11 +226,24 @@ impl Control {
             Fault::Resume { symbol } => {
                 operate(&self.dir, &["resume", &format!("--symbol={symbol}"), "--auction-ms=1000"])
             }
-            Fault::Open => phases::open(&self.dir),
+            Fault::Open => phases::open(&self.dir).inspect(|_| self.await_quotes()),
+            Fault::Phase { phase: phase @ Phase::Continuous, symbol } => {
+                phases::set(&self.dir, phase, symbol.as_deref()).inspect(|_| self.await_quotes())
+            }
             Fault::Phase { phase, symbol } => phases::set(&self.dir, phase, symbol.as_deref()),
             Fault::Bust { match_number } => {
                 operate(&self.dir, &["bust", &format!("--match={match_number}"), "--yes"])
             }
+        }
+    }
+
+    /// Waits until the traders quote again, so that a test's next market order finds a price.
+    fn await_quotes(&self) {
+        // A sandbox that still plays its record has no traders.
+        let Some(tasks) = self.tasks.get() else { return };
+        let (reply, replies) = channel();
+        if tasks.send(Task::Quote(reply)).is_ok() {
+            let _sandbox_ended = replies.recv();
         }
     }
 }

@@ -18,8 +18,9 @@ mod users;
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, mpsc};
+use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
@@ -36,7 +37,7 @@ use rialto_replay::{Playback, Selection};
 use rialto_runtime::sys::file::free_bytes;
 use serde_json::json;
 
-use self::faults::{Control, Failovers, FaultArgs};
+use self::faults::{Control, FaultArgs, Task, Tasks};
 use self::proxy::{Connections, Protocol};
 use self::relay::Relay;
 use self::rules::Rule;
@@ -112,9 +113,9 @@ fn with_record(args: &Args) -> Result<()> {
     let mut playback = Playback::open(&args.replay, &args.selection, &USERS)?;
     let stop = watch_for_stop(args)?;
     rules::add(&mut playback.market, &args.with);
-    let (local, node, failovers) = open(args, &playback.market, playback.log_bytes)?;
+    let (local, node, tasks) = open(args, &playback.market, playback.log_bytes)?;
     playback.play(&local, node.into(), &stop)?;
-    stay(local, &allow(&failovers), &stop, Duration::MAX)
+    stay(local, &allow(&tasks), &stop, Duration::MAX)
 }
 
 fn with_traders(args: &Args) -> Result<()> {
@@ -122,7 +123,7 @@ fn with_traders(args: &Args) -> Result<()> {
         return Err("--speed, --from, --to, --symbols and --wait need --replay".to_owned().into());
     }
     let (market, stop) = (traders_market(args)?, watch_for_stop(args)?);
-    let (mut local, node, failovers) = open(args, &market, 0)?;
+    let (mut local, node, tasks) = open(args, &market, 0)?;
     if market.begins_in_break && local.runs(Program::Days) {
         phases::await_break(&mut local)?;
     }
@@ -148,7 +149,7 @@ fn with_traders(args: &Args) -> Result<()> {
         }
         local.run_trader(&format!("broker-{}", broker + 1), command)?;
     }
-    let asked = allow(&failovers);
+    let asked = allow(&tasks);
     println!("ready");
     stay(local, &asked, &stop, seconds.map_or(Duration::MAX, Duration::from_secs))
 }
@@ -177,18 +178,15 @@ fn watch_for_stop(args: &Args) -> Result<Arc<AtomicBool>> {
     Ok(stop)
 }
 
-/// The requests for a failover, each with the channel for its answer.
-type Asked = mpsc::Receiver<mpsc::Sender<Option<String>>>;
-
-/// Lets the port for faults accept failovers from now on.
-fn allow(failovers: &Failovers) -> Asked {
+/// Lets the port for faults send tasks from now on.
+fn allow(tasks: &Tasks) -> Receiver<Task> {
     let (ask, asked) = mpsc::channel();
-    failovers.get_or_init(|| ask);
+    tasks.get_or_init(|| ask);
     asked
 }
 
 /// Keeps the venue open until the flag is set, or for as long as its logs have room.
-fn stay(mut local: Local, asked: &Asked, stop: &AtomicBool, room: Duration) -> Result<()> {
+fn stay(mut local: Local, asked: &Receiver<Task>, stop: &AtomicBool, room: Duration) -> Result<()> {
     let start = Instant::now();
     while !stop.load(Ordering::Relaxed) {
         if start.elapsed() > room {
@@ -198,15 +196,22 @@ fn stay(mut local: Local, asked: &Asked, stop: &AtomicBool, room: Duration) -> R
                 .into());
         }
         local.watch(TURN)?;
-        if let Ok(answer) = asked.try_recv() {
-            let _client_left = answer.send(local.fail_over()?);
+        match asked.try_recv() {
+            Ok(Task::Failover(answer)) => {
+                let _client_left = answer.send(local.fail_over()?);
+            }
+            Ok(Task::Quote(answer)) => {
+                local.quote()?;
+                let _client_left = answer.send(());
+            }
+            Err(_) => {}
         }
     }
     local.stop()
 }
 
 /// Starts the venue and prints how to use it. Also returns the node's own order-entry address.
-fn open(args: &Args, market: &Market, log_bytes: u64) -> Result<(Local, SocketAddrV4, Failovers)> {
+fn open(args: &Args, market: &Market, log_bytes: u64) -> Result<(Local, SocketAddrV4, Tasks)> {
     let site = &args.site;
     let (mut public, fix, control) =
         (site.addresses(), site.public(9_878, 5), site.public(CONTROL_PORT.0, CONTROL_PORT.1));
@@ -270,9 +275,9 @@ fn open(args: &Args, market: &Market, log_bytes: u64) -> Result<(Local, SocketAd
     let dir = local.file("");
     more["sandbox"]["directory"] = dir.to_string_lossy().into();
     local.write_credentials(site, &public, &[], more)?;
-    let failovers = Failovers::default();
-    Control { secret, dir, connections, ports, subscribers, failovers: Arc::clone(&failovers) }
+    let tasks = Tasks::default();
+    Control { secret, dir, connections, ports, subscribers, tasks: Arc::clone(&tasks) }
         .serve(control_listener);
     local.introduce(&public, market, &[USER, USER_2])?;
-    Ok((local, node.order_entry, failovers))
+    Ok((local, node.order_entry, tasks))
 }

@@ -132,15 +132,20 @@ def market_in_a_break(folder: Path) -> Path:
 
 
 def must_trade(sandbox: Sandbox) -> None:
+    """The traders quote as soon as the market is open, so a market order needs no wait."""
     with sandbox.connect() as venue:
-        if not venue.books["VINO"].ask:
-            until(venue, lambda _: venue.books["VINO"].ask)
-        order = venue.enter("B", 30, "VINO", 600_000)
-        # The book is thin after an opening, and a trader may cancel its only ask at once. The order
-        # then rests until the next one.
-        fill = until(venue, lambda _: order.filled)
-    # An auction's fill has another letter.
-    assert order.filled == 30 and fill.liquidity in ("A", "R")
+        order = venue.enter("B", 30, "VINO", MARKET)
+    assert order.filled == 30
+
+
+def test_the_traders_quote_again_when_a_closed_market_goes_on() -> None:
+    with Sandbox("--no-page", rate=1) as sandbox:
+        for reopen in sandbox.open_market, lambda: sandbox.set_phase("continuous"):
+            sandbox.set_phase("closed")
+            reopen()
+            with sandbox.connect() as venue:
+                orders = [venue.enter("B", 100, symbol, MARKET) for symbol in ("GLAS", "SALT")]
+            assert [it.filled for it in orders] == [100, 100]
 
 
 @pytest.mark.parametrize("hours", [("40:00:00", "41:00:00"), ("00:00:01", "00:00:02")])

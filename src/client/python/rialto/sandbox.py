@@ -101,7 +101,8 @@ class Sandbox:
     def open_market(self) -> None:
         """Begins continuous trading: outside the market's hours, in a break, or after a day's end.
 
-        The collected orders trade in an auction first. A symbol's own halt stays.
+        The collected orders trade in an auction first. A symbol's own halt stays. It returns when
+        the traders quote every share, so a market order fills at once.
         """
         self.fault("open")
 

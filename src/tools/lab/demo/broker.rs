@@ -85,6 +85,8 @@ impl Trading {
 pub(super) const GO: &str = "go";
 /// The line that a broker prints when it may be told to begin.
 pub(super) const READY: &str = "ready";
+/// The line that tells a broker to enter its opening quotes again, and its answer when they rest.
+pub(crate) const QUOTE: &str = "quote";
 
 const LOGIN_MAX: Duration = Duration::from_secs(10);
 const SECOND: Duration = Duration::from_secs(1);
@@ -95,6 +97,8 @@ const HEARD_MAX: usize = 256;
 /// stay.
 const QUIET: Duration = Duration::from_millis(300);
 const STAY_MAX: Duration = Duration::from_secs(5);
+/// The longest time between two checks of what standard input has told the broker.
+const TOLD_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Logs in, says "ready", waits for a line on standard input, trades, and logs out. The end of
 /// standard input ends it early.
@@ -110,11 +114,10 @@ pub fn run(args: &Args) -> Result<(), BrokerError> {
         None => args.trading.market().instruments(),
     };
     let trader = args.trading.trader(args.broker, instruments);
-    let stop = Arc::new(AtomicBool::new(false));
-    let go = listen(&stop);
+    let told = listen();
     let await_day = || loop {
         thread::sleep(QUIET);
-        if stop.load(Ordering::Relaxed) {
+        if told.stop.load(Ordering::Relaxed) {
             break None;
         }
         if let Ok(session) = log_in() {
@@ -132,13 +135,14 @@ pub fn run(args: &Args) -> Result<(), BrokerError> {
     let mut broker = Broker::new(session, trader);
     let mut outcome = if args.returns { broker.quote(args) } else { Ok(()) };
     say(READY)?;
-    while outcome.is_ok() && !go.load(Ordering::Relaxed) && !stop.load(Ordering::Relaxed) {
-        outcome = broker.hear(Duration::from_millis(1));
+    while outcome.is_ok() && !told.go.load(Ordering::Relaxed) && !told.stop.load(Ordering::Relaxed)
+    {
+        outcome = broker.hear(Duration::from_millis(1)).map(drop);
     }
     broker.start = Instant::now();
     let Trading { rate, duration, brokers, .. } = args.trading;
     let schedule = Schedule::new(rate, duration).share(args.broker, brokers);
-    while let Err(error) = outcome.and_then(|()| broker.trade(schedule.clone(), &stop)) {
+    while let Err(error) = outcome.and_then(|()| broker.trade(args, schedule.clone(), &told)) {
         if !args.returns {
             return Err(error);
         }
@@ -188,28 +192,50 @@ impl Broker {
         Ok(self.session.send(&message[..size])?)
     }
 
-    /// Enters the opening quotes whatever the rate, and waits for their answers.
+    /// Enters the missing opening quotes whatever the rate, and waits for their answers.
     fn quote(&mut self, args: &Args) -> Result<(), BrokerError> {
-        let quotes = self.desk.trader.opening_quotes(args.broker, args.trading.brokers);
+        // An order that a closed market has yet to reject would count as a quote.
+        self.await_answers()?;
+        let elapsed = self.start.elapsed();
+        let quotes = self.desk.trader.opening_quotes(args.broker, args.trading.brokers, elapsed);
         for orders in quotes.chunks(HEARD_MAX) {
             for order in orders {
                 self.session.enter(&order.message(), &Options::default())?;
                 self.desk.unanswered += 1;
             }
             self.session.flush()?;
-            let sent = Instant::now();
-            while self.desk.unanswered > 0 && sent.elapsed() < LOGIN_MAX {
-                self.hear(SECOND)?;
-            }
+            self.await_answers()?;
         }
         Ok(())
     }
 
-    fn trade(&mut self, mut schedule: Schedule, stop: &AtomicBool) -> Result<(), BrokerError> {
+    /// Takes the messages that have arrived, and waits until every order has its answer.
+    fn await_answers(&mut self) -> Result<(), BrokerError> {
+        while self.hear(Duration::ZERO)? == HEARD_MAX {}
+        let began = Instant::now();
+        while self.desk.unanswered > 0 && began.elapsed() < LOGIN_MAX {
+            self.hear(SECOND)?;
+        }
+        Ok(())
+    }
+
+    fn trade(
+        &mut self,
+        args: &Args,
+        mut schedule: Schedule,
+        told: &Told,
+    ) -> Result<(), BrokerError> {
         let mut ending = None;
         loop {
+            // The flag is cleared last, so that the request outlives a lost session.
+            if told.quote.load(Ordering::Relaxed) {
+                self.quote(args)?;
+                told.quote.store(false, Ordering::Relaxed);
+                say(QUOTE)?;
+            }
             let elapsed = self.start.elapsed();
-            if ending.is_none() && (schedule.is_over(elapsed) || stop.load(Ordering::Relaxed)) {
+            if ending.is_none() && (schedule.is_over(elapsed) || told.stop.load(Ordering::Relaxed))
+            {
                 ending = Some(elapsed);
             }
             match ending {
@@ -228,7 +254,7 @@ impl Broker {
             }
             let next = self.next_report.saturating_sub(elapsed);
             let next = match ending {
-                None => next.min(schedule.until_next(self.start.elapsed())),
+                None => next.min(schedule.until_next(self.start.elapsed())).min(TOLD_INTERVAL),
                 Some(_) => next.min(QUIET),
             };
             self.hear(next)?;
@@ -251,11 +277,12 @@ impl Broker {
         Ok(self.session.flush()?)
     }
 
-    /// Takes what has come; waits up to `limit` for something to come.
-    fn hear(&mut self, limit: Duration) -> Result<(), BrokerError> {
+    /// Takes what has come; waits up to `limit` for something to come. Returns the number of
+    /// messages, which is at most [`HEARD_MAX`].
+    fn hear(&mut self, limit: Duration) -> Result<usize, BrokerError> {
         let mut wait = limit;
-        for _ in 0..HEARD_MAX {
-            let Some(incoming) = self.session.receive(wait)? else { break };
+        for heard in 0..HEARD_MAX {
+            let Some(incoming) = self.session.receive(wait)? else { return Ok(heard) };
             let Incoming::Message { message, .. } = incoming else {
                 return Err(BrokerError::EndOfSession);
             };
@@ -264,7 +291,7 @@ impl Broker {
             self.last_heard = elapsed;
             wait = Duration::ZERO;
         }
-        Ok(())
+        Ok(HEARD_MAX)
     }
 
     fn report(&mut self) -> Result<(), BrokerError> {
@@ -280,17 +307,29 @@ impl Broker {
     }
 }
 
-/// The flag is set by the first line of standard input, `stop` by its end.
-fn listen(stop: &Arc<AtomicBool>) -> Arc<AtomicBool> {
-    let go = Arc::new(AtomicBool::new(false));
-    let (heard, end) = (Arc::clone(&go), Arc::clone(stop));
+/// What standard input has told the broker.
+#[derive(Default)]
+struct Told {
+    /// A line has arrived.
+    go: AtomicBool,
+    /// A [`QUOTE`] has arrived, and is not answered yet.
+    quote: AtomicBool,
+    /// The input has ended.
+    stop: AtomicBool,
+}
+
+/// Reads standard input in a thread, which ends with the process.
+fn listen() -> Arc<Told> {
+    let told = Arc::new(Told::default());
+    let heard = Arc::clone(&told);
     thread::spawn(move || {
-        for _line in io::stdin().lock().split(b'\n').map_while(Result::ok) {
-            heard.store(true, Ordering::Relaxed);
+        for line in io::stdin().lock().split(b'\n').map_while(Result::ok) {
+            heard.go.store(true, Ordering::Relaxed);
+            heard.quote.fetch_or(line == QUOTE.as_bytes(), Ordering::Relaxed);
         }
-        end.store(true, Ordering::Relaxed);
+        heard.stop.store(true, Ordering::Relaxed);
     });
-    go
+    told
 }
 
 pub(super) fn say(line: &str) -> io::Result<()> {

@@ -8,7 +8,7 @@
 //! (`show`) starts the processes and counts.
 
 mod backend;
-mod broker;
+pub(crate) mod broker;
 mod clients;
 mod commands;
 mod diff;

@@ -42,6 +42,7 @@ pub use self::plan::Plan;
 use self::plan::{NOTICE, SEGMENT_MIB, WEB_FOLDER};
 pub(crate) use self::site::PortBase;
 pub use self::site::{Addresses, SiteArgs, bind, reachable};
+use crate::demo::broker::QUOTE;
 use crate::network::{self, Children, ProcessId, Said};
 use crate::scratch::Scratch;
 
@@ -50,6 +51,8 @@ pub const TURN: Duration = Duration::from_millis(100);
 /// About as long as a cluster is without a leader.
 const ELECTION: Duration = Duration::from_millis(500);
 const PROCESS_TIMEOUT: Duration = Duration::from_mins(2);
+/// Below the minute for which the client of a sandbox's port for faults waits.
+const QUOTE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The width of the labels in the list of addresses.
 const MARGIN: usize = 9;
 
@@ -194,6 +197,26 @@ impl Local {
         Ok(self.children.tell(process, "go")?)
     }
 
+    /// Has the traders quote every share, as at the start, and waits until they have. At their
+    /// usual rate the books of a market that has just opened would stay empty for a while.
+    pub fn quote(&mut self) -> Result<()> {
+        for trader in &self.traders {
+            self.children.tell(*trader, QUOTE)?;
+        }
+        let mut awaited = self.traders.clone();
+        let began = Instant::now();
+        while !awaited.is_empty() && began.elapsed() < QUOTE_TIMEOUT {
+            if let Some((process, line)) = self.next_line(TURN)? {
+                awaited.retain(|trader| *trader != process || line != QUOTE);
+            }
+            awaited.retain(|trader| self.traders.contains(trader));
+        }
+        if !awaited.is_empty() {
+            warn("the traders have not quoted in time, so some books may still be empty");
+        }
+        Ok(())
+    }
+
     /// Prints how to trade over OUCH and to follow the feed.
     pub fn introduce(&self, at: &Addresses, market: &Market, users: &[Participant]) -> Result<()> {
         let [ouch, requests, snapshots] =
@@ -278,14 +301,20 @@ impl Local {
     /// Waits this long. Fails if the node has ended. The exchange goes on without a trader that
     /// has.
     pub fn watch(&mut self, time: Duration) -> Result<()> {
+        self.next_line(time).map(drop)
+    }
+
+    /// As [`watch`](Self::watch), and returns the line if a process prints one meanwhile.
+    fn next_line(&mut self, time: Duration) -> Result<Option<(ProcessId, String)>> {
         match self.children.next_said(time) {
             Some((process, Said::End)) if self.traders.contains(&process) => {
                 self.traders.retain(|trader| *trader != process);
                 warn(format_args!("the exchange goes on, but {}", self.children.ended(process)));
-                Ok(())
+                Ok(None)
             }
             Some((process, Said::End)) => Err(self.children.ended(process).into()),
-            _ => Ok(()),
+            Some((process, Said::Line(line))) => Ok(Some((process, line))),
+            None => Ok(None),
         }
     }
 

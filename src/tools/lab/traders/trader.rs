@@ -90,7 +90,7 @@ const REACH_TICKS: u64 = 4;
 pub const ROUND_LOT: u64 = 100;
 /// A market maker quotes this many prices on each side: twenty, and some for those that trade away.
 const LEVELS: u64 = 24;
-/// The prices on each side that a sandbox has before it is ready.
+/// The prices on each side that a sandbox has when it is ready, or when its market has opened.
 const OPENING_LEVELS: u64 = 8;
 /// The percentage of passive orders that may be quotes.
 const QUOTE_PERCENT: u64 = 80;
@@ -149,12 +149,21 @@ impl Trader {
         self.order(quote, crossing, elapsed)
     }
 
-    /// The first bids and offers in its share of the instruments, as number `broker` of `brokers`.
-    pub fn opening_quotes(&mut self, broker: u64, brokers: u64) -> Vec<NewOrder> {
+    /// The bids and offers nearest to the walk that it lacks in its share of the instruments, as
+    /// number `broker` of `brokers`. They are entered `elapsed` after the start.
+    pub fn opening_quotes(
+        &mut self,
+        broker: u64,
+        brokers: u64,
+        elapsed: Duration,
+    ) -> Vec<NewOrder> {
         let mut orders = Vec::new();
         for index in (0..self.instruments.len()).filter(|index| *index as u64 % brokers == broker) {
-            let quotes = ladder(index, self.middle(index, Duration::ZERO), OPENING_LEVELS);
-            orders.extend(quotes.map(|quote| self.order(Some(quote), false, Duration::ZERO)));
+            for quote in ladder(index, self.middle(index, elapsed), OPENING_LEVELS) {
+                if !self.quotes.contains_key(&quote) {
+                    orders.push(self.order(Some(quote), false, elapsed));
+                }
+            }
         }
         orders
     }
