@@ -132,6 +132,8 @@ pub(super) enum ActionError {
     Reference(String),
     #[error("`{0}` is not an id, which has up to 36 letters, digits and the signs . _ - / :")]
     Id(String),
+    #[error("`{0}` is not a date such as 2027-03-31")]
+    Date(String),
 }
 
 /// Parses a line. Only the syntax is checked; the exchange checks the values.
@@ -230,7 +232,7 @@ fn wish(order: &mut Order, how: &str) -> Result<Option<()>, ActionError> {
         }
         ("gtc", "") => order.last_date = Conditions::NO_DATE,
         ("until", date) => {
-            let Ok(date) = date.parse::<Date>() else { return Ok(None) };
+            let date: Date = date.parse().map_err(|_| ActionError::Date(date.to_owned()))?;
             order.last_date = date.number();
         }
         ("post", "") => options.post_only = b'P',
@@ -397,6 +399,7 @@ mod tests {
         assert!(parse("hold 100").unwrap_err().to_string().contains("buy QUANTITY"));
         assert!(matches!(parse("buy 100 ACME"), Err(ActionError::Words(_))));
         assert!(matches!(parse("buy 1 ACME 1 soon"), Err(ActionError::Words(_))));
+        assert!(matches!(parse("buy 1 ACME 1 until=2027-13-45"), Err(ActionError::Date(_))));
         assert!(matches!(parse("buy x ACME 1"), Err(ActionError::Quantity(_))));
         assert!(matches!(parse("buy 1 TOOLONGSYM 1"), Err(ActionError::Symbol(_))));
         assert!(matches!(parse("buy 1 ACME 1.000000001"), Err(ActionError::Price(_))));

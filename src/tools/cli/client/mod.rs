@@ -98,8 +98,8 @@ rialto client --connect 10.9.0.1:9001 --user BRKR01 sell 100 ACME market\n  \
 rialto client --connect 10.9.0.1:9001 --user BRKR01          then type orders, end with quit\n\n\
 After a lost connection, continue with the session and the sequence printed last:\n  \
 rialto client --connect 10.9.0.1:9001 --user BRKR01 --session 2611220001 --sequence 17\n\n\
-A file on standard input is checked whole before its first order is sent. A pipe stops at its \
-first bad line, and a terminal goes on.\n\n\
+The syntax of a file on standard input is checked whole before its first order is sent. A pipe \
+stops at its first bad line, and a terminal goes on.\n\n\
 The exit status is 1 if the exchange refused or ignored an order or request, or if a script has a \
 bad line.";
 
