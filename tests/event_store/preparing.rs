@@ -1,6 +1,7 @@
 //! How many segments a writer prepares ahead of a log that grows quickly.
 
 use rialto::event_store::Writer;
+use rialto::types::Position;
 use rialto_site::eventually;
 
 use super::{SEGMENT, Scratch, append, open};
@@ -63,4 +64,21 @@ fn a_log_in_memory_gets_one_segment() {
 #[test]
 fn no_further_segment_takes_the_disk_to_its_limit() {
     assert_eq!(prepared_after_a_burst(&Scratch::on_disk(), Some(1)), 1);
+}
+
+#[test]
+fn released_segments_are_retired_while_prepared_ones_are_left() {
+    let scratch = Scratch::on_disk();
+    let (mut writer, _) = open(&scratch.0).unwrap();
+    writer.prepare_more_segments(100);
+    eventually("several segments are prepared", || {
+        scratch.segment(fill(&mut writer, 1) + 6).exists()
+    });
+    // The burst is over, so the preparer has nothing to do for the next segments.
+    writer.prepare_more_segments(1);
+    fill(&mut writer, 1);
+    writer.commit(writer.chain().end);
+    writer.retirement().below(Position(SEGMENT));
+    fill(&mut writer, 1);
+    eventually("the first segment is retired", || !scratch.segment(0).exists());
 }

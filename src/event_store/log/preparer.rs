@@ -68,13 +68,16 @@ impl Preparer {
             disk_percent_max: Arc::clone(&disk_percent_max),
             ready: ready_sender,
             taken: taken_receiver,
+            held: vec![current],
+            sync: SegmentSync::default(),
+            has_moved_on: false,
             offered: 0,
             taken_at: Instant::now(),
             fill_time: Duration::MAX,
         };
         let thread = thread::Builder::new()
             .name("segments".to_owned())
-            .spawn(move || worker.run(current, first))
+            .spawn(move || worker.run(first))
             .map_err(StoreError::io("start a thread for", log.memory.directory()))?;
         Ok(Self {
             log: Arc::clone(log),
@@ -179,6 +182,11 @@ struct Worker {
     disk_percent_max: Arc<AtomicU8>,
     ready: SyncSender<Result<LogSegment, StoreError>>,
     taken: Receiver<Instant>,
+    /// With a reference to every segment, this thread is the one that unmaps it.
+    held: Vec<LogSegment>,
+    sync: SegmentSync,
+    /// Whether the writer has taken a segment since old ones were last let go.
+    has_moved_on: bool,
     /// Messages in `ready` that the writer is not known to have taken.
     offered: usize,
     /// When the writer last took one, and how long after the one before.
@@ -191,29 +199,31 @@ struct Closed;
 
 impl Worker {
     /// Offers `first` and then one segment after the other, until the [`Preparer`] is dropped.
-    fn run(&mut self, current: LogSegment, first: LogSegment) {
+    fn run(&mut self, first: LogSegment) {
         let mut number = first.memory.number();
-        // With a reference to every segment, this thread is the one that unmaps it.
-        let mut held = vec![current];
-        let mut sync = SegmentSync::default();
         let mut next = Ok(first);
         loop {
             if let Ok(segment) = &next {
-                held.push(segment.clone());
+                self.held.push(segment.clone());
                 number += 1;
             }
             if let Err(Closed) = self.offer_and_wait(next) {
                 return;
             }
-
-            for unused in held.extract_if(.., |segment| Arc::strong_count(&segment.memory) == 1) {
-                unused.memory.unmap_in_steps();
-            }
             // Retiring comes before preparing, which then reuses the file of a retired segment.
-            if let Err(error) = retire(&self.log, self.retirement.position(), &mut sync) {
-                warn!(%error, "cannot retire segments");
-            }
+            self.let_go_of_old_segments();
             next = prepare_at(&self.log, number, Pace::InSteps);
+        }
+    }
+
+    /// Unmaps the segments that are no longer used, and retires those that are released.
+    fn let_go_of_old_segments(&mut self) {
+        self.has_moved_on = false;
+        for unused in self.held.extract_if(.., |segment| Arc::strong_count(&segment.memory) == 1) {
+            unused.memory.unmap_in_steps();
+        }
+        if let Err(error) = retire(&self.log, self.retirement.position(), &mut self.sync) {
+            warn!(%error, "cannot retire segments");
         }
     }
 
@@ -233,6 +243,11 @@ impl Worker {
         self.ready.send(attempt).map_err(|_| Closed)?;
         self.offered += 1;
         while self.offered > 0 && (has_failed || !self.wants_another()) {
+            // After a burst the offered segments can last for hours, and retention must not wait
+            // for the next one that is prepared.
+            if self.has_moved_on {
+                self.let_go_of_old_segments();
+            }
             self.wait_until_taken()?;
         }
         Ok(())
@@ -246,6 +261,7 @@ impl Worker {
 
     fn note_taken(&mut self, at: Instant) {
         self.offered -= 1;
+        self.has_moved_on = true;
         self.fill_time = at.duration_since(self.taken_at);
         self.taken_at = at;
     }

@@ -22,8 +22,8 @@ use crate::{Damage, Frame, Reader, StoreError};
 
 /// A handle to release the oldest segments of a log that is being written.
 ///
-/// Released segments are retired when the writer next needs a segment, by the thread that prepares
-/// it. The new segment reuses the file of a retired one, if no process reads it.
+/// Released segments are retired when the writer next takes a segment, by the thread that prepares
+/// them. A new segment reuses the file of a retired one, if no process reads it.
 #[derive(Clone, Debug, Default)]
 pub struct Retirement(Arc<AtomicU64>);
 

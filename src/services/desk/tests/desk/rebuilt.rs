@@ -41,7 +41,10 @@ fn retire_the_first_day(site: &Site, hosts: u32) {
         eventually("the host has archived the day", || outcome(&mut eod).is_ok());
     }
     venue.operate(&["day-start"]);
-    fill(site, hosts, |events| events.beginning().end > used);
+    // A host that joins gets an image only if the first commands are gone too.
+    let commands = |host| Reader::open(&venue.config(host).logs().commands()).unwrap();
+    let have_no_first_command = || (1..=hosts).all(|host| commands(host).beginning().index > 0);
+    fill(site, hosts, |events| events.beginning().end > used && have_no_first_command());
 }
 
 #[test]
