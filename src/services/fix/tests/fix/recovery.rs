@@ -228,7 +228,7 @@ fn after_a_reboot_reports_that_the_journal_may_have_lost_are_marked() {
 
 mod long {
     use rialto::types::Side;
-    use rialto_site::{VenuePlan, immediate, order, signal};
+    use rialto_site::{VenuePlan, immediate, order, segment_reached, signal};
 
     use super::*;
 
@@ -260,7 +260,7 @@ mod long {
             }
 
             let has_segment = |number: u8| site.events().join(format!("{number:08}.seg")).exists();
-            fill_log(&site, || has_segment(4));
+            fill_log(&site, || segment_reached(&site.events()) >= 3);
             site.venue.next_day();
             fill_log(&site, || !has_segment(1));
             if is_running {

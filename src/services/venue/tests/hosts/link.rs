@@ -221,6 +221,7 @@ fn a_new_host_fetches_the_archive_and_refuses_a_damaged_copy() {
 
 mod long {
     use rialto_event_store::manifest::sessions;
+    use rialto_site::segment_reached;
 
     use super::*;
 
@@ -253,7 +254,7 @@ mod long {
         venue.wipe(3);
         let logs = |host| venue.directory(host).join("logs");
         let mut broker = venue.broker("BETA01");
-        while !logs(1).join("events/00000002.seg").exists() {
+        while segment_reached(&logs(1).join("events")) < 1 {
             burst(&mut broker);
         }
         let day = archive_a_day(&venue);
@@ -279,7 +280,8 @@ mod long {
             venue.directory(host).join(format!("logs/commands/{number:08}.seg")).exists()
         };
         let mut broker = venue.broker("BETA01");
-        while !segments(1, 2) {
+        let reached = || segment_reached(&venue.directory(1).join("logs/commands"));
+        while reached() < 1 {
             burst(&mut broker);
         }
         done(&venue, 2, "market day-end");
@@ -292,7 +294,7 @@ mod long {
         let mut broker = venue.broker("BETA01");
         eventually("the first day leaves the logs", || {
             burst(&mut broker);
-            !segments(1, 0) && !segments(2, 0) && segments(1, 6)
+            !segments(1, 0) && !segments(2, 0) && reached() >= 5
         });
         venue.join(3);
         venue.start_host(3);

@@ -45,6 +45,7 @@ use std::{env, io};
 
 use rialto_client::Credentials;
 use rialto_config::secrets::PortSecrets;
+use rialto_event_store::Reader;
 use rialto_protocol::types::{PortName, PortSecret};
 
 pub use {
@@ -89,6 +90,12 @@ pub fn secret(file: &Path, port: &str) -> io::Result<String> {
 /// As [`secret`], with the port's name.
 pub fn credentials(file: &Path, port: &str) -> io::Result<Credentials> {
     Credentials::new(port, &secret(file, port)?).ok_or_else(|| io::Error::other("no valid secret"))
+}
+
+/// The number of the segment that a log has reached. Later files may exist, prepared ahead.
+pub fn segment_reached(log: &Path) -> u64 {
+    let reader = Reader::open(log).unwrap();
+    reader.committed().0 / reader.segment_bytes()
 }
 
 /// A connection that sends at once, and whose reads fail after [`SOON`].
