@@ -132,6 +132,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     fn offer(&mut self, now: Moment, from: NodeId, index: u64, transport: &mut impl Transport) {
+        // An image has the stored members.
+        if self.is_reading_members() {
+            return;
+        }
         let mut description = Vec::new();
         if let Some(offer) = self.images().offer(now.monotonic, index, &mut description) {
             let body = Body::Offer { offer, description: &description };

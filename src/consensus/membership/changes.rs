@@ -2,20 +2,32 @@
 
 use rialto_protocol::types::Nanos;
 
-use crate::{Change, Control, FrameLog, Members, Node, NodeFailure, NodeId, Settings};
+use crate::{
+    Change, Control, FrameLog, Members, Node, NodeFailure, NodeId, Settings, StoreFailure,
+};
 
 impl<L: FrameLog, C: Control> Node<L, C> {
-    /// Applies a change of the membership and saves the result at once. Without it a restarted node
-    /// could elect a leader with the former members.
+    /// Whether this node has started without members, and has yet to apply frames that its log
+    /// knew to be committed. Until then its members may be out of date, and must not be stored or
+    /// passed on: a start assumes that stored members include every such frame.
+    pub(crate) fn is_reading_members(&self) -> bool {
+        self.committed < self.log().committed()
+    }
+
+    /// Applies a change of the membership, and saves the result of a new one at once. Without that
+    /// a restarted node could elect a leader with the former members.
     pub(crate) fn apply_change(&mut self, index: u64) -> Result<(), NodeFailure> {
-        let changes = self.log().payload(index).and_then(Change::read);
-        let changes = changes.ok_or(NodeFailure::UnknownChange { index })?;
+        let damaged = || format!("frame {index}, which changes the membership, is damaged");
+        let payload = self.log().payload(index).ok_or_else(|| StoreFailure::from(damaged()))?;
+        let changes = Change::read(payload).ok_or(NodeFailure::UnknownChange { index })?;
         match changes[..] {
             [Change::Found(node)] => self.found(node)?,
             _ => self.replay(&changes)?,
         }
         self.saved.members_index = index;
-        self.control.save(&self.saved)?;
+        if index > self.log().committed() {
+            self.control.save(&self.saved)?;
+        }
         self.note_member_incarnations();
         self.check_observer_has_no_vote()?;
         self.step_down_if_removed();

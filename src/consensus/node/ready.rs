@@ -11,7 +11,7 @@ use rialto_protocol::types::{Cause, FrameHeader, FrameKind, Line, Nanos};
 use crate::codec::{copy_to_lines, header_of};
 use crate::node::raft_ext::RaftExt as _;
 use crate::storage::raft_storage::is_change;
-use crate::{Control, FrameLog, Moment, Node, NodeFailure, Transport};
+use crate::{Control, ControlState, FrameLog, Moment, Node, NodeFailure, Transport};
 
 /// Maximum number of steps in one call of [`Node::drive_raft`].
 const STEPS_MAX: usize = 64;
@@ -111,8 +111,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
         // Commit. This comes last, because a change of the membership can remove this leader.
         self.apply_committed(&committed_entries)?;
-        self.commit_ahead_of_disk();
-        Ok(())
+        self.commit_ahead_of_disk()
     }
 
     /// Whether the followers must learn of this entry's commit without waiting for the next frame.
@@ -127,7 +126,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         if hard_state.term != self.saved.term || hard_state.vote != self.saved.vote {
             self.saved.term = hard_state.term;
             self.saved.vote = hard_state.vote;
-            self.control.save(&self.saved)?;
+            // The members in memory are not always fit to store; see `is_reading_members`.
+            let HardState { term, vote, .. } = *hard_state;
+            self.control.save(&ControlState { term, vote, ..self.control.state().clone() })?;
         }
         Ok(())
     }
@@ -263,37 +264,42 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             }
         }
         self.raft.advance_apply_to(last.index);
-        self.commit(last.index);
-        Ok(())
+        self.commit(last.index)
     }
 
     /// A leader does not wait for its own disk: the frames that Raft has committed are on a quorum
     /// of disks, whether or not its own is among them. A change of the membership still waits,
     /// because the control file must not be ahead of the log.
-    fn commit_ahead_of_disk(&mut self) {
+    fn commit_ahead_of_disk(&mut self) -> Result<(), NodeFailure> {
         if !self.is_leader() || self.channels.is_earlier_release() {
-            return;
+            return Ok(());
         }
         let decided = self.committed + 1..=self.raft.commit_index();
         // A frame with a damaged header may be such a change.
         let is_no_change =
             |&index: &u64| self.log().header(index).is_some() && !is_change(self.log(), index);
         if let Some(last) = decided.take_while(is_no_change).last() {
-            self.commit(last);
+            self.commit(last)?;
         }
+        Ok(())
     }
 
     /// Lets the readers of the log, such as the engine, see the frames up to this index.
-    fn commit(&mut self, index: u64) {
+    fn commit(&mut self, index: u64) -> Result<(), NodeFailure> {
         debug_assert!(index <= self.raft.commit_index(), "only Raft decides commits");
         // A leader may have committed the frame ahead of its disk.
         if index <= self.committed {
-            return;
+            return Ok(());
+        }
+        // The members that were read from the log are saved before any later frame is committed.
+        if self.is_reading_members() && index >= self.log().committed() {
+            self.control.save(&self.saved)?;
         }
         self.committed = index;
         let header = self.log().header(index).expect("committed, and so in the log");
         self.staging.drop_before(header.start.plus(header.frame_bytes()));
         self.log_mut().commit(index);
+        Ok(())
     }
 }
 

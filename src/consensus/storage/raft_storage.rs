@@ -34,7 +34,7 @@ impl<L: FrameLog> LogStorage<L> {
         let mut hard = HardState::default();
         hard.term = control.term.max(log.chain().term.into());
         hard.vote = if hard.term == control.term { control.vote } else { 0 };
-        hard.commit = proven_commit(&log, applied);
+        hard.commit = proven_commit(&log, applied).max(log.committed());
         Self {
             committed_at_start: log.committed(),
             log,

@@ -257,7 +257,7 @@ impl FrameLog for SimLog {
     }
 
     fn commit(&mut self, index: u64) {
-        self.committed = index;
+        self.committed = self.committed.max(index);
     }
 
     fn sync(&mut self) -> Result<(), StoreFailure> {

@@ -93,6 +93,33 @@ fn damage_before_the_snapshot_does_not_stop_a_node() {
 }
 
 #[test]
+fn a_node_that_is_killed_while_it_reads_the_members_from_its_log_skips_no_change() {
+    // The fuse kills it at that write to its disk, or with 0 at none.
+    for fatal_write in 0..=5 {
+        let mut world = in_memory();
+        while world.host(3).images.newest_index() == 0 {
+            run_for(&mut world, 10);
+        }
+        let members = world.host(3).node().unwrap().members().clone();
+        assert_eq!((members.voters.len(), world.host(3).files().0.base().0), (3, 0));
+        // Without a leader, the node has only its own log to tell it what is committed.
+        for host in 1..=3 {
+            world.stop(host);
+        }
+        world.host_mut(3).loss = Loss::Log;
+        for fuse in [fatal_write, 0] {
+            world.stop(3);
+            world.start(3);
+            world.host(3).fuse.set(fuse);
+            run_for(&mut world, 200);
+        }
+        let node = world.host(3).node().unwrap();
+        assert_eq!(*node.members(), members, "killed at write {fatal_write}");
+        assert_eq!(world.host(3).files().1.state.members, members);
+    }
+}
+
+#[test]
 fn frames_that_were_cut_do_not_return_as_committed() {
     let mut world = in_memory();
     while world.leader().is_none_or(|it| world.host(it).files().0.base().0 == 0) {
