@@ -16,6 +16,8 @@ from pathlib import Path
 import pytest
 import rialto
 from rialto import MARKET, RialtoError, Sandbox, Venue, ouch
+from rialto._live import Live
+from rialto._soup import Soup
 
 ROOT = Path(__file__).parents[3]
 # Only ends a test that hangs.
@@ -165,6 +167,31 @@ def test_each_order_that_races_with_close_rests_or_raises(
         it.result(TIMEOUT_SECONDS)
     with sandbox.connect() as again:
         assert sorted(again.orders) == sorted(entered)
+
+
+def test_an_order_that_has_left_is_no_error_while_another_thread_logs_out(
+    sandbox: Sandbox, pool: ThreadPoolExecutor, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    has_left, is_logging_out = threading.Event(), threading.Event()
+    deliver, flush = Live.deliver, Soup._flush
+
+    def deliver_late(link: Live) -> None:
+        has_left.set()
+        assert is_logging_out.wait(TIMEOUT_SECONDS)
+        deliver(link)
+
+    def hold_logout(soup: Soup) -> None:
+        if soup.unsent == b"\0\1O":
+            is_logging_out.set()
+            entering.exception(TIMEOUT_SECONDS)
+        flush(soup)
+
+    with sandbox.connect() as venue:
+        monkeypatch.setattr(Live, "deliver", deliver_late)
+        monkeypatch.setattr(Soup, "_flush", hold_logout)
+        entering = pool.submit(venue.enter, "B", 1, "GLAS", 10_000)
+        assert has_left.wait(TIMEOUT_SECONDS)
+    assert entering.result().reference
 
 
 @pytest.mark.parametrize("step", ["question", "login"])

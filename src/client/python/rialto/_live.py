@@ -59,6 +59,8 @@ class Live:
         self._feed_decimals = int(given.text("feed", "price_decimals", "4"))
         self._scales: dict[str, int] = {}
         self._guard = guard
+        # Whether `close` has found no request waiting. The socket may then hold only the logout.
+        self._has_sent_all = False
         self.session = Session(address, login, patience, unanswered, guard)
         self.history = list(self.session.inbox)
         self.session.inbox.clear()
@@ -173,7 +175,7 @@ class Live:
         while True:
             # The plain lock, because a request that has left is no error after a failure or close.
             with self._guard.lock:
-                if not self.session.is_sending():
+                if self._has_sent_all or not self.session.is_sending():
                     return
                 with self._guard:
                     self.session.poll()
@@ -260,5 +262,6 @@ class Live:
             self._guard.failure = (
                 self._guard.failure or f"{CLOSED}. {self.session.doubts()}".strip()
             )
+            self._has_sent_all = not self.session.is_sending()
         self.feed.close()
         self.session.close()
