@@ -23,6 +23,8 @@ const STARVED_MS: Time = 45_000;
 /// Orders of a burst, and the most bursts of a fault.
 const BURST: u32 = 1_000;
 const BURSTS_MAX: u32 = 15;
+/// An alert needs a lag that lasts longer, even where a hundredth of a core gets much done.
+const BURSTS_FOR_ALERT_MAX: u32 = 90;
 /// Resting orders of FIX and of REST, and the time between their cancels.
 const CANCELS: u32 = 8;
 const CANCEL_EVERY_MS: Time = 2_500;
@@ -72,12 +74,13 @@ impl Run {
         let (stop, end) = channel();
         let throttle = thread::spawn(move || throttle(process, &end));
         let (mut bursts, mut lag_max) = (0, 0);
+        let bursts_max = if self.watch.is_some() { BURSTS_FOR_ALERT_MAX } else { BURSTS_MAX };
         let mut cancels = (1..).map(|at| began + at * CANCEL_EVERY_MS).zip(&orders).peekable();
         while self.lasts(host, began + STARVED_MS)? {
             let lag = site.counter(host, &format!("reader.{name}.lag_ms"));
             lag_max = lag_max.max(lag);
             // Only as many bursts as keep the lag growing: every host must store their orders.
-            if bursts < BURSTS_MAX && lag <= (now() - began) * 3 / 4 {
+            if bursts < bursts_max && lag <= (now() - began) * 3 / 4 {
                 bursts += u32::from(self.burst().is_ok());
             }
             if let Some((_, &(of, order))) = cancels.next_if(|(due, _)| *due <= now()) {
