@@ -60,11 +60,13 @@ fn a_node_started_from_a_snapshot_reads_no_older_segment_and_serves_the_whole_da
     let site = Site::new(&setup());
     let mut subscriber = Subscriber::join(&site);
     let mut node = killed_at_noon(site);
-    let frames = read_log(&node.site.events()).0.len();
+    let frames = read_log(&node.site.events()).0;
     node.start_again();
     node.site.await_log("begins with a snapshot");
     let checked = events_checked(&node.site);
-    assert!(checked > 0 && checked < frames * 9 / 10, "{checked} of {frames}");
+    // In bytes, because the size of the frames depends on how the orders were batched.
+    let [first_checked, last] = [checked, 1].map(|back| frames[frames.len() - back].0.start.0);
+    assert!(first_checked > last / 10, "checked from {first_checked} to {last}");
 
     let mut resting = Broker::login_at(&node, "ALFA01", 0).unwrap();
     assert_eq!(resting.client.next_sequence(), 3);

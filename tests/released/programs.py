@@ -60,6 +60,8 @@ MOVED = {
             && cluster.counter(leader, "replica.fit_voters") == 2
     });
     let config =""",
+    # The share of frames that a start skips depends on how the orders were batched.
+    "checked < frames * 9 / 10": "checked < frames",
     '#[path = "../src/main.rs"]': f'#[path = "{ROOT}/src/main.rs"]',
 }
 # Files without tests whose helpers use inner items that are gone. Those of a later release, which
@@ -90,6 +92,9 @@ LEFT_OUT = [
     "test(session_that_stays_over_its_limit_is_disconnected)",
     # It expects only TCP and UDP from a DPDK port, which also sends IGMP reports for the feed.
     "test(=tshark::tshark_accepts_every_frame_and_finds_the_messages_of_the_log)",
+    # It takes the file of a segment for proof that the log has reached the segment before, but
+    # several are now prepared ahead.
+    "test(a_broker_is_told_when_events_were_retired_before_their_reports)",
     # It expects a file of orders to be sent up to its bad line, and a bare CR to be refused.
     "test(a_script_is_entered_whole_or_fails_with_the_cause)",
 ]
