@@ -16,6 +16,7 @@ mod error;
 mod features;
 mod logs;
 pub mod market;
+mod memory;
 mod network;
 mod order_entry;
 mod placement;
@@ -45,6 +46,8 @@ use error::read;
 pub use features::{Features, NO_AERON};
 #[doc(hidden)]
 pub use logs::ScrubPace;
+#[doc(hidden)]
+pub use memory::MemoryShortage;
 #[doc(hidden)]
 pub use network::{Capture, FeedNetwork, Network};
 pub use placement::{Placement, Stage, ThreadPlacement};

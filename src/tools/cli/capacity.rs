@@ -1,7 +1,7 @@
 //! `rialto cluster raise-capacity`: makes the configured `[capacity]` that of the log.
 
 use std::time::{Duration, Instant};
-use std::{fs, io, thread};
+use std::{io, thread};
 
 use rialto_admin::CliError;
 use rialto_config::Config;
@@ -14,6 +14,7 @@ use rialto_protocol::types::{Nanos, Rules};
 
 /// Includes the time in which the engine makes its new tables.
 const TIMEOUT: Duration = Duration::from_mins(1);
+const ENGINE_AND_SHADOW: u64 = 2;
 
 #[derive(Default)]
 struct Logged {
@@ -78,21 +79,6 @@ impl Logged {
     }
 }
 
-/// A capacity that no host has the memory for would end the venue, so an estimate must fit.
-fn check_memory(Capacity { orders, balances, ports, accounts, .. }: Capacity) -> io::Result<()> {
-    let bytes_of_each = [(orders, 1_000), (balances, 200), (ports, 2_000), (accounts, 1_000)];
-    let engine: u64 = bytes_of_each.iter().map(|&(count, bytes)| u64::from(count) * bytes).sum();
-    let text = fs::read_to_string("/proc/meminfo")?;
-    let total = text.strip_prefix("MemTotal:").and_then(|rest| rest.split_whitespace().next());
-    let has = total.and_then(|kib| kib.parse::<u64>().ok()).unwrap_or(0) >> 10;
-    let needs = (2 * engine) >> 20;
-    let why = format!(
-        "with full tables the engine and its shadow need about {needs} MiB, and this host has \
-         {has}: choose a smaller [capacity]"
-    );
-    if needs <= has { Ok(()) } else { Err(io::Error::other(why)) }
-}
-
 pub(crate) fn raise(config: &Config) -> Result<(), CliError> {
     let wanted = config.capacity().tables();
     let mut events = ControlPlane::separate(config).events::<Logged>(&[]);
@@ -101,7 +87,12 @@ pub(crate) fn raise(config: &Config) -> Result<(), CliError> {
         events.projection.step(wanted).map_err(io::Error::other)
     };
     if let Some(task) = step()? {
-        check_memory(wanted)?;
+        // A capacity that no host has the memory for would end the venue.
+        if let Some(shortage) = config.capacity().memory_shortage(ENGINE_AND_SHADOW) {
+            let why =
+                format!("in the engine and its shadow, {shortage}: choose a smaller [capacity]");
+            return Err(io::Error::other(why).into());
+        }
         requests::ask(config, task)?;
     }
     let start = Instant::now();

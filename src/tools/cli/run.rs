@@ -15,6 +15,7 @@ use rialto_control_plane::{files, signals};
 use rialto_node::{Bench, Node, NodeError, Start, repair_logs};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
+use rialto_runtime::log::warn;
 use rialto_runtime::logging::{pass_on, tell};
 use rialto_runtime::sys::memory;
 use rialto_runtime::sys::process::{die_with, ignore_hang_ups, leave_no_files};
@@ -129,6 +130,10 @@ pub(super) fn run_to_end(
     files::keep_private(config);
     if !config.prefaults() {
         memory::spare();
+    }
+    // A failed allocation aborts the process without naming the setting.
+    if let Some(shortage) = config.capacity().memory_shortage(1) {
+        warn!("{shortage}, so the node may fail: choose a smaller [capacity] or a larger host");
     }
     let stop = signals::stop()?;
     let hung_up = signals::reload()?;

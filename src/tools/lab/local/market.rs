@@ -100,12 +100,25 @@ impl Market {
                 continue;
             }
             let why = format!("needs room for {needed} {what}, and a node holds at most {most}");
-            return Err(match &self.file {
-                Some(file) => Error::in_file(file, format!("a sandbox of it {why}; {remedy}")),
-                None => format!("the record {why}; play less of it with --symbols").into(),
-            });
+            return Err(self.too_large(&why, remedy));
         }
         Ok(())
+    }
+
+    /// Adds the likely cause to the failure of a node whose tables exceed the host's memory.
+    pub(super) fn explain(&self, failure: Error) -> Error {
+        let Some(shortage) = self.capacity.memory_shortage(1) else { return failure };
+        let why = format!("is probably too large: {shortage}");
+        let cause = self.too_large(&why, "lower the firms' open_orders_max");
+        format!("{failure}\n{cause}").into()
+    }
+
+    /// An error about the user's input. `remedy` is the one for a market file.
+    fn too_large(&self, why: &str, remedy: &str) -> Error {
+        match &self.file {
+            Some(file) => Error::in_file(file, format!("a sandbox of it {why}; {remedy}")),
+            None => format!("the record {why}; play less of it with --symbols").into(),
+        }
     }
 
     /// Adds fees in basis points, and the account that gets them.

@@ -104,7 +104,8 @@ impl Local {
         let keys_link = key.is_some().then(|| keys::follow(&dir)).transpose()?;
 
         let mut children = Children::new(&dir);
-        let node = start_node(&mut children, &dir, site.dir.is_some())?;
+        let node = start_node(&mut children, &dir, site.dir.is_some())
+            .map_err(|failure| market.explain(failure))?;
         let mut local = Self {
             children,
             node,
