@@ -325,8 +325,9 @@ fn status(config: &Config, as_json: bool) -> Result<(), CliError> {
             println!("failover is manual: run `rialto cluster promote` on the longest log's host");
         }
     }
+    let own = OwnView { leader: (leader != 0).then_some(leader), committed, is_forming };
     for peer in &peers? {
-        println!("{}", peer_text(peer, committed, is_forming));
+        println!("{}", peer_text(peer, &own));
     }
     Ok(())
 }
@@ -344,7 +345,14 @@ pub(crate) fn peers(config: &Config) -> Result<Vec<PeerState>, CliError> {
     Ok(serde_json::from_str(&said).map_err(io::Error::other)?)
 }
 
-fn peer_text(peer: &PeerState, committed: u64, is_forming: bool) -> String {
+/// What this machine's node knows of the cluster.
+struct OwnView {
+    leader: Option<u64>,
+    committed: u64,
+    is_forming: bool,
+}
+
+fn peer_text(peer: &PeerState, own: &OwnView) -> String {
     let &PeerState { host, votes, is_member, is_there, leader, last_index, .. } = peer;
     let part = match (is_member, votes) {
         (false, _) => "is no member",
@@ -359,13 +367,16 @@ fn peer_text(peer: &PeerState, committed: u64, is_forming: bool) -> String {
     if let Some(why) = peer.stranger {
         return format!("host {host} {part}; refused: it {why}");
     }
+    // A leader that has just died counts as present for longer than the election takes.
+    let another_leads = own.leader.is_some_and(|leader| leader != u64::from(host));
     let follows = match leader {
-        Some(leader) if leader == host && is_forming => "waits for a quorum".to_owned(),
+        Some(leader) if leader == host && own.is_forming => "waits for a quorum".to_owned(),
+        Some(leader) if leader == host && another_leads => "led when it was last heard".to_owned(),
         Some(leader) if leader == host => "leads".to_owned(),
         Some(leader) => format!("follows host {leader}"),
         None => "hears no leader".to_owned(),
     };
-    let behind = match committed.saturating_sub(last_index) {
+    let behind = match own.committed.saturating_sub(last_index) {
         0 => "has every frame that is committed".to_owned(),
         frames => format!("lags by {frames} frames"),
     };
@@ -379,4 +390,23 @@ fn peer_text(peer: &PeerState, committed: u64, is_forming: bool) -> String {
     let offset = peer.clock_offset_ms.filter(|ms| ms.abs() >= 1_000);
     parts.extend(offset.map(|ms| format!("clock {:+} s", ms / 1_000)));
     parts.join("; ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_former_leader_is_not_shown_as_a_second_one() {
+        let host_1: PeerState = serde_json::from_value(json!({
+            "host": 1, "votes": true, "is_member": true, "is_there": true, "leader": 1,
+            "last_index": 88, "committed_index": 88, "supports": 7,
+        }))
+        .unwrap();
+        let seen =
+            |leader| peer_text(&host_1, &OwnView { leader, committed: 90, is_forming: false });
+        assert_eq!(seen(Some(1)), "host 1 votes; leads, lags by 2 frames");
+        assert_eq!(seen(None), "host 1 votes; leads, lags by 2 frames");
+        assert_eq!(seen(Some(2)), "host 1 votes; led when it was last heard, lags by 2 frames");
+    }
 }
