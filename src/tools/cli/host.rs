@@ -8,7 +8,7 @@ use rialto_admin::CliError;
 use rialto_config::{Config, HostChecks as Wish};
 use rialto_control_plane::programs::HW;
 use rialto_node::HostChecks;
-use rialto_runtime::log::info;
+use rialto_runtime::log::{info, warn};
 
 /// Starts the checks that concern the node with the configuration `config` in the file `path`.
 /// Waits for them only if the node requires that none fails.
@@ -35,4 +35,11 @@ pub(super) fn check_host(config: &Config, path: &Path) -> Result<Option<HostChec
     let checks = checks.map_err(|error| CliError::HostUnchecked { program, error })?;
     let failed: Vec<_> = checks.failed().map(ToString::to_string).collect();
     if failed.is_empty() { Ok(Some(checks)) } else { Err(CliError::HostUnfit(failed.join("; "))) }
+}
+
+/// Warns ahead of the tables' allocation, whose failure aborts the node without naming the setting.
+pub(super) fn warn_of_memory_shortage(config: &Config) {
+    if let Some(shortage) = config.capacity().memory_shortage(1) {
+        warn!("{shortage}, so the node may fail: choose a smaller [capacity] or a larger host");
+    }
 }

@@ -15,13 +15,12 @@ use rialto_control_plane::{files, signals};
 use rialto_node::{Bench, Node, NodeError, Start, repair_logs};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
-use rialto_runtime::log::warn;
 use rialto_runtime::logging::{pass_on, tell};
 use rialto_runtime::sys::memory;
 use rialto_runtime::sys::process::{die_with, ignore_hang_ups, leave_no_files};
 
 use super::beginning::Beginning;
-use super::host::check_host;
+use super::host::{check_host, warn_of_memory_shortage};
 use super::log::start_shadow;
 
 /// Arguments of `rialto run`.
@@ -131,10 +130,7 @@ pub(super) fn run_to_end(
     if !config.prefaults() {
         memory::spare();
     }
-    // A failed allocation aborts the process without naming the setting.
-    if let Some(shortage) = config.capacity().memory_shortage(1) {
-        warn!("{shortage}, so the node may fail: choose a smaller [capacity] or a larger host");
-    }
+    warn_of_memory_shortage(config);
     let stop = signals::stop()?;
     let hung_up = signals::reload()?;
     let books_out = start.books_out.clone();
