@@ -9,6 +9,7 @@ use super::disk::{ControlFile, Fuse, SimLog};
 use super::images::SimImages;
 use super::machine::{Machine, MachineState};
 use super::network::SimLink;
+use super::promises::Vote;
 
 pub(super) type SimNode = Node<SimLog, ControlFile>;
 
@@ -24,6 +25,8 @@ pub(super) struct Process {
     pub(super) durability_switch: Option<DurabilitySwitch>,
     /// Index and term of the last frame that it has acknowledged.
     pub(super) acknowledged: Option<(u64, u32)>,
+    /// The last vote that it has stored, which may be for itself.
+    pub(super) vote: Option<Vote>,
     /// The index of the last change of members that it has applied, and its log's end at that time.
     pub(super) last_change: (u64, u64),
 }

@@ -15,6 +15,20 @@ fn granted(message: &[u8]) -> Option<[u64; 3]> {
     (word(88)? & 1 == 0).then_some([word(24)?, word(32)?, word(48)?])
 }
 
+/// A vote that has reached a node's disk.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Vote {
+    term: u64,
+    candidate: u64,
+}
+
+impl Vote {
+    /// Whether a vote for `candidate` in `term` would be the second one of that term.
+    fn excludes(self, term: u64, candidate: u64) -> bool {
+        self.term == term && self.candidate != candidate
+    }
+}
+
 impl World {
     /// Compares the votes and acknowledgements that a host has `sent` with its disk.
     pub(super) fn check_promises(&mut self, host: u32, sent: &[(Option<u32>, Vec<u8>)]) {
@@ -28,11 +42,17 @@ impl World {
             let Some([to, term, index]) = granted(message) else { continue };
             let is_stored =
                 file.state.term > term || (file.state.term, file.state.vote) == (term, to);
+            let is_second = process.vote.is_some_and(|it| it.excludes(term, to));
             if answers_vote(message) && !is_stored {
                 self.checks.violation(format!("node {id} votes in term {term} before its disk"));
+            } else if answers_vote(message) && is_second {
+                self.checks.violation(format!("node {id} votes in term {term} a second time"));
             } else if answers_append(message) && term == node.term() && index > node.committed() {
                 process.acknowledged = log.header(index).map(|it| (index, it.term));
             }
+        }
+        if file.state.vote != 0 {
+            process.vote = Some(Vote { term: file.state.term, candidate: file.state.vote });
         }
         // The promise ends when a later leader cuts the frame, even if yet another sends it again.
         let is_in_log = |&(index, term): &_| log.header(index).is_some_and(|it| it.term == term);

@@ -196,6 +196,7 @@ impl World {
             login_term: 0,
             durability_switch,
             acknowledged: None,
+            vote: None,
             last_change: (0, 0),
         }
     }
