@@ -30,7 +30,8 @@ impl Vote {
 }
 
 impl World {
-    /// Compares the votes and acknowledgements that a host has `sent` with its disk.
+    /// Compares the votes and acknowledgements that a host has `sent` with its disk. A vote is also
+    /// compared with the previous one, because a second vote replaces the first on the disk.
     pub(super) fn check_promises(&mut self, host: u32, sent: &[(Option<u32>, Vec<u8>)]) {
         let Some(process) = &mut self.hosts[host as usize - 1].process else { return };
         let node = process.replica.node();
@@ -42,15 +43,16 @@ impl World {
             let Some([to, term, index]) = granted(message) else { continue };
             let is_stored =
                 file.state.term > term || (file.state.term, file.state.vote) == (term, to);
-            let is_second = process.vote.is_some_and(|it| it.excludes(term, to));
+            let has_other_vote = process.vote.is_some_and(|it| it.excludes(term, to));
             if answers_vote(message) && !is_stored {
                 self.checks.violation(format!("node {id} votes in term {term} before its disk"));
-            } else if answers_vote(message) && is_second {
+            } else if answers_vote(message) && has_other_vote {
                 self.checks.violation(format!("node {id} votes in term {term} a second time"));
             } else if answers_append(message) && term == node.term() && index > node.committed() {
                 process.acknowledged = log.header(index).map(|it| (index, it.term));
             }
         }
+        // Zero means that the node has not voted in its current term.
         if file.state.vote != 0 {
             process.vote = Some(Vote { term: file.state.term, candidate: file.state.vote });
         }
