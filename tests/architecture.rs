@@ -188,23 +188,19 @@ fn services_reach_their_node_only_through_the_control_plane() {
     assert_none(&broken);
 }
 
-/// The released enums read a new kind as another one, and a wildcard would skip it.
+/// A wildcard would skip a new kind in silence.
 #[test]
 fn a_new_kind_of_event_breaks_the_build_of_every_reader() {
     let mut broken = Vec::new();
     // Workloads read only the answers to their own orders.
     for file in production_files(&["src"]).filter(|file| !file.path.contains("/workloads/")) {
-        for name in ["Event", "AnyEvent"] {
-            let parsed = file.imports(name).into_iter().filter(|(_, item)| item == "parse");
-            broken.extend(parsed.map(|(line, _)| format!("{}:{line}: use LogEvent", file.path)));
-        }
         // The indentations of the arms of the open matches on events.
         let mut arms = BTreeSet::new();
         for (index, line) in file.code.lines().enumerate() {
             let Some(depth) = line.find(|c| c != ' ') else { continue };
             arms.retain(|arm| *arm <= depth);
             let arm = line[depth..].trim_start_matches("Ok(");
-            if arm.starts_with("LogEvent::") {
+            if arm.starts_with("Event::") {
                 arms.insert(depth);
             } else if (arm.starts_with("_ =>") || arm.starts_with("_) ")) && arms.contains(&depth) {
                 broken.push(format!("{}:{}: a wildcard for events", file.path, index + 1));

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use rialto_event_store::{LogTail, Reader, StoreError, TailState};
 use rialto_protocol::types::Nanos;
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_runtime::deadlines::READER_LAG;
 
 use crate::registry::{Change, Registry, RegistryError, Write, Writer, seek_last_day};
@@ -18,7 +18,7 @@ pub trait Projection: Default {
     const NEEDS_WHOLE_LOG: bool = false;
 
     /// Applies the next event, which has this log time. The order flow is left out.
-    fn apply(&mut self, _event: &LogEvent<'_>, _time: Nanos) {}
+    fn apply(&mut self, _event: &Event<'_>, _time: Nanos) {}
 
     /// Applies the write that the event with `sequence` completes. `rows` has it already.
     fn change(&mut self, _change: Change, _sequence: u64, _rows: &Registry) {}
@@ -88,7 +88,7 @@ impl<P: Projection> Events<P> {
                 self.projection.change(change, record.sequence, &self.rows);
             }
             // A kind of a later release is skipped: a node starts companions of its own release.
-            if let Ok(event) = LogEvent::parse(record.lines) {
+            if let Ok(event) = Event::parse(record.lines) {
                 self.projection.apply(&event, record.header.time);
             }
         })?;
@@ -173,8 +173,8 @@ mod tests {
     struct Dates(Vec<u32>);
 
     impl Projection for Dates {
-        fn apply(&mut self, event: &LogEvent<'_>, _: Nanos) {
-            if let LogEvent::DayStarted(day) = event {
+        fn apply(&mut self, event: &Event<'_>, _: Nanos) {
+            if let Event::DayStarted(day) = event {
                 self.0.push(day.date);
             }
         }

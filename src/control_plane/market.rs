@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use rialto_config::Config;
 use rialto_config::market::{Defined, Market, Outline, TradingCalendar};
 use rialto_event_store::{Reader, StoreError};
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{AccountId, Nanos, Position};
 use sha2::{Digest as _, Sha256};
 
@@ -36,8 +36,8 @@ fn read_since(config: &Config, start: Start) -> Result<(Defined, Registry), Stor
         events.read_rare(events.committed(), &mut |record| {
             rows.learn(record.lines);
             // This version has no definitions to compare with the events of later ones.
-            if let Ok(event) = LogEvent::parse(record.lines) {
-                defined.learn_logged(&event);
+            if let Ok(event) = Event::parse(record.lines) {
+                defined.learn(&event);
             }
         })?;
         Ok((defined, rows))
@@ -55,10 +55,10 @@ pub fn learn_trades(
         && let Some(frame) = events.next_frame()?
     {
         for record in frame.records().map_while(Result::ok) {
-            if let Ok(event @ LogEvent::Executed(fill)) = LogEvent::parse(record.lines)
+            if let Ok(event @ Event::Executed(fill)) = Event::parse(record.lines)
                 && accounts.remove(&fill.account)
             {
-                defined.learn_logged(&event);
+                defined.learn(&event);
             }
         }
     }

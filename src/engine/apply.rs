@@ -5,7 +5,7 @@
 
 use std::mem;
 
-use rialto_protocol::types::command::{AnyCommandKind, Identity, LogCommand};
+use rialto_protocol::types::command::{CommandKind, Identity, Command};
 use rialto_protocol::types::event::{EventHeader, TimePassed};
 use rialto_protocol::types::{
     Cause, FrameHeader, FrameKind, FrameSink, Line, Nanos, RecordError, split_record,
@@ -18,7 +18,7 @@ use crate::{ApplyError, CommandError, Engine};
 
 /// The first command of some lines.
 struct ParsedCommand<'a> {
-    command: LogCommand<'a>,
+    command: Command<'a>,
     /// The command's client order id, if it has one.
     identity: Option<&'a Identity>,
     /// The lines after the command.
@@ -141,14 +141,14 @@ impl Engine {
     ) -> Result<&'a [Line], CommandError> {
         let ParsedCommand { command, identity, after } = self.parse_command(lines)?;
         // A new term first postpones the timers that ran out during the outage before it.
-        if let LogCommand::TermStart(start) = command
+        if let Command::TermStart(start) = command
             && start.header.port.is_none()
         {
             self.postpone_graces(start);
             self.end_outage(start.reopening_ms(), out);
         }
         // The extension covers the time before this command, so it precedes the timers too.
-        if let LogCommand::Tick(tick) = command {
+        if let Command::Tick(tick) = command {
             self.extend_graces(tick);
         }
         self.fire_due_timers(out);
@@ -162,17 +162,17 @@ impl Engine {
         let sequence = self.sequence;
         let unreadable = |why| CommandError::Unreadable { sequence, why };
         let (record, after) = split_record(lines).map_err(unreadable)?;
-        let command = LogCommand::parse(record).map_err(unreadable)?;
+        let command = Command::parse(record).map_err(unreadable)?;
         let [kind, size, ..] = record[0].0;
         let mut identity = None;
-        if AnyCommandKind::from_number(kind).is_none_or(|kind| kind.lines() != size) {
+        if CommandKind::from_number(kind).is_none_or(|kind| kind.lines() != size) {
             // The only permitted extra line is a client order id.
             identity = Identity::view(record).filter(|_| self.manager.rules.orders_have_ids());
             if identity.is_none() {
                 return Err(unreadable(RecordError::Lines { kind, lines: size }));
             }
         }
-        let may_be_first = matches!(command, LogCommand::TermStart(_) | LogCommand::VenueLimits(_));
+        let may_be_first = matches!(command, Command::TermStart(_) | Command::VenueLimits(_));
         if !self.limits_set && !may_be_first {
             return Err(CommandError::BeforeLimits { sequence });
         }
@@ -185,64 +185,64 @@ impl Engine {
     #[deny(clippy::wildcard_enum_match_arm)]
     fn dispatch(
         &mut self,
-        command: LogCommand<'_>,
+        command: Command<'_>,
         identity: Option<&Identity>,
         out: &mut dyn EventSink,
     ) -> Result<(), CommandError> {
         match command {
             // From brokers.
-            LogCommand::NewOrder(c) => self.new_order(c, identity, out),
-            LogCommand::Cancel(c) => self.cancel(c, out),
-            LogCommand::Replace(c) => self.replace(c, identity, out),
-            LogCommand::Modify(c) => self.modify(c, out),
-            LogCommand::MassCancel(c) => self.mass_cancel(c, out),
-            LogCommand::DisableEntry(c) => self.disable_entry(c, out),
-            LogCommand::EnableEntry(c) => self.enable_entry(c, out),
-            LogCommand::AccountQuery(c) => self.answer_query(c, out),
+            Command::NewOrder(c) => self.new_order(c, identity, out),
+            Command::Cancel(c) => self.cancel(c, out),
+            Command::Replace(c) => self.replace(c, identity, out),
+            Command::Modify(c) => self.modify(c, out),
+            Command::MassCancel(c) => self.mass_cancel(c, out),
+            Command::DisableEntry(c) => self.disable_entry(c, out),
+            Command::EnableEntry(c) => self.enable_entry(c, out),
+            Command::AccountQuery(c) => self.answer_query(c, out),
 
             // From gateways, about their sessions.
-            LogCommand::PortUp(c) => self.port_up(c, out),
-            LogCommand::PortDown(c) => self.port_down(c, out),
+            Command::PortUp(c) => self.port_up(c, out),
+            Command::PortDown(c) => self.port_down(c, out),
 
             // From the node itself.
-            LogCommand::VenueLimits(c) => self.set_limits(c, out),
-            LogCommand::TermStart(c) => self.term_start(c, out),
-            LogCommand::StateHash(c) => self.compare_state(c, out)?,
-            LogCommand::ActivateVersion(c) => self.activate_version(c, out)?,
+            Command::VenueLimits(c) => self.set_limits(c, out),
+            Command::TermStart(c) => self.term_start(c, out),
+            Command::StateHash(c) => self.compare_state(c, out)?,
+            Command::ActivateVersion(c) => self.activate_version(c, out)?,
             // A tick has advanced log time and extended the grace periods already.
-            LogCommand::Tick(_) => {}
+            Command::Tick(_) => {}
 
             // From the programs around the engine, which keep their state in the registry.
-            LogCommand::Put(c) => self.put(c, out),
+            Command::Put(c) => self.put(c, out),
 
             // From operators, or from the node on their behalf.
-            LogCommand::DayStart(c) => self.administer(c, Self::start_day, out),
-            LogCommand::DayEnd(c) => self.administer(c, Self::end_day, out),
-            LogCommand::CurrencyDefine(c) => self.administer(c, Self::define_currency, out),
-            LogCommand::FirmDefine(c) => self.administer(c, Self::define_firm, out),
-            LogCommand::PortDefine(c) => self.administer(c, Self::define_port, out),
-            LogCommand::AccountOpen(c) => self.administer(c, Self::open_account, out),
-            LogCommand::AccountUpdate(c) => self.administer(c, Self::update_account, out),
-            LogCommand::Transfer(c) => self.administer(c, Self::transfer, out),
-            LogCommand::InstrumentDefine(c) => self.administer(c, Self::define_instrument, out),
-            LogCommand::Fee(c) => self.administer(c, Self::set_fee, out),
-            LogCommand::RiskLimit(c) => self.administer(c, Self::set_limit, out),
-            LogCommand::Calendar(c) => self.administer(c, Self::set_calendar, out),
-            LogCommand::PriceBand(c) => self.administer(c, Self::set_price_band, out),
-            LogCommand::InstrumentUpdate(c) => self.administer(c, Self::update_instrument, out),
-            LogCommand::InstrumentSplit(c) => self.administer(c, Self::split_instrument, out),
-            LogCommand::SecretReplace(c) => self.administer(c, Self::replace_secret, out),
-            LogCommand::TimeZone(c) => self.administer(c, Self::set_time_zone, out),
-            LogCommand::FeeRemove(c) => self.administer(c, Self::remove_fee, out),
-            LogCommand::Halt(c) => self.administer(c, Self::halt, out),
-            LogCommand::Resume(c) => self.administer(c, Self::resume, out),
-            LogCommand::SetPhase(c) => self.administer(c, Self::override_phase, out),
-            LogCommand::BustTrade(c) => self.administer(c, Self::bust_trade, out),
-            LogCommand::TradeCorrection(c) => self.administer(c, Self::correct_trade, out),
-            LogCommand::TickTableDefine(c) => self.administer(c, Self::define_tick_table, out),
-            LogCommand::InstrumentName(c) => self.administer(c, Self::name_instrument, out),
-            LogCommand::CorporateAction(c) => self.administer(c, Self::announce, out),
-            LogCommand::IssueDefine(c) => self.administer(c, Self::define_issue, out),
+            Command::DayStart(c) => self.administer(c, Self::start_day, out),
+            Command::DayEnd(c) => self.administer(c, Self::end_day, out),
+            Command::CurrencyDefine(c) => self.administer(c, Self::define_currency, out),
+            Command::FirmDefine(c) => self.administer(c, Self::define_firm, out),
+            Command::PortDefine(c) => self.administer(c, Self::define_port, out),
+            Command::AccountOpen(c) => self.administer(c, Self::open_account, out),
+            Command::AccountUpdate(c) => self.administer(c, Self::update_account, out),
+            Command::Transfer(c) => self.administer(c, Self::transfer, out),
+            Command::InstrumentDefine(c) => self.administer(c, Self::define_instrument, out),
+            Command::Fee(c) => self.administer(c, Self::set_fee, out),
+            Command::RiskLimit(c) => self.administer(c, Self::set_limit, out),
+            Command::Calendar(c) => self.administer(c, Self::set_calendar, out),
+            Command::PriceBand(c) => self.administer(c, Self::set_price_band, out),
+            Command::InstrumentUpdate(c) => self.administer(c, Self::update_instrument, out),
+            Command::InstrumentSplit(c) => self.administer(c, Self::split_instrument, out),
+            Command::SecretReplace(c) => self.administer(c, Self::replace_secret, out),
+            Command::TimeZone(c) => self.administer(c, Self::set_time_zone, out),
+            Command::FeeRemove(c) => self.administer(c, Self::remove_fee, out),
+            Command::Halt(c) => self.administer(c, Self::halt, out),
+            Command::Resume(c) => self.administer(c, Self::resume, out),
+            Command::SetPhase(c) => self.administer(c, Self::override_phase, out),
+            Command::BustTrade(c) => self.administer(c, Self::bust_trade, out),
+            Command::TradeCorrection(c) => self.administer(c, Self::correct_trade, out),
+            Command::TickTableDefine(c) => self.administer(c, Self::define_tick_table, out),
+            Command::InstrumentName(c) => self.administer(c, Self::name_instrument, out),
+            Command::CorporateAction(c) => self.administer(c, Self::announce, out),
+            Command::IssueDefine(c) => self.administer(c, Self::define_issue, out),
         }
         Ok(())
     }

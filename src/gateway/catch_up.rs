@@ -3,7 +3,7 @@
 use std::mem;
 
 use rialto_net::Transport;
-use rialto_protocol::types::event::{EventHeader, LogEvent};
+use rialto_protocol::types::event::{EventHeader, Event};
 use rialto_protocol::types::{DownReason, Nanos, PortId};
 use rialto_runtime::agent::{AgentError, WorkResult};
 use rialto_runtime::log::error;
@@ -188,7 +188,7 @@ impl Core {
             };
 
             let lines = message.lines();
-            let event = LogEvent::parse(lines)?;
+            let event = Event::parse(lines)?;
             let owner = EventHeader::view(lines).map_or(PortId::NONE, |header| header.port);
             let form = ports.form_for(port, owner);
             let packet = self.encoder.encode(form, lines, &event, message.stamp, midnight);

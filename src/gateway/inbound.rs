@@ -2,9 +2,7 @@
 
 use std::collections::HashMap;
 
-use rialto_protocol::types::command::{
-    AnyCommand, AnyCommandKind, CommandHeader, Identity, LogCommand, TimeZone,
-};
+use rialto_protocol::types::command::{Command, CommandKind, CommandHeader, Identity, TimeZone};
 use rialto_protocol::types::event::EarlierTrades;
 use rialto_protocol::types::{
     ClientOrderId, Conditions, Epoch, LINE_BYTES, Line, Nanos, PortId, PortKind, Quantity,
@@ -245,13 +243,12 @@ fn from_operator(
     let count = message.len() / LINE_BYTES;
     let is_one_record = message.len().is_multiple_of(LINE_BYTES)
         && split_record(&lines[..count]).is_ok_and(|(_, rest)| rest.is_empty());
-    let command = AnyCommand::parse(&lines[..count]).map_err(|_| Violation::Message)?;
-    let kind = AnyCommandKind::from_number(lines[0].0[0]).ok_or(Violation::Message)?;
-    let is_allowed = LogCommand::parse(&lines[..count]).is_ok_and(|command| is_sound(&command));
-    if !is_one_record || !is_allowed || usize::from(kind.lines()) != count {
+    let command = Command::parse(&lines[..count]).map_err(|_| Violation::Message)?;
+    let kind = CommandKind::from_number(lines[0].0[0]).ok_or(Violation::Message)?;
+    if !is_one_record || !is_sound(&command) || usize::from(kind.lines()) != count {
         return Err(Violation::Message);
     }
-    if !rules.have_any_command(&command) {
+    if !rules.have_command(&command) {
         return Err(Violation::Version);
     }
     let header = CommandHeader::view_mut(lines).expect("at least a line");
@@ -263,55 +260,55 @@ fn from_operator(
 /// Whether an operator may send this command, and its reserved bytes are zero. The log keeps every
 /// byte, and a later version may give them a meaning. All other kinds are sent only by the node
 /// itself or by brokers.
-fn is_sound(command: &LogCommand<'_>) -> bool {
+fn is_sound(command: &Command<'_>) -> bool {
     let zero = |reserved: &[u8]| reserved.iter().all(|&byte| byte == 0);
     match command {
         // The first reserved bytes hold the name of a time zone.
-        LogCommand::DayStart(c) => zero(&c.reserved[TimeZone::NAME_BYTES..]),
-        LogCommand::DayEnd(c) => zero(&c.for_break(false).reserved),
-        LogCommand::CurrencyDefine(c) => zero(&c.reserved),
-        LogCommand::FirmDefine(c) => zero(&c.reserved) && zero(&c.reserved2),
-        LogCommand::PortDefine(c) => zero(&c.reserved) && zero(&c.reserved2),
-        LogCommand::AccountOpen(c) => zero(&c.reserved),
-        LogCommand::AccountUpdate(c) => zero(&c.reserved) || c.suspension().is_some(),
-        LogCommand::Transfer(c) => zero(&c.reserved),
-        LogCommand::InstrumentDefine(c) => c.rules().is_some(),
-        LogCommand::Fee(c) => zero(&c.reserved),
-        LogCommand::RiskLimit(c) => zero(&c.reserved),
-        LogCommand::Calendar(c) => zero(&c.reserved),
-        LogCommand::PriceBand(c) => zero(&c.with_safeguards(Safeguards::NONE).reserved),
-        LogCommand::InstrumentUpdate(c) => c.rules().is_some(),
-        LogCommand::InstrumentSplit(c) => zero(&c.reserved),
-        LogCommand::SecretReplace(c) => zero(&c.reserved),
-        LogCommand::TimeZone(c) => zero(&c.reserved),
-        LogCommand::FeeRemove(c) => zero(&c.reserved),
-        LogCommand::Halt(c) => zero(&c.reserved),
-        LogCommand::Resume(c) => zero(&c.reserved[usize::from(c.ends_recovery())..8]),
-        LogCommand::SetPhase(c) => zero(&c.reserved),
-        LogCommand::BustTrade(c) => {
+        Command::DayStart(c) => zero(&c.reserved[TimeZone::NAME_BYTES..]),
+        Command::DayEnd(c) => zero(&c.for_break(false).reserved),
+        Command::CurrencyDefine(c) => zero(&c.reserved),
+        Command::FirmDefine(c) => zero(&c.reserved) && zero(&c.reserved2),
+        Command::PortDefine(c) => zero(&c.reserved) && zero(&c.reserved2),
+        Command::AccountOpen(c) => zero(&c.reserved),
+        Command::AccountUpdate(c) => zero(&c.reserved) || c.suspension().is_some(),
+        Command::Transfer(c) => zero(&c.reserved),
+        Command::InstrumentDefine(c) => c.rules().is_some(),
+        Command::Fee(c) => zero(&c.reserved),
+        Command::RiskLimit(c) => zero(&c.reserved),
+        Command::Calendar(c) => zero(&c.reserved),
+        Command::PriceBand(c) => zero(&c.with_safeguards(Safeguards::NONE).reserved),
+        Command::InstrumentUpdate(c) => c.rules().is_some(),
+        Command::InstrumentSplit(c) => zero(&c.reserved),
+        Command::SecretReplace(c) => zero(&c.reserved),
+        Command::TimeZone(c) => zero(&c.reserved),
+        Command::FeeRemove(c) => zero(&c.reserved),
+        Command::Halt(c) => zero(&c.reserved),
+        Command::Resume(c) => zero(&c.reserved[usize::from(c.ends_recovery())..8]),
+        Command::SetPhase(c) => zero(&c.reserved),
+        Command::BustTrade(c) => {
             zero(&EarlierTrades::default().added_to(c).reserved) && is_sound_trade(&c.terms)
         }
-        LogCommand::TradeCorrection(c) => zero(&c.reserved) && is_sound_trade(&c.terms),
-        LogCommand::Put(put) => put.is_sound(),
-        LogCommand::TickTableDefine(c) => zero(&c.reserved),
-        LogCommand::InstrumentName(c) => zero(&c.reserved),
-        LogCommand::CorporateAction(c) => zero(&c.reserved) && zero(&c.terms.reserved2),
-        LogCommand::IssueDefine(_) => true,
-        LogCommand::TermStart(_)
-        | LogCommand::VenueLimits(_)
-        | LogCommand::Tick(_)
-        | LogCommand::StateHash(_)
-        | LogCommand::ActivateVersion(_)
-        | LogCommand::PortUp(_)
-        | LogCommand::PortDown(_)
-        | LogCommand::NewOrder(_)
-        | LogCommand::Cancel(_)
-        | LogCommand::Replace(_)
-        | LogCommand::Modify(_)
-        | LogCommand::MassCancel(_)
-        | LogCommand::DisableEntry(_)
-        | LogCommand::EnableEntry(_)
-        | LogCommand::AccountQuery(_) => false,
+        Command::TradeCorrection(c) => zero(&c.reserved) && is_sound_trade(&c.terms),
+        Command::Put(put) => put.is_sound(),
+        Command::TickTableDefine(c) => zero(&c.reserved),
+        Command::InstrumentName(c) => zero(&c.reserved),
+        Command::CorporateAction(c) => zero(&c.reserved) && zero(&c.terms.reserved2),
+        Command::IssueDefine(_) => true,
+        Command::TermStart(_)
+        | Command::VenueLimits(_)
+        | Command::Tick(_)
+        | Command::StateHash(_)
+        | Command::ActivateVersion(_)
+        | Command::PortUp(_)
+        | Command::PortDown(_)
+        | Command::NewOrder(_)
+        | Command::Cancel(_)
+        | Command::Replace(_)
+        | Command::Modify(_)
+        | Command::MassCancel(_)
+        | Command::DisableEntry(_)
+        | Command::EnableEntry(_)
+        | Command::AccountQuery(_) => false,
     }
 }
 

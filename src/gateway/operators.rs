@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 
 use rialto_protocol::events;
-use rialto_protocol::types::command::{AdminHeader, AnyCommand, AnyCommandKind};
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::command::{AdminHeader, Command, CommandKind};
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{Line, PortId, PortName, Refusal};
 use rialto_runtime::log::{info, warn};
 
@@ -20,19 +20,19 @@ pub(super) struct PendingCommands(VecDeque<Pending>);
 struct Pending {
     port: PortId,
     request: u64,
-    kind: AnyCommandKind,
+    kind: CommandKind,
     subject: String,
 }
 
 impl PendingCommands {
     /// Remembers a command from `port`.
     pub(super) fn note(&mut self, port: PortId, lines: &[Line]) {
-        let Some(kind) = AnyCommandKind::from_number(lines[0].0[0]) else { return };
+        let Some(kind) = CommandKind::from_number(lines[0].0[0]) else { return };
         // Programs write the registry all the time, and record that themselves.
-        if kind == AnyCommandKind::Put {
+        if kind == CommandKind::Put {
             return;
         }
-        let Ok(command) = AnyCommand::parse(lines) else { return };
+        let Ok(command) = Command::parse(lines) else { return };
         let Some(header) = AdminHeader::view(lines) else { return };
         if self.0.len() == WAITING_MAX {
             self.0.pop_front();
@@ -46,9 +46,9 @@ impl PendingCommands {
     }
 
     /// Logs the result of a command, if this event of the operator's port is that result.
-    pub(super) fn log_result(&mut self, port: PortId, name: PortName, event: &LogEvent<'_>) {
+    pub(super) fn log_result(&mut self, port: PortId, name: PortName, event: &Event<'_>) {
         let refused = match event {
-            LogEvent::Refused(refused) => Some(refused),
+            Event::Refused(refused) => Some(refused),
             events! {
                 TermStarted DayStarted DayEnded TimePassed SystemMessage VenueLimitsSet
                 StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined

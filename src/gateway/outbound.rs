@@ -1,7 +1,7 @@
 //! Converts events to the packets that sessions get.
 
 use rialto_event_store::LogRecord;
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{LINE_BYTES, Line, Nanos, PortName, RECORD_LINES_MAX};
 use rialto_protocol::wire::{ouch, ouch42, soup, ufo};
 
@@ -68,7 +68,7 @@ impl Encoder {
         &mut self,
         form: Form<'_>,
         lines: &[Line],
-        event: &LogEvent<'_>,
+        event: &Event<'_>,
         logged: LogStamp,
         midnight: Nanos,
     ) -> Sequenced<'_> {
@@ -85,12 +85,12 @@ impl Encoder {
             }
             Form::Message | Form::CopyOf(_) => {
                 let stamp = ouch::Stamp { sequence, timestamp, copy_of };
-                ouch::emit_logged(event, &stamp, message.first_chunk_mut().expect(FITS))
+                ouch::emit(event, &stamp, message.first_chunk_mut().expect(FITS))
             }
             Form::Message42(tokens) => {
                 let stamp = ouch42::Stamp { sequence, timestamp };
                 let token_of = |number| tokens.token_of(number);
-                ouch42::emit_logged(event, &stamp, token_of, message.first_chunk_mut().expect(FITS))
+                ouch42::emit(event, &stamp, token_of, message.first_chunk_mut().expect(FITS))
             }
         };
         let size = size.unwrap_or(0);

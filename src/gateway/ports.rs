@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::mem;
 
 use rialto_event_store::{LogRecord, Reader, StoreError};
-use rialto_protocol::types::event::{DayStarted, EventHeader, LogEvent, PortDefined};
+use rialto_protocol::types::event::{DayStarted, EventHeader, Event, PortDefined};
 use rialto_protocol::types::{
     DisconnectPolicy, Epoch, FirmId, LINE_BYTES, Nanos, OuchVersion, PortId, PortKind, PortName,
     PortStanding, Position, Record as _, SessionId, Standing, StreamEnd,
@@ -185,9 +185,9 @@ impl Ports {
         let mut is_within = false;
         log.seek(day_start)?;
         log.read_rare(log.committed(), &mut |LogRecord { lines, position, .. }| {
-            match LogEvent::parse(lines) {
-                Ok(LogEvent::DayStarted(started)) => is_within = started.session == session,
-                Ok(LogEvent::PortDefined(defined)) if is_within => ports.define(defined),
+            match Event::parse(lines) {
+                Ok(Event::DayStarted(started)) => is_within = started.session == session,
+                Ok(Event::PortDefined(defined)) if is_within => ports.define(defined),
                 Ok(rialto_protocol::events! {
                     TermStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
                     StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined
@@ -227,7 +227,7 @@ impl Ports {
         for Port { tokens, stream, .. } in &mut self.by_number {
             let Some(tokens) = tokens else { continue };
             read_all(stream, self.day_start, history, |message| {
-                if let Ok(event) = LogEvent::parse(message.lines()) {
+                if let Ok(event) = Event::parse(message.lines()) {
                     tokens.learn(&event);
                 }
             })?;
@@ -312,7 +312,7 @@ impl Ports {
 
     /// Remembers the event's position in its streams, and what it says about a token.
     #[inline(always)]
-    pub(super) fn note(&mut self, header: &EventHeader, event: &LogEvent<'_>, position: Position) {
+    pub(super) fn note(&mut self, header: &EventHeader, event: &Event<'_>, position: Position) {
         if header.port_sequence != 0
             && let Some(port) = self.get_mut(header.port)
         {

@@ -9,7 +9,7 @@ use rialto_event_store::{Frame, LogRecord};
 use rialto_net::Transport;
 use rialto_protocol::events;
 use rialto_protocol::types::event::{
-    CancelRejected, DayStarted, EventHeader, LogEvent, PortWentDown, PortWentUp, Rejected,
+    CancelRejected, DayStarted, EventHeader, Event, PortWentDown, PortWentUp, Rejected,
 };
 use rialto_protocol::types::{
     DownReason, Epoch, Nanos, PortId, PortKind, PortName, Rules, SessionId,
@@ -33,9 +33,9 @@ impl Core {
         for record in frame.records().map_while(Result::ok) {
             // Every event can be parsed, because the engine that wrote the log is not newer than
             // this program.
-            let Ok(event) = LogEvent::parse(record.lines) else { continue };
+            let Ok(event) = Event::parse(record.lines) else { continue };
             // The log may begin in the middle of a day whose definitions were removed.
-            if self.awaits_day && !matches!(event, LogEvent::DayStarted(_)) {
+            if self.awaits_day && !matches!(event, Event::DayStarted(_)) {
                 continue;
             }
             // The state changes first: an event may define the port, or start the day, to whose
@@ -53,7 +53,7 @@ impl Core {
         &mut self,
         header: &EventHeader,
         record: &LogRecord<'_>,
-        event: &LogEvent<'_>,
+        event: &Event<'_>,
         transport: &mut T,
     ) {
         let owner = header.port;
@@ -83,7 +83,7 @@ impl Core {
         reader: PortId,
         owner: PortId,
         record: &LogRecord<'_>,
-        event: &LogEvent<'_>,
+        event: &Event<'_>,
         transport: &mut T,
     ) {
         let Some(slot) = self.ports.get(reader).and_then(|port| port.slot) else { return };
@@ -104,21 +104,21 @@ impl Core {
     }
 
     /// Updates the gateway's state for an event.
-    fn apply_event<T: Transport>(&mut self, event: &LogEvent<'_>, transport: &mut T) {
+    fn apply_event<T: Transport>(&mut self, event: &Event<'_>, transport: &mut T) {
         match event {
-            LogEvent::TermStarted(started) => self.leadership.note_term(started.term),
-            LogEvent::DayStarted(started) => self.on_day_started(started, transport),
-            LogEvent::DayEnded(_) => self.on_day_ended(transport),
-            LogEvent::VersionActivated(active) => self.market.rules = Rules::of(active.version),
-            LogEvent::FirmDefined(firm) => self.define_firm(firm, transport),
-            LogEvent::PortDefined(defined) => self.ports.define(defined),
-            LogEvent::InstrumentDefined(defined) => {
+            Event::TermStarted(started) => self.leadership.note_term(started.term),
+            Event::DayStarted(started) => self.on_day_started(started, transport),
+            Event::DayEnded(_) => self.on_day_ended(transport),
+            Event::VersionActivated(active) => self.market.rules = Rules::of(active.version),
+            Event::FirmDefined(firm) => self.define_firm(firm, transport),
+            Event::PortDefined(defined) => self.ports.define(defined),
+            Event::InstrumentDefined(defined) => {
                 self.market.price_decimals.insert(defined.symbol, defined.price_decimals);
             }
-            LogEvent::PortWentUp(up) => self.on_port_up(up, transport),
-            LogEvent::PortWentDown(down) => self.on_port_down(down, transport),
-            LogEvent::Rejected(Rejected { header, .. })
-            | LogEvent::CancelRejected(CancelRejected { header, .. }) => {
+            Event::PortWentUp(up) => self.on_port_up(up, transport),
+            Event::PortWentDown(down) => self.on_port_down(down, transport),
+            Event::Rejected(Rejected { header, .. })
+            | Event::CancelRejected(CancelRejected { header, .. }) => {
                 self.count_reject(header.port);
             }
             events! {

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 
 use rialto_protocol::events;
 use rialto_protocol::types::UserRefNum;
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::wire::ouch42::Token;
 
 /// Most tokens of a port in one day. Memory for all of them is allocated at once, because moving a
@@ -82,11 +82,11 @@ impl Tokens {
     /// Learns an order's number from an event of the port's stream. Lower numbers without an event
     /// will never get one, because the engine handles orders in their sequence; their tokens are
     /// free again.
-    pub(super) fn learn(&mut self, event: &LogEvent<'_>) {
+    pub(super) fn learn(&mut self, event: &Event<'_>) {
         let (number, token) = match event {
-            LogEvent::Accepted(e) => (e.user_ref_num, e.cl_ord_id),
-            LogEvent::Replaced(e) => (e.user_ref_num, e.cl_ord_id),
-            LogEvent::Rejected(e) => (e.user_ref_num, e.cl_ord_id),
+            Event::Accepted(e) => (e.user_ref_num, e.cl_ord_id),
+            Event::Replaced(e) => (e.user_ref_num, e.cl_ord_id),
+            Event::Rejected(e) => (e.user_ref_num, e.cl_ord_id),
             events! {
                 TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
                 StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined
@@ -165,7 +165,7 @@ mod tests {
             cl_ord_id: token(text),
             ..Accepted::new_zeroed()
         };
-        tokens.learn(&LogEvent::parse(event.lines()).unwrap());
+        tokens.learn(&Event::parse(event.lines()).unwrap());
     }
 
     #[test]

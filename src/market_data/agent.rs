@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use rialto_event_store::{CHECKED_AGAIN_BYTES, Frame, Reader, StoreError};
 use rialto_net::{Datagram, TailProbe};
-use rialto_protocol::types::event::{DayStarted, EventHeader, LogEvent};
+use rialto_protocol::types::event::{DayStarted, EventHeader, Event};
 use rialto_protocol::types::{Nanos, Position, Record as _, ResumeState, Standing};
 use rialto_protocol::wire::mold;
 use rialto_runtime::agent::{Agent, AgentError, Leads, Progress, ReadyFlag, WorkResult};
@@ -411,10 +411,10 @@ impl Encoder {
     /// Encodes the messages of `frame` whose sequence numbers are at least `from`.
     fn encode_frame(&mut self, frame: &Frame<'_>, from: &mut u64, now: Nanos) {
         for record in frame.records().map_while(Result::ok) {
-            let Ok(event) = LogEvent::parse(record.lines) else { continue };
+            let Ok(event) = Event::parse(record.lines) else { continue };
             let Some(header) = EventHeader::view(record.lines) else { continue };
             // A packet belongs to one day's session, and the next day's numbers begin at 1.
-            if let LogEvent::DayStarted(_) | LogEvent::DayEnded(_) = event {
+            if let Event::DayStarted(_) | Event::DayEnded(_) = event {
                 self.send_packet(now);
                 self.packet = None;
                 *from = 0;
@@ -431,7 +431,7 @@ impl Encoder {
     #[inline]
     fn add_message(
         &mut self,
-        event: &LogEvent<'_>,
+        event: &Event<'_>,
         header: &EventHeader,
         sequence: u64,
         time: Nanos,
@@ -495,9 +495,9 @@ impl Encoder {
     fn catch_up(&mut self, frame: &Frame<'_>) -> Option<u32> {
         let mut term = None;
         for record in frame.records().map_while(Result::ok) {
-            let Ok(event) = LogEvent::parse(record.lines) else { continue };
+            let Ok(event) = Event::parse(record.lines) else { continue };
             let Some(header) = EventHeader::view(record.lines) else { continue };
-            if let LogEvent::TermStarted(started) = event {
+            if let Event::TermStarted(started) = event {
                 term = Some(started.term);
             }
             self.learn(&event, header);
@@ -506,9 +506,9 @@ impl Encoder {
     }
 
     /// Updates the state that later messages depend on.
-    fn learn(&mut self, event: &LogEvent<'_>, header: &EventHeader) {
+    fn learn(&mut self, event: &Event<'_>, header: &EventHeader) {
         self.messages.learn(event, header);
-        if let LogEvent::DayEnded(_) = event {
+        if let Event::DayEnded(_) = event {
             self.end_announcements_left = END_OF_SESSION_TIMES;
         }
     }

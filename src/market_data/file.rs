@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use rialto_event_store::Frame;
-use rialto_protocol::types::event::{EventHeader, LogEvent};
+use rialto_protocol::types::event::{EventHeader, Event};
 use rialto_protocol::types::{Nanos, SessionId};
 use rialto_protocol::wire::itch::Header;
 use rialto_protocol::wire::mold::{PacketBuilder, end_of_session};
@@ -242,7 +242,7 @@ impl DayExport {
         for record in frame.records() {
             let record = record.map_err(io::Error::other)?;
             // Later kinds of event have no message; otherwise the next sequence number shows it.
-            let Ok(event) = LogEvent::parse(record.lines) else { continue };
+            let Ok(event) = Event::parse(record.lines) else { continue };
             let Some(header) = EventHeader::view(record.lines) else { continue };
             self.messages.learn(&event, header);
             let Some(day) = self.messages.day().copied() else { continue };

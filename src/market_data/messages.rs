@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use rialto_event_store::{CHECKED_AGAIN_BYTES, Reader, StoreError};
 use rialto_protocol::events;
-use rialto_protocol::types::event::{EventHeader, InstrumentDefined, LogEvent};
+use rialto_protocol::types::event::{EventHeader, InstrumentDefined, Event};
 use rialto_protocol::types::{Nanos, Position, Rules, SessionId, Standing};
 use rialto_protocol::wire::itch;
 use rialto_protocol::wire::itch::{Capped, Listing};
@@ -76,7 +76,7 @@ impl Messages {
             events.seek(day)?;
             events.read_rare(near, &mut |record| {
                 let header = EventHeader::view(record.lines);
-                if let (Ok(event), Some(header)) = (LogEvent::parse(record.lines), header) {
+                if let (Ok(event), Some(header)) = (Event::parse(record.lines), header) {
                     self.learn(&event, header);
                 }
             })?;
@@ -102,9 +102,9 @@ impl Messages {
     }
 
     /// Updates the state that later messages depend on.
-    pub fn learn(&mut self, event: &LogEvent<'_>, header: &EventHeader) {
+    pub fn learn(&mut self, event: &Event<'_>, header: &EventHeader) {
         match event {
-            LogEvent::DayStarted(day) => {
+            Event::DayStarted(day) => {
                 self.day = Some(FeedDay {
                     session: day.session,
                     midnight: day.midnight,
@@ -112,15 +112,15 @@ impl Messages {
                     has_ended: false,
                 });
             }
-            LogEvent::DayEnded(_) => {
+            Event::DayEnded(_) => {
                 if let Some(day) = &mut self.day {
                     day.has_ended = true;
                 }
             }
             // Changes after the end of the day are for the next day, which repeats them. The
             // messages of the ended day can still be requested, with the symbols that they had.
-            LogEvent::InstrumentDefined(_) if self.day.is_some_and(|day| day.has_ended) => {}
-            LogEvent::InstrumentDefined(instrument) => {
+            Event::InstrumentDefined(_) if self.day.is_some_and(|day| day.has_ended) => {}
+            Event::InstrumentDefined(instrument) => {
                 let index = usize::from(header.instrument.0).saturating_sub(1);
                 if self.listings.len() <= index {
                     self.listings.resize(index + 1, Listing::NONE);
@@ -128,8 +128,8 @@ impl Messages {
                 let &InstrumentDefined { symbol, price_decimals, .. } = *instrument;
                 self.listings[index] = Listing { symbol, price_decimals, ..Listing::NONE };
             }
-            LogEvent::FirmDefined(firm) => self.firms.learn(firm),
-            LogEvent::VersionActivated(active) => self.rules = Rules::of(active.version),
+            Event::FirmDefined(firm) => self.firms.learn(firm),
+            Event::VersionActivated(active) => self.rules = Rules::of(active.version),
             events! {
                 TermStarted TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
                 CurrencyDefined PortDefined AccountDefined BalanceChanged TradingAction FeeSet
@@ -155,7 +155,7 @@ impl Messages {
     /// which the protocol allows: leaving it out would shift the numbers of all later messages.
     pub fn message(
         &mut self,
-        event: &LogEvent<'_>,
+        event: &Event<'_>,
         header: &EventHeader,
         sequence: u64,
         time: Nanos,

@@ -10,7 +10,7 @@ use rialto_control_plane::supervisor::Supervisor;
 use rialto_event_store::{Control, Digests, Reader};
 use rialto_protocol::events;
 use rialto_protocol::types::Position;
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_runtime::agent::{real_time, steady_time};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, ErrorsFile};
 use rialto_runtime::log::info;
@@ -253,8 +253,8 @@ impl PeriodicWork {
                     key_ring.learn(record.lines);
                 }
                 self.exchange.note(record.lines)?;
-                match LogEvent::parse(record.lines) {
-                    Ok(LogEvent::DayStarted(day)) => {
+                match Event::parse(record.lines) {
+                    Ok(Event::DayStarted(day)) => {
                         self.awaits_first_day = false;
                         self.health.day_open = true;
                         self.sync_commits_from = None;
@@ -263,12 +263,12 @@ impl PeriodicWork {
                             Control { cut: false, session, ..state }
                         })?;
                     }
-                    Ok(LogEvent::DayEnded(_)) => {
+                    Ok(Event::DayEnded(_)) => {
                         self.health.day_open = false;
                         self.sync_commits_from = Some(Instant::now() + SWITCH_DELAY);
                     }
-                    Ok(LogEvent::EntrySwitched(switched)) => self.disk.note(switched),
-                    Ok(LogEvent::StateConfirmed(confirmed)) => {
+                    Ok(Event::EntrySwitched(switched)) => self.disk.note(switched),
+                    Ok(Event::StateConfirmed(confirmed)) => {
                         if let Some(observing) = &mut self.observing {
                             observing.note(confirmed);
                         }

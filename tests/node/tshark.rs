@@ -187,7 +187,7 @@ fn feed_stream(events: &FrameList) -> Vec<Vec<u8>> {
                 let listing = listings.get(&place.instrument).unwrap_or(&Listing::NONE);
                 let mut message = [0; itch::OUT_MAX];
                 let time = header.time.since(midnight).0;
-                let size = itch::emit_listed(&event, sequence, time, listing, &mut message);
+                let size = itch::emit(&event, sequence, time, listing, &mut message);
                 stream.push(message[..size.unwrap()].to_vec());
             }
         }

@@ -110,7 +110,7 @@ impl Place {
         let mut out = [0; itch::OUT_MAX];
         let (symbol, firm) = (self.symbol, self.firm);
         let listing = itch::Listing { symbol, firm, ..itch::Listing::NONE };
-        let size = itch::emit_listed(&event, self.sequence, self.timestamp, &listing, &mut out);
+        let size = itch::emit(&event, self.sequence, self.timestamp, &listing, &mut out);
         let message = Message {
             tag,
             stock_locate: self.instrument,

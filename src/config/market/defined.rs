@@ -7,10 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rialto_engine::Engine;
 use rialto_protocol::events;
 use rialto_protocol::types::command::TimeZone;
-use rialto_protocol::types::event::{
-    AccountDefined, ActionNoted, AnyEvent, BalanceChanged, CalendarSet, CurrencyDefined, Event,
-    FirmDefined, InstrumentDefined, IssueDefined, LogEvent, PortDefined, PriceBandSet,
-};
+use rialto_protocol::types::event::{AccountDefined, ActionNoted, Event, BalanceChanged, CalendarSet, CurrencyDefined, FirmDefined, InstrumentDefined, IssueDefined, PortDefined, PriceBandSet};
 use rialto_protocol::types::{
     AccountId, ActionKind, ActionState, ActionTerms, CurrencyCode, CurrencyId, Date, FirmCode,
     InstrumentId, Lei, Line, Nanos, PortKind, PortName, Price, Rules, Symbol, TickTable,
@@ -108,7 +105,7 @@ impl Defined {
     pub fn of(engine: &Engine) -> Self {
         let mut defined = Self::default();
         let learn = &mut |record: &[Line]| {
-            defined.learn_logged(&LogEvent::parse(record).expect("the engine's own record"));
+            defined.learn(&Event::parse(record).expect("the engine's own record"));
         };
         engine.show_definitions(learn);
         engine.show_rows(learn);
@@ -313,57 +310,46 @@ impl Defined {
         self.ports.get(&port.upper()).map(|port| &port.verifier)
     }
 
-    /// Like [`Defined::learn`], with the kinds of later versions: tick tables and long names.
-    pub fn learn_any(&mut self, event: &AnyEvent<'_>) {
-        self.learn_logged(&LogEvent::of_any(event));
-    }
-
     /// Records the next event of the log. A later definition of the same thing replaces the earlier
     /// one.
     pub fn learn(&mut self, event: &Event<'_>) {
-        self.learn_logged(&LogEvent::of(event));
-    }
-
-    /// As [`Self::learn`], for every kind of event.
-    #[doc(hidden)]
-    pub fn learn_logged(&mut self, event: &LogEvent<'_>) {
         match *event {
-            LogEvent::TickTableDefined(defined) => {
+            Event::TickTableDefined(defined) => {
                 self.tick_tables.insert(defined.table, defined.steps);
             }
-            LogEvent::InstrumentNamed(named) => {
+            Event::InstrumentNamed(named) => {
                 self.long_names.insert(named.header.instrument, named.text().to_owned());
             }
-            LogEvent::VenueLimitsSet(set) => self.orders = set.orders,
-            LogEvent::VersionActivated(active) => self.rules = Rules::of(active.version),
-            LogEvent::CurrencyDefined(defined) => {
+            Event::VenueLimitsSet(set) => self.orders = set.orders,
+            Event::VersionActivated(active) => self.rules = Rules::of(active.version),
+            Event::CurrencyDefined(defined) => {
                 self.currencies.insert(defined.code, *defined);
             }
-            LogEvent::FirmDefined(defined) => {
+            Event::FirmDefined(defined) => {
                 self.firms.insert(defined.code, *defined);
             }
-            LogEvent::IssueDefined(&IssueDefined { header, account, shares, isin, .. }) => {
+            Event::IssueDefined(&IssueDefined { header, account, shares, isin, .. }) => {
                 self.issues.insert(header.instrument, Issue { account: account.0, shares, isin });
             }
-            LogEvent::RowPut(row) => self.leis.extend(row.lei()),
-            LogEvent::ActionNoted(noted) => self.learn_action(noted),
-            LogEvent::DayStarted(day) => {
+            Event::RowPut(row) => self.leis.extend(row.lei()),
+            Event::ActionNoted(noted) => self.learn_action(noted),
+            Event::DayStarted(day) => {
                 (self.day_is_open, self.last_date) = (true, Date::from_number(day.date));
             }
-            LogEvent::DayEnded(_) => self.day_is_open = false,
-            LogEvent::TimeZoneSet(set) => self.time_zone = set.name,
-            LogEvent::InstrumentDefined(defined) => self.learn_instrument(defined),
-            LogEvent::PriceBandSet(set) => {
+            Event::DayEnded(_) => self.day_is_open = false,
+            Event::TimeZoneSet(set) => self.time_zone = set.name,
+            Event::InstrumentDefined(defined) => self.learn_instrument(defined),
+            Event::PriceBandSet(set) => {
                 self.bands.insert(set.header.instrument, *set);
             }
             // A schedule without a closing time was removed.
-            LogEvent::CalendarSet(set) if set.close == Nanos::ZERO => {
+            Event::CalendarSet(set) if set.close == Nanos::ZERO => {
                 self.schedules.remove(&set.group);
             }
-            LogEvent::CalendarSet(set) => {
+            Event::CalendarSet(set) => {
                 self.schedules.insert(set.group, *set);
             }
-            LogEvent::AccountDefined(defined) => {
+            Event::AccountDefined(defined) => {
                 let is_new = self.accounts.insert(defined.account, *defined).is_none();
                 // Without a request number, the definition repeats an earlier one at the start of a
                 // day. The account was opened in the missing events.
@@ -371,28 +357,28 @@ impl Defined {
                     self.used.insert(defined.account);
                 }
             }
-            LogEvent::PortDefined(defined) => {
+            Event::PortDefined(defined) => {
                 self.ports.insert(defined.name, *defined);
             }
-            LogEvent::FeeSet(set) => {
+            Event::FeeSet(set) => {
                 let (key, terms) = fees::of_event(set);
                 self.fees.insert(key, terms);
             }
-            LogEvent::FeeRemoved(removed) => {
+            Event::FeeRemoved(removed) => {
                 self.fees.remove(&(removed.scope, removed.firm, removed.symbol));
             }
-            LogEvent::RiskLimitSet(set) => {
+            Event::RiskLimitSet(set) => {
                 self.limits.insert(LimitKey::from(set), set.value);
             }
-            LogEvent::BalanceChanged(changed) if changed.reference & OPENING_BIT != 0 => {
+            Event::BalanceChanged(changed) if changed.reference & OPENING_BIT != 0 => {
                 let asset = (changed.currency, changed.header.instrument);
                 self.opened.insert((changed.account, asset), changed.change);
             }
-            LogEvent::BalanceChanged(changed) if changed.reference != 0 => {
+            Event::BalanceChanged(changed) if changed.reference != 0 => {
                 self.used.insert(changed.account);
                 self.transfers.insert(changed.reference, *changed);
             }
-            LogEvent::Executed(executed) => {
+            Event::Executed(executed) => {
                 self.used.insert(executed.account);
             }
             events! {

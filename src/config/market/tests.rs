@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use rialto_protocol::types::command::{AnyCommand, Command};
+use rialto_protocol::types::command::{Command};
 
 use super::*;
 
@@ -35,7 +35,7 @@ fn the_example_becomes_commands_that_define_before_use() {
     let mut references = BTreeSet::new();
     for lines in &commands {
         assert_eq!(CommandHeader::view(lines).unwrap().receive_time, Nanos(77));
-        if let Ok(AnyCommand::IssueDefine(issue)) = AnyCommand::parse(lines) {
+        if let Ok(Command::IssueDefine(issue)) = Command::parse(lines) {
             kinds.push('S');
             assert_eq!(issue.account, AccountId(9002));
             continue;

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use rialto_client::{ClientError, Incoming, SessionClient};
 use rialto_protocol::events;
 use rialto_protocol::types::command::Put;
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{Line, RECORD_LINES_MAX, Refusal};
 use zerocopy::IntoBytes as _;
 
@@ -165,9 +165,9 @@ fn exchange(
 fn answer_in(message: &[u8]) -> Option<(u64, Result<u64, Option<Refusal>>)> {
     let mut lines = [Line::ZERO; RECORD_LINES_MAX];
     Line::bytes_mut(&mut lines).get_mut(..message.len())?.copy_from_slice(message);
-    match LogEvent::parse(&lines).ok()? {
-        LogEvent::RowPut(put) => Some((put.request, Ok(put.version))),
-        LogEvent::Refused(refused) => {
+    match Event::parse(&lines).ok()? {
+        Event::RowPut(put) => Some((put.request, Ok(put.version))),
+        Event::Refused(refused) => {
             Some((refused.request, Err(Refusal::from_byte(refused.reason))))
         }
         events! {

@@ -1,7 +1,7 @@
 //! The notation of corporate actions, and a year of them against a naive ledger.
 
 use rialto_protocol::types::command::{CommandHeader, CorporateAction, IssueDefine};
-use rialto_protocol::types::event::AnyEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{
     AccountId, ActionKind, ActionState, ActionTerms, Isin, Line, Record as _, Refusal, Symbol,
 };
@@ -46,10 +46,10 @@ pub(super) fn command(header: CommandHeader, request: u64, words: &[&str]) -> Op
     })
 }
 
-pub(super) fn render(event: &AnyEvent<'_>) -> Option<String> {
+pub(super) fn render(event: &Event<'_>) -> Option<String> {
     match event {
-        AnyEvent::IssueDefined(e) => Some(format!("{} shares issued by {}", e.shares, e.account)),
-        AnyEvent::ActionNoted(e) => {
+        Event::IssueDefined(e) => Some(format!("{} shares issued by {}", e.shares, e.account)),
+        Event::ActionNoted(e) => {
             let why = Refusal::from_byte(e.reason).map_or(String::new(), |it| format!(", {it:?}"));
             let state = ActionState::from_byte(e.state)?;
             Some(format!("{:?} of {} {state:?}{why}", e.terms.kind()?, e.terms.date))

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use rialto_protocol::types::command::{BustTrade, CommandHeader, TradeCorrection};
-use rialto_protocol::types::event::{EarlierTrades, Event, LogEvent, TradeSearch, below_zero};
+use rialto_protocol::types::event::{EarlierTrades, Event, TradeSearch, below_zero};
 use rialto_protocol::types::{
     AccountId, BustReason, CurrencyId, Line, MatchNumber, Nanos, OrderRef, Price, Quantity, Record,
     Symbol, TradeSide, TradeTerms,
@@ -105,7 +105,7 @@ pub(super) fn terms(world: &World, trade: MatchNumber, as_made: bool) -> TradeTe
 }
 
 fn earlier(world: &World, trade: &TradeTerms) -> EarlierTrades {
-    let events = world.events.records().map(|(at, record)| (at, LogEvent::parse(record).unwrap()));
+    let events = world.events.records().map(|(at, record)| (at, Event::parse(record).unwrap()));
     let (events, mut earlier) = (events.collect::<Vec<_>>(), EarlierTrades::default());
     for (sequence, event) in &events {
         earlier.learn(trade, *sequence, event);

@@ -84,6 +84,11 @@ const fn example(kind: CommandKind) -> &'static str {
         CommandKind::SetPhase => "phase ACME closing",
         CommandKind::BustTrade => "bust B1.3 A1.1 erroneous",
         CommandKind::TradeCorrection => "correct B1.3 A1.1 @10.04 consent",
+        CommandKind::Put => "store 2 backup",
+        CommandKind::TickTableDefine => "ticks 1 0:100 1000000:500",
+        CommandKind::InstrumentName => "name ACME Acme Corporation",
+        CommandKind::CorporateAction => "announce ACME 20260303 rename ACMX",
+        CommandKind::IssueDefine => "issue ACME account=1",
     }
 }
 

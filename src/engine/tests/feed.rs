@@ -114,7 +114,7 @@ impl Subscriber {
             let feed_sequence = EventHeader::view(record).unwrap().feed_sequence;
             let mut message = [0; itch::OUT_MAX];
             let event = Event::parse(record).unwrap();
-            let size = itch::emit_listed(&event, sequence, 0, &listing, &mut message);
+            let size = itch::emit(&event, sequence, 0, &listing, &mut message);
             assert_eq!(size.is_some(), feed_sequence > 0, "{event:?}");
             if let Some(size) = size {
                 assert_eq!(feed_sequence, next);

@@ -2,10 +2,7 @@
 //! and bytes that are no longer a command must not be applied.
 
 use proptest::prelude::*;
-use rialto_protocol::types::command::{
-    AnyCommandKind, BustTrade, Cancel, Command, CommandHeader, CommandKind, EnableEntry,
-    MassCancel, Modify, NewOrder, Replace, TradeCorrection,
-};
+use rialto_protocol::types::command::{CommandKind, BustTrade, Cancel, Command, CommandHeader, EnableEntry, MassCancel, Modify, NewOrder, Replace, TradeCorrection};
 use rialto_protocol::types::{Line, Record, TradeTerms, UserRefNum};
 use zerocopy::FromBytes;
 
@@ -56,10 +53,7 @@ proptest! {
 /// Whether the lines are one command of a known kind and of the right size, which includes the
 /// client order id of an order that has one.
 fn is_whole(lines: &[Line]) -> bool {
-    let Some(kind) = CommandKind::from_number(lines[0].0[0]) else {
-        let size = AnyCommandKind::from_number(lines[0].0[0]).map(AnyCommandKind::lines);
-        return size == Some(lines[0].0[1]) && usize::from(lines[0].0[1]) == lines.len();
-    };
+    let Some(kind) = CommandKind::from_number(lines[0].0[0]) else { return false };
     let size = kind.lines() + u8::from(kind.has_identity() && lines[0].0[1] > kind.lines());
     size == lines[0].0[1] && usize::from(size) == lines.len()
 }

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use rialto_protocol::types::Rules;
-use rialto_protocol::types::command::{AnyCommand, Identity};
+use rialto_protocol::types::command::{Command, Identity};
 use twox_hash::XxHash3_64;
 use zerocopy::IntoBytes as _;
 
@@ -300,7 +300,7 @@ impl Scenario {
     /// Whether a gateway lets all its commands into a log with these rules.
     fn is_possible(&self, rules: Rules) -> bool {
         self.command_log.records().all(|(_, record)| {
-            rules.have_any_command(&AnyCommand::parse(record).unwrap())
+            rules.have_command(&Command::parse(record).unwrap())
                 && Identity::view(record).is_none_or(|identity| {
                     rules.orders_have_ids()
                         && (rules.has_conditions() || !identity.has_conditions())

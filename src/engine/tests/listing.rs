@@ -1,7 +1,7 @@
 //! The notation of tick tables, listing rules and names, and tests of their commands.
 
 use rialto_protocol::types::command::{CommandHeader, InstrumentName, TickTableDefine};
-use rialto_protocol::types::event::{AnyEvent, InstrumentDefined};
+use rialto_protocol::types::event::{Event, InstrumentDefined};
 use rialto_protocol::types::{
     Line, ListingRules, Price, Record as _, Symbol, TickStep, TickTable, pad_name,
 };
@@ -48,12 +48,12 @@ pub(super) fn rules(options: &[&str], were: ListingRules) -> ListingRules {
 
 /// The line for a tick table or a name; `None` for other events.
 pub(super) fn render(record: &[Line]) -> Option<String> {
-    match AnyEvent::parse(record).unwrap() {
-        AnyEvent::TickTableDefined(e) => {
+    match Event::parse(record).unwrap() {
+        Event::TickTableDefined(e) => {
             let steps = e.steps.steps().map(|step| format!("{}:{}", step.from.0, step.tick));
             Some(format!("ticks {} are {}", e.table, steps.collect::<Vec<_>>().join(" ")))
         }
-        AnyEvent::InstrumentNamed(e) => Some(format!("named {}", e.text())),
+        Event::InstrumentNamed(e) => Some(format!("named {}", e.text())),
         event => super::actions::render(&event),
     }
 }
@@ -100,7 +100,7 @@ mod tests {
         let events = world.events.records().map(|(_, record)| Event::parse(record).unwrap());
         let defined = events.filter(|event| matches!(event, Event::InstrumentDefined(_))).last();
         let mut message = [0; itch::OUT_MAX];
-        itch::emit_listed(&defined.unwrap(), 1, 0, &itch::Listing::NONE, &mut message).unwrap();
+        itch::emit(&defined.unwrap(), 1, 0, &itch::Listing::NONE, &mut message).unwrap();
         assert_eq!(&message[21..30], b"\0\0\0\x64NCZ T");
     }
 

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use rialto_protocol::types::Price;
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 
 use super::version::to;
 use super::world::{SEED, World};
@@ -79,7 +79,7 @@ fn told(world: &mut World, act: impl FnOnce(&mut World) -> Vec<String>) -> Vec<u
     assert!(!said.iter().any(|it| it.starts_with("canceled")), "{said:?}");
     let new = world.events.records().filter(|it| it.0 >= first);
     let prices = new.filter_map(|(_, record)| {
-        let Ok(LogEvent::OrderIdentified(event)) = LogEvent::parse(record) else { return None };
+        let Ok(Event::OrderIdentified(event)) = Event::parse(record) else { return None };
         let history = event.history();
         (Price(history.asked_price.into()) == Price::MARKET)
             .then_some(u64::from(history.held_price) / 100)

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use rialto_protocol::types::command::AnyCommandKind;
+use rialto_protocol::types::command::CommandKind;
 use rialto_protocol::types::event::{Event, EventHeader, Rejected, RiskLimitSet, RowPut};
 use rialto_protocol::types::{
     AccountStatus, AssetKind, CurrencyId, DownReason, FirmId, InstrumentId, Line, OrderRef, PortId,
@@ -42,7 +42,7 @@ pub(super) fn render(
         }
         Event::Refused(e) => format!(
             "refused {:?}, {:?}",
-            AnyCommandKind::from_number(e.command).unwrap(),
+            CommandKind::from_number(e.command).unwrap(),
             Refusal::from_byte(e.reason).unwrap()
         ),
         Event::PortWentUp(e) => format!("{port} up, next {}", e.next_sequence),

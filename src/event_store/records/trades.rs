@@ -4,7 +4,7 @@
 //! one of each side with the amounts. No other event comes between them. Errors describe how an
 //! event contradicts those before it.
 
-use rialto_protocol::types::event::{EventHeader, Executed, FillBusted, FillCorrected, LogEvent};
+use rialto_protocol::types::event::{EventHeader, Executed, FillBusted, FillCorrected, Event};
 use rialto_protocol::types::{
     AccountId, Cross, CurrencyId, FirmId, InstrumentId, Line, Liquidity, MatchNumber, Nanos,
     OrderRef, PortId, Price, Quantity, RiskScope, Side, TradeTerms,
@@ -167,11 +167,11 @@ impl Trades {
     }
 
     /// Takes every event, in order. The event of a side must then be passed to its own method.
-    pub fn take(&mut self, event: &LogEvent<'_>, origin: Origin<'_>) -> Result<(), String> {
-        if self.half.is_some() && !matches!(event, LogEvent::Executed(_)) {
+    pub fn take(&mut self, event: &Event<'_>, origin: Origin<'_>) -> Result<(), String> {
+        if self.half.is_some() && !matches!(event, Event::Executed(_)) {
             return Err("the other side of a trade is missing".to_owned());
         }
-        let is_side = matches!(event, LogEvent::FillBusted(_) | LogEvent::FillCorrected(_));
+        let is_side = matches!(event, Event::FillBusted(_) | Event::FillCorrected(_));
         if self.amendment.is_some() != is_side {
             return Err("a bust or correction without the events of both sides".to_owned());
         }
@@ -187,11 +187,11 @@ impl Trades {
             below_zero,
             terms,
         };
-        if let LogEvent::TradeBusted(e) = event {
+        if let Event::TradeBusted(e) = event {
             self.amendment = Some((begun(true, e.request, e.reason, e.below_zero, e.terms), None));
-        } else if let LogEvent::TradeCorrected(e) = event {
+        } else if let Event::TradeCorrected(e) = event {
             self.amendment = Some((begun(false, e.request, e.reason, e.below_zero, e.terms), None));
-        } else if let LogEvent::FeeSet(fee) = event
+        } else if let Event::FeeSet(fee) = event
             && fee.scope == RiskScope::Venue.byte()
         {
             self.fee_account = fee.account;

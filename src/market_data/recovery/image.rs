@@ -78,7 +78,7 @@ impl Image {
 
     fn put(&mut self, event: &Event<'_>, (sequence, time): (u64, u64), listing: &Listing) {
         let mut message = [0; itch::OUT_MAX];
-        if let Some(size) = itch::emit_listed(event, sequence, time, listing, &mut message) {
+        if let Some(size) = itch::emit(event, sequence, time, listing, &mut message) {
             self.push(&message[..size]);
         }
     }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::num::NonZeroU64;
 
 use rialto_event_store::{LogRecord, Reader, StoreError};
-use rialto_protocol::types::event::{EventHeader, LogEvent};
+use rialto_protocol::types::event::{EventHeader, Event};
 use rialto_protocol::types::{Position, SessionId};
 use rialto_protocol::wire::mold::{PacketBuilder, Request};
 
@@ -69,8 +69,8 @@ impl Lookup {
         }
         let learn = &mut |record: LogRecord<'_>| {
             let Some(header) = EventHeader::view(record.lines) else { return };
-            let Ok(event) = LogEvent::parse(record.lines) else { return };
-            if let LogEvent::DayStarted(_) = event {
+            let Ok(event) = Event::parse(record.lines) else { return };
+            if let Event::DayStarted(_) = event {
                 index.clear();
                 *day = record.header.start;
                 *answered = None;
@@ -105,8 +105,8 @@ impl Lookup {
             };
             for record in frame.records().map_while(Result::ok) {
                 let Some(header) = EventHeader::view(record.lines) else { continue };
-                let Ok(event) = LogEvent::parse(record.lines) else { continue };
-                if let LogEvent::DayStarted(_) = event {
+                let Ok(event) = Event::parse(record.lines) else { continue };
+                if let Event::DayStarted(_) = event {
                     index.clear();
                     *day = frame.header.start;
                     *answered = None;
@@ -171,8 +171,8 @@ impl Lookup {
             let of_day = frame.records().map_while(Result::ok).skip_while(|record| {
                 frame.header.start == self.day
                     && !matches!(
-                        LogEvent::parse(record.lines),
-                        Ok(LogEvent::DayStarted(day)) if day.session == session
+                        Event::parse(record.lines),
+                        Ok(Event::DayStarted(day)) if day.session == session
                     )
             });
             for record in of_day {
@@ -180,7 +180,7 @@ impl Lookup {
                 if header.feed_sequence < packet.next_sequence() {
                     continue; // Events that are not on the feed have the number 0.
                 }
-                let Ok(event) = LogEvent::parse(record.lines) else { continue };
+                let Ok(event) = Event::parse(record.lines) else { continue };
                 self.answered = Some((header.feed_sequence, frame.header.start));
                 let message =
                     self.messages.message(&event, header, record.sequence, frame.header.time);

@@ -1,9 +1,9 @@
 //! How events change the visible orders of the feed. The changes agree with the messages that
-//! [`itch::emit_listed`](rialto_protocol::wire::itch::emit_listed) writes for the same events.
+//! [`itch::emit`](rialto_protocol::wire::itch::emit) writes for the same events.
 
 use rialto_engine::matching::BookSide;
 use rialto_protocol::events;
-use rialto_protocol::types::event::{Executed, LogEvent};
+use rialto_protocol::types::event::{Executed, Event};
 use rialto_protocol::types::{FirmId, Liquidity, OrderRef, Price, Quantity, Side};
 
 /// A change to the orders of one instrument.
@@ -44,22 +44,22 @@ impl Change {
 
 /// The change to visible orders that an event causes, if any. `sequence` is the event's sequence.
 #[inline]
-pub(super) fn change(event: &LogEvent<'_>, sequence: u64) -> Option<Change> {
+pub(super) fn change(event: &Event<'_>, sequence: u64) -> Option<Change> {
     let own = OrderRef(sequence);
     let firm = event.attribution();
     let add =
         |order, side, price, shares| Added { order, side: side_of(side), price, shares, firm };
     match event {
-        LogEvent::Accepted(e) if e.header.feed_sequence != 0 => {
+        Event::Accepted(e) if e.header.feed_sequence != 0 => {
             Some(Change::Add(add(own, e.side, e.price, e.shown)))
         }
-        LogEvent::Rested(e) if e.header.feed_sequence != 0 => {
+        Event::Rested(e) if e.header.feed_sequence != 0 => {
             Some(Change::Add(add(e.order, e.side, e.price, e.quantity)))
         }
-        LogEvent::Restated(e) if e.header.feed_sequence != 0 => {
+        Event::Restated(e) if e.header.feed_sequence != 0 => {
             Some(Change::Add(add(own, e.side, e.price, e.quantity)))
         }
-        LogEvent::Replaced(e) if e.header.feed_sequence != 0 => {
+        Event::Replaced(e) if e.header.feed_sequence != 0 => {
             let original = e.original_shown_as;
             let by = add(own, e.side, e.price, e.shown);
             Some(match (original.is_none(), e.shown.is_zero()) {
@@ -69,17 +69,17 @@ pub(super) fn change(event: &LogEvent<'_>, sequence: u64) -> Option<Change> {
             })
         }
         // A trade of hidden shares changes no visible order.
-        LogEvent::Executed(e) if e.header.feed_sequence != 0 && !e.shown_as.is_none() => {
+        Event::Executed(e) if e.header.feed_sequence != 0 && !e.shown_as.is_none() => {
             let shares = if in_auction(e) { e.shown } else { e.quantity };
             Some(Change::Reduce { order: e.shown_as, shares })
         }
-        LogEvent::Canceled(e) if e.header.feed_sequence != 0 => {
+        Event::Canceled(e) if e.header.feed_sequence != 0 => {
             Some(taken(e.order, e.decrement, e.leaves))
         }
-        LogEvent::SelfMatchCanceled(e) if e.header.feed_sequence != 0 => {
+        Event::SelfMatchCanceled(e) if e.header.feed_sequence != 0 => {
             Some(taken(e.order, e.decrement, e.leaves))
         }
-        LogEvent::Reduced(e) if e.header.feed_sequence != 0 => {
+        Event::Reduced(e) if e.header.feed_sequence != 0 => {
             Some(taken(e.shown_as, e.quantity, e.leaves))
         }
         events! {

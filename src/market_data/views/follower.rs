@@ -4,7 +4,7 @@
 use std::sync::Mutex;
 
 use rialto_event_store::{Frame, LogRecord, Reader, StoreError};
-use rialto_protocol::types::event::{Event, EventHeader, LogEvent};
+use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{Nanos, Position, RecordError};
 use rialto_runtime::sync::lock;
 use rialto_runtime::sys::memory::prefetch_in;
@@ -116,32 +116,16 @@ impl Follower {
         self.follow_records(frames_max, |_, _, _, _| ())
     }
 
-    /// Like `follow`, and passes each event on after the views: with its header, its sequence and
-    /// its log time. So a caller that keeps more than the market reads the log only once. Whenever
-    /// the views begin again, so do the events, with the beginning of a day.
+    /// Like `follow`, and passes each event on after the views: with its header, its record and its
+    /// log time. So a caller that keeps more than the market reads the log only once. Whenever the
+    /// views begin again, so do the events, with the beginning of a day.
     ///
     /// # Errors
     /// As [`Follower::follow`].
-    pub fn follow_with(
-        &mut self,
-        frames_max: usize,
-        mut hand_on: impl FnMut(&Event<'_>, &EventHeader, u64, Nanos),
-    ) -> Result<usize, ViewError> {
-        self.follow_records(frames_max, |event, header, record, time| {
-            hand_on(&event.released(), header, record.sequence, time);
-        })
-    }
-
-    /// Like `follow_with`, with the event's record in place of its sequence. The registry reads its
-    /// rows from the record's lines.
-    ///
-    /// # Errors
-    /// As [`Follower::follow`].
-    #[doc(hidden)]
     pub fn follow_records(
         &mut self,
         frames_max: usize,
-        mut hand_on: impl FnMut(&LogEvent<'_>, &EventHeader, &LogRecord<'_>, Nanos),
+        mut hand_on: impl FnMut(&Event<'_>, &EventHeader, &LogRecord<'_>, Nanos),
     ) -> Result<usize, ViewError> {
         for taken in 0..frames_max {
             let Self { events, past, view, trades, .. } = self;
@@ -166,7 +150,7 @@ impl Follower {
     pub fn follow_until(
         &mut self,
         end: Position,
-        mut hand_on: impl FnMut(&LogEvent<'_>, &EventHeader, &LogRecord<'_>, Nanos),
+        mut hand_on: impl FnMut(&Event<'_>, &EventHeader, &LogRecord<'_>, Nanos),
     ) -> Result<(), ViewError> {
         while self.events.position() < end && self.follow_records(1, &mut hand_on)? > 0 {}
         Ok(())
@@ -203,7 +187,7 @@ impl Follower {
 
 /// An event of a frame, read and ready to be applied.
 pub(super) struct Taken<'a> {
-    pub(super) event: LogEvent<'a>,
+    pub(super) event: Event<'a>,
     pub(super) header: &'a EventHeader,
     record: LogRecord<'a>,
     pub(super) change: Option<Change>,
@@ -217,7 +201,7 @@ fn take(
     frame: &Frame<'_>,
     view: &mut MarketView,
     mut trades: Option<(&mut Trades, &mut Reader)>,
-    hand_on: &mut impl FnMut(&LogEvent<'_>, &EventHeader, &LogRecord<'_>, Nanos),
+    hand_on: &mut impl FnMut(&Event<'_>, &EventHeader, &LogRecord<'_>, Nanos),
 ) -> Result<(), ViewError> {
     let time = frame.header.time;
     let mut records = frame.records();
@@ -257,7 +241,7 @@ pub(super) fn read(record: LogRecord<'_>) -> Result<Option<Taken<'_>>, ViewError
     let sequence = record.sequence;
     let wrong = |why| ViewError::Record { sequence, why };
     let header = EventHeader::view(record.lines).ok_or(wrong(RecordError::Short))?;
-    match LogEvent::parse(record.lines) {
+    match Event::parse(record.lines) {
         Ok(event) => Ok(Some(Taken { event, header, record, change: change(&event, sequence) })),
         Err(RecordError::Kind(_)) if header.feed_sequence == 0 => Ok(None),
         Err(why) => Err(wrong(why)),

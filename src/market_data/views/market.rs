@@ -8,13 +8,10 @@ use rialto_engine::matching::BookSide;
 use rialto_engine::order_manager::Capacity;
 use rialto_event_store::checkpoint::{Raw, raw};
 use rialto_protocol::events;
-use rialto_protocol::types::event::{
-    DayStarted, Event, EventHeader, Indication, InstrumentDefined, LogEvent, Rested, ShortSalesSet,
-    SystemMessage, TimeZoneSet, TradingAction,
-};
+use rialto_protocol::types::event::{DayStarted, Event, EventHeader, Indication, InstrumentDefined, Rested, ShortSalesSet, SystemMessage, TimeZoneSet, TradingAction};
 use rialto_protocol::types::{
-    ActionState, ActionTerms, AuctionCollar, FirmCode, FirmId, InstrumentId, Isin, Lei, Line,
-    Nanos, Rules, SessionId, Symbol, Table, TickTable, Ticks,
+    ActionState, ActionTerms, AuctionCollar, FirmCode, FirmId, InstrumentId, Isin, Lei, Nanos,
+    Rules, SessionId, Symbol, Table, TickTable, Ticks,
 };
 use rialto_protocol::wire::itch::Listing;
 use serde::{Deserialize, Serialize};
@@ -178,60 +175,19 @@ impl MarketView {
         sequence: u64,
         time: Nanos,
     ) -> Result<(), Contradiction> {
-        let event = &LogEvent::of(event);
         self.change(event, header, (sequence, time), change(event, sequence))
-    }
-
-    /// Takes reference data from the record of the event that was applied last. [`Event`]
-    /// does not have its kinds.
-    pub fn apply_later_kinds(&mut self, record: &[Line]) {
-        if let (Ok(event), Some(_)) = (LogEvent::parse(record), &self.day) {
-            self.learn_later_kind(&event);
-        }
-    }
-
-    fn learn_later_kind(&mut self, event: &LogEvent<'_>) {
-        match event {
-            LogEvent::TickTableDefined(e) => self.tick_tables.push(Raw(e.steps)),
-            LogEvent::InstrumentNamed(e) => {
-                self.names.insert(e.header.instrument, e.text().into());
-            }
-            LogEvent::IssueDefined(e) => drop(self.isins.insert(e.header.instrument, e.isin)),
-            LogEvent::TimeZoneSet(e) => self.zone = Some(Raw(**e)),
-            LogEvent::RowPut(e) if e.table() == Table::CALENDAR => {
-                self.calendar.truncate(e.offset.into());
-                self.calendar.extend_from_slice(e.part());
-            }
-            LogEvent::RowPut(e) => self.leis.extend(e.lei()),
-            LogEvent::ActionNoted(e) => {
-                let waiting = self.actions.entry(e.header.instrument).or_default();
-                let key = (e.terms.date, e.terms.action);
-                waiting.remove(&key);
-                waiting.extend((e.state == ActionState::Waiting.byte()).then_some((key, e.terms)));
-            }
-            events! {
-                TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
-                StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined
-                AccountDefined BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet
-                CalendarSet PriceBandSet SharesSplit FeeRemoved ShortSalesSet PortWentUp
-                PortWentDown EntrySwitched AccountAnswered Modified Accepted Rested Executed
-                Canceled Rejected Replaced Reduced Restated SelfMatchCanceled MassCanceled
-                CrossTraded Indication TradeBusted TradeCorrected CancelRejected FillBusted
-                FillCorrected Reprinted OrderIdentified
-            } => {}
-        }
     }
 
     /// Applies an event whose [`change`] to the visible orders is known.
     #[inline]
     pub(super) fn change(
         &mut self,
-        event: &LogEvent<'_>,
+        event: &Event<'_>,
         header: &EventHeader,
         (sequence, time): (u64, Nanos),
         change: Option<Change>,
     ) -> Result<(), Contradiction> {
-        if let LogEvent::DayStarted(event) = event {
+        if let Event::DayStarted(event) = event {
             self.start_day(Told { sequence, time, event: **event });
             self.carried = Some(0);
         }
@@ -272,8 +228,8 @@ impl MarketView {
 
     /// A start ends with the first command that has not carried a full batch.
     #[cold]
-    pub(super) fn follow_start(&mut self, event: &LogEvent<'_>, header: &EventHeader) {
-        let is_carried = matches!(event, LogEvent::Replaced(it) if it.is_carried());
+    pub(super) fn follow_start(&mut self, event: &Event<'_>, header: &EventHeader) {
+        let is_carried = matches!(event, Event::Replaced(it) if it.is_carried());
         self.carried = match self.carried.map(|count| count + usize::from(is_carried)) {
             count if header.flags & EventHeader::LAST == 0 => count,
             Some(Capacity::CARRIED_MAX) => Some(0),
@@ -415,10 +371,10 @@ impl MarketView {
     }
 
     /// Applies an event that changes no visible order.
-    fn learn(&mut self, event: &LogEvent<'_>, header: &EventHeader, told: Told<()>) -> Option<()> {
+    fn learn(&mut self, event: &Event<'_>, header: &EventHeader, told: Told<()>) -> Option<()> {
         match event {
-            LogEvent::InstrumentDefined(e) => self.define(header.instrument, told.of(**e))?,
-            LogEvent::TradingAction(e) => {
+            Event::InstrumentDefined(e) => self.define(header.instrument, told.of(**e))?,
+            Event::TradingAction(e) => {
                 let instrument = self.instrument_mut(header.instrument)?;
                 let mut action = **e;
                 // The feed does not repeat an unchanged state, so the earlier message stays the
@@ -433,30 +389,46 @@ impl MarketView {
                 instrument.indication = None;
                 self.collars.remove(&header.instrument);
             }
-            LogEvent::Indication(e) => {
+            Event::Indication(e) => {
                 self.instrument_mut(header.instrument)?.indication = Some(told.of(**e));
                 self.collars.extend(e.collar().map(|_| (header.instrument, Raw(**e))));
             }
-            LogEvent::SystemMessage(e) if header.feed_sequence != 0 => {
+            Event::SystemMessage(e) if header.feed_sequence != 0 => {
                 let day = self.day.as_mut()?;
                 day.system_messages.push(told.of(**e));
             }
-            LogEvent::FirmDefined(e) => self.firms.learn(e),
-            LogEvent::VersionActivated(e) => self.rules = Rules::of(e.version),
-            LogEvent::ShortSalesSet(e) => {
+            Event::FirmDefined(e) => self.firms.learn(e),
+            Event::VersionActivated(e) => self.rules = Rules::of(e.version),
+            Event::ShortSalesSet(e) => {
                 self.instrument_mut(header.instrument)?.short_sales = Some(told.of(**e));
             }
-            LogEvent::DayEnded(_) => self.day.as_mut()?.is_over = true,
+            Event::DayEnded(_) => self.day.as_mut()?.is_over = true,
+            Event::TickTableDefined(e) => self.tick_tables.push(Raw(e.steps)),
+            Event::InstrumentNamed(e) => {
+                self.names.insert(e.header.instrument, e.text().into());
+            }
+            Event::IssueDefined(e) => drop(self.isins.insert(e.header.instrument, e.isin)),
+            Event::TimeZoneSet(e) => self.zone = Some(Raw(**e)),
+            Event::RowPut(e) if e.table() == Table::CALENDAR => {
+                self.calendar.truncate(e.offset.into());
+                self.calendar.extend_from_slice(e.part());
+            }
+            Event::RowPut(e) => self.leis.extend(e.lei()),
+            Event::ActionNoted(e) => {
+                let waiting = self.actions.entry(e.header.instrument).or_default();
+                let key = (e.terms.date, e.terms.action);
+                waiting.remove(&key);
+                waiting.extend((e.state == ActionState::Waiting.byte()).then_some((key, e.terms)));
+            }
             events! {
                 TermStarted DayStarted TimePassed SystemMessage Refused VenueLimitsSet
                 StateConfirmed CurrencyDefined PortDefined AccountDefined BalanceChanged FeeSet
-                RiskLimitSet CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved PortWentUp
+                RiskLimitSet CalendarSet PriceBandSet SharesSplit FeeRemoved PortWentUp
                 PortWentDown EntrySwitched AccountAnswered Modified Accepted Rested Executed
                 Canceled Rejected Replaced Reduced Restated SelfMatchCanceled MassCanceled
                 CrossTraded TradeBusted TradeCorrected CancelRejected FillBusted FillCorrected
-                Reprinted OrderIdentified RowPut TickTableDefined InstrumentNamed ActionNoted
-                IssueDefined
-            } => self.learn_later_kind(event),
+                Reprinted OrderIdentified
+            } => {}
         }
         Some(())
     }

@@ -2,7 +2,7 @@
 
 use rialto_event_store::{LogRecord, Reader, StoreError};
 use rialto_protocol::types::event::{
-    Accepted, CancelRejected, Canceled, EventHeader, Executed, FillBusted, FillCorrected, LogEvent,
+    Accepted, CancelRejected, Canceled, EventHeader, Executed, FillBusted, FillCorrected, Event,
     Modified, OrderIdentified, Reduced, Rejected, Replaced, Restated, Rested, SelfMatchCanceled,
 };
 use rialto_protocol::types::{Position, Record as _};
@@ -20,7 +20,7 @@ pub trait OrderSide {
     fn skips(&mut self, header: &EventHeader, record: &LogRecord<'_>) -> bool;
 
     /// Applies an event that is not skipped.
-    fn apply(&mut self, event: &LogEvent<'_>, header: &EventHeader, record: &LogRecord<'_>);
+    fn apply(&mut self, event: &Event<'_>, header: &EventHeader, record: &LogRecord<'_>);
 }
 
 const fn is_of_one_order(header: &EventHeader) -> bool {
@@ -100,7 +100,7 @@ impl Follower {
                     side.apply(&event, header, &record);
                     applied += 1;
                     is_enough = applied >= APPLIED_MAX && header.flags & EventHeader::LAST != 0;
-                    has_day_ended |= matches!(event, LogEvent::DayEnded(_));
+                    has_day_ended |= matches!(event, Event::DayEnded(_));
                 }
             }
         }

@@ -9,9 +9,7 @@ use rialto_event_store::{
     Control, ControlFile, Damage, Durability, Journal, JournalMonitor, Landmark, LogKind, Options,
     Reader, Recovered, Snapshots, StoreError, Writer, check_space, is_blank_log,
 };
-use rialto_protocol::types::command::{
-    ActivateVersion, AnyCommand, Command, CommandHeader, DayStart, TermStart, VenueLimits,
-};
+use rialto_protocol::types::command::{ActivateVersion, Command, CommandHeader, DayStart, TermStart, VenueLimits};
 use rialto_protocol::types::{
     ClusterKey, Line, Nanos, Position, Record, ResumeState, SessionId, split_record,
 };
@@ -271,16 +269,15 @@ pub(crate) fn first_commands(limits: &VenueLimits, market: &[Line], day: &DaySta
     [limits.lines(), activate.lines(), market, day.lines()].concat()
 }
 
-/// The commands of [`first_commands`] for nodes that know only an earlier `version`.
+/// The commands of [`first_commands`] for nodes that know only an earlier `version`. Every
+/// release that can be in a cluster with this one has all kinds of command.
 pub(crate) fn lowered(mut first: &[Line], version: u32) -> Vec<Line> {
     let mut commands = Vec::new();
     while let Ok((command, rest)) = split_record(first) {
-        match AnyCommand::parse(command) {
-            Ok(AnyCommand::Released(Command::ActivateVersion(_))) => {
-                commands.extend_from_slice(activation(version).lines());
-            }
-            Ok(AnyCommand::Released(_)) => commands.extend_from_slice(command),
-            _ => {}
+        if let Ok(Command::ActivateVersion(_)) = Command::parse(command) {
+            commands.extend_from_slice(activation(version).lines());
+        } else {
+            commands.extend_from_slice(command);
         }
         first = rest;
     }

@@ -6,8 +6,8 @@
 use std::fmt::Write as _;
 
 use rialto_engine::{ApplyError, CommandFrames, Engine, FrameList, IndexSeed};
-use rialto_protocol::types::command::{AnyCommand, VenueLimits};
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::command::{Command, VenueLimits};
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{FRAME_COMMANDS_MAX, Line, Nanos, Refusal, split_record};
 
 use crate::NodeError;
@@ -47,7 +47,7 @@ pub(crate) fn rehearse(
             Err(ApplyError::Sink(never)) => match never {},
         }
         for (_, event) in events.records() {
-            if let Ok(LogEvent::Refused(event)) = LogEvent::parse(event) {
+            if let Ok(Event::Refused(event)) = Event::parse(event) {
                 let command = batch[usize::from(event.header.cause)];
                 refused.push((name(command), Refusal::from_byte(event.reason)));
             }
@@ -70,7 +70,7 @@ pub(crate) fn rehearse(
 
 /// The definition that a command makes, as the market file names it.
 fn name(command: &[Line]) -> String {
-    AnyCommand::parse(command).map_or_else(|error| error.to_string(), |command| command.subject())
+    Command::parse(command).map_or_else(|error| error.to_string(), |command| command.subject())
 }
 
 #[cfg(test)]

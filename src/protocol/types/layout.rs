@@ -116,7 +116,7 @@ pub(super) use record;
 #[doc(hidden)]
 #[macro_export]
 macro_rules! events {
-    ($( $kind:ident )+) => { $( $crate::types::event::LogEvent::$kind(_) )|+ };
+    ($( $kind:ident )+) => { $( $crate::types::event::Event::$kind(_) )|+ };
 }
 
 /// Like [`events!`], for commands.

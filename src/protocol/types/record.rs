@@ -94,161 +94,17 @@ pub fn split_record(lines: &[Line]) -> Result<(&[Line], &[Line]), RecordError> {
     lines.split_at_checked(usize::from(count)).ok_or(RecordError::Short)
 }
 
-/// Defines the records of one log: an enum of their kinds, and an enum of borrowed records.
+/// Defines the records of one log: an enum of their kinds, and an enum of borrowed records. Each row
+/// of the table has a kind's number, its type, and its size in lines.
 ///
-/// Both are released and exhaustive, so kinds after `later` go into a successor of each. The
-/// released enum reads such a record as `$stand_in`, a kind that changes nothing and whose fields
-/// it must share. So a program that does not know the successors can walk a newer log.
-///
-/// With `all NAME;` before the table, it also defines an exhaustive enum of all kinds.
+/// Both enums are exhaustive, so that a new kind breaks the build of every reader that must know it.
 macro_rules! records {
-    (all $all:ident; $( $table:tt )*) => {
-        records!($( $table )*);
-        records!(@all $all $( $table )*);
-    };
-
-    (
-        @all $all:ident $(#[$kind_doc:meta])* $kind:ident $(#[$view_doc:meta])* $view:ident
-        $( $number:literal $name:ident [$lines:literal] )*
-        ; later $any_kind:ident $any_view:ident or $stand_in:ident
-        $( $later_number:literal $later:ident [$later_lines:literal] )*
-    ) => {
-        /// A record of any kind, for the readers inside Rialto. It is exhaustive and not released,
-        /// so a new kind breaks the build of each of them.
-        #[doc(hidden)]
-        #[derive(Clone, Copy, Debug)]
-        pub enum $all<'a> {
-            $( $name(&'a $name), )*
-            $( $later(&'a $later), )*
-        }
-
-        impl<'a> $all<'a> {
-            /// The record that begins at `lines[0]`.
-            ///
-            /// # Errors
-            /// [`RecordError`] for an unknown kind or too few lines.
-            #[inline]
-            pub fn parse(lines: &'a [Line]) -> Result<Self, RecordError> {
-                let (record, _) = split_record(lines)?;
-                let kind = record[0].0[0];
-                let count = record[0].0[1];
-                let short = RecordError::Lines { kind, lines: count };
-                match kind {
-                    $( $number => Ok(Self::$name($name::view(record).ok_or(short)?)), )*
-                    $( $later_number => Ok(Self::$later($later::view(record).ok_or(short)?)), )*
-                    _ => Err(RecordError::Kind(kind)),
-                }
-            }
-
-            /// The record that a user has passed to a released function.
-            #[must_use]
-            #[inline]
-            pub const fn of(record: &$view<'a>) -> Self {
-                match *record {
-                    $( $view::$name(record) => Self::$name(record), )*
-                }
-            }
-
-            /// As [`Self::of`], with the kinds of later versions.
-            #[must_use]
-            pub const fn of_any(record: &$any_view<'a>) -> Self {
-                match *record {
-                    $any_view::Released(ref record) => Self::of(record),
-                    $( $any_view::$later(record) => Self::$later(record), )*
-                }
-            }
-
-            /// The record as the released enum reads it.
-            #[must_use]
-            #[inline]
-            pub fn released(&self) -> $view<'a> {
-                let stand_in = |lines| $stand_in::view(lines).expect("it shares those fields");
-                match *self {
-                    $( Self::$name(record) => $view::$name(record), )*
-                    $( Self::$later(record) => $view::$stand_in(stand_in(record.lines())), )*
-                }
-            }
-        }
-    };
-
     (
         $(#[$kind_doc:meta])* $kind:ident
         $(#[$view_doc:meta])* $view:ident
         $( $number:literal $name:ident [$lines:literal] )*
-        ; later $any_kind:ident $any_view:ident or $stand_in:ident
-        $( $later_number:literal $later:ident [$later_lines:literal] )*
     ) => {
-        records!(@kinds $(#[$kind_doc])* $kind $( $number $name [$lines] )*);
-        records!(
-            @kinds
-            #[doc = concat!("Like [`", stringify!($kind), "`], with the kinds of later versions.")]
-            #[non_exhaustive]
-            $any_kind $( $number $name [$lines] )* $( $later_number $later [$later_lines] )*
-        );
-
-        $(#[$view_doc])*
-        #[derive(Clone, Copy, Debug)]
-        pub enum $view<'a> {
-            $( #[doc = concat!("See [`", stringify!($name), "`].")] $name(&'a $name), )*
-        }
-
-        impl<'a> $view<'a> {
-            /// The record that begins at `lines[0]`. One of a later kind is read as
-            #[doc = concat!("[`", stringify!($stand_in), "`].")]
-            ///
-            /// # Errors
-            /// [`RecordError`] for an unknown kind or too few lines.
-            pub fn parse(lines: &'a [Line]) -> Result<Self, RecordError> {
-                let (record, _) = split_record(lines)?;
-                let kind = record[0].0[0];
-                let count = record[0].0[1];
-                match kind {
-                    $( $number => {
-                        let view = $name::view(record);
-                        Ok(Self::$name(view.ok_or(RecordError::Lines { kind, lines: count })?))
-                    } )*
-                    $( $later_number => {
-                        let view = $stand_in::view(record).filter(|_| count >= $later_lines);
-                        Ok(Self::$stand_in(view.ok_or(RecordError::Lines { kind, lines: count })?))
-                    } )*
-                    _ => Err(RecordError::Kind(kind)),
-                }
-            }
-        }
-
-        #[doc = concat!("Like [`", stringify!($view), "`], with the kinds of later versions.")]
-        #[derive(Clone, Copy, Debug)]
-        #[non_exhaustive]
-        pub enum $any_view<'a> {
-            /// A record of a kind that versions 1 and 2 of the rules have.
-            Released($view<'a>),
-            $( #[doc = concat!("See [`", stringify!($later), "`].")] $later(&'a $later), )*
-        }
-
-        impl<'a> $any_view<'a> {
-            /// The record that begins at `lines[0]`.
-            ///
-            /// # Errors
-            /// [`RecordError`] for an unknown kind or too few lines.
-            pub fn parse(lines: &'a [Line]) -> Result<Self, RecordError> {
-                let released = $view::parse(lines)?;
-                let later = match lines[0].0[0] {
-                    $( $later_number => $later::view(lines).map(Self::$later), )*
-                    _ => None,
-                };
-                Ok(later.unwrap_or(Self::Released(released)))
-            }
-        }
-
-        $( records!(@record $number $name [$lines]); )*
-        $( records!(@record $later_number $later [$later_lines]); )*
-    };
-
-    (
-        @kinds $(#[$attribute:meta])* $kind:ident
-        $( $number:literal $name:ident [$lines:literal] )*
-    ) => {
-        $(#[$attribute])*
+        $(#[$kind_doc])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[repr(u8)]
         pub enum $kind {
@@ -285,15 +141,39 @@ macro_rules! records {
                 }
             }
         }
-    };
 
-    (@record $number:literal $name:ident [$lines:literal]) => {
-        impl Record for $name {
-            const KIND: u8 = $number;
-            const LINES: u8 = $lines;
+        $(#[$view_doc])*
+        #[derive(Clone, Copy, Debug)]
+        pub enum $view<'a> {
+            $( #[doc = concat!("See [`", stringify!($name), "`].")] $name(&'a $name), )*
         }
-        const _: () = assert!(size_of::<$name>() == $lines * LINE_BYTES);
-        const _: () = assert!(align_of::<$name>() == LINE_BYTES);
+
+        impl<'a> $view<'a> {
+            /// The record that begins at `lines[0]`.
+            ///
+            /// # Errors
+            /// [`RecordError`] for an unknown kind or too few lines.
+            #[inline]
+            pub fn parse(lines: &'a [Line]) -> Result<Self, RecordError> {
+                let (record, _) = split_record(lines)?;
+                let kind = record[0].0[0];
+                let count = record[0].0[1];
+                let short = RecordError::Lines { kind, lines: count };
+                match kind {
+                    $( $number => Ok(Self::$name($name::view(record).ok_or(short)?)), )*
+                    _ => Err(RecordError::Kind(kind)),
+                }
+            }
+        }
+
+        $(
+            impl Record for $name {
+                const KIND: u8 = $number;
+                const LINES: u8 = $lines;
+            }
+            const _: () = assert!(size_of::<$name>() == $lines * LINE_BYTES);
+            const _: () = assert!(align_of::<$name>() == LINE_BYTES);
+        )*
     };
 }
 pub(super) use records;

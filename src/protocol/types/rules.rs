@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::command::{AnyCommand, Command, RiskLimit};
+use super::command::{Command, RiskLimit};
 use super::{ListingRules, Safeguards};
 
 /// The rules of a version.
@@ -383,24 +383,11 @@ impl Rules {
             | Command::TimeZone(_)
             | Command::FeeRemove(_) => self.definitions_change(),
             Command::AccountUpdate(c) if c.names_cause() => self.suspensions_have_causes(),
+            Command::Put(c) if super::Table(c.table).is_of_operators() => self.has_supervision(),
+            Command::Put(_) => self.has_registry(),
+            Command::CorporateAction(_) | Command::IssueDefine(_) => self.has_corporate_actions(),
+            Command::TickTableDefine(_) | Command::InstrumentName(_) => self.has_listing_rules(),
             _ => true,
-        }
-    }
-
-    /// Like [`Rules::have_command`], with the kinds of later versions.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn have_any_command(self, command: &AnyCommand<'_>) -> bool {
-        match command {
-            AnyCommand::Released(command) => self.have_command(command),
-            AnyCommand::Put(c) if super::Table(c.table).is_of_operators() => self.has_supervision(),
-            AnyCommand::Put(_) => self.has_registry(),
-            AnyCommand::CorporateAction(_) | AnyCommand::IssueDefine(_) => {
-                self.has_corporate_actions()
-            }
-            AnyCommand::TickTableDefine(_) | AnyCommand::InstrumentName(_) => {
-                self.has_listing_rules()
-            }
         }
     }
 

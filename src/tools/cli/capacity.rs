@@ -9,7 +9,7 @@ use rialto_control_plane::requests::{self, Task};
 use rialto_control_plane::{ControlPlane, Projection};
 use rialto_engine::Capacity;
 use rialto_protocol::events;
-use rialto_protocol::types::event::{LogEvent, VenueLimitsSet};
+use rialto_protocol::types::event::{Event, VenueLimitsSet};
 use rialto_protocol::types::{Nanos, Rules};
 
 /// Includes the time in which the engine makes its new tables.
@@ -24,12 +24,12 @@ struct Logged {
 }
 
 impl Projection for Logged {
-    fn apply(&mut self, event: &LogEvent<'_>, _: Nanos) {
+    fn apply(&mut self, event: &Event<'_>, _: Nanos) {
         match event {
-            LogEvent::VenueLimitsSet(set) => self.limits = Some(**set),
-            LogEvent::VersionActivated(set) => self.rules = Rules::of(set.version),
-            LogEvent::DayStarted(_) => self.is_day_open = true,
-            LogEvent::DayEnded(_) => self.is_day_open = false,
+            Event::VenueLimitsSet(set) => self.limits = Some(**set),
+            Event::VersionActivated(set) => self.rules = Rules::of(set.version),
+            Event::DayStarted(_) => self.is_day_open = true,
+            Event::DayEnded(_) => self.is_day_open = false,
             events! {
                 TermStarted TimePassed SystemMessage Refused StateConfirmed CurrencyDefined
                 FirmDefined PortDefined AccountDefined BalanceChanged InstrumentDefined

@@ -4,7 +4,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use rialto_event_store::Reader;
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{AccountId, MatchNumber, OrderState, Price, Symbol};
 
 use crate::market::REPLAY;
@@ -62,7 +62,7 @@ impl Users {
             match log.next_frame() {
                 Ok(Some(frame)) => {
                     for record in frame.records().map_while(Result::ok) {
-                        if let Ok(event) = LogEvent::parse(record.lines) {
+                        if let Ok(event) = Event::parse(record.lines) {
                             self.learn(record.sequence, &event);
                         }
                     }
@@ -73,20 +73,20 @@ impl Users {
         }
     }
 
-    pub(crate) fn learn(&mut self, sequence: u64, event: &LogEvent<'_>) {
+    pub(crate) fn learn(&mut self, sequence: u64, event: &Event<'_>) {
         let rests = |account: AccountId, state| {
             account.0 != REPLAY.account && state != OrderState::Dead.byte()
         };
-        if let LogEvent::Accepted(it) = event
+        if let Event::Accepted(it) = event
             && rests(it.account, it.order_state)
         {
             self.open(sequence, it.symbol, it.side, it.price);
-        } else if let LogEvent::Replaced(it) = event {
+        } else if let Event::Replaced(it) = event {
             self.close(it.original.0);
             if rests(it.account, it.order_state) {
                 self.open(sequence, it.symbol, it.side, it.price);
             }
-        } else if let LogEvent::Executed(it) = event {
+        } else if let Event::Executed(it) = event {
             let recorded = (it.account.0 == REPLAY.account).then_some(it.user_ref_num.0);
             let other = self.trade.replace((it.match_number, recorded));
             let other = other.filter(|other| other.0 == it.match_number);
@@ -94,7 +94,7 @@ impl Users {
             if it.leaves.0 == 0 {
                 self.close(it.order.0);
             }
-        } else if let LogEvent::Canceled(it) = event
+        } else if let Event::Canceled(it) = event
             && it.leaves.0 == 0
         {
             self.close(it.order.0);

@@ -7,7 +7,7 @@ use rialto_engine::{
     Capacity, CommandFrames, Engine, FrameList, IndexSeed, MEMORY_SEGMENT_BYTES, VERSION_MAX,
 };
 use rialto_protocol::types::command::{ActivateVersion, Command, DayEnd, DayStart};
-use rialto_protocol::types::event::{AnyEvent, Event};
+use rialto_protocol::types::event::{Event};
 use rialto_protocol::types::{AccountId, SessionId, Suspension, Symbol};
 
 use super::*;
@@ -68,9 +68,9 @@ impl World {
             let mut events = FrameList::default();
             self.engine.apply(&header, &payload, &mut events).unwrap();
             for (_, record) in events.records() {
-                let event = AnyEvent::parse(record).unwrap();
-                assert!(!matches!(event, AnyEvent::Released(Event::Refused(_))), "{event:?}");
-                self.defined.learn_any(&event);
+                let event = Event::parse(record).unwrap();
+                assert!(!matches!(event, Event::Refused(_)), "{event:?}");
+                self.defined.learn(&event);
             }
         }
     }

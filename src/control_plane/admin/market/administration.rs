@@ -11,7 +11,7 @@ use rialto_config::market::{Defined, Market};
 use rialto_config::{Config, decimal};
 use rialto_control_plane::market::{learn_trades, read_defined};
 use rialto_event_store::Reader;
-use rialto_protocol::types::event::{EventHeader, LogEvent};
+use rialto_protocol::types::event::{EventHeader, Event};
 use rialto_protocol::types::{
     BustReason, Line, PortId, PortName, Price, Record, Refusal, SessionId,
 };
@@ -143,8 +143,8 @@ impl Administration {
         let mut events = Reader::open(&self.config.logs().events())?;
         let (mut own, mut outcome) = (PortId::NONE, None);
         events.read_rare(events.committed(), &mut |record| {
-            let Ok(event) = LogEvent::parse(record.lines) else { return };
-            if let LogEvent::PortDefined(defined) = event
+            let Ok(event) = Event::parse(record.lines) else { return };
+            if let Event::PortDefined(defined) = event
                 && defined.name == self.port
             {
                 own = defined.port;
@@ -153,7 +153,7 @@ impl Administration {
                 return;
             }
             outcome = outcome.or(match event {
-                LogEvent::Refused(refused) if refused.request == request => {
+                Event::Refused(refused) if refused.request == request => {
                     let reason = Refusal::from_byte(refused.reason);
                     (reason != Some(Refusal::RepeatedRequest)).then_some(Outcome::Refused(reason))
                 }

@@ -4,7 +4,7 @@
 use rialto_config::Zone;
 use rialto_engine::DAY_LENGTH_MAX;
 use rialto_protocol::types::command::{CommandHeader, DayEnd, DayStart, TimeZone};
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{Date, Nanos, Record, Refusal, SessionId};
 use rialto_runtime::agent::real_time;
 use zerocopy::FromZeros as _;
@@ -40,7 +40,7 @@ pub(super) fn start(operator: &Operator, date: Option<Date>) -> Result<(), CliEr
         let sent = attempt.as_ref().map_or_else(|_| zone_probe(), |(_, day)| *day);
         let mut told = None;
         let answered = requests.ask_seeing(&mut session, sent.lines(), &mut |event| {
-            if let LogEvent::TimeZoneSet(set) = event {
+            if let Event::TimeZoneSet(set) = event {
                 told = Some(set.name);
             }
         });

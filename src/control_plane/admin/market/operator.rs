@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use rialto_client::{ClientError, Credentials, Heard, Incoming, SessionClient};
 use rialto_config::{Config, default_path};
 use rialto_control_plane::{ControlPlane, Error, Role, operator};
-use rialto_protocol::types::command::{AdminHeader, AnyCommand, Put};
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::command::{AdminHeader, Command, Put};
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{
     LINE_BYTES, Line, PortName, RECORD_LINES_MAX, Record as _, Refusal, Rules, SessionId,
 };
@@ -202,11 +202,11 @@ impl Requests {
 
     /// Whether the command exists under the active rules. The node would otherwise end the session.
     fn exists(&mut self, session: &mut SessionClient, command: &[Line]) -> Result<bool, CliError> {
-        let Ok(command) = AnyCommand::parse(command) else { return Ok(true) };
-        if self.rules.is_none() && !Rules::FIRST.have_any_command(&command) {
+        let Ok(command) = Command::parse(command) else { return Ok(true) };
+        if self.rules.is_none() && !Rules::FIRST.have_command(&command) {
             self.rules = Some(active_rules(session)?);
         }
-        Ok(self.rules.unwrap_or(Rules::FIRST).have_any_command(&command))
+        Ok(self.rules.unwrap_or(Rules::FIRST).have_command(&command))
     }
 
     /// Gives `command` the next number, sends it, and waits for the answer.
@@ -223,7 +223,7 @@ impl Requests {
         &mut self,
         session: &mut SessionClient,
         command: &[Line],
-        see: &mut dyn FnMut(&LogEvent<'_>),
+        see: &mut dyn FnMut(&Event<'_>),
     ) -> Result<Answer, CliError> {
         let (mut command, mut ahead) = (command.to_vec(), AHEAD_MIN);
         if !self.exists(session, &command)? {
@@ -293,7 +293,7 @@ pub(super) fn answer(session: &mut SessionClient, request: u64) -> Result<Answer
 pub(super) fn answer_seeing(
     session: &mut SessionClient,
     request: u64,
-    see: &mut dyn FnMut(&LogEvent<'_>),
+    see: &mut dyn FnMut(&Event<'_>),
 ) -> Result<Answer, CliError> {
     let deadline = Instant::now() + ANSWER_TIMEOUT;
     while Instant::now() < deadline {
@@ -305,8 +305,8 @@ pub(super) fn answer_seeing(
                 let count = message.len().div_ceil(LINE_BYTES).min(RECORD_LINES_MAX);
                 let size = message.len().min(count * LINE_BYTES);
                 Line::bytes_mut(&mut lines)[..size].copy_from_slice(&message[..size]);
-                match LogEvent::parse(&lines[..count]) {
-                    Ok(LogEvent::Refused(refused)) if refused.request == request => {
+                match Event::parse(&lines[..count]) {
+                    Ok(Event::Refused(refused)) if refused.request == request => {
                         return Err(CliError::Refused(Refusal::from_byte(refused.reason)));
                     }
                     Ok(event) => {

@@ -3,7 +3,7 @@
 use rialto_config::decimal;
 use rialto_control_plane::market::read_defined;
 use rialto_protocol::types::command::{CommandHeader, Halt, Resume, SetPhase};
-use rialto_protocol::types::event::{LogEvent, TradingAction};
+use rialto_protocol::types::event::{Event, TradingAction};
 use rialto_protocol::types::{HaltCause, Nanos, Phase, Price, Record, Refusal, SessionId, Symbol};
 use zerocopy::FromZeros as _;
 
@@ -175,7 +175,7 @@ fn give(
     let mut session = operator.login(SessionId::BLANK, 0)?;
     let mut left = String::new();
     let answer = operator.requests().ask_seeing(&mut session, command.lines(), &mut |event| {
-        if let LogEvent::TradingAction(action) = event {
+        if let Event::TradingAction(action) = event {
             left = remark(action);
         }
     });

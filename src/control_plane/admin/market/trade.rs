@@ -12,7 +12,7 @@ use rialto_config::decimal;
 use rialto_event_store::{Reader, StoreError};
 use rialto_protocol::events;
 use rialto_protocol::types::command::{BustTrade, CommandHeader, TradeCorrection};
-use rialto_protocol::types::event::{CrossTraded, EarlierTrades, Executed, LogEvent, TradeSearch};
+use rialto_protocol::types::event::{CrossTraded, EarlierTrades, Executed, Event, TradeSearch};
 use rialto_protocol::types::{
     BustReason, Date, MatchNumber, Nanos, PortId, PortName, Price, Record, SessionId, Symbol,
     TradeSide, TradeTerms,
@@ -118,13 +118,13 @@ pub(super) fn find(events: &Path, number: u64) -> Result<Found, CliError> {
     }
     log.clone().read_rare(log.committed(), &mut |record| {
         // An event of a later version cannot concern a trade that this version can change.
-        let Ok(event) = LogEvent::parse(record.lines) else { return };
-        search.learn_logged(record.sequence, &event);
+        let Ok(event) = Event::parse(record.lines) else { return };
+        search.learn(record.sequence, &event);
         match event {
-            LogEvent::InstrumentDefined(e) => {
+            Event::InstrumentDefined(e) => {
                 decimals.insert(e.symbol, e.price_decimals);
             }
-            LogEvent::PortDefined(e) => {
+            Event::PortDefined(e) => {
                 ports.insert(e.port, e.name);
             }
             events! {
@@ -155,8 +155,8 @@ fn learn_near(sequence: u64, mut log: Reader, search: &mut TradeSearch) -> Resul
     {
         for record in frame.records() {
             let record = record?;
-            if let Ok(event) = LogEvent::parse(record.lines) {
-                search.learn_logged(record.sequence, &event);
+            if let Ok(event) = Event::parse(record.lines) {
+                search.learn(record.sequence, &event);
             }
         }
     }
@@ -178,7 +178,7 @@ impl Found {
         let (mut log, mut earlier) = (self.log.clone(), EarlierTrades::default());
         let (first, mut before) = (log.beginning().next_sequence, self.terms.match_number.0);
         log.read_rare(log.committed(), &mut |record| {
-            if let Ok(event) = LogEvent::parse(record.lines) {
+            if let Ok(event) = Event::parse(record.lines) {
                 earlier.learn(&self.terms, record.sequence, &event);
             }
         })?;
@@ -197,7 +197,7 @@ impl Found {
                 }
             }
             for (sequence, lines) in trades.iter().rev() {
-                if let Ok(event) = LogEvent::parse(lines) {
+                if let Ok(event) = Event::parse(lines) {
                     earlier.look_back(*sequence, &event);
                 }
             }

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{InstrumentId, Nanos, OrderRef, Phase, Price};
 
 use super::super::world::World;
@@ -45,10 +45,10 @@ impl StopLoss {
 }
 
 impl StopLosses {
-    pub(super) fn learn(&mut self, world: &World, sequence: u64, event: &LogEvent<'_>) {
+    pub(super) fn learn(&mut self, world: &World, sequence: u64, event: &Event<'_>) {
         match event {
             // Without the options by which an owner declines some bids.
-            LogEvent::Accepted(e)
+            Event::Accepted(e)
                 if e.waits()
                     && (e.side, e.display, e.min_quantity.0) == (b'S', b'Y', 0)
                     && e.time_in_force != b'3'
@@ -63,7 +63,7 @@ impl StopLosses {
                     StopLoss { instrument, stop, limit, is_triggered: false, lowest, checks: 0 };
                 self.open.insert(OrderRef(sequence), order);
             }
-            LogEvent::Replaced(e) => {
+            Event::Replaced(e) => {
                 let order = self.open.remove(&e.original).filter(|_| e.continues().is_some());
                 let Some(mut order) = order else { return };
                 assert_eq!(e.order_state, b'L', "{order:?} is given up");
@@ -72,7 +72,7 @@ impl StopLosses {
                 }
                 self.open.insert(OrderRef(sequence), order);
             }
-            LogEvent::Executed(e) => {
+            Event::Executed(e) => {
                 for order in self.open.values_mut() {
                     order.is_triggered |=
                         order.instrument == e.header.instrument && e.price <= order.stop;
@@ -82,11 +82,11 @@ impl StopLosses {
                     self.sold_late += 1;
                 }
             }
-            LogEvent::Canceled(e) if e.leaves.is_zero() => {
+            Event::Canceled(e) if e.leaves.is_zero() => {
                 let order = self.open.remove(&e.order).filter(|it| it.has_a_bid(world));
                 assert!(order.is_none() || FAIR_ENDS.contains(&e.reason), "{order:?}: {e:?}");
             }
-            LogEvent::SelfMatchCanceled(e) if e.leaves.is_zero() => {
+            Event::SelfMatchCanceled(e) if e.leaves.is_zero() => {
                 self.open.remove(&e.order);
             }
             _ => {}

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use rialto_protocol::types::command::Command;
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{
     AccountId, ActionKind, ActionState, InstrumentId, MatchNumber, OrderRef, PortId, Price,
     UserRefNum,
@@ -40,7 +40,7 @@ impl Customers {
             frames[frames.partition_point(|it| it.0.first_sequence < first)..].to_vec(),
         );
         let events: Vec<_> =
-            new.records().map(|(at, it)| (at, LogEvent::parse(it).unwrap())).collect();
+            new.records().map(|(at, it)| (at, Event::parse(it).unwrap())).collect();
         self.next = world.engine.events.next_sequence();
         self.dividends_go_to_the_holders_of_the_eve(&events);
         for (sequence, event) in &events {
@@ -75,24 +75,24 @@ impl Customers {
         self.holdings.insert(self.date, held.collect());
     }
 
-    fn dividends_go_to_the_holders_of_the_eve(&mut self, events: &[(u64, LogEvent<'_>)]) {
+    fn dividends_go_to_the_holders_of_the_eve(&mut self, events: &[(u64, Event<'_>)]) {
         let mut owed = BTreeMap::<_, i64>::new();
         for (_, event) in events {
             match event {
-                LogEvent::ActionNoted(e) if e.state == ActionState::Done.byte() => {
+                Event::ActionNoted(e) if e.state == ActionState::Done.byte() => {
                     let eve = self.holdings.range(..e.terms.date).next_back().unwrap().1;
                     for (&holder, shares) in eve.iter().filter(|it| it.0.0 == e.header.instrument) {
                         *owed.entry(holder).or_default() += shares * e.terms.amount.cast_signed();
                     }
                 }
                 // An overdue split also changes the shares of the eves that have passed.
-                LogEvent::SharesSplit(e) => {
+                Event::SharesSplit(e) => {
                     let all = self.holdings.values_mut().flatten();
                     for (_, shares) in all.filter(|it| it.0.0 == e.header.instrument) {
                         *shares = *shares * i64::from(e.new_shares) / i64::from(e.old_shares);
                     }
                 }
-                LogEvent::BalanceChanged(e) if e.paid_by() == Some(ActionKind::Dividend) => {
+                Event::BalanceChanged(e) if e.paid_by() == Some(ActionKind::Dividend) => {
                     *owed.entry((e.header.instrument, e.account)).or_default() -= e.change;
                 }
                 _ => {}
@@ -102,16 +102,16 @@ impl Customers {
         assert_eq!(owed, BTreeMap::new(), "dividends");
     }
 
-    fn learn(&mut self, sequence: u64, event: &LogEvent<'_>) {
+    fn learn(&mut self, sequence: u64, event: &Event<'_>) {
         let (entered, left) = match event {
-            LogEvent::Accepted(e) => (Some((e.header.port, e.user_ref_num, e.order_state)), None),
-            LogEvent::Replaced(e) => (
+            Event::Accepted(e) => (Some((e.header.port, e.user_ref_num, e.order_state)), None),
+            Event::Replaced(e) => (
                 Some((e.header.port, e.user_ref_num, e.order_state)),
                 Some((e.header, e.original, 0)),
             ),
-            LogEvent::Executed(e) => (None, Some((e.header, e.order, e.leaves.0))),
-            LogEvent::Canceled(e) => (None, Some((e.header, e.order, e.leaves.0))),
-            LogEvent::SelfMatchCanceled(e) => (None, Some((e.header, e.order, e.leaves.0))),
+            Event::Executed(e) => (None, Some((e.header, e.order, e.leaves.0))),
+            Event::Canceled(e) => (None, Some((e.header, e.order, e.leaves.0))),
+            Event::SelfMatchCanceled(e) => (None, Some((e.header, e.order, e.leaves.0))),
             _ => (None, None),
         };
         if let Some((header, order, 0)) = left {
@@ -122,25 +122,25 @@ impl Customers {
             self.open.insert(OrderRef(sequence), ((port, number), false));
         }
         match event {
-            LogEvent::CancelRejected(e) => {
+            Event::CancelRejected(e) => {
                 for (name, is_pending) in self.open.values_mut() {
                     *is_pending |= e.is_pending() && *name == (e.header.port, e.user_ref_num);
                 }
             }
-            LogEvent::DayStarted(e) if e.date != self.date => {
+            Event::DayStarted(e) if e.date != self.date => {
                 (self.date, self.trades) = (e.date, BTreeMap::new());
             }
-            LogEvent::Executed(e) => {
+            Event::Executed(e) => {
                 self.trades.insert(e.match_number, (e.header.instrument, e.price));
             }
-            LogEvent::TradeBusted(e) => drop(self.trades.remove(&e.terms.match_number)),
-            LogEvent::TradeCorrected(e) => {
+            Event::TradeBusted(e) => drop(self.trades.remove(&e.terms.match_number)),
+            Event::TradeCorrected(e) => {
                 self.trades.insert(e.terms.match_number, (e.header.instrument, e.terms.price));
             }
-            LogEvent::BalanceChanged(e) if e.currency.is_none() && e.reference != 0 => {
+            Event::BalanceChanged(e) if e.currency.is_none() && e.reference != 0 => {
                 *self.issued.entry(e.header.instrument).or_default() += e.change;
             }
-            LogEvent::SharesSplit(e) => {
+            Event::SharesSplit(e) => {
                 let issued = self.issued.entry(e.header.instrument).or_default();
                 *issued = *issued * i64::from(e.new_shares) / i64::from(e.old_shares);
             }

@@ -10,8 +10,8 @@ use std::fmt::{self, Write as _};
 use std::sync::LazyLock;
 
 pub use json::{event_details, write_value};
-use rialto_protocol::types::command::{AnyCommandKind, Command};
-use rialto_protocol::types::event::{AnyEventKind, LogEvent};
+use rialto_protocol::types::command::{CommandKind, Command};
+use rialto_protocol::types::event::{EventKind, Event};
 pub use rialto_protocol::types::layout::Form;
 use rialto_protocol::types::layout::{Member, Subfield, subfields};
 use rialto_protocol::types::{ClientOrderId, Line};
@@ -76,11 +76,11 @@ impl Table {
 /// The tables of a log, by the number of the kind.
 fn tables(kind: LogKind) -> &'static BTreeMap<u8, Table> {
     static COMMANDS: LazyLock<BTreeMap<u8, Table>> = LazyLock::new(|| {
-        let kinds = AnyCommandKind::ALL.iter();
+        let kinds = CommandKind::ALL.iter();
         kinds.map(|&k| (k as u8, Table::new(k, k.lines(), k.fields()))).collect()
     });
     static EVENTS: LazyLock<BTreeMap<u8, Table>> = LazyLock::new(|| {
-        let kinds = AnyEventKind::ALL.iter();
+        let kinds = EventKind::ALL.iter();
         kinds.map(|&k| (k as u8, Table::new(k, k.lines(), k.fields()))).collect()
     });
     match kind {
@@ -101,7 +101,7 @@ pub struct Content<'a> {
 #[derive(Clone, Copy, Debug)]
 pub enum View<'a> {
     Command(Command<'a>),
-    Event(LogEvent<'a>),
+    Event(Event<'a>),
     /// A record of a kind that this version does not know, or one that is shorter than its kind.
     Unknown,
 }
@@ -138,7 +138,7 @@ impl<'a> Content<'a> {
     pub fn new(kind: LogKind, lines: &'a [Line]) -> Self {
         let view = match kind {
             LogKind::Commands => Command::parse(lines).ok().map(View::Command),
-            LogKind::Events => LogEvent::parse(lines).ok().map(View::Event),
+            LogKind::Events => Event::parse(lines).ok().map(View::Event),
         };
         let table = view.map(|_| &tables(kind)[&lines[0].0[0]]);
         Self { view: view.unwrap_or(View::Unknown), table, bytes: Line::bytes(lines) }
@@ -165,7 +165,7 @@ impl<'a> Content<'a> {
         // Most orders and rejections have no line with an id, but all have the column, because a
         // table has one set of columns.
         if let View::Command(Command::NewOrder(_) | Command::Replace(_))
-        | View::Event(LogEvent::Rejected(_)) = self.view
+        | View::Event(Event::Rejected(_)) = self.view
         {
             take(false, "client_order_id", Form::Text, ClientOrderId::SIZE);
         }

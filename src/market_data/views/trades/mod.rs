@@ -32,7 +32,7 @@ use rialto_engine::matching::BookSide;
 use rialto_event_store::{Frame, Reader};
 use rialto_protocol::events;
 use rialto_protocol::types::event::{
-    DayStarted, EventHeader, Executed, InstrumentDefined, LogEvent,
+    DayStarted, EventHeader, Executed, InstrumentDefined, Event,
 };
 use rialto_protocol::types::{
     Cross, InstrumentId, Liquidity, MatchNumber, Nanos, Position, Price, Quantity, Side, Symbol,
@@ -229,27 +229,27 @@ impl Trades {
     /// [`ViewError`].
     pub(super) fn apply(
         &mut self,
-        (event, header, sequence): (&LogEvent<'_>, &EventHeader, u64),
+        (event, header, sequence): (&Event<'_>, &EventHeader, u64),
         frame: &Frame<'_>,
         events: &mut Reader,
     ) -> Result<(), ViewError> {
         let time = frame.header.time;
         match event {
-            LogEvent::Executed(e) => {
+            Event::Executed(e) => {
                 if let Some(trade) = Trade::of(e, sequence, time) {
                     self.add(header.instrument, trade)?;
                 }
             }
-            LogEvent::TradeBusted(e) => {
+            Event::TradeBusted(e) => {
                 self.amend(header.instrument, e.terms.match_number, None, (sequence, events))?;
             }
-            LogEvent::TradeCorrected(e) => {
+            Event::TradeCorrected(e) => {
                 let price = Some(e.terms.price);
                 self.amend(header.instrument, e.terms.match_number, price, (sequence, events))?;
             }
-            LogEvent::DayStarted(e) => self.start_day(e, sequence, frame)?,
-            LogEvent::DayEnded(_) => self.end_day(frame)?,
-            LogEvent::InstrumentDefined(e) => self.define(header.instrument, e)?,
+            Event::DayStarted(e) => self.start_day(e, sequence, frame)?,
+            Event::DayEnded(_) => self.end_day(frame)?,
+            Event::InstrumentDefined(e) => self.define(header.instrument, e)?,
             events! {
                 TermStarted TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
                 VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined
@@ -489,7 +489,7 @@ fn last_named(
     let mut named = None;
     events.seek(start)?;
     events.read_rare(end, &mut |record| {
-        if let Ok(LogEvent::InstrumentDefined(defined)) = LogEvent::parse(record.lines)
+        if let Ok(Event::InstrumentDefined(defined)) = Event::parse(record.lines)
             && defined.symbol == symbol
         {
             named = Some(defined.header.instrument);

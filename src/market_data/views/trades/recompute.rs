@@ -9,7 +9,7 @@
 use std::collections::{HashMap, VecDeque};
 
 use rialto_event_store::{Reader, StoreError};
-use rialto_protocol::types::event::{DayEnded, LogEvent};
+use rialto_protocol::types::event::{DayEnded, Event};
 use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, Price, Record as _};
 
 use super::candle::{Candle, Resolution, join_all};
@@ -124,9 +124,9 @@ impl Trade {
 fn read_amendments(events: &mut Reader) -> Result<HashMap<MatchNumber, Option<Price>>, StoreError> {
     let mut amended = HashMap::new();
     events.read_rare(events.committed(), &mut |record| {
-        amended.extend(match LogEvent::parse(record.lines) {
-            Ok(LogEvent::TradeBusted(e)) => Some((e.terms.match_number, None)),
-            Ok(LogEvent::TradeCorrected(e)) => Some((e.terms.match_number, Some(e.terms.price))),
+        amended.extend(match Event::parse(record.lines) {
+            Ok(Event::TradeBusted(e)) => Some((e.terms.match_number, None)),
+            Ok(Event::TradeCorrected(e)) => Some((e.terms.match_number, Some(e.terms.price))),
             Ok(rialto_protocol::events! {
                 TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
                 StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined
@@ -200,7 +200,7 @@ fn each_trade(
             if sequence > first.0 && record.lines[0].0[0] == DayEnded::KIND {
                 return Ok(());
             }
-            if let Ok(LogEvent::Executed(e)) = LogEvent::parse(record.lines)
+            if let Ok(Event::Executed(e)) = Event::parse(record.lines)
                 && e.header.instrument == id
                 && (first.0..until).contains(&sequence)
                 && let Some(trade) = Trade::of(e, sequence, time)

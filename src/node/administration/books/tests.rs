@@ -56,7 +56,7 @@ impl Others {
                 let listing =
                     instrument.map_or(Listing::NONE, |row| self.view.listing(row, PRICE_DECIMALS));
                 let mut message = [0; itch::OUT_MAX];
-                let size = itch::emit_listed(&event, sequence, 0, &listing, &mut message);
+                let size = itch::emit(&event, sequence, 0, &listing, &mut message);
                 if let Some(size) = size {
                     self.subscriber.apply(&message[..size]);
                 }
@@ -117,7 +117,7 @@ impl Others {
 fn dumped(order: &VisibleOrder, listing: &Listing) -> BookDumpOrder {
     let event = order.as_event();
     let mut message = [0; itch::OUT_MAX];
-    let size = itch::emit_listed(&Event::Rested(&event), 0, 0, listing, &mut message).unwrap();
+    let size = itch::emit(&Event::Rested(&event), 0, 0, listing, &mut message).unwrap();
     let Ok(itch::Message::AddOrder(add)) = itch::Message::parse(&message[..size]) else {
         panic!("{message:?}");
     };

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use rialto_event_store::{Reader, StoreError};
 use rialto_protocol::types::Position;
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 
 /// A FIX broker that stays away for more trading days is not waited for.
 const DAYS_MAX: usize = 10;
@@ -63,7 +63,7 @@ fn has_trade(mut log: Reader, from: Position, to: Position) -> Result<bool, Stor
         if frame
             .records()
             .flatten()
-            .any(|it| matches!(LogEvent::parse(it.lines), Ok(LogEvent::Executed(_))))
+            .any(|it| matches!(Event::parse(it.lines), Ok(Event::Executed(_))))
         {
             return Ok(true);
         }

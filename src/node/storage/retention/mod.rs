@@ -22,7 +22,7 @@ use rialto_event_store::{
     ControlError, FailedSyncs, Reader, Retention as Newest, Retirement, SNAPSHOTS_KEPT,
     SnapshotFileError, SnapshotMark, Snapshots, StoreError, Writer,
 };
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{LINE_BYTES, Position};
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::CounterBlock;
@@ -257,7 +257,7 @@ impl Keeper {
         while !stop.is_set() && self.day.position() < end {
             let mut starts = Vec::new();
             self.day.read_rare(self.day.next_segment(), &mut |event| {
-                if let Ok(LogEvent::DayStarted(day)) = LogEvent::parse(event.lines) {
+                if let Ok(Event::DayStarted(day)) = Event::parse(event.lines) {
                     let frame = event.header.start;
                     let sequence = event.sequence;
                     starts.push(Start { frame, sequence, date: day.date });

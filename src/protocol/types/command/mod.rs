@@ -44,7 +44,6 @@ use super::{
 };
 
 records! {
-    all LogCommand;
     /// The kinds of command.
     CommandKind
     /// A command, borrowed from the lines that hold it.
@@ -87,7 +86,6 @@ records! {
     52 SetPhase [1]
     53 BustTrade [3]
     54 TradeCorrection [3]
-    ; later AnyCommandKind AnyCommand or Tick
     60 Put [3]
     61 TickTableDefine [3]
     62 InstrumentName [3]

@@ -1,7 +1,7 @@
 //! Texts for operators' commands and their refusals, for the node's log and for errors about market
 //! files.
 
-use super::{AnyCommand, Command};
+use super::{Command};
 use crate::types::{Date, Phase, Refusal, Suspension, Symbol};
 
 impl Command<'_> {
@@ -56,23 +56,11 @@ impl Command<'_> {
             },
             Command::BustTrade(c) => format!("trade {}", c.terms.match_number),
             Command::TradeCorrection(c) => format!("trade {}", c.terms.match_number),
+            Command::TickTableDefine(c) => format!("tick table {}", c.table),
+            Command::InstrumentName(c) => format!("name of instrument {}", c.symbol),
+            Command::CorporateAction(c) => format!("action of {} on {}", c.symbol, c.terms.date),
+            Command::IssueDefine(c) => format!("issue of {}", c.symbol),
             _ => String::new(),
-        }
-    }
-}
-
-impl AnyCommand<'_> {
-    /// Like [`Command::subject`].
-    #[doc(hidden)]
-    #[must_use]
-    pub fn subject(&self) -> String {
-        match self {
-            Self::Released(command) => command.subject(),
-            Self::Put(_) => String::new(),
-            Self::TickTableDefine(c) => format!("tick table {}", c.table),
-            Self::InstrumentName(c) => format!("name of instrument {}", c.symbol),
-            Self::CorporateAction(c) => format!("action of {} on {}", c.symbol, c.terms.date),
-            Self::IssueDefine(c) => format!("issue of {}", c.symbol),
         }
     }
 }

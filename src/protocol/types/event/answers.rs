@@ -1,27 +1,11 @@
 //! Which events confirm an operator's request.
 
-use super::{AnyEvent, Event, LogEvent};
+use super::{Event};
 
 impl Event<'_> {
     /// The number of the request that this event confirms: 0 if no operator asked for the change,
     /// `None` if events of this kind confirm no request. [`Refused`](super::Refused) is not a
     /// confirmation.
-    #[must_use]
-    pub const fn answers(&self) -> Option<u64> {
-        LogEvent::of(self).answers()
-    }
-}
-
-impl AnyEvent<'_> {
-    /// Like [`Event::answers`].
-    #[must_use]
-    pub const fn answers(&self) -> Option<u64> {
-        LogEvent::of_any(self).answers()
-    }
-}
-
-impl LogEvent<'_> {
-    /// Like [`Event::answers`].
     #[must_use]
     pub const fn answers(&self) -> Option<u64> {
         match self {

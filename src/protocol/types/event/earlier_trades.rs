@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::LogEvent;
+use super::Event;
 use crate::types::command::BustTrade;
 use crate::types::{Cross, InstrumentId, Liquidity, MatchNumber, Price, Rules, TradeTerms};
 
@@ -24,20 +24,20 @@ pub struct EarlierTrades {
 
 impl EarlierTrades {
     /// Takes an event in the order of the log.
-    pub fn learn(&mut self, trade: &TradeTerms, sequence: u64, event: &LogEvent<'_>) {
+    pub fn learn(&mut self, trade: &TradeTerms, sequence: u64, event: &Event<'_>) {
         match event {
-            LogEvent::VersionActivated(e) => self.rules = Rules::of(e.version),
-            LogEvent::DayStarted(e) if e.date != self.start.1 => self.start = (sequence, e.date),
-            LogEvent::InstrumentDefined(e) if e.symbol == trade.symbol => {
+            Event::VersionActivated(e) => self.rules = Rules::of(e.version),
+            Event::DayStarted(e) if e.date != self.start.1 => self.start = (sequence, e.date),
+            Event::InstrumentDefined(e) if e.symbol == trade.symbol => {
                 (self.instrument, self.round_lot) = (e.header.instrument, e.rules().round_lot);
             }
-            LogEvent::CrossTraded(e)
+            Event::CrossTraded(e)
                 if e.header.instrument == self.instrument && sequence > trade.match_number.0 =>
             {
                 self.crossed.get_or_insert(e.shares);
             }
-            LogEvent::TradeBusted(e) => drop(self.amended.insert(e.terms.match_number, Price(0))),
-            LogEvent::TradeCorrected(e) => {
+            Event::TradeBusted(e) => drop(self.amended.insert(e.terms.match_number, Price(0))),
+            Event::TradeCorrected(e) => {
                 self.amended.insert(e.terms.match_number, e.terms.price);
             }
             crate::events! {
@@ -60,15 +60,15 @@ impl EarlierTrades {
     }
 
     /// Takes the next older event.
-    pub fn look_back(&mut self, sequence: u64, event: &LogEvent<'_>) {
+    pub fn look_back(&mut self, sequence: u64, event: &Event<'_>) {
         if !self.needs_before(sequence) {
             return;
         }
         match event {
-            LogEvent::CrossTraded(e) if e.header.instrument == self.instrument => {
+            Event::CrossTraded(e) if e.header.instrument == self.instrument => {
                 self.crossed = Some(e.shares);
             }
-            LogEvent::Executed(e) if e.header.instrument == self.instrument => {
+            Event::Executed(e) if e.header.instrument == self.instrument => {
                 let price = *self.amended.get(&e.match_number).unwrap_or(&e.price);
                 let shares = match Liquidity::from_byte(e.liquidity).and_then(Liquidity::cross) {
                     None => Some(e.quantity.0.into()),

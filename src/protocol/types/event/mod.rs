@@ -51,7 +51,6 @@ use super::{
 };
 
 records! {
-    all LogEvent;
     /// The kinds of event.
     EventKind
     /// An event, borrowed from the lines that hold it.
@@ -104,7 +103,6 @@ records! {
     57 FillCorrected [3]
     58 Reprinted [1]
     59 OrderIdentified [2]
-    ; later AnyEventKind AnyEvent or TimePassed
     60 RowPut [3]
     61 TickTableDefined [3]
     62 InstrumentNamed [3]

@@ -408,14 +408,6 @@ impl Event<'_> {
     /// anonymous or the event shows no order.
     #[must_use]
     pub const fn attribution(&self) -> FirmId {
-        super::LogEvent::of(self).attribution()
-    }
-}
-
-impl super::LogEvent<'_> {
-    /// Like [`Event::attribution`].
-    #[must_use]
-    pub const fn attribution(&self) -> FirmId {
         match self {
             Self::Accepted(event) => event.attribution(),
             Self::Rested(event) => event.attribution(),

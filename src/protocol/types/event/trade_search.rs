@@ -3,7 +3,7 @@
 //! The caller reads the log and passes in every event, in two passes: orders are accepted before
 //! they trade, so the search learns in the first pass which orders it needs.
 
-use super::{Event, Executed, LogEvent};
+use super::{Event, Executed};
 use crate::types::{ClOrdId, MatchNumber, OrderRef, Symbol, TradeSide, TradeTerms};
 
 /// The facts about one trade, collected from the events passed in so far.
@@ -64,27 +64,21 @@ impl TradeSearch {
 
     /// Takes the next event, of any kind. Repeating an event changes nothing.
     pub fn learn(&mut self, sequence: u64, event: &Event<'_>) {
-        self.learn_logged(sequence, &LogEvent::of(event));
-    }
-
-    /// As [`Self::learn`], for every kind of event.
-    #[doc(hidden)]
-    pub fn learn_logged(&mut self, sequence: u64, event: &LogEvent<'_>) {
         match event {
-            LogEvent::DayStarted(e) if sequence < self.number.0 => self.date = e.date,
-            LogEvent::DayStarted(e) => self.over = e.date != self.date,
-            LogEvent::DayEnded(_) if sequence > self.number.0 => self.over = true,
-            LogEvent::Executed(e) if e.match_number == self.number => {
+            Event::DayStarted(e) if sequence < self.number.0 => self.date = e.date,
+            Event::DayStarted(e) => self.over = e.date != self.date,
+            Event::DayEnded(_) if sequence > self.number.0 => self.over = true,
+            Event::Executed(e) if e.match_number == self.number => {
                 let side = if e.side == b'B' { &mut self.buyer } else { &mut self.seller };
                 side.fill = Some(**e);
             }
-            LogEvent::Accepted(e) => self.learn_order(sequence, e.symbol, e.cl_ord_id),
-            LogEvent::Replaced(e) => self.learn_order(sequence, e.symbol, e.cl_ord_id),
-            LogEvent::TradeCorrected(e) if e.terms.match_number == self.number => {
+            Event::Accepted(e) => self.learn_order(sequence, e.symbol, e.cl_ord_id),
+            Event::Replaced(e) => self.learn_order(sequence, e.symbol, e.cl_ord_id),
+            Event::TradeCorrected(e) if e.terms.match_number == self.number => {
                 self.corrected =
                     Some(TradeTerms { print_number: MatchNumber(sequence), ..e.terms });
             }
-            LogEvent::TradeBusted(e) if e.terms.match_number == self.number => self.busted = true,
+            Event::TradeBusted(e) if e.terms.match_number == self.number => self.busted = true,
             crate::events! {
                 TermStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
                 VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined

@@ -13,42 +13,29 @@ use super::{
     OUT_MAX, OrderCancel, OrderDelete, OrderExecuted, OrderExecutedWithPrice, OrderReplace,
     ShortSaleRestriction, StockDirectory, SystemEvent, Trade, TradingAction,
 };
-use crate::types::event::{self, Event, LogEvent};
+use crate::types::event::{self, Event};
 use crate::types::{
     AuctionCollar, FirmCode, Liquidity, MatchNumber, Price, Quantity, Side, Symbol, SystemCode,
 };
-
-/// Like [`emit_listed`], for an instrument whose prices have four decimals.
-#[deprecated(note = "use `emit_listed`, which knows the decimals of the instrument's prices")]
-pub fn emit(
-    event: &Event<'_>,
-    sequence: u64,
-    timestamp: u64,
-    symbol: Symbol,
-    out: &mut [u8; OUT_MAX],
-) -> Option<usize> {
-    emit_listed(event, sequence, timestamp, &Listing { symbol, ..Listing::NONE }, out)
-}
 
 /// Writes the ITCH message for `event` to the front of `out` and returns its size; `None` if the
 /// feed does not contain the event. `sequence` is the event's sequence, `timestamp` its log time in
 /// nanoseconds since midnight, and `listing` describes the instrument in the event's header. Events
 /// without an instrument do not use `listing`.
-pub fn emit_listed(
+pub fn emit(
     event: &Event<'_>,
     sequence: u64,
     timestamp: u64,
     listing: &Listing,
     out: &mut [u8; OUT_MAX],
 ) -> Option<usize> {
-    let event = &LogEvent::of(event);
     emit_noting_caps(event, sequence, timestamp, listing, &Cell::new(Capped::NONE), out)
 }
 
-/// Like [`emit_listed`], and notes the prices that are too high for the feed in `capped`.
+/// Like [`emit`], and notes the prices that are too high for the feed in `capped`.
 #[doc(hidden)]
 pub fn emit_noting_caps(
-    event: &LogEvent<'_>,
+    event: &Event<'_>,
     sequence: u64,
     timestamp: u64,
     listing: &Listing,
@@ -63,37 +50,37 @@ pub fn emit_noting_caps(
         shown.then(|| Header::new(kind, event.instrument, timestamp))
     };
     Some(match event {
-        LogEvent::DayStarted(e) => {
+        Event::DayStarted(e) => {
             let code = SystemCode::StartOfMessages.byte();
             put(&SystemEvent { header: header(b'S', &e.header)?, code }, out)
         }
-        LogEvent::SystemMessage(e) => {
+        Event::SystemMessage(e) => {
             put(&SystemEvent { header: header(b'S', &e.header)?, code: e.code }, out)
         }
-        LogEvent::InstrumentDefined(e) => put(&directory(e, header(b'R', &e.header)?), out),
-        LogEvent::TradingAction(e) => put(&trading_action(e, header(b'H', &e.header)?), out),
-        LogEvent::ShortSalesSet(e) => {
+        Event::InstrumentDefined(e) => put(&directory(e, header(b'R', &e.header)?), out),
+        Event::TradingAction(e) => put(&trading_action(e, header(b'H', &e.header)?), out),
+        Event::ShortSalesSet(e) => {
             let header = header(b'Y', &e.header)?;
             let action = if e.allowed == 0 { b'1' } else { b'0' };
             put(&ShortSaleRestriction { header, symbol: e.symbol, action }, out)
         }
-        LogEvent::Accepted(e) => {
+        Event::Accepted(e) => {
             let price = price(e.price);
             put_add(header(b'A', &e.header)?, sequence, e.side, e.shown, price, listing, out)
         }
-        LogEvent::Rested(e) => {
+        Event::Rested(e) => {
             let price = price(e.price);
             put_add(header(b'A', &e.header)?, e.order.0, e.side, e.quantity, price, listing, out)
         }
-        LogEvent::Restated(e) => {
+        Event::Restated(e) => {
             let price = price(e.price);
             put_add(header(b'A', &e.header)?, sequence, e.side, e.quantity, price, listing, out)
         }
-        LogEvent::Replaced(e) if !e.shown.is_zero() && e.original_shown_as.is_none() => {
+        Event::Replaced(e) if !e.shown.is_zero() && e.original_shown_as.is_none() => {
             let price = price(e.price);
             put_add(header(b'A', &e.header)?, sequence, e.side, e.shown, price, listing, out)
         }
-        LogEvent::Replaced(e) if !e.shown.is_zero() => {
+        Event::Replaced(e) if !e.shown.is_zero() => {
             let message = OrderReplace {
                 header: header(b'U', &e.header)?,
                 original: e.original_shown_as.0.into(),
@@ -105,16 +92,16 @@ pub fn emit_noting_caps(
         }
         // A new order that trades first is added only when the rest of it rests: showing it at once
         // would cross the book.
-        LogEvent::Replaced(e) => {
+        Event::Replaced(e) => {
             let header = header(b'D', &e.header)?;
             put(&OrderDelete { header, order_ref: e.original_shown_as.0.into() }, out)
         }
         // The auction price differs from the order's price. The volume is published by the Cross
         // Trade, which includes hidden shares.
-        LogEvent::Executed(e) if in_auction(e) => {
+        Event::Executed(e) if in_auction(e) => {
             put(&crossed(e, header(b'C', &e.header)?, price(e.price)), out)
         }
-        LogEvent::CrossTraded(e) => {
+        Event::CrossTraded(e) => {
             let message = CrossTrade {
                 header: header(b'Q', &e.header)?,
                 shares: e.shares.into(),
@@ -125,34 +112,34 @@ pub fn emit_noting_caps(
             };
             put(&message, out)
         }
-        LogEvent::Indication(e) => match e.collar() {
+        Event::Indication(e) => match e.collar() {
             None => put(&imbalance(e, header(b'I', &e.header)?, price), out),
             Some(limits) => put(&collar(e, limits, header(b'J', &e.header)?, price), out),
         },
-        LogEvent::Executed(e) if e.shown_as.is_none() => {
+        Event::Executed(e) if e.shown_as.is_none() => {
             let header = header(b'P', &e.header)?;
             put(&trade(header, symbol, e.quantity, price(e.price), e.match_number), out)
         }
-        LogEvent::Reprinted(e) => {
+        Event::Reprinted(e) => {
             let header = header(b'P', &e.header)?;
             put(&trade(header, symbol, e.quantity, price(e.price), e.print_number), out)
         }
-        LogEvent::TradeBusted(e) => {
+        Event::TradeBusted(e) => {
             let header = header(b'B', &e.header)?;
             put(&BrokenTrade { header, match_number: e.terms.print_number.0.into() }, out)
         }
-        LogEvent::TradeCorrected(e) => {
+        Event::TradeCorrected(e) => {
             let header = header(b'B', &e.header)?;
             put(&BrokenTrade { header, match_number: e.terms.print_number.0.into() }, out)
         }
-        LogEvent::Executed(e) => put(&executed(e, header(b'E', &e.header)?), out),
-        LogEvent::Canceled(e) => {
+        Event::Executed(e) => put(&executed(e, header(b'E', &e.header)?), out),
+        Event::Canceled(e) => {
             put_reduction(header(b'X', &e.header)?, e.order.0, e.decrement, e.leaves, out)
         }
-        LogEvent::SelfMatchCanceled(e) => {
+        Event::SelfMatchCanceled(e) => {
             put_reduction(header(b'X', &e.header)?, e.order.0, e.decrement, e.leaves, out)
         }
-        LogEvent::Reduced(e) => {
+        Event::Reduced(e) => {
             put_reduction(header(b'X', &e.header)?, e.shown_as.0, e.quantity, e.leaves, out)
         }
         crate::events! {

@@ -11,9 +11,7 @@ mod listing;
 use zerocopy::byteorder::big_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-#[expect(deprecated, reason = "third-party programs may use it")]
-pub use self::emit::emit;
-pub use self::emit::{emit_listed, emit_noting_caps};
+pub use self::emit::{emit, emit_noting_caps};
 pub use self::listing::{Capped, Listing, PRICE_DECIMALS};
 use crate::types::{FirmCode, InstrumentId, Symbol};
 

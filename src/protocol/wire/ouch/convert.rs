@@ -14,7 +14,7 @@ use super::{
     replace_form_error, trades,
 };
 use crate::types::command::{self, CommandHeader};
-use crate::types::event::{self, Event, LogEvent};
+use crate::types::event::{self, Event};
 use crate::types::{
     AccountId, CancelReason, ClientOrderId, Epoch, Nanos, PortId, PortName, Price, Quantity,
     RejectReason, SystemCode, TimeInForce, UserRefNum,
@@ -256,28 +256,22 @@ impl Stamp {
 /// Writes the OUCH 5.0 message for `event` to the front of `out` and returns its size; `None` if
 /// there is no message for it. `event` must be in the stream of an order entry port.
 pub fn emit(event: &Event<'_>, stamp: &Stamp, out: &mut [u8; OUT_MAX]) -> Option<usize> {
-    emit_logged(&LogEvent::of(event), stamp, out)
-}
-
-/// As [`emit`], for every kind of event.
-#[doc(hidden)]
-pub fn emit_logged(event: &LogEvent<'_>, stamp: &Stamp, out: &mut [u8; OUT_MAX]) -> Option<usize> {
     Some(match event {
-        LogEvent::SystemMessage(e) => return system_event(e, stamp, out),
-        LogEvent::Accepted(e) => accepted(e, stamp, out),
-        LogEvent::Replaced(e) => replaced(e, stamp, out),
-        LogEvent::Executed(e) => executed(e, stamp, out),
-        LogEvent::Canceled(e) => canceled(e, stamp, out),
-        LogEvent::SelfMatchCanceled(e) => aiq_canceled(e, stamp, out),
-        LogEvent::CancelRejected(e) => cancel_rejected(e, stamp, out),
-        LogEvent::Rejected(e) => rejected(e, stamp, out),
-        LogEvent::Restated(e) => answers::restated(e, stamp, out),
-        LogEvent::FillBusted(e) => trades::broken(e, stamp, out),
-        LogEvent::FillCorrected(e) => trades::corrected(e, stamp, out),
-        LogEvent::Modified(e) => answers::modified(e, stamp, out),
-        LogEvent::MassCanceled(e) => answers::mass_canceled(e, stamp, out),
-        LogEvent::EntrySwitched(e) => answers::entry_switched(e, stamp, out),
-        LogEvent::AccountAnswered(e) => answers::account_answered(e, stamp, out),
+        Event::SystemMessage(e) => return system_event(e, stamp, out),
+        Event::Accepted(e) => accepted(e, stamp, out),
+        Event::Replaced(e) => replaced(e, stamp, out),
+        Event::Executed(e) => executed(e, stamp, out),
+        Event::Canceled(e) => canceled(e, stamp, out),
+        Event::SelfMatchCanceled(e) => aiq_canceled(e, stamp, out),
+        Event::CancelRejected(e) => cancel_rejected(e, stamp, out),
+        Event::Rejected(e) => rejected(e, stamp, out),
+        Event::Restated(e) => answers::restated(e, stamp, out),
+        Event::FillBusted(e) => trades::broken(e, stamp, out),
+        Event::FillCorrected(e) => trades::corrected(e, stamp, out),
+        Event::Modified(e) => answers::modified(e, stamp, out),
+        Event::MassCanceled(e) => answers::mass_canceled(e, stamp, out),
+        Event::EntrySwitched(e) => answers::entry_switched(e, stamp, out),
+        Event::AccountAnswered(e) => answers::account_answered(e, stamp, out),
         crate::events! {
             TermStarted DayStarted DayEnded TimePassed Refused VenueLimitsSet StateConfirmed
             VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined BalanceChanged

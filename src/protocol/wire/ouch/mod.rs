@@ -19,7 +19,7 @@ pub use answers::{AccountAnswer, EntryAnswer, MassCanceled, Modified, Restated};
 pub use conditions::{
     CONDITIONAL_BYTES_MAX, conditions_in, emit_enter_with, emit_replace_with, first_reference,
 };
-pub use convert::{Stamp, emit, emit_logged};
+pub use convert::{Stamp, emit};
 pub use form::{form_error, replace_form_error};
 pub use inbound::{
     CANCEL_BYTES_MAX, Cancel, ENTER_BYTES_MAX, Enter, Inbound, REPLACE_BYTES_MAX, Replace,

@@ -8,7 +8,7 @@ use super::outbound::{
     Rejected, Replaced, SystemEvent, TradeCorrection,
 };
 use super::{Token, time};
-use crate::types::event::{Event, LogEvent, SystemMessage};
+use crate::types::event::{Event, SystemMessage};
 use crate::types::{
     CancelReason, FirmCode, Price, RejectReason, SystemCode, TimeInForce, UserRefNum,
 };
@@ -56,20 +56,9 @@ fn reason(code: u16) -> u8 {
 /// Writes the OUCH 4.2 message for `event` to the front of `out` and returns its size; `None` if
 /// there is no message for it. `event` must be in the stream of a port that uses OUCH 4.2.
 /// `token_of` returns the token of an order number.
+#[expect(clippy::too_many_lines, reason = "it names every kind of event")]
 pub fn emit(
     event: &Event<'_>,
-    stamp: &Stamp,
-    token_of: impl Fn(UserRefNum) -> Token,
-    out: &mut [u8; OUT_MAX],
-) -> Option<usize> {
-    emit_logged(&LogEvent::of(event), stamp, token_of, out)
-}
-
-/// As [`emit`], for every kind of event.
-#[doc(hidden)]
-#[expect(clippy::too_many_lines, reason = "it names every kind of event")]
-pub fn emit_logged(
-    event: &LogEvent<'_>,
     stamp: &Stamp,
     token_of: impl Fn(UserRefNum) -> Token,
     out: &mut [u8; OUT_MAX],
@@ -81,8 +70,8 @@ pub fn emit_logged(
         Some(bytes.len())
     };
     match event {
-        LogEvent::SystemMessage(e) => put(system_event(e, timestamp)?.as_bytes()),
-        LogEvent::Accepted(e) => put(Accepted {
+        Event::SystemMessage(e) => put(system_event(e, timestamp)?.as_bytes()),
+        Event::Accepted(e) => put(Accepted {
             kind: Accepted::KIND,
             timestamp,
             token: e.cl_ord_id,
@@ -102,7 +91,7 @@ pub fn emit_logged(
             bbo_weight: b' ',
         }
         .as_bytes()),
-        LogEvent::Replaced(e) => put(Replaced {
+        Event::Replaced(e) => put(Replaced {
             kind: Replaced::KIND,
             timestamp,
             token: e.cl_ord_id,
@@ -123,7 +112,7 @@ pub fn emit_logged(
             bbo_weight: b' ',
         }
         .as_bytes()),
-        LogEvent::Canceled(e) => put(Canceled {
+        Event::Canceled(e) => put(Canceled {
             kind: Canceled::KIND,
             timestamp,
             token: token_of(e.user_ref_num),
@@ -131,7 +120,7 @@ pub fn emit_logged(
             reason: e.reason,
         }
         .as_bytes()),
-        LogEvent::SelfMatchCanceled(e) => put(AiqCanceled {
+        Event::SelfMatchCanceled(e) => put(AiqCanceled {
             kind: AiqCanceled::KIND,
             timestamp,
             token: token_of(e.user_ref_num),
@@ -142,7 +131,7 @@ pub fn emit_logged(
             liquidity: e.liquidity,
         }
         .as_bytes()),
-        LogEvent::Executed(e) => put(Executed {
+        Event::Executed(e) => put(Executed {
             kind: Executed::KIND,
             timestamp,
             token: token_of(e.user_ref_num),
@@ -152,7 +141,7 @@ pub fn emit_logged(
             match_number: e.match_number.0.into(),
         }
         .as_bytes()),
-        LogEvent::FillBusted(e) => put(BrokenTrade {
+        Event::FillBusted(e) => put(BrokenTrade {
             kind: BrokenTrade::KIND,
             timestamp,
             token: e.cl_ord_id,
@@ -160,7 +149,7 @@ pub fn emit_logged(
             reason: e.reason,
         }
         .as_bytes()),
-        LogEvent::FillCorrected(e) => put(TradeCorrection {
+        Event::FillCorrected(e) => put(TradeCorrection {
             kind: TradeCorrection::KIND,
             timestamp,
             token: e.cl_ord_id,
@@ -171,20 +160,20 @@ pub fn emit_logged(
             reason: e.reason,
         }
         .as_bytes()),
-        LogEvent::Rejected(e) => put(Rejected {
+        Event::Rejected(e) => put(Rejected {
             kind: Rejected::KIND,
             timestamp,
             token: e.cl_ord_id,
             reason: reason(e.reason),
         }
         .as_bytes()),
-        LogEvent::CancelRejected(e) => put(CancelRejected {
+        Event::CancelRejected(e) => put(CancelRejected {
             kind: if e.is_pending() { ouch::CancelRejected::PENDING } else { CancelRejected::KIND },
             timestamp,
             token: token_of(e.user_ref_num),
         }
         .as_bytes()),
-        LogEvent::Modified(e) => put(Modified {
+        Event::Modified(e) => put(Modified {
             kind: Modified::KIND,
             timestamp,
             token: token_of(e.user_ref_num),

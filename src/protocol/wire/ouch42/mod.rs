@@ -11,7 +11,7 @@ mod convert;
 mod inbound;
 mod outbound;
 
-pub use convert::{Stamp, emit, emit_logged};
+pub use convert::{Stamp, emit};
 pub use inbound::{Cancel, Enter, Inbound, Modify, Replace, TradeNow};
 pub use outbound::{
     Accepted, AiqCanceled, BrokenTrade, CancelRejected, Canceled, Executed, Modified, OUT_MAX,

@@ -17,7 +17,7 @@ use rialto_market_data::views::{
     Candle, CandleError, Follower, Instrument, MarketView, Resolution, TradeSettings, Trades,
     ViewError,
 };
-use rialto_protocol::types::event::{EventHeader, LogEvent};
+use rialto_protocol::types::event::{EventHeader, Event};
 use rialto_protocol::types::{InstrumentId, Nanos, Position, Symbol};
 
 use crate::error::ApiError;
@@ -105,11 +105,11 @@ impl Books {
     /// Applies a batch: up to `end`, or else behind the orders.
     fn follow(&mut self, end: Option<Position>, trail: &Trail) -> Result<(), ViewError> {
         let Self { follower, ledger, tape, time_zone } = self;
-        let apply = |event: &LogEvent<'_>, header: &EventHeader, record: &LogRecord<'_>, time| {
-            if let LogEvent::TimeZoneSet(zone) = event {
+        let apply = |event: &Event<'_>, header: &EventHeader, record: &LogRecord<'_>, time| {
+            if let Event::TimeZoneSet(zone) = event {
                 *time_zone = String::from_utf8_lossy(zone.name.trim_ascii()).into();
             }
-            ledger.apply_logged(event, header, record.sequence, time);
+            ledger.apply(event, header, record.sequence, time);
             tape.apply(event, header, record.sequence, time);
         };
         match end {

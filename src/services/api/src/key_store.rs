@@ -10,7 +10,7 @@ use rialto_control_plane::registry::api_keys::ApiKey;
 use rialto_control_plane::registry::{Registry, RegistryError, Table, Write, Writer};
 use rialto_control_plane::{ControlPlane, Events, Projection};
 use rialto_protocol::events;
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{FirmId, Nanos, PortName};
 
 /// The keys of a venue, current as of its opening and its own writes.
@@ -27,10 +27,10 @@ struct Firms {
 }
 
 impl Projection for Firms {
-    fn apply(&mut self, event: &LogEvent<'_>, _: Nanos) {
+    fn apply(&mut self, event: &Event<'_>, _: Nanos) {
         match event {
-            LogEvent::AccountDefined(e) => _ = self.accounts.insert(e.account.0, e.firm_id),
-            LogEvent::PortDefined(e) => _ = self.ports.insert(e.name.upper(), e.firm_id),
+            Event::AccountDefined(e) => _ = self.accounts.insert(e.account.0, e.firm_id),
+            Event::PortDefined(e) => _ = self.ports.insert(e.name.upper(), e.firm_id),
             events! {
                 TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
                 StateConfirmed VersionActivated CurrencyDefined FirmDefined BalanceChanged

@@ -18,7 +18,7 @@ use rialto_event_store::checkpoint::Checkpoint;
 use rialto_event_store::freshness::{Freshness, Stale};
 use rialto_event_store::{LogRecord, LogTail, Reader, TailState};
 use rialto_market_data::views::{Follower, Instrument, MarketView, OrderSide, ViewError};
-use rialto_protocol::types::event::{EventHeader, LogEvent};
+use rialto_protocol::types::event::{EventHeader, Event};
 use rialto_protocol::types::{Nanos, OrderRef, PortName, Position};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sync::lock;
@@ -115,19 +115,19 @@ impl OrderSide for Step<'_> {
         self.ledger.skips(header, record)
     }
 
-    fn apply(&mut self, event: &LogEvent<'_>, header: &EventHeader, record: &LogRecord<'_>) {
+    fn apply(&mut self, event: &Event<'_>, header: &EventHeader, record: &LogRecord<'_>) {
         let (ledger, batch, time) = (&mut *self.ledger, &mut self.batch, record.header.time);
-        if let LogEvent::TermStarted(started) = event {
+        if let Event::TermStarted(started) = event {
             *self.logged_term = Some(started.term);
             if let Some(term) = self.term {
                 *term = term.next(time, real_time());
                 batch.of_last_term.get_or_insert_with(|| ledger.take_answers());
             }
         }
-        ledger.apply_logged(event, header, record.sequence, time);
+        ledger.apply(event, header, record.sequence, time);
         self.limits.apply(event);
         batch.barriers +=
-            usize::from(ledger.is_own_port(header.port) && is_barrier(&event.released()));
+            usize::from(ledger.is_own_port(header.port) && is_barrier(event));
     }
 }
 

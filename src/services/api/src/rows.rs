@@ -12,7 +12,7 @@ use rialto_config::Config;
 use rialto_control_plane::registry::api_keys::ApiKey;
 use rialto_control_plane::registry::{Change, ChangeKind, Registry, Table};
 use rialto_control_plane::{ControlPlane, Events, Projection};
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{Nanos, OwnPort};
 use tokio::sync::Notify;
 use tokio::time::timeout;
@@ -56,8 +56,8 @@ impl Projection for Unread {
         }
     }
 
-    fn apply(&mut self, event: &LogEvent<'_>, _: Nanos) {
-        if let LogEvent::PortDefined(it) = event {
+    fn apply(&mut self, event: &Event<'_>, _: Nanos) {
+        if let Event::PortDefined(it) = event {
             self.has_port |= OwnPort::named(it.name) == Some(OwnPort::Api);
         }
     }

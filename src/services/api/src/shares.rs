@@ -8,7 +8,7 @@ use std::time::Instant;
 use axum::http::StatusCode;
 use rialto_event_store::checkpoint::Raw;
 use rialto_protocol::events;
-use rialto_protocol::types::event::{LogEvent, PortDefined};
+use rialto_protocol::types::event::{Event, PortDefined};
 use rialto_protocol::types::{AccountId, FirmCode, PortName, RiskKey, Rules, Symbol};
 use rialto_runtime::sync::lock;
 use serde::{Deserialize, Serialize};
@@ -73,10 +73,10 @@ impl Limits {
         Self { name, ..Self::default() }
     }
 
-    pub(crate) fn apply(&mut self, event: &LogEvent<'_>) {
+    pub(crate) fn apply(&mut self, event: &Event<'_>) {
         match event {
-            LogEvent::DayStarted(_) => *self = Self::of_port(self.name),
-            LogEvent::FirmDefined(e) => {
+            Event::DayStarted(_) => *self = Self::of_port(self.name),
+            Event::FirmDefined(e) => {
                 self.firm_orders.insert(e.code, e.open_orders_max.into());
                 if e.is_stopped() {
                     self.stopped.insert(e.code);
@@ -84,14 +84,14 @@ impl Limits {
                     self.stopped.remove(&e.code);
                 }
             }
-            LogEvent::PortDefined(e) if Some(e.name.upper()) == self.name => {
+            Event::PortDefined(e) if Some(e.name.upper()) == self.name => {
                 self.port = Some(Raw(**e));
             }
-            LogEvent::RiskLimitSet(e) => {
+            Event::RiskLimitSet(e) => {
                 self.set.insert((e.key, (e.firm, e.port.upper(), e.account, e.symbol)), e.value);
             }
-            LogEvent::VersionActivated(e) => self.rules = Rules::of(e.version),
-            LogEvent::OrderIdentified(e) if !self.rules.ids_have_a_window() => {
+            Event::VersionActivated(e) => self.rules = Rules::of(e.version),
+            Event::OrderIdentified(e) if !self.rules.ids_have_a_window() => {
                 *self.ids.entry(e.account).or_default() += 1;
             }
             events! {

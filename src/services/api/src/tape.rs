@@ -4,7 +4,7 @@ use std::collections::{HashMap, VecDeque, vec_deque};
 
 use rialto_market_data::views::{Amended, Trade};
 use rialto_protocol::events;
-use rialto_protocol::types::event::{EventHeader, LogEvent};
+use rialto_protocol::types::event::{EventHeader, Event};
 use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, TradeTerms};
 use serde::{Deserialize, Serialize};
 
@@ -88,7 +88,7 @@ impl Tape {
     /// Applies the next event of the log.
     pub(crate) fn apply(
         &mut self,
-        event: &LogEvent<'_>,
+        event: &Event<'_>,
         header: &EventHeader,
         sequence: u64,
         time: Nanos,
@@ -98,16 +98,16 @@ impl Tape {
             self.seen_from = Horizon { sequence, time };
         }
         match event {
-            LogEvent::DayStarted(_) => self.begin_day(),
-            LogEvent::Executed(e) => {
+            Event::DayStarted(_) => self.begin_day(),
+            Event::Executed(e) => {
                 if let Some(trade) = Trade::of(e, sequence, time) {
                     self.add(header.instrument, trade);
                 }
             }
-            LogEvent::TradeBusted(e) => {
+            Event::TradeBusted(e) => {
                 self.amend(header.instrument, &e.terms, Amended::Busted, time);
             }
-            LogEvent::TradeCorrected(e) => {
+            Event::TradeCorrected(e) => {
                 self.amend(header.instrument, &e.terms, Amended::Corrected, time);
             }
             events! {
@@ -237,8 +237,8 @@ mod tests {
     #[test]
     fn a_tape_that_begins_just_before_a_day_lacks_the_earlier_ones() {
         let (mut tape, header) = (Tape::default(), EventHeader::new_zeroed());
-        tape.apply(&LogEvent::TimePassed(&FromZeros::new_zeroed()), &header, 70, Nanos(5));
-        tape.apply(&LogEvent::DayStarted(&FromZeros::new_zeroed()), &header, 71, Nanos(5));
+        tape.apply(&Event::TimePassed(&FromZeros::new_zeroed()), &header, 70, Nanos(5));
+        tape.apply(&Event::DayStarted(&FromZeros::new_zeroed()), &header, 71, Nanos(5));
         assert_eq!(tape.horizon(ACME), Horizon { sequence: 70, time: Nanos(5) });
     }
 

@@ -12,7 +12,7 @@ use std::{fs, thread};
 use rialto_event_store::checkpoint::Checkpoint;
 use rialto_event_store::trades::Origin;
 use rialto_event_store::{Causes, LogWalk, WalkStart};
-use rialto_protocol::types::event::{DayEnded, EventHeader, LogEvent};
+use rialto_protocol::types::event::{DayEnded, EventHeader, Event};
 use rialto_protocol::types::{Date, Position, Record as _, SessionId};
 use rialto_runtime::sys::file::sync_directory;
 use rialto_runtime::sys::page_cache::PAGE_CACHE_FILE;
@@ -85,17 +85,17 @@ impl Day {
                     continue;
                 }
                 let event =
-                    LogEvent::parse(record.lines).map_err(|error| wrong(path, first, &error))?;
+                    Event::parse(record.lines).map_err(|error| wrong(path, first, &error))?;
                 names.learn(&event);
-                if let LogEvent::DayStarted(started) = event {
+                if let Event::DayStarted(started) = event {
                     let invalid = || wrong(path, first, "the day has an invalid date");
                     day = Some((
                         started.session,
                         Date::from_number(started.date).ok_or_else(invalid)?,
                     ));
-                } else if let LogEvent::VersionActivated(activated) = event {
+                } else if let Event::VersionActivated(activated) = event {
                     format = Format::under(activated.version);
-                } else if let LogEvent::DayEnded(_) = event {
+                } else if let Event::DayEnded(_) = event {
                     return Err(wrong(path, first, UNPAIRED));
                 }
                 let is_last = EventHeader::view(record.lines)
@@ -290,14 +290,14 @@ impl Day {
                 }
                 last = record.sequence;
                 let taken = (|| {
-                    let event = LogEvent::parse(record.lines).map_err(|error| error.to_string())?;
+                    let event = Event::parse(record.lines).map_err(|error| error.to_string())?;
                     let header = EventHeader::view(record.lines);
                     let header = header.ok_or_else(|| "the event has no header".to_owned())?;
                     let cause = commands.cause(header.cause)?;
                     (last_command, has_ended) =
-                        (cause.sequence, matches!(event, LogEvent::DayEnded(_)));
+                        (cause.sequence, matches!(event, Event::DayEnded(_)));
                     if last > *begun {
-                        if matches!(event, LogEvent::DayStarted(_)) {
+                        if matches!(event, Event::DayStarted(_)) {
                             return Err(UNPAIRED.to_owned().into());
                         }
                         extractor.learn(&event);

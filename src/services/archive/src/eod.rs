@@ -8,7 +8,7 @@ use std::{fs, thread};
 
 use rialto_event_store::manifest::{LOST, is_session};
 use rialto_event_store::{Cursor, LogWalk, Place, Reader, WalkStart};
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_runtime::sys::file::{DirectoryLock, create_directory, sync_directory};
 
 use crate::day::Day;
@@ -218,7 +218,7 @@ fn first_day_end(
     let retained = commands.beginning().index + 1;
     while let Some(frame) = events.next_frame()? {
         let end = frame.records().map_while(Result::ok).find_map(|record| {
-            let Ok(LogEvent::DayEnded(ended)) = LogEvent::parse(record.lines) else { return None };
+            let Ok(Event::DayEnded(ended)) = Event::parse(record.lines) else { return None };
             Some((record.sequence, ended.header.cause))
         });
         let Some((event, ordinal)) = end.filter(|_| frame.header.index >= retained) else {

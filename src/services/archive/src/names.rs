@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use rialto_protocol::events;
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{AccountId, CurrencyId, FirmId, InstrumentId, PortId};
 use serde::{Deserialize, Serialize};
 
@@ -45,29 +45,29 @@ impl Names {
     }
 
     /// Records the name in a definition. Other events are ignored.
-    pub(crate) fn learn(&mut self, event: &LogEvent<'_>) {
+    pub(crate) fn learn(&mut self, event: &Event<'_>) {
         let named = |bytes: &[u8], decimals: u8| {
             let name = Text::of_record(bytes);
             Named { name, decimals: decimals.into() }
         };
         match event {
-            LogEvent::CurrencyDefined(defined) => put(
+            Event::CurrencyDefined(defined) => put(
                 &mut self.currencies,
                 defined.currency.0.into(),
                 named(&defined.code.0, defined.cash_decimals),
             ),
-            LogEvent::FirmDefined(defined) => {
+            Event::FirmDefined(defined) => {
                 put(&mut self.firms, defined.firm.0.into(), named(&defined.code.0, 0));
             }
-            LogEvent::PortDefined(defined) => {
+            Event::PortDefined(defined) => {
                 put(&mut self.ports, defined.port.0 as usize, named(&defined.name.0, 0));
             }
-            LogEvent::InstrumentDefined(defined) => put(
+            Event::InstrumentDefined(defined) => put(
                 &mut self.instruments,
                 defined.header.instrument.0.into(),
                 named(&defined.symbol.0, defined.price_decimals),
             ),
-            LogEvent::AccountDefined(defined) => {
+            Event::AccountDefined(defined) => {
                 self.accounts.insert(defined.account.0, Text::of_record(&defined.firm.0));
             }
             events! {

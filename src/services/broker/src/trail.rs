@@ -12,7 +12,7 @@ use std::time::Duration;
 use rialto_event_store::freshness::Freshness;
 use rialto_event_store::{LogRecord, Reader};
 use rialto_market_data::views::{Follower, ViewError};
-use rialto_protocol::types::event::{EventHeader, LogEvent};
+use rialto_protocol::types::event::{EventHeader, Event};
 use rialto_protocol::types::{Nanos, Position};
 use rialto_runtime::sync::lock;
 use tokio::sync::Notify;
@@ -64,7 +64,7 @@ impl Trail {
     pub fn follow(
         &self,
         books: &mut Follower,
-        mut hand_on: impl FnMut(&LogEvent<'_>, &EventHeader, &LogRecord<'_>, Nanos),
+        mut hand_on: impl FnMut(&Event<'_>, &EventHeader, &LogRecord<'_>, Nanos),
     ) -> Result<(), ViewError> {
         loop {
             let start = books.events().position();

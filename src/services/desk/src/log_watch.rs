@@ -5,7 +5,7 @@ use std::path::Path;
 use rialto_control_plane::ControlPlane;
 use rialto_event_store::{LogTail, Reader, Stall, StoreError, TailState};
 use rialto_protocol::types::Nanos;
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 
 use crate::error::DeskError;
 
@@ -28,8 +28,8 @@ impl LogWatch {
             _ => Reader::open(events).map(|log| (log.clone(), log.beginning().time))?,
         };
         log.read_rare(log.committed(), &mut |record| {
-            let event = LogEvent::parse(record.lines);
-            if matches!(event, Ok(LogEvent::DayStarted(_) | LogEvent::DayEnded(_))) {
+            let event = Event::parse(record.lines);
+            if matches!(event, Ok(Event::DayStarted(_) | Event::DayEnded(_))) {
                 changed = record.header.time;
             }
         })?;

@@ -6,7 +6,7 @@ use rialto_event_store::trades::Origin;
 use rialto_event_store::{
     Causes, Cursor, Frame, Frames, LogWalk, Place, Reader, StoreError, WalkError, WalkStart,
 };
-use rialto_protocol::types::event::{EventHeader, LogEvent};
+use rialto_protocol::types::event::{EventHeader, Event};
 use rialto_protocol::types::{AccountId, Nanos, Position};
 
 use crate::archive::{self, Day};
@@ -249,7 +249,7 @@ impl Source {
                 continue;
             }
             let taken_in = (|| {
-                let event = LogEvent::parse(lines).map_err(|error| error.to_string())?;
+                let event = Event::parse(lines).map_err(|error| error.to_string())?;
                 let header = EventHeader::view(lines);
                 let header = header.ok_or_else(|| "an event without header".to_owned())?;
                 let cause = causes.cause(header.cause)?;

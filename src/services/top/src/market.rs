@@ -12,7 +12,7 @@ use rialto_event_store::TailState;
 use rialto_event_store::freshness::Freshness;
 use rialto_market_data::views::{Follower, ViewError};
 use rialto_protocol::events;
-use rialto_protocol::types::event::{EventHeader, LogEvent};
+use rialto_protocol::types::event::{EventHeader, Event};
 use rialto_protocol::types::{
     DownReason, FirmCode, InstrumentId, Nanos, PortId, PortKind, PortName, Price,
 };
@@ -198,32 +198,32 @@ impl Activity {
         [sum(|traffic| traffic.orders), sum(|traffic| traffic.executed)]
     }
 
-    fn apply(&mut self, event: &LogEvent<'_>, header: &EventHeader, sequence: u64, time: Nanos) {
+    fn apply(&mut self, event: &Event<'_>, header: &EventHeader, sequence: u64, time: Nanos) {
         match event {
-            LogEvent::DayStarted(_) => self.begin_day(),
-            LogEvent::PortDefined(e) => {
+            Event::DayStarted(_) => self.begin_day(),
+            Event::PortDefined(e) => {
                 let session = self.session(e.port);
                 (session.port, session.firm) = (e.name, e.firm);
                 session.kind = PortKind::from_byte(e.kind);
             }
-            LogEvent::PortWentUp(_) => {
+            Event::PortWentUp(_) => {
                 let session = self.session(header.port);
                 (session.is_up, session.since) = (true, time);
                 session.logins += 1;
             }
-            LogEvent::PortWentDown(e) => {
+            Event::PortWentDown(e) => {
                 let session = self.session(header.port);
                 (session.is_up, session.since) = (false, time);
                 session.ended = DownReason::from_byte(e.reason);
             }
-            LogEvent::Accepted(_) | LogEvent::Replaced(_) => {
+            Event::Accepted(_) | Event::Replaced(_) => {
                 self.count(header, |traffic| traffic.orders += 1);
             }
-            LogEvent::Rejected(_) => self.count(header, |traffic| traffic.rejected += 1),
-            LogEvent::Canceled(_) | LogEvent::SelfMatchCanceled(_) => {
+            Event::Rejected(_) => self.count(header, |traffic| traffic.rejected += 1),
+            Event::Canceled(_) | Event::SelfMatchCanceled(_) => {
                 self.count(header, |traffic| traffic.canceled += 1);
             }
-            LogEvent::Executed(e) => {
+            Event::Executed(e) => {
                 let fill = |traffic: &mut Traffic| {
                     traffic.executed += 1;
                     traffic.shares += u64::from(e.quantity.0);

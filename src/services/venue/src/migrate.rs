@@ -18,7 +18,7 @@ use rialto_control_plane::ControlPlane;
 use rialto_control_plane::files::about;
 use rialto_control_plane::programs::{API, DESK};
 use rialto_event_store::Reader;
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use tempfile::NamedTempFile;
 
 use crate::Failure;
@@ -190,7 +190,7 @@ fn import_references(config: &Config, archive: Option<&Path>, is_dry: bool) -> R
         && let Some(frame) = events.next_frame()?
     {
         for record in frame.records() {
-            if let LogEvent::BalanceChanged(changed) = LogEvent::parse(record?.lines)? {
+            if let Event::BalanceChanged(changed) = Event::parse(record?.lines)? {
                 references.insert(changed.reference.cast_signed());
             }
         }

@@ -6,7 +6,7 @@ use std::{fs, io};
 use rialto_admin::{CliError, units};
 use rialto_event_store::LogKind;
 use rialto_market_data::DayExport;
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{Position, SessionId};
 
 use super::walk::{Walk, open};
@@ -65,7 +65,7 @@ fn find_day(args: &Args) -> Result<(SessionId, Position), CliError> {
     let mut days = Vec::new();
     while let Some(frame) = walk.next()? {
         for record in frame.records().map_while(Result::ok) {
-            let Ok(LogEvent::DayStarted(day)) = LogEvent::parse(record.lines) else { continue };
+            let Ok(Event::DayStarted(day)) = Event::parse(record.lines) else { continue };
             if args.session.as_ref() == Some(&day.session.text()) {
                 return Ok((day.session, frame.header.start));
             }

@@ -10,7 +10,7 @@ use rialto_admin::{CliError, units};
 use rialto_event_store::fields::{Content, Field, View, kind_names};
 use rialto_event_store::{LogKind, LogRecord};
 use rialto_protocol::types::command::Command;
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{FrameHeader, InstrumentId, Nanos, Symbol};
 
 use super::LogError;
@@ -187,7 +187,7 @@ impl About {
     fn holds(&mut self, content: &Content<'_>) -> bool {
         match content.view {
             View::Command(Command::DayStart(_)) => self.orders.clear(),
-            View::Event(LogEvent::InstrumentDefined(defined)) if defined.symbol == self.symbol => {
+            View::Event(Event::InstrumentDefined(defined)) if defined.symbol == self.symbol => {
                 self.instrument = Some(defined.header.instrument);
             }
             _ => {}

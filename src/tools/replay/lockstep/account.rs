@@ -6,7 +6,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_text::csv::as_text;
 use rialto_text::decimal::trimmed;
 use serde_json::json;
@@ -74,18 +74,18 @@ impl Account {
     pub(super) fn learn(
         &mut self,
         time: u64,
-        event: &LogEvent<'_>,
+        event: &Event<'_>,
         cursor: &Cursor<'_>,
     ) -> Result<()> {
         let symbols = &cursor.survey.symbols;
-        if let LogEvent::Accepted(order) = event {
+        if let Event::Accepted(order) = event {
             self.orders += 1;
             self.books
                 .extend(symbols.find(order.symbol).map(|book| (order.header.instrument.0, book)));
-        } else if let LogEvent::Rejected(order) = event {
+        } else if let Event::Rejected(order) = event {
             *self.rejected.entry(format!("0x{:02X}", order.reason)).or_default() += 1;
         }
-        let LogEvent::Executed(fill) = event else { return Ok(()) };
+        let Event::Executed(fill) = event else { return Ok(()) };
         let (book, sign) =
             (self.books[&fill.header.instrument.0], if fill.side == b'B' { 1 } else { -1 });
         let position = self.positions.entry(book).or_default();

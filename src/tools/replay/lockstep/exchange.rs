@@ -13,7 +13,7 @@ use rialto_market_data::Messages;
 use rialto_protocol::types::command::{
     ActivateVersion, CommandHeader, DayStart, PortUp, TermStart, Tick,
 };
-use rialto_protocol::types::event::{EventHeader, LogEvent};
+use rialto_protocol::types::event::{EventHeader, Event};
 use rialto_protocol::types::{
     Cause, ClusterKey, Date, Epoch, FrameChain, FrameHeader, FrameKind, FrameSink, Line, Nanos,
     PortId, Price, Quantity, RECORD_LINES_MAX, Record as _, Rules, UserRefNum, split_record,
@@ -198,11 +198,11 @@ impl Exchange {
         for sequence in self.events.first.. {
             let Ok((record, later)) = split_record(rest) else { break };
             rest = later;
-            let (Ok(event), Some(header)) = (LogEvent::parse(record), EventHeader::view(record))
+            let (Ok(event), Some(header)) = (Event::parse(record), EventHeader::view(record))
             else {
                 continue;
             };
-            if let LogEvent::PortDefined(it) = event
+            if let Event::PortDefined(it) = event
                 && let Some(session) =
                     [REPLAY, USER].iter().position(|own| own.port == it.name.text())
             {
@@ -219,14 +219,14 @@ impl Exchange {
             if header.port_sequence > 0 && header.port == self.sessions[PROGRAM].0 {
                 let (stamp, mut message) =
                     (Stamp { sequence, timestamp: self.now, copy_of: None }, [0; ouch::OUT_MAX]);
-                let size = ouch::emit_logged(&event, &stamp, &mut message).unwrap_or(0);
+                let size = ouch::emit(&event, &stamp, &mut message).unwrap_or(0);
                 self.wires[1].push(OUCH, self.now, &message[..size]);
                 cursor.converter.users.learn(sequence, &event);
                 self.account.learn(self.now, &event, cursor)?;
-            } else if let LogEvent::Executed(it) = event {
+            } else if let Event::Executed(it) = event {
                 cursor.converter.users.learn(sequence, &event);
                 self.answers.executed(it.match_number.0, it.quantity.0);
-            } else if let LogEvent::Rejected(it) = event {
+            } else if let Event::Rejected(it) = event {
                 *self.answers.rejected.entry(it.reason).or_default() += 1;
             }
         }

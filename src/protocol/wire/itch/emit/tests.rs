@@ -21,7 +21,7 @@ fn message_with(price_decimals: u8, lines: &[Line]) -> Option<Vec<u8>> {
     let event = Event::parse(lines).unwrap();
     let mut out = [0; OUT_MAX];
     let listing = Listing { symbol: acme(), price_decimals, ..Listing::NONE };
-    let size = emit_listed(&event, 77, 0x0102_0304_0506, &listing, &mut out)?;
+    let size = emit(&event, 77, 0x0102_0304_0506, &listing, &mut out)?;
     Message::parse(&out[..size]).unwrap();
     Some(out[..size].to_vec())
 }

@@ -8,7 +8,7 @@ mod orders;
 use rialto_engine::order_manager::Asset;
 use rialto_event_store::trades::{Origin, Trades};
 use rialto_protocol::events;
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{AccountId, AssetKind, Nanos};
 use serde::{Deserialize, Serialize};
 
@@ -82,30 +82,30 @@ impl Extractor {
     }
 
     /// Notes a name that is defined during the day.
-    pub(crate) fn learn(&mut self, event: &LogEvent<'_>) {
+    pub(crate) fn learn(&mut self, event: &Event<'_>) {
         self.names.learn(event);
     }
 
     /// Writes the rows of an event.
-    pub(crate) fn take(&mut self, event: &LogEvent<'_>, origin: Origin<'_>) -> Result<(), Refused> {
+    pub(crate) fn take(&mut self, event: &Event<'_>, origin: Origin<'_>) -> Result<(), Refused> {
         self.trades.take(event, origin)?;
         match event {
-            LogEvent::Accepted(accepted) => self.accepted(accepted, origin),
-            LogEvent::Replaced(replaced) => self.replaced(replaced, origin),
-            LogEvent::OrderIdentified(identified) => self.identified(identified, origin),
-            LogEvent::Rejected(rejected) => self.rejected(rejected, origin),
-            LogEvent::Canceled(canceled) => self.canceled(canceled, origin),
-            LogEvent::SelfMatchCanceled(canceled) => self.self_match_canceled(canceled, origin),
-            LogEvent::Modified(modified) => self.modified(modified, origin),
-            LogEvent::Rested(rested) => self.rested(rested, origin),
-            LogEvent::Restated(restated) => self.restated(restated, origin),
-            LogEvent::Reduced(reduced) => self.reduced(reduced, origin),
-            LogEvent::CancelRejected(rejected) => self.cancel_rejected(rejected, origin),
-            LogEvent::Executed(executed) => self.executed(executed, origin),
-            LogEvent::FillBusted(busted) => self.fill_busted(busted, origin),
-            LogEvent::FillCorrected(corrected) => self.fill_corrected(corrected, origin),
-            LogEvent::BalanceChanged(changed) => self.balance_changed(changed, origin),
-            LogEvent::DayStarted(_) => {
+            Event::Accepted(accepted) => self.accepted(accepted, origin),
+            Event::Replaced(replaced) => self.replaced(replaced, origin),
+            Event::OrderIdentified(identified) => self.identified(identified, origin),
+            Event::Rejected(rejected) => self.rejected(rejected, origin),
+            Event::Canceled(canceled) => self.canceled(canceled, origin),
+            Event::SelfMatchCanceled(canceled) => self.self_match_canceled(canceled, origin),
+            Event::Modified(modified) => self.modified(modified, origin),
+            Event::Rested(rested) => self.rested(rested, origin),
+            Event::Restated(restated) => self.restated(restated, origin),
+            Event::Reduced(reduced) => self.reduced(reduced, origin),
+            Event::CancelRejected(rejected) => self.cancel_rejected(rejected, origin),
+            Event::Executed(executed) => self.executed(executed, origin),
+            Event::FillBusted(busted) => self.fill_busted(busted, origin),
+            Event::FillCorrected(corrected) => self.fill_corrected(corrected, origin),
+            Event::BalanceChanged(changed) => self.balance_changed(changed, origin),
+            Event::DayStarted(_) => {
                 self.ledger.begin_day();
                 Ok(())
             }

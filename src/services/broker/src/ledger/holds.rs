@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use foldhash::HashMap;
 use rialto_protocol::events;
-use rialto_protocol::types::event::{EventHeader, LogEvent};
+use rialto_protocol::types::event::{EventHeader, Event};
 use rialto_protocol::types::{
     AccountId, Conditions, CurrencyId, FirmCode, FirmId, InstrumentId, OrderRef, Price, RiskKey,
     RiskScope,
@@ -58,18 +58,18 @@ pub(super) struct Held {
 impl Tariff {
     pub(super) fn learn(
         &mut self,
-        event: &LogEvent<'_>,
+        event: &Event<'_>,
         header: &EventHeader,
         currencies: &HashMap<CurrencyId, Currency>,
     ) {
         match event {
-            LogEvent::FirmDefined(e) => drop(self.firms.insert(e.firm, e.code)),
-            LogEvent::InstrumentDefined(e) => {
+            Event::FirmDefined(e) => drop(self.firms.insert(e.firm, e.code)),
+            Event::InstrumentDefined(e) => {
                 let decimals = currencies.get(&e.currency_id).map_or(0, |known| known.decimals);
                 let scale = 10_i64.saturating_pow(decimals.saturating_sub(e.price_decimals).into());
                 self.instruments.insert(header.instrument, (e.currency_id, scale));
             }
-            LogEvent::FeeSet(e) => match RiskScope::from_byte(e.scope) {
+            Event::FeeSet(e) => match RiskScope::from_byte(e.scope) {
                 Some(RiskScope::Firm) => {
                     self.firm_rates.insert(e.firm, [e.maker_rate, e.taker_rate]);
                 }
@@ -78,11 +78,11 @@ impl Tariff {
                 }
                 _ => self.venue_rate = [e.maker_rate, e.taker_rate],
             },
-            LogEvent::FeeRemoved(e) if e.scope == RiskScope::Firm.byte() => {
+            Event::FeeRemoved(e) if e.scope == RiskScope::Firm.byte() => {
                 self.firm_rates.remove(&e.firm);
             }
-            LogEvent::FeeRemoved(_) => drop(self.instrument_rates.remove(&header.instrument)),
-            LogEvent::RiskLimitSet(e) if e.key == RiskKey::Collar.byte() => {
+            Event::FeeRemoved(_) => drop(self.instrument_rates.remove(&header.instrument)),
+            Event::RiskLimitSet(e) if e.key == RiskKey::Collar.byte() => {
                 self.collars.insert((e.firm, e.account, header.instrument), e.value);
             }
             events! {

@@ -25,9 +25,7 @@ pub use order::{Details, Order, Status};
 use rialto_event_store::LogRecord;
 use rialto_market_data::views::OrderSide;
 use rialto_protocol::events;
-use rialto_protocol::types::event::{
-    Accepted, BalanceChanged, Event, EventHeader, Executed, LogEvent, Replaced,
-};
+use rialto_protocol::types::event::{Accepted, BalanceChanged, Event, EventHeader, Executed, Replaced};
 use rialto_protocol::types::{
     AccountId, AccountStatus, AssetKind, CancelReason, ClientOrderId, CurrencyCode, CurrencyId,
     FirmId, InstrumentId, Lapse, Liquidity, Nanos, OrderRef, PortId, PortName, Price, Quantity,
@@ -187,64 +185,58 @@ impl Ledger {
     }
 
     /// Applies the next event of the log.
-    pub fn apply(&mut self, event: &Event<'_>, header: &EventHeader, sequence: u64, time: Nanos) {
-        self.apply_logged(&LogEvent::of(event), header, sequence, time);
-    }
-
-    /// As [`Self::apply`], for every kind of event.
-    #[doc(hidden)]
-    pub fn apply_logged(
+    pub fn apply(
         &mut self,
-        event: &LogEvent<'_>,
+        event: &Event<'_>,
         header: &EventHeader,
         sequence: u64,
         time: Nanos,
     ) {
         self.tariff.learn(event, header, &self.currencies);
         match event {
-            LogEvent::DayStarted(e) => self.begin_day(e.date, sequence, time),
-            LogEvent::CurrencyDefined(e) => {
+            Event::DayStarted(e) => self.begin_day(e.date, sequence, time),
+            Event::CurrencyDefined(e) => {
                 let currency = Currency { code: e.code, decimals: e.cash_decimals };
                 self.currencies.insert(e.currency, currency);
             }
-            LogEvent::PortDefined(e) if Some(e.name.upper()) == self.port => {
+            Event::PortDefined(e) if Some(e.name.upper()) == self.port => {
                 self.port_id = e.port;
                 self.keep_firms(vec![e.firm_id]);
             }
-            LogEvent::PortDefined(e) => drop(self.port_firms.insert(e.port, e.firm_id)),
-            LogEvent::AccountDefined(e) if self.tracks_accounts_of(e.firm_id) => {
+            Event::PortDefined(e) => drop(self.port_firms.insert(e.port, e.firm_id)),
+            Event::AccountDefined(e) if self.tracks_accounts_of(e.firm_id) => {
                 let account = self.accounts.entry(e.account).or_default();
                 account.firm = e.firm_id;
                 account.status = AccountStatus::from_byte(e.status);
                 self.changes.push(Change::Balances(e.account));
             }
-            LogEvent::BalanceChanged(e) => self.set_balance(e, header.instrument),
-            LogEvent::Accepted(e) => self.accept(e, header, sequence, time),
-            LogEvent::OrderIdentified(e) => self.identify(e),
-            LogEvent::VersionActivated(e) => self.rules = Rules::of(e.version),
-            LogEvent::Replaced(e) => self.replace(e, header, sequence, time),
-            LogEvent::Executed(e) => self.execute(e, header.instrument, sequence, time),
-            LogEvent::Canceled(e) => self.cancel(e.order, e.leaves, e.reason),
-            LogEvent::SelfMatchCanceled(e) => {
+            Event::BalanceChanged(e) => self.set_balance(e, header.instrument),
+            Event::Accepted(e) => self.accept(e, header, sequence, time),
+            Event::OrderIdentified(e) => self.identify(e),
+            Event::VersionActivated(e) => self.rules = Rules::of(e.version),
+            Event::Replaced(e) => self.replace(e, header, sequence, time),
+            Event::Executed(e) => self.execute(e, header.instrument, sequence, time),
+            Event::Canceled(e) => self.cancel(e.order, e.leaves, e.reason),
+            Event::SelfMatchCanceled(e) => {
                 self.cancel(e.order, e.leaves, CancelReason::SelfMatch.byte());
             }
-            LogEvent::Modified(e) => self.reduce(e.order, e.quantity, Status::Canceled, |entry| {
+            Event::Modified(e) => self.reduce(e.order, e.quantity, Status::Canceled, |entry| {
                 entry.order.quantity = entry.order.executed + e.quantity.0;
             }),
-            LogEvent::Rejected(e) => {
+            Event::Rejected(e) => {
                 self.totals.orders += 1;
                 let (number, reason) = (e.user_ref_num.0, e.reason);
                 self.answer(header, e.user_ref_idx, Answer::Rejected { number, reason });
             }
-            LogEvent::CancelRejected(e) => {
+            Event::CancelRejected(e) => {
                 let number = e.user_ref_num.0;
                 self.answer(header, e.user_ref_idx, Answer::TooLate { number });
             }
-            LogEvent::AccountAnswered(e) => {
+            Event::AccountAnswered(e) => {
                 let next = e.next_user_ref_num.0;
                 self.answer(header, e.user_ref_idx, Answer::Ready { next });
             }
-            LogEvent::FillBusted(e) => {
+            Event::FillBusted(e) => {
                 self.restate(e.account, (e.currency, e.cash), (header.instrument, e.shares));
                 let order = self.order_of_fill(e.account, e.match_number, (e.order, e.side));
                 self.amend(e.account, told!(e, order, sequence, time), |fill| {
@@ -255,7 +247,7 @@ impl Ledger {
                     order.value = order.value.saturating_sub(value(e.price, e.quantity));
                 });
             }
-            LogEvent::FillCorrected(e) => {
+            Event::FillCorrected(e) => {
                 self.restate(e.account, (e.currency, e.cash), (header.instrument, e.shares));
                 let order = self.order_of_fill(e.account, e.match_number, (e.order, e.side));
                 self.amend(e.account, told!(e, order, sequence, time), |fill| {
@@ -645,7 +637,7 @@ impl OrderSide for Ledger {
         is_foreign
     }
 
-    fn apply(&mut self, event: &LogEvent<'_>, header: &EventHeader, record: &LogRecord<'_>) {
-        self.apply_logged(event, header, record.sequence, record.header.time);
+    fn apply(&mut self, event: &Event<'_>, header: &EventHeader, record: &LogRecord<'_>) {
+        self.apply(event, header, record.sequence, record.header.time);
     }
 }

@@ -24,7 +24,7 @@ use rialto_event_store::{LogRecord, Reader};
 use rialto_market_data::views::OrderSide;
 use rialto_protocol::events;
 use rialto_protocol::types::event::{
-    CancelRejected, Canceled, EventHeader, Executed, LogEvent, MassCanceled, OrderIdentified,
+    CancelRejected, Canceled, EventHeader, Executed, Event, MassCanceled, OrderIdentified,
     PortDefined, Replaced,
 };
 use rialto_protocol::types::{
@@ -185,60 +185,60 @@ impl ReportBuilder {
     }
 
     /// Drafts the reports of the current event.
-    fn report(&mut self, event: &LogEvent<'_>, header: &EventHeader) {
+    fn report(&mut self, event: &Event<'_>, header: &EventHeader) {
         let at @ (sequence, time) = (self.sequence, self.time);
         let answered = self.reach(event, header, time);
-        self.ledger.apply_logged(event, header, sequence, time);
+        self.ledger.apply(event, header, sequence, time);
         match event {
-            LogEvent::TermStarted(e) => {
+            Event::TermStarted(e) => {
                 self.leader = Some(e.node);
                 let seats = self.served().filter(|_| !self.is_replaying).flat_map(|it| &it.seat);
                 seats.for_each(|seat| seat.on_term(e.node));
             }
-            LogEvent::DayStarted(e) => self.begin_day(e.date, sequence),
-            LogEvent::DayEnded(_) => self.end_day(time),
-            LogEvent::FirmDefined(e) => self.define_firm(e),
-            LogEvent::PortDefined(e) => self.define_port(e),
-            LogEvent::InstrumentDefined(e) => {
+            Event::DayStarted(e) => self.begin_day(e.date, sequence),
+            Event::DayEnded(_) => self.end_day(time),
+            Event::FirmDefined(e) => self.define_firm(e),
+            Event::PortDefined(e) => self.define_port(e),
+            Event::InstrumentDefined(e) => {
                 let scale = Scale::new(e.tick_size, e.price_decimals);
                 self.scales.insert(header.instrument, scale);
                 self.scales_by_symbol.insert(e.symbol, scale);
             }
-            LogEvent::Accepted(_) => self.accept(header, at, answered.as_ref()),
-            LogEvent::OrderIdentified(e) => self.identify(e, header),
-            LogEvent::Replaced(e) if e.is_carried() => {
+            Event::Accepted(_) => self.accept(header, at, answered.as_ref()),
+            Event::OrderIdentified(e) => self.identify(e, header),
+            Event::Replaced(e) if e.is_carried() => {
                 self.draft(OrderRef(sequence), header, at, ExecType::Renewed, "", None);
             }
             // A triggered order has moved, which changes none of its fields in FIX.
-            LogEvent::Replaced(e) if e.continues().is_some() && !e.original_shown_as.is_none() => {}
-            LogEvent::Replaced(e) if e.continues().is_some() => {
+            Event::Replaced(e) if e.continues().is_some() && !e.original_shown_as.is_none() => {}
+            Event::Replaced(e) if e.continues().is_some() => {
                 self.reduce(OrderRef(sequence), header, at, "stop order triggered");
             }
-            LogEvent::Replaced(e) => self.replace(e, header, at, answered.as_ref()),
-            LogEvent::Executed(e) => self.execute(e, header, at),
-            LogEvent::Canceled(e) => self.cancel(e, header, at),
-            LogEvent::SelfMatchCanceled(e) => {
+            Event::Replaced(e) => self.replace(e, header, at, answered.as_ref()),
+            Event::Executed(e) => self.execute(e, header, at),
+            Event::Canceled(e) => self.cancel(e, header, at),
+            Event::SelfMatchCanceled(e) => {
                 let text = "self-match prevention";
                 self.reduce(e.order, header, at, text);
             }
-            LogEvent::Modified(e) => {
+            Event::Modified(e) => {
                 self.reduce(e.order, header, at, "modified over OUCH");
             }
-            LogEvent::Restated(e) => {
+            Event::Restated(e) => {
                 let text = "iceberg order replenished";
                 self.draft(e.order, header, at, ExecType::Restated, text, None);
             }
-            LogEvent::Rejected(e) => self.reject(e, header, at, answered),
-            LogEvent::CancelRejected(e) => self.reject_cancel(e, header, at),
-            LogEvent::MassCanceled(e) => self.mass_cancel(e, header, at, answered.as_ref()),
-            LogEvent::AccountAnswered(e) if e.user_ref_idx == 0 => {
+            Event::Rejected(e) => self.reject(e, header, at, answered),
+            Event::CancelRejected(e) => self.reject_cancel(e, header, at),
+            Event::MassCanceled(e) => self.mass_cancel(e, header, at, answered.as_ref()),
+            Event::AccountAnswered(e) if e.user_ref_idx == 0 => {
                 if let Some(session) = self.requester(header.port) {
                     session.on_ouch_ready(Answer::Ready { next: e.next_user_ref_num.0 });
                 }
             }
-            LogEvent::RowPut(e) => self.leis.extend(e.lei()),
-            LogEvent::FillBusted(e) => self.bust(e, header, at),
-            LogEvent::FillCorrected(e) => self.correct(e, header, at),
+            Event::RowPut(e) => self.leis.extend(e.lei()),
+            Event::FillBusted(e) => self.bust(e, header, at),
+            Event::FillCorrected(e) => self.correct(e, header, at),
             events! {
                 TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed VersionActivated
                 CurrencyDefined AccountDefined BalanceChanged TradingAction FeeSet
@@ -252,15 +252,15 @@ impl ReportBuilder {
 
     /// Closes the request that this event answers by its `UserRefNum`. First answers the earlier
     /// requests that the exchange has ignored, from the view as it was before the event.
-    fn reach(&mut self, event: &LogEvent<'_>, header: &EventHeader, time: Nanos) -> Option<Closed> {
+    fn reach(&mut self, event: &Event<'_>, header: &EventHeader, time: Nanos) -> Option<Closed> {
         let (channel, number) = match event {
-            LogEvent::Accepted(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
-            LogEvent::Replaced(e) if e.continues().is_none() => {
+            Event::Accepted(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
+            Event::Replaced(e) if e.continues().is_none() => {
                 (e.user_ref_idx, Some(e.user_ref_num.0))
             }
-            LogEvent::Rejected(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
-            LogEvent::MassCanceled(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
-            _ if is_barrier(&event.released()) => (0, None),
+            Event::Rejected(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
+            Event::MassCanceled(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
+            _ if is_barrier(event) => (0, None),
             events! {
                 TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
                 StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined
@@ -614,7 +614,7 @@ impl OrderSide for ReportBuilder {
         is_skipped
     }
 
-    fn apply(&mut self, event: &LogEvent<'_>, header: &EventHeader, record: &LogRecord<'_>) {
+    fn apply(&mut self, event: &Event<'_>, header: &EventHeader, record: &LogRecord<'_>) {
         if !self.begin_event(record) {
             return;
         }
@@ -628,7 +628,7 @@ impl OrderSide for ReportBuilder {
             self.generation = new;
         }
         self.report(event, header);
-        if let LogEvent::DayStarted(_) | LogEvent::PortDefined(_) | LogEvent::RowPut(_) = event {
+        if let Event::DayStarted(_) | Event::PortDefined(_) | Event::RowPut(_) = event {
             self.review_attendance();
         }
         self.end_event(header);

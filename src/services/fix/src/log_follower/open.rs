@@ -9,7 +9,7 @@ use rialto_broker::priority::Priority;
 use rialto_event_store::{LogRecord, LogTail, Reader};
 use rialto_market_data::views::{Follower, OrderSide, ViewError};
 use rialto_protocol::types::Nanos;
-use rialto_protocol::types::event::{EventHeader, LogEvent};
+use rialto_protocol::types::event::{EventHeader, Event};
 use rialto_runtime::deadlines::READER_LAG;
 
 use super::{LOG_TARGET, LogFollower, State, cursor_of, day_since, time_of_event};
@@ -35,8 +35,8 @@ impl OrderSide for Ports<'_> {
         true
     }
 
-    fn apply(&mut self, event: &LogEvent<'_>, _: &EventHeader, _: &LogRecord<'_>) {
-        if let LogEvent::PortDefined(port) = event
+    fn apply(&mut self, event: &Event<'_>, _: &EventHeader, _: &LogRecord<'_>) {
+        if let Event::PortDefined(port) = event
             && let Some(session) = self.0.iter().find(|it| it.settings.port == port.name.upper())
         {
             session.access.learn_kind(port);

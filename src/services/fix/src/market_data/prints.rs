@@ -4,7 +4,7 @@
 use std::collections::{HashMap, VecDeque};
 
 use rialto_protocol::events;
-use rialto_protocol::types::event::{EventHeader, LogEvent};
+use rialto_protocol::types::event::{EventHeader, Event};
 use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, Price, Quantity, Symbol};
 
 /// Prints that are kept, in 10 MiB. One order makes at most 10,000 trades.
@@ -39,24 +39,24 @@ impl Prints {
     /// Applies the next event of the log.
     pub(super) fn apply(
         &mut self,
-        event: &LogEvent<'_>,
+        event: &Event<'_>,
         header: &EventHeader,
         sequence: u64,
         time: Nanos,
     ) {
         let (action, match_number, price, quantity) = match event {
-            LogEvent::InstrumentDefined(e) => {
+            Event::InstrumentDefined(e) => {
                 self.symbols.insert(header.instrument, e.symbol);
                 return;
             }
             // A match number is the sequence of the first of a trade's two executions.
-            LogEvent::Executed(e) if e.match_number.0 == sequence => {
+            Event::Executed(e) if e.match_number.0 == sequence => {
                 (NEW, e.match_number, e.price, e.quantity)
             }
-            LogEvent::TradeCorrected(e) => {
+            Event::TradeCorrected(e) => {
                 (CHANGE, e.terms.match_number, e.terms.price, e.terms.quantity)
             }
-            LogEvent::TradeBusted(e) => {
+            Event::TradeBusted(e) => {
                 (DELETE, e.terms.match_number, e.terms.price, e.terms.quantity)
             }
             events! {

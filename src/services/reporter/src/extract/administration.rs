@@ -7,7 +7,7 @@ use rialto_event_store::fields::event_details;
 use rialto_protocol::types::command::Command;
 use rialto_protocol::types::event::{
     AccountDefined, CurrencyDefined, DayStarted, FirmDefined, InstrumentDefined, InstrumentNamed,
-    IssueDefined, LogEvent, PortDefined, RowPut, TickTableDefined,
+    IssueDefined, Event, PortDefined, RowPut, TickTableDefined,
 };
 use rialto_protocol::types::{DayPrices, Safeguards};
 use serde_json::json;
@@ -144,20 +144,20 @@ impl Extractor {
     }
 
     /// Adds an event to the audit trail, unless the start of a day only states it again.
-    pub(super) fn action(&mut self, event: &LogEvent<'_>, origin: Origin<'_>) {
+    pub(super) fn action(&mut self, event: &Event<'_>, origin: Origin<'_>) {
         if !matches!(origin.cause.command, Command::DayStart(_)) {
             self.audit(event, origin);
         }
     }
 
     /// Adds an action to the audit trail, with its port and all fields of the event.
-    pub(super) fn audit(&mut self, event: &LogEvent<'_>, origin: Origin<'_>) {
+    pub(super) fn audit(&mut self, event: &Event<'_>, origin: Origin<'_>) {
         let (action, mut details) = event_details(origin.lines);
         let note = note(event, &origin.cause.command).join(", ");
         if !note.is_empty() {
             details.insert_str(details.len() - 1, &format!("{NOTE}{note:?}"));
         }
-        let request = if let LogEvent::Refused(refused) = event {
+        let request = if let Event::Refused(refused) = event {
             refused.request
         } else {
             event.answers().unwrap_or_default()
@@ -193,18 +193,18 @@ pub(crate) fn as_released(details: &str) -> Option<String> {
 }
 
 /// The contents of the reserved bytes of an event and its command, as ASCII words.
-fn note(event: &LogEvent<'_>, cause: &Command<'_>) -> Vec<String> {
+fn note(event: &Event<'_>, cause: &Command<'_>) -> Vec<String> {
     let set = |keys: &[(&str, u32)]| {
         keys.iter().filter(|it| it.1 != 0).map(|(key, value)| format!("{key} {value}")).collect()
     };
     match (event, cause) {
         (_, Command::AccountUpdate(update)) if update.names_cause() => vec![cause.subject()],
-        (LogEvent::TradingAction(action), _) => {
+        (Event::TradingAction(action), _) => {
             let price = if let Command::Resume(resume) = cause { resume.price() } else { None };
             let halts = action.halt_causes().map(|it| format!("halt of the {}", it.name()));
             halts.chain(price.map(|price| format!("price {price}"))).collect()
         }
-        (LogEvent::InstrumentDefined(defined), _) => set(&[
+        (Event::InstrumentDefined(defined), _) => set(&[
             ("retired", defined.is_retired().into()),
             ("tick_table", defined.rules().tick_table.into()),
             ("daily_limit_bps", defined.rules().daily_limit_bps.into()),
@@ -213,7 +213,7 @@ fn note(event: &LogEvent<'_>, cause: &Command<'_>) -> Vec<String> {
             ("round_lot", defined.rules().round_lot),
             ("test", defined.rules().is_test.into()),
         ]),
-        (LogEvent::PriceBandSet(band), _) => {
+        (Event::PriceBandSet(band), _) => {
             let Safeguards { dynamic_corridor_bps, static_corridor_bps, random_end_ms, .. } =
                 band.safeguards();
             set(&[

@@ -8,7 +8,7 @@ mod orders;
 
 use rialto_event_store::trades::{Origin, Trades};
 use rialto_protocol::events;
-use rialto_protocol::types::event::{EventHeader, LogEvent};
+use rialto_protocol::types::event::{EventHeader, Event};
 use rialto_protocol::types::{AccountId, ActionState};
 
 pub(crate) use self::administration::as_released;
@@ -48,7 +48,7 @@ impl Extractor {
     ///
     /// # Errors
     /// If the event contradicts those before it.
-    pub(crate) fn take(&mut self, event: &LogEvent<'_>, origin: Origin<'_>) -> Result<(), String> {
+    pub(crate) fn take(&mut self, event: &Event<'_>, origin: Origin<'_>) -> Result<(), String> {
         self.trades.take(event, origin)?;
         self.awaits_name = origin.header.flags & EventHeader::LAST == 0
             && matches!(event, events! { InstrumentDefined Accepted Replaced });
@@ -57,31 +57,31 @@ impl Extractor {
                 Accepted Replaced OrderIdentified Rejected Canceled SelfMatchCanceled Modified
                 Rested Restated Reduced CancelRejected
             } if self.omits(event, origin) => {}
-            LogEvent::Accepted(event) => self.accepted(event, origin),
-            LogEvent::Replaced(event) => self.replaced(event, origin),
-            LogEvent::OrderIdentified(event) => self.identified(event, origin),
-            LogEvent::Rejected(event) => return self.rejected(event, origin),
-            LogEvent::Canceled(event) => self.canceled(event, origin),
-            LogEvent::SelfMatchCanceled(event) => self.self_match_canceled(event, origin),
-            LogEvent::Modified(event) => self.modified(event, origin),
-            LogEvent::Rested(event) => self.rested(event, origin),
-            LogEvent::Restated(event) => self.restated(event, origin),
-            LogEvent::Reduced(event) => self.reduced(event, origin),
-            LogEvent::CancelRejected(event) => self.cancel_rejected(event, origin),
-            LogEvent::Executed(event) => return self.executed(event, origin),
+            Event::Accepted(event) => self.accepted(event, origin),
+            Event::Replaced(event) => self.replaced(event, origin),
+            Event::OrderIdentified(event) => self.identified(event, origin),
+            Event::Rejected(event) => return self.rejected(event, origin),
+            Event::Canceled(event) => self.canceled(event, origin),
+            Event::SelfMatchCanceled(event) => self.self_match_canceled(event, origin),
+            Event::Modified(event) => self.modified(event, origin),
+            Event::Rested(event) => self.rested(event, origin),
+            Event::Restated(event) => self.restated(event, origin),
+            Event::Reduced(event) => self.reduced(event, origin),
+            Event::CancelRejected(event) => self.cancel_rejected(event, origin),
+            Event::Executed(event) => return self.executed(event, origin),
             events! { TradeBusted TradeCorrected SharesSplit } => self.audit(event, origin),
-            LogEvent::ActionNoted(noted) if noted.state != ActionState::Waiting.byte() => {
+            Event::ActionNoted(noted) if noted.state != ActionState::Waiting.byte() => {
                 self.audit(event, origin);
             }
-            LogEvent::FillBusted(event) => {
+            Event::FillBusted(event) => {
                 let (settlement, amended) = self.trades.busted(event)?;
                 return self.amended(&settlement, amended.as_ref());
             }
-            LogEvent::FillCorrected(event) => {
+            Event::FillCorrected(event) => {
                 let (settlement, amended) = self.trades.corrected(event)?;
                 return self.amended(&settlement, amended.as_ref());
             }
-            LogEvent::BalanceChanged(changed) => {
+            Event::BalanceChanged(changed) => {
                 // Without a reference it is a statement at the start of a day, or the effect of a
                 // corporate action.
                 if changed.reference != 0 {
@@ -89,47 +89,47 @@ impl Extractor {
                 }
                 return self.balance_changed(changed, origin);
             }
-            LogEvent::DayStarted(started) => {
+            Event::DayStarted(started) => {
                 self.audit(event, origin);
                 self.day_started(started, origin);
             }
-            LogEvent::DayEnded(_) => {
+            Event::DayEnded(_) => {
                 self.action(event, origin);
                 self.day_ended(origin);
             }
-            LogEvent::CurrencyDefined(defined) => {
+            Event::CurrencyDefined(defined) => {
                 self.currency_defined(defined);
                 self.action(event, origin);
             }
-            LogEvent::FirmDefined(defined) => {
+            Event::FirmDefined(defined) => {
                 self.firm_defined(defined);
                 self.action(event, origin);
             }
-            LogEvent::PortDefined(defined) => {
+            Event::PortDefined(defined) => {
                 self.port_defined(defined);
                 self.action(event, origin);
             }
-            LogEvent::AccountDefined(defined) => {
+            Event::AccountDefined(defined) => {
                 self.account_defined(defined);
                 self.action(event, origin);
             }
-            LogEvent::InstrumentDefined(defined) => {
+            Event::InstrumentDefined(defined) => {
                 self.instrument_defined(defined);
                 self.action(event, origin);
             }
-            LogEvent::TickTableDefined(defined) => {
+            Event::TickTableDefined(defined) => {
                 self.tick_table_defined(defined);
                 self.action(event, origin);
             }
-            LogEvent::InstrumentNamed(named) => {
+            Event::InstrumentNamed(named) => {
                 self.instrument_named(named);
                 self.action(event, origin);
             }
-            LogEvent::IssueDefined(defined) => {
+            Event::IssueDefined(defined) => {
                 self.issue_defined(defined);
                 self.action(event, origin);
             }
-            LogEvent::RowPut(row) => self.row_put(row, origin),
+            Event::RowPut(row) => self.row_put(row, origin),
             // These events only restate the market.
             events! {
                 StateConfirmed SystemMessage AccountAnswered Indication CrossTraded

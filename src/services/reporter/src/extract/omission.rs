@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{AccountId, FirmId, InstrumentId};
 
 use super::{Extractor, Origin};
@@ -62,16 +62,16 @@ impl Extractor {
     }
 
     /// Whether this event of an order gets no row.
-    pub(super) fn omits(&mut self, event: &LogEvent<'_>, origin: Origin<'_>) -> bool {
-        if let LogEvent::OrderIdentified(identified) = event {
+    pub(super) fn omits(&mut self, event: &Event<'_>, origin: Origin<'_>) -> bool {
+        if let Event::OrderIdentified(identified) = event {
             return identified.order.0 == self.omission.last_order;
         }
         if !self.omits_firm(origin) {
             return false;
         }
-        let (account, is_new) = if let LogEvent::Accepted(order) = event {
+        let (account, is_new) = if let Event::Accepted(order) = event {
             (order.account, true)
-        } else if let LogEvent::Replaced(order) = event {
+        } else if let Event::Replaced(order) = event {
             (order.account, order.continues().is_none())
         } else {
             return true;

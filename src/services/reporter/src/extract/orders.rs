@@ -181,7 +181,8 @@ impl Extractor {
                 FirmDefine PortDefine AccountOpen AccountUpdate Transfer InstrumentDefine
                 InstrumentUpdate InstrumentSplit SecretReplace TimeZone Fee FeeRemove RiskLimit
                 Calendar PriceBand PortUp PortDown Cancel Modify AccountQuery BustTrade
-                TradeCorrection Halt Resume SetPhase
+                TradeCorrection Halt Resume SetPhase Put TickTableDefine InstrumentName
+                CorporateAction IssueDefine
             }) => {
                 return Err(format!("a rejected order that another command caused: {other:?}"));
             }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rialto::types::event::LogEvent;
+use rialto::types::event::Event;
 use rialto_reporter::{Keeper, Location, Reports};
 use rialto_site::history::{Exchange, Facts, Fill, Order, candles, live, same_rows};
 use rialto_site::{Random, prints};
@@ -272,7 +272,7 @@ impl Report<'_> {
 
     fn rejects(&self) {
         let right = self.facts.events().filter_map(|(at, _, event)| {
-            let LogEvent::Rejected(it) = event else { return None };
+            let Event::Rejected(it) = event else { return None };
             Some(json!([at, it.user_ref_num.0, it.reason]))
         });
         self.must_be("sequence user_ref_num reason", right);
@@ -282,14 +282,14 @@ impl Report<'_> {
     fn audit(&self) {
         let right = self.facts.events().filter_map(|(at, _, event)| {
             let action = match event {
-                LogEvent::DayStarted(_) => "DayStarted",
-                LogEvent::DayEnded(_) => "DayEnded",
-                LogEvent::TradeBusted(_) => "TradeBusted",
-                LogEvent::TradeCorrected(_) => "TradeCorrected",
-                LogEvent::SharesSplit(_) => "SharesSplit",
-                LogEvent::Refused(_) => "Refused",
-                LogEvent::MassCanceled(_) => "MassCanceled",
-                LogEvent::BalanceChanged(it) if it.reference != 0 => "BalanceChanged",
+                Event::DayStarted(_) => "DayStarted",
+                Event::DayEnded(_) => "DayEnded",
+                Event::TradeBusted(_) => "TradeBusted",
+                Event::TradeCorrected(_) => "TradeCorrected",
+                Event::SharesSplit(_) => "SharesSplit",
+                Event::Refused(_) => "Refused",
+                Event::MassCanceled(_) => "MassCanceled",
+                Event::BalanceChanged(it) if it.reference != 0 => "BalanceChanged",
                 _ => return None,
             };
             Some(json!([at, action]))

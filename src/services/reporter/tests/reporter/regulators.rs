@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 use rialto::types::Date;
-use rialto::types::event::LogEvent;
+use rialto::types::event::Event;
 use rialto_reporter::{Location, export_day};
 use rialto_site::history::{Facts, Order, live, same_rows};
 use rialto_site::{Random, must_say};
@@ -92,9 +92,9 @@ fn right_events(
     }
     for (at, _, event) in facts.events().filter(|it| is_wanted(it.1)) {
         let row = match (kind, event) {
-            ("OrderRestated", LogEvent::Restated(e)) => json!([e.order.0, e.quantity.0]),
-            ("TradeBreak", LogEvent::TradeBusted(e)) => json!([e.terms.match_number.0]),
-            ("TradeCorrection", LogEvent::TradeCorrected(e)) => json!([e.terms.match_number.0]),
+            ("OrderRestated", Event::Restated(e)) => json!([e.order.0, e.quantity.0]),
+            ("TradeBreak", Event::TradeBusted(e)) => json!([e.terms.match_number.0]),
+            ("TradeCorrection", Event::TradeCorrected(e)) => json!([e.terms.match_number.0]),
             _ => continue,
         };
         rows.insert(at, row);

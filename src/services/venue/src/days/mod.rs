@@ -24,7 +24,7 @@ use rialto_control_plane::{ControlPlane, Projection, signals};
 use rialto_event_store::TailState;
 use rialto_protocol::events;
 use rialto_protocol::types::command::Calendar;
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{Date, Nanos, Rules, SessionId};
 use rialto_runtime::log::{info, warn};
 
@@ -148,26 +148,26 @@ impl Default for Market {
 }
 
 impl Projection for Market {
-    fn apply(&mut self, event: &LogEvent<'_>, time: Nanos) {
+    fn apply(&mut self, event: &Event<'_>, time: Nanos) {
         match event {
-            LogEvent::DayStarted(day) => {
+            Event::DayStarted(day) => {
                 let date = Date::from_number(day.date).expect("the engine takes no other");
                 self.last =
                     Some(LastDay { date, session: day.session, started: time, ended: None });
             }
-            LogEvent::DayEnded(_) => {
+            Event::DayEnded(_) => {
                 self.last = self.last.map(|last| LastDay { ended: Some(time), ..last });
                 self.days_ended += 1;
             }
-            LogEvent::TimeZoneSet(set) => match Zone::of_record(&set.name) {
+            Event::TimeZoneSet(set) => match Zone::of_record(&set.name) {
                 Some(zone) => self.zone = zone,
                 None => {
                     self.failure = Some("this program does not know the market's time zone".into());
                 }
             },
-            LogEvent::TradingAction(action) => self.halt.learn(action, time),
-            LogEvent::VersionActivated(active) => self.rules = Rules::of(active.version),
-            LogEvent::CalendarSet(set) => {
+            Event::TradingAction(action) => self.halt.learn(action, time),
+            Event::VersionActivated(active) => self.rules = Rules::of(active.version),
+            Event::CalendarSet(set) => {
                 let times = [set.opening_auction, set.open, set.closing_auction, set.close];
                 self.schedules.insert(set.group, times);
             }

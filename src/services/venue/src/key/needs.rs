@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rialto_control_plane::registry::{Expect, Row, Table, Write};
 use rialto_control_plane::{ControlPlane, Projection};
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{KeyId, Nanos, PortName, is_own_port};
 use serde_json::json;
 
@@ -107,8 +107,8 @@ fn locked_out(port: &str) -> String {
 struct Verifiers(BTreeMap<PortName, KeyId>);
 
 impl Projection for Verifiers {
-    fn apply(&mut self, event: &LogEvent<'_>, _: Nanos) {
-        if let LogEvent::PortDefined(port) = event {
+    fn apply(&mut self, event: &Event<'_>, _: Nanos) {
+        if let Event::PortDefined(port) = event {
             self.0.insert(port.name, KeyId::of_verifier(&port.verifier));
         }
     }

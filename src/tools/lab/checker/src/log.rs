@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rialto_protocol::events;
-use rialto_protocol::types::event::{EventHeader, LogEvent};
+use rialto_protocol::types::event::{EventHeader, Event};
 use rialto_protocol::types::{AccountStatus, ActionState, Line, OrderState, Phase, Price};
 
 use crate::records::{Time, Wire};
@@ -140,7 +140,7 @@ impl Log {
     /// Adds the next event.
     pub(crate) fn apply(&mut self, time: Time, lines: &[Line]) {
         self.end += 1;
-        let (Ok(event), Some(header)) = (LogEvent::parse(lines), EventHeader::view(lines)) else {
+        let (Ok(event), Some(header)) = (Event::parse(lines), EventHeader::view(lines)) else {
             return;
         };
         self.note(&event, time);
@@ -225,39 +225,39 @@ impl Log {
         self.days.iter().map(open).sum()
     }
 
-    fn note(&mut self, event: &LogEvent<'_>, time: Time) {
+    fn note(&mut self, event: &Event<'_>, time: Time) {
         match event {
-            LogEvent::DayStarted(e) => {
+            Event::DayStarted(e) => {
                 self.days.push(Day { session: e.session.text(), began: time, ..Day::default() });
             }
-            LogEvent::DayEnded(_) => {
+            Event::DayEnded(_) => {
                 if let Some(day) = self.days.last_mut() {
                     day.ended = Some(time);
                 }
             }
-            LogEvent::PortDefined(e) => {
+            Event::PortDefined(e) => {
                 self.ports.insert(e.name.text(), e.port.0);
             }
-            LogEvent::TradingAction(e) => {
+            Event::TradingAction(e) => {
                 (self.phase, self.halts) = (Phase::from_byte(e.phase), e.halt_causes().count());
                 self.reopenings += usize::from(e.reason == *b"O1  ");
             }
-            LogEvent::Replaced(e) => {
+            Event::Replaced(e) => {
                 self.triggers += usize::from(e.continues().is_some() && !e.is_carried());
             }
-            LogEvent::ActionNoted(e) => {
+            Event::ActionNoted(e) => {
                 let is_done = e.state == ActionState::Done.byte();
                 *self.actions.entry(e.terms.date).or_default() += u32::from(is_done);
             }
-            LogEvent::OrderIdentified(e) => {
+            Event::OrderIdentified(e) => {
                 if let Some(step) = step_of(&e.client_order_id.to_string()) {
                     self.entered.entry((e.account.0, step)).or_default().push(e.order.0);
                 }
             }
-            LogEvent::BalanceChanged(e) if e.reference != 0 => {
+            Event::BalanceChanged(e) if e.reference != 0 => {
                 self.transfers.entry(e.reference).or_default().push(self.end);
             }
-            LogEvent::AccountDefined(e) if e.status == AccountStatus::Suspended.byte() => {
+            Event::AccountDefined(e) if e.status == AccountStatus::Suspended.byte() => {
                 self.suspensions.push((self.end, e.account.0));
             }
             events! {
@@ -274,26 +274,26 @@ impl Log {
     }
 
     /// Applies an event of an order. Returns the order, and what happened to it.
-    fn trade(&mut self, event: &LogEvent<'_>) -> Option<(u64, Kind)> {
+    fn trade(&mut self, event: &Event<'_>) -> Option<(u64, Kind)> {
         let (sequence, day) = (self.end, self.days.len().checked_sub(1)?);
         let entered = |account, root, state: u8, shares| {
             let leaves = if state == OrderState::Dead.byte() { 0 } else { shares };
             Order { account, day, root, leaves, is_canceled: leaves == 0, ..Order::default() }
         };
         match event {
-            LogEvent::Accepted(e) => {
+            Event::Accepted(e) => {
                 let order = entered(e.account.0, sequence, e.order_state, e.quantity.0);
                 self.orders.insert(sequence, order);
                 Some((sequence, Kind::Accepted))
             }
-            LogEvent::Replaced(e) => {
+            Event::Replaced(e) => {
                 let original = self.orders.get_mut(&e.original.0)?;
                 (original.successor, original.leaves) = (Some(sequence), 0);
                 let order = entered(e.account.0, original.root, e.order_state, e.quantity.0);
                 self.orders.insert(sequence, order);
                 Some((sequence, Kind::Replaced))
             }
-            LogEvent::Executed(e) => {
+            Event::Executed(e) => {
                 let (order, shares) = (self.orders.get_mut(&e.order.0)?, e.quantity.0);
                 order.leaves = e.leaves.0;
                 order.own =
@@ -303,16 +303,16 @@ impl Log {
                 self.fills.insert((e.match_number.0, e.order.0), fill);
                 Some((e.order.0, Kind::Executed))
             }
-            LogEvent::Canceled(e) => {
+            Event::Canceled(e) => {
                 let order = self.orders.get_mut(&e.order.0)?;
                 (order.leaves, order.is_canceled) = (e.leaves.0, true);
                 Some((e.order.0, Kind::Canceled))
             }
-            LogEvent::FillBusted(e) => {
+            Event::FillBusted(e) => {
                 self.amend(e.match_number.0, e.order.0, None)?;
                 Some((e.order.0, Kind::Busted))
             }
-            LogEvent::FillCorrected(e) => {
+            Event::FillCorrected(e) => {
                 self.amend(e.match_number.0, e.order.0, Some(cents(e.price)))?;
                 Some((e.order.0, Kind::Corrected))
             }
@@ -342,17 +342,17 @@ impl Log {
 }
 
 /// The message of OUCH that an event must become.
-fn as_ouch(event: &LogEvent<'_>, sequence: u64) -> Wire {
+fn as_ouch(event: &Event<'_>, sequence: u64) -> Wire {
     let (kind, number, values) = match event {
-        LogEvent::Accepted(e) => ('A', e.user_ref_num, [e.quantity.0.into(), e.price.0, sequence]),
-        LogEvent::Replaced(e) => ('U', e.user_ref_num, [e.quantity.0.into(), e.price.0, sequence]),
-        LogEvent::Executed(e) => {
+        Event::Accepted(e) => ('A', e.user_ref_num, [e.quantity.0.into(), e.price.0, sequence]),
+        Event::Replaced(e) => ('U', e.user_ref_num, [e.quantity.0.into(), e.price.0, sequence]),
+        Event::Executed(e) => {
             ('E', e.user_ref_num, [e.quantity.0.into(), e.price.0, e.match_number.0])
         }
-        LogEvent::Canceled(e) => ('C', e.user_ref_num, [e.decrement.0.into(), 0, 0]),
-        LogEvent::Rejected(e) => ('J', e.user_ref_num, [e.reason.into(), 0, 0]),
-        LogEvent::FillBusted(e) => ('B', e.user_ref_num, [0, 0, e.match_number.0]),
-        LogEvent::FillCorrected(e) => {
+        Event::Canceled(e) => ('C', e.user_ref_num, [e.decrement.0.into(), 0, 0]),
+        Event::Rejected(e) => ('J', e.user_ref_num, [e.reason.into(), 0, 0]),
+        Event::FillBusted(e) => ('B', e.user_ref_num, [0, 0, e.match_number.0]),
+        Event::FillCorrected(e) => {
             ('F', e.user_ref_num, [e.quantity.0.into(), e.price.0, e.match_number.0])
         }
         events! {
@@ -369,20 +369,20 @@ fn as_ouch(event: &LogEvent<'_>, sequence: u64) -> Wire {
 }
 
 /// The message of ITCH that an event must become.
-fn as_itch(event: &LogEvent<'_>, sequence: u64) -> Wire {
+fn as_itch(event: &Event<'_>, sequence: u64) -> Wire {
     let (kind, order, values) = match event {
-        LogEvent::Accepted(e) => ('A', sequence, [e.quantity.0.into(), e.price.0, 0]),
-        LogEvent::Rested(e) => ('A', e.order.0, [e.quantity.0.into(), e.price.0, 0]),
-        LogEvent::Executed(e) => ('E', e.shown_as.0, [e.shown.0.into(), 0, e.match_number.0]),
-        LogEvent::Canceled(e) => ('D', e.order.0, [0; 3]),
-        LogEvent::Replaced(e) if e.original_shown_as.is_none() => {
+        Event::Accepted(e) => ('A', sequence, [e.quantity.0.into(), e.price.0, 0]),
+        Event::Rested(e) => ('A', e.order.0, [e.quantity.0.into(), e.price.0, 0]),
+        Event::Executed(e) => ('E', e.shown_as.0, [e.shown.0.into(), 0, e.match_number.0]),
+        Event::Canceled(e) => ('D', e.order.0, [0; 3]),
+        Event::Replaced(e) if e.original_shown_as.is_none() => {
             ('A', sequence, [e.quantity.0.into(), e.price.0, 0])
         }
-        LogEvent::Reduced(e) if e.leaves.is_zero() => ('D', e.shown_as.0, [0; 3]),
-        LogEvent::Replaced(e) if e.rests == 1 => {
+        Event::Reduced(e) if e.leaves.is_zero() => ('D', e.shown_as.0, [0; 3]),
+        Event::Replaced(e) if e.rests == 1 => {
             ('U', e.original_shown_as.0, [e.quantity.0.into(), e.price.0, sequence])
         }
-        LogEvent::Replaced(e) => ('D', e.original_shown_as.0, [0; 3]),
+        Event::Replaced(e) => ('D', e.original_shown_as.0, [0; 3]),
         events! {
             TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
             StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined

@@ -15,7 +15,7 @@ use rialto_config::venue::{Endpoint, Program};
 use rialto_config::{CONFIG_VARIABLE, Config};
 use rialto_event_store::Reader;
 use rialto_protocol::types::command::{CommandHeader, DayStart};
-use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{Date, Nanos, OwnPort, SessionId};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::CounterReader;
@@ -104,7 +104,7 @@ impl Venue {
         let Ok(mut log) = Reader::open(&self.logs(1).join("events")) else { return false };
         let (last, mut has) = (OwnPort::Operator.names().last(), false);
         let _read_again = log.read_rare(log.committed(), &mut |record| {
-            if let Ok(LogEvent::PortDefined(port)) = LogEvent::parse(record.lines) {
+            if let Ok(Event::PortDefined(port)) = Event::parse(record.lines) {
                 has |= Some(&port.name) == last;
             }
         });

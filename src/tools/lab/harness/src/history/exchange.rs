@@ -12,7 +12,7 @@ use rialto_protocol::types::command::{
     Identity, InstrumentDefine, InstrumentSplit, InstrumentUpdate, NewOrder, PortDefine, PortUp,
     Replace, Resume, SetPhase, Tick, TimeZone, TradeCorrection, Transfer,
 };
-use rialto_protocol::types::event::{LogEvent, TradeSearch};
+use rialto_protocol::types::event::{Event, TradeSearch};
 use rialto_protocol::types::{
     AccountId, BustReason, Cause, ClOrdId, ClientOrderId, Conditions, Date, Epoch, FrameKind, Line,
     MatchNumber, Nanos, Phase, PortId, Position, Price, Quantity, Record, RiskScope, SelfMatchKey,
@@ -302,7 +302,7 @@ impl Exchange {
     pub fn terms_of(&self, trade: u64) -> TradeTerms {
         let mut search = TradeSearch::new(MatchNumber(trade));
         for _ in 0..2 {
-            self.each_event(|sequence, event| search.learn_logged(sequence, event));
+            self.each_event(|sequence, event| search.learn(sequence, event));
         }
         search.terms().unwrap()
     }
@@ -311,7 +311,7 @@ impl Exchange {
     pub fn trades(&self) -> Vec<u64> {
         let mut trades = Vec::new();
         self.each_event(|_, event| {
-            if let LogEvent::Executed(executed) = event {
+            if let Event::Executed(executed) = event {
                 trades.push(executed.match_number.0);
             }
         });
@@ -319,11 +319,11 @@ impl Exchange {
         trades
     }
 
-    fn each_event(&self, mut see: impl FnMut(u64, &LogEvent<'_>)) {
+    fn each_event(&self, mut see: impl FnMut(u64, &Event<'_>)) {
         let mut reader = self.event_reader();
         while let Some(frame) = reader.next_frame().unwrap() {
             for record in frame.records().map(Result::unwrap) {
-                see(record.sequence, &LogEvent::parse(record.lines).unwrap());
+                see(record.sequence, &Event::parse(record.lines).unwrap());
             }
         }
     }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rialto_event_store::Reader;
 use rialto_protocol::events;
 use rialto_protocol::types::event::{
-    DayStarted, EventHeader, Executed, InstrumentDefined, LogEvent,
+    DayStarted, EventHeader, Executed, InstrumentDefined, Event,
 };
 use rialto_protocol::types::{AccountId, Conditions, Date, Line, OrderRef, PortId, Quantity};
 
@@ -148,20 +148,20 @@ impl Facts {
                 }
             }};
         }
-        match LogEvent::parse(lines).unwrap() {
-            LogEvent::DayStarted(&started) => {
+        match Event::parse(lines).unwrap() {
+            Event::DayStarted(&started) => {
                 let (date, instruments) =
                     (Date::from_number(started.date).unwrap(), <_>::default());
                 self.sessions.push(Session { date, started, instruments, feed_messages: 0 });
             }
-            LogEvent::DayEnded(_) => self.day += 1,
-            LogEvent::CurrencyDefined(e) => _ = self.currencies.insert(e.currency.0, e.code.text()),
-            LogEvent::InstrumentDefined(e) if day < self.sessions.len() => {
+            Event::DayEnded(_) => self.day += 1,
+            Event::CurrencyDefined(e) => _ = self.currencies.insert(e.currency.0, e.code.text()),
+            Event::InstrumentDefined(e) if day < self.sessions.len() => {
                 self.sessions[day].instruments.insert(instrument, *e);
             }
-            LogEvent::FeeSet(e) if e.scope == b'V' => self.fee_account = e.account,
-            LogEvent::Accepted(e) => enter!(e, sequence, 0, e.shown.0),
-            LogEvent::Replaced(e) => {
+            Event::FeeSet(e) if e.scope == b'V' => self.fee_account = e.account,
+            Event::Accepted(e) => enter!(e, sequence, 0, e.shown.0),
+            Event::Replaced(e) => {
                 let old = self.order(e.original);
                 old.successor = sequence;
                 let first = if e.continues().is_some() { old.first } else { sequence };
@@ -169,30 +169,30 @@ impl Facts {
                 self.step(e.original, "replaced", Quantity::ZERO);
                 enter!(e, first, e.original.0, shown);
             }
-            LogEvent::OrderIdentified(e) if !e.client_order_id.is_none() => {
+            Event::OrderIdentified(e) if !e.client_order_id.is_none() => {
                 self.order(e.order).id = Some(e.client_order_id.to_string());
             }
-            LogEvent::Rested(e) => self.order(e.order).shown = e.quantity.0,
-            LogEvent::Restated(e) => self.order(e.order).shown = e.quantity.0,
-            LogEvent::Canceled(e) => {
+            Event::Rested(e) => self.order(e.order).shown = e.quantity.0,
+            Event::Restated(e) => self.order(e.order).shown = e.quantity.0,
+            Event::Canceled(e) => {
                 self.order(e.order).reason = e.reason;
                 self.step(e.order, "canceled", e.leaves);
             }
-            LogEvent::SelfMatchCanceled(e) => self.step(e.order, "canceled", e.leaves),
-            LogEvent::Modified(e) => self.step(e.order, "modified", e.quantity),
-            LogEvent::Executed(e) => self.execute(e, sequence, time),
-            LogEvent::FillBusted(e) => {
+            Event::SelfMatchCanceled(e) => self.step(e.order, "canceled", e.leaves),
+            Event::Modified(e) => self.step(e.order, "modified", e.quantity),
+            Event::Executed(e) => self.execute(e, sequence, time),
+            Event::FillBusted(e) => {
                 let fill = self.amend(e.order, e.match_number.0, "busted");
                 let (made, notional, fee) = (fill.made, fill.notional, fill.fee);
                 self.settle(&made, "busted", [-i64::from(made.quantity.0), -notional, -fee]);
             }
-            LogEvent::FillCorrected(e) => {
+            Event::FillCorrected(e) => {
                 let fill = self.amend(e.order, e.match_number.0, "corrected");
                 let (made, more) = (fill.made, [0, e.notional - fill.notional, e.fee - fill.fee]);
                 (fill.price, fill.notional, fill.fee) = (e.price.0, e.notional, e.fee);
                 self.settle(&made, "corrected", more);
             }
-            LogEvent::BalanceChanged(e) => {
+            Event::BalanceChanged(e) => {
                 let asset = if e.asset_kind == b'C' { (e.currency.0, 0) } else { (0, instrument) };
                 self.book(e.account, asset, e.movement(), e.change);
             }
@@ -278,10 +278,10 @@ impl Facts {
     }
 
     /// All events, with sequence and day.
-    pub fn events(&self) -> impl Iterator<Item = (u64, usize, LogEvent<'_>)> {
+    pub fn events(&self) -> impl Iterator<Item = (u64, usize, Event<'_>)> {
         (1..)
             .zip(&self.events)
-            .map(|(at, (day, lines))| (at, *day, LogEvent::parse(lines).unwrap()))
+            .map(|(at, (day, lines))| (at, *day, Event::parse(lines).unwrap()))
     }
 
     /// All trades, each as the buyer's and the seller's side.

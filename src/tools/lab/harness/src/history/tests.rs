@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use rialto_engine::matching::BookSide;
 use rialto_event_store::Reader;
 use rialto_market_data::views::{Follower, Resolution, TradeSettings};
-use rialto_protocol::types::command::{AnyCommandKind, Command};
-use rialto_protocol::types::event::{AnyEventKind, LogEvent};
+use rialto_protocol::types::command::{CommandKind, Command};
+use rialto_protocol::types::event::{EventKind, Event};
 use rialto_protocol::types::{
     ActionKind, ActionState, Cross, InstrumentId, Lapse, Liquidity, Nanos, OrderState, Phase,
     Price, Side, TimeInForce,
@@ -21,13 +21,13 @@ fn the_history_has_every_kind_of_command_event_and_order() {
     let mut exchange = Exchange::new(&logs);
     live(&mut exchange, Random::seed(), |_| ());
     let (facts, mut seen, mut missing) = (exchange.facts(), BTreeSet::new(), Vec::new());
-    for (log, kind) in [("commands", "AnyCommandKind"), ("events", "AnyEventKind")] {
+    for (log, kind) in [("commands", "CommandKind"), ("events", "EventKind")] {
         let mut log = Reader::open(&logs.join(log)).unwrap();
         while let Some(frame) = log.next_frame().unwrap() {
             for lines in frame.records().map(|it| it.unwrap().lines) {
                 seen.insert((kind, lines[0].0[0]));
                 // From the commands, because the rules reject some of them.
-                if let ("AnyCommandKind", Ok(Command::NewOrder(it))) = (kind, Command::parse(lines))
+                if let ("CommandKind", Ok(Command::NewOrder(it))) = (kind, Command::parse(lines))
                 {
                     seen.insert(("TimeInForce", it.time_in_force));
                 }
@@ -37,20 +37,20 @@ fn the_history_has_every_kind_of_command_event_and_order() {
     let mut refused = Vec::new();
     for (_, _, event) in facts.events() {
         match event {
-            LogEvent::Accepted(e) => seen.extend([
+            Event::Accepted(e) => seen.extend([
                 ("Side", e.side),
                 ("Cross", e.cross_type),
                 ("OrderState", e.order_state),
             ]),
-            LogEvent::Executed(e) => seen.extend([("Liquidity", e.liquidity)]),
-            LogEvent::Canceled(e) => seen.extend([("Lapse", e.reason)]),
-            LogEvent::TradingAction(e) => seen.extend([("Phase", e.phase)]),
-            LogEvent::ActionNoted(e) => {
+            Event::Executed(e) => seen.extend([("Liquidity", e.liquidity)]),
+            Event::Canceled(e) => seen.extend([("Lapse", e.reason)]),
+            Event::TradingAction(e) => seen.extend([("Phase", e.phase)]),
+            Event::ActionNoted(e) => {
                 seen.insert(("ActionState", e.state));
                 seen.extend((e.state == b'D').then_some(("ActionKind", e.terms.action)));
             }
-            LogEvent::Refused(e) => {
-                refused.push((AnyCommandKind::from_number(e.command), e.reason));
+            Event::Refused(e) => {
+                refused.push((CommandKind::from_number(e.command), e.reason));
             }
             _ => {}
         }
@@ -62,12 +62,12 @@ fn the_history_has_every_kind_of_command_event_and_order() {
             missing.extend(unseen.filter_map($kind::$from).map(|it| format!("{it:?}")));
         )*};
     }
-    require!(from_number: AnyCommandKind AnyEventKind);
+    require!(from_number: CommandKind EventKind);
     require!(from_byte: Side TimeInForce Cross OrderState Liquidity Lapse Phase);
     require!(from_byte: ActionKind ActionState);
     missing.extend(missing_orders(facts).map(str::to_owned));
     assert_eq!(missing, [""; 0], "add these to history/dates.rs; refused were {refused:?}");
-    assert_eq!(refused, [(Some(AnyCommandKind::Transfer), 3)], "all other commands take effect");
+    assert_eq!(refused, [(Some(CommandKind::Transfer), 3)], "all other commands take effect");
 }
 
 /// The types and fates of orders that no enum lists.
@@ -96,14 +96,14 @@ fn missing_orders(facts: &Facts) -> impl Iterator<Item = &'static str> {
         })
     };
     let kinds = [
-        ("market", any!(LogEvent::Accepted(e) if e.price == Price::MARKET)),
-        ("fill or kill", any!(LogEvent::Accepted(e) if e.min_quantity == e.quantity)),
-        ("post-only", any!(LogEvent::Accepted(e) if e.post_only == b'P')),
-        ("attributed", any!(LogEvent::Accepted(e) if e.display == b'A')),
-        ("exact expiry", any!(LogEvent::Accepted(e) if e.conditions().expires != Nanos::ZERO)),
-        ("good till date", any!(LogEvent::Accepted(e) if e.conditions().date().is_some())),
-        ("replaced in place", any!(LogEvent::Replaced(e) if e.kept_place())),
-        ("carried stop", any!(LogEvent::Replaced(e) if e.is_carried() && e.waits())),
+        ("market", any!(Event::Accepted(e) if e.price == Price::MARKET)),
+        ("fill or kill", any!(Event::Accepted(e) if e.min_quantity == e.quantity)),
+        ("post-only", any!(Event::Accepted(e) if e.post_only == b'P')),
+        ("attributed", any!(Event::Accepted(e) if e.display == b'A')),
+        ("exact expiry", any!(Event::Accepted(e) if e.conditions().expires != Nanos::ZERO)),
+        ("good till date", any!(Event::Accepted(e) if e.conditions().date().is_some())),
+        ("replaced in place", any!(Event::Replaced(e) if e.kept_place())),
+        ("carried stop", any!(Event::Replaced(e) if e.is_carried() && e.waits())),
         ("triggered stop-market", stops(true)),
         ("triggered stop-limit", stops(false)),
         ("replaced, and filled before and after a night", outlives(true)),
