@@ -4,7 +4,6 @@ use std::fs;
 use std::io::{self, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::AsFd as _;
-use std::panic::AssertUnwindSafe;
 use std::path::Path;
 use std::str::FromStr;
 use std::time::{Duration, Instant};
@@ -50,8 +49,7 @@ pub(super) struct Live {
     /// When the session was last read, and whether that brought the answer to a mark.
     read: (u64, bool),
     /// An error that waits until the strategy has seen the messages before it.
-    /// The wrapper keeps `Venue` unwind safe, as it was released.
-    failure: AssertUnwindSafe<Option<ClientError>>,
+    failure: Option<ClientError>,
     has_ended: bool,
 }
 
@@ -128,7 +126,7 @@ impl Live {
                 clock,
                 unanswered: Unanswered::default(),
                 read: (time, false),
-                failure: AssertUnwindSafe(None),
+                failure: None,
                 has_ended: false,
             },
             number,
@@ -214,7 +212,7 @@ impl Live {
             }
             self.mark()?;
         }
-        *self.failure = self.listen(timer.filter(|_| !self.unanswered.has_mark()), items).err();
+        self.failure = self.listen(timer.filter(|_| !self.unanswered.has_mark()), items).err();
         Ok(())
     }
 

@@ -35,7 +35,6 @@ pub mod aeron;
 mod codec;
 #[cfg(test)]
 mod commit_tests;
-mod compat;
 mod failure;
 mod health;
 mod images;

@@ -37,15 +37,15 @@ pub struct EngineAgent {
     engine: Engine,
     commands: Reader,
     events: Writer,
-    // The remaining fields are those of `EngineParts`. The builders in `compat` replace them.
-    pub(crate) state_hashes: Producer,
+    // The remaining fields are those of `EngineParts`.
+    state_hashes: Producer,
     /// The last sample that was proposed, or that was taken before the stage opened.
-    pub(crate) proposed: Option<StateSample>,
+    proposed: Option<StateSample>,
     alarm: Alarm,
-    pub(crate) progress: Arc<Progress>,
-    pub(crate) tracer: Tracer,
-    pub(crate) published: EngineBlocks,
-    pub(crate) on_close: Option<OnClose>,
+    progress: Arc<Progress>,
+    tracer: Tracer,
+    published: EngineBlocks,
+    on_close: Option<OnClose>,
 }
 
 /// Everything that [`EngineAgent::open`] needs.

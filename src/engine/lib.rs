@@ -26,7 +26,6 @@ pub mod order_manager;
 mod administration;
 mod agent;
 mod apply;
-mod compat;
 mod conditional;
 mod error;
 mod events;

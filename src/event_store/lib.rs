@@ -45,7 +45,6 @@
 //!
 //! See `docs/reference/formats/log.md`.
 
-mod compat;
 mod copies;
 mod durability;
 mod error;

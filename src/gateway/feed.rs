@@ -140,7 +140,9 @@ fn has_trade(frame: &Frame<'_>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use rialto_net::{DATAGRAM_LINES_MAX, Device as _, MemoryDevice, Stack, StackConfig};
+    use rialto_net::{
+        DATAGRAM_LINES_MAX, Device as _, MemoryDevice, Stack, StackConfig, StackOptions,
+    };
     use rialto_runtime::counters::CounterBlock;
     use rialto_runtime::ring::ring;
 
@@ -150,7 +152,7 @@ mod tests {
     fn reports_do_not_wait_for_a_slow_feed_until_it_has_caught_up() {
         let (near, mut far) = MemoryDevice::pair(1);
         let config = StackConfig::new([10, 9, 0, 1].into(), 24, 9_001);
-        let mut stack = Stack::new(config, near, CounterBlock::none()).unwrap();
+        let mut stack = Stack::new(config, near, CounterBlock::none(), StackOptions::default()).unwrap();
         let (mut publisher, datagrams) = ring(64, DATAGRAM_LINES_MAX);
         let mut relay = FeedRelay::new(datagrams);
         let progress = Progress::default();

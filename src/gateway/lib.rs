@@ -19,12 +19,10 @@
 //! | logins | `logins`, `login_guard`, `refusal` |
 //! | fairness and limits | `merge`, `throttle`, `stopped` |
 //! | monitoring | `traces`, `sampler`, `operators`, `log_limits` |
-//! | programs that use the library | `compat`, `with_arrivals` |
 
 mod agent;
 mod arrivals;
 mod catch_up;
-mod compat;
 mod connection;
 mod core;
 mod datagrams;

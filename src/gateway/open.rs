@@ -100,7 +100,7 @@ impl<T: Transport> Gateway<T> {
 
     /// The part of [`Gateway::open`] that cannot fail: a gateway that knows no event yet, and reads
     /// the log from the position of `tail` on.
-    pub(super) fn assemble(parts: GatewayParts<'_, T>, tail: Reader) -> Self {
+    fn assemble(parts: GatewayParts<'_, T>, tail: Reader) -> Self {
         let GatewayParts { config, commands, events, progress, rejects, .. } = parts;
         let window = Window::new(commands, parts.durability);
         let mut transport = WithArrivals::new(parts.transport, config.ufo_sessions_max > 0);
@@ -141,7 +141,7 @@ impl<T: Transport> Gateway<T> {
     }
 
     /// Takes over the state of a snapshot, and skips the events that it covers.
-    pub(super) fn restore(&mut self, state: &ResumeState) -> Result<(), StoreError> {
+    fn restore(&mut self, state: &ResumeState) -> Result<(), StoreError> {
         for &firm in &state.stopped_firms {
             self.core.stopped.insert(firm);
         }

@@ -41,17 +41,6 @@ const PAST_FRAMES_PER_CYCLE_MAX: usize = 1_024;
 /// of at most 50 bytes in datagrams of at most 23 lines.
 const FRAME_ROOM: usize = 1024;
 
-/// Settings of the feed's publisher.
-#[derive(Clone, Debug)]
-pub struct MarketDataConfig {
-    /// The multicast group and port.
-    pub group: SocketAddrV4,
-    /// Publishing begins when the start of this term is in the event log.
-    pub term: u32,
-    /// Set when publishing begins.
-    pub ready: ReadyFlag,
-}
-
 /// All that the feed's publisher needs.
 #[derive(Debug)]
 pub struct MarketDataParts<'a> {
@@ -142,8 +131,8 @@ pub struct MarketData {
     /// The end of the frames that are being repeated.
     repeats_until: Bookmark,
     ready: ReadyFlag,
-    pub(crate) encoder: Encoder,
-    pub(crate) progress: Arc<Progress>,
+    encoder: Encoder,
+    progress: Arc<Progress>,
     published: CounterBlock,
     cap_alarm: CapAlarm,
 }
@@ -166,10 +155,10 @@ struct Bookmark {
 
 /// Encodes events as messages, packs the messages into datagrams, and puts those into the ring.
 #[derive(Debug)]
-pub(crate) struct Encoder {
+struct Encoder {
     group: SocketAddrV4,
     datagrams: Producer,
-    pub(crate) messages: Messages,
+    messages: Messages,
     /// How often the end of the session still has to be announced.
     end_announcements_left: u32,
     /// Messages not sent yet; `None` until the first message of a day.

@@ -6,14 +6,13 @@
 
 mod agent;
 mod capped;
-mod compat;
 mod file;
 mod firms;
 mod messages;
 pub mod recovery;
 pub mod views;
 
-pub use agent::{FeedCounters, HEARTBEAT_INTERVAL, MarketData, MarketDataConfig, REPEAT_MAX};
+pub use agent::{FeedCounters, HEARTBEAT_INTERVAL, MarketData, REPEAT_MAX};
 #[doc(hidden)]
 pub use agent::{FeedStart, MarketDataParts, Publishes};
 pub use capped::CapCounters;

@@ -12,7 +12,6 @@ pub mod aeron;
 mod behaviour;
 mod buffer;
 mod capture;
-mod compat;
 mod datagram;
 pub mod device;
 #[cfg(feature = "dpdk")]

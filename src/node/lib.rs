@@ -57,7 +57,7 @@ use rialto_config::{Config, ConfigError};
 pub use rialto_consensus::{PeerState, Troubles};
 pub use rialto_control_plane::requests::Request;
 use rialto_control_plane::requests::Task;
-pub use rialto_control_plane::supervisor::StartCompanion as StartShadow;
+pub use rialto_control_plane::supervisor::StartCompanion;
 use rialto_control_plane::supervisor::Supervisor;
 use rialto_engine::Engine;
 pub use rialto_event_store::manifest::{REPORTED_FILE, reported_text};
@@ -116,7 +116,7 @@ pub struct Start {
     /// is complete.
     pub new_incarnation: bool,
     /// Starts the shadow engine, which takes snapshots; none if no snapshots are taken.
-    pub shadow: Option<StartShadow>,
+    pub shadow: Option<StartCompanion>,
     /// The checks of the host, whose results the node publishes; none if it is not checked.
     pub host: Option<HostChecks>,
     /// Options of a benchmark.

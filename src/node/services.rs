@@ -21,7 +21,7 @@ use crate::storage::durable::{Background, BackgroundParts, DurableCounters};
 use crate::storage::retention::{Retention, RetentionParts};
 use crate::storage::scrub::{Scrub, ScrubThread};
 use crate::ticker::Ticker;
-use crate::{NodeError, StartShadow};
+use crate::{NodeError, StartCompanion};
 
 /// The services before their threads start. They take what they need of the recovered node before
 /// the stages consume it, and start after the stages.
@@ -42,7 +42,7 @@ struct FeedRecoveryParts {
 }
 
 struct ShadowParts {
-    start: StartShadow,
+    start: StartCompanion,
     published: CounterBlock,
 }
 
@@ -71,7 +71,7 @@ impl PreparedServices {
         config: &Config,
         booted: &mut Booted,
         periodic: &PeriodicWork,
-        start_shadow: Option<StartShadow>,
+        start_shadow: Option<StartCompanion>,
     ) -> Result<Self, NodeError> {
         let scrub = Scrub::new(config, booted);
         let certificate = periodic.reload.certificate.clone();

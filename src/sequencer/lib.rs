@@ -11,7 +11,6 @@
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
-mod compat;
 mod durability_switch;
 mod intake;
 

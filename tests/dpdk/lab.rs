@@ -11,7 +11,9 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use std::{env, fs, thread};
 
 use rialto::counters::CounterBlock;
-use rialto::net::{ConnectionId, DpdkConfig, DpdkDevice, NetEvent, Stack, StackConfig, Transport};
+use rialto::net::{
+    ConnectionId, DpdkConfig, DpdkDevice, NetEvent, Stack, StackConfig, StackOptions, Transport,
+};
 use rialto::types::Nanos;
 
 use crate::LAB;
@@ -121,7 +123,7 @@ pub(crate) fn device(name: &str) -> DpdkDevice {
 pub(crate) fn stack(name: &str, adapt: impl FnOnce(&mut StackConfig)) -> Stack<DpdkDevice> {
     let mut config = StackConfig::new(OURS, 24, PORT);
     adapt(&mut config);
-    Stack::new(config, device(name), CounterBlock::none()).unwrap()
+    Stack::new(config, device(name), CounterBlock::none(), StackOptions::default()).unwrap()
 }
 
 pub(crate) fn now() -> Nanos {

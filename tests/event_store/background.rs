@@ -1,6 +1,6 @@
 //! Background syncing of a log: the durable position it reports, page by page and at the end.
 
-use rialto::event_store::{BackgroundSync, Reader, Watermark, Writer};
+use rialto::event_store::{BackgroundSync, BackgroundSyncParts, Reader, Watermark, Writer};
 use rialto::types::Position;
 
 use super::{SEGMENT, Scratch, append, append_to, commit, commit_all, open};
@@ -9,7 +9,7 @@ const PAGE: u64 = 4096;
 const NOTHING: Watermark = Watermark { position: Position::FIRST, sequence: 1 };
 
 fn follow(log: &Scratch, durable: Watermark) -> BackgroundSync {
-    BackgroundSync::new(Reader::open(&log.0).unwrap(), durable).unwrap()
+    BackgroundSync::open(BackgroundSyncParts { reader: Reader::open(&log.0).unwrap(), durable, writers_reader: None }).unwrap()
 }
 
 fn end(writer: &Writer) -> Watermark {

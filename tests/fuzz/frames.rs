@@ -18,7 +18,9 @@ use rialto::net::ipv4::{
 };
 use rialto::net::tcp::Segment;
 use rialto::net::udp::UdpHeader;
-use rialto::net::{Device as _, MemoryDevice, NetEvent, Stack, StackConfig, Transport as _};
+use rialto::net::{
+    Device as _, MemoryDevice, NetEvent, Stack, StackConfig, StackOptions, Transport as _,
+};
 use rialto::types::Nanos;
 
 const OURS: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 1);
@@ -122,7 +124,7 @@ impl Wire {
         config.tx_buffer_bytes = 4_096;
         config.receive_port = Some(PORT);
         config.groups = vec![GROUP];
-        let stack = Stack::new(config, near, CounterBlock::none()).unwrap();
+        let stack = Stack::new(config, near, CounterBlock::none(), StackOptions::default()).unwrap();
         let (now, open, next) = (Nanos::from_secs(100), Vec::new(), BTreeMap::new());
         Self { stack, far, now, open, next, received: 0, sent: 0 }
     }

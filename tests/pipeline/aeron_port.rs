@@ -208,7 +208,7 @@ impl Host {
         let start = |directory: &_, bytes, silence| {
             Driver::start_over((port, DESCRIPTORS), directory, bytes, silence)
         };
-        let transport = AeronTransport::with_driver(&config, Duration::from_mins(1), start);
+        let transport = AeronTransport::new(&config, Duration::from_mins(1), start);
         Self { transport: transport.unwrap(), works_every: 1, heard: Vec::new() }
     }
 

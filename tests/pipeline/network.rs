@@ -7,7 +7,9 @@ use rialto::net::device::Device as _;
 use rialto::net::ethernet::{ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
 use rialto::net::ipv4::{Ipv4Header, Ipv4Network, PROTOCOL_UDP};
 use rialto::net::udp::UdpHeader;
-use rialto::net::{ClientHost, KernelConfig, KernelTransport, MemoryDevice, Stack, StackConfig};
+use rialto::net::{
+    ClientHost, KernelConfig, KernelTransport, MemoryDevice, Stack, StackConfig, StackOptions,
+};
 use rialto::types::Nanos;
 
 use crate::uncounted::Uncounted;
@@ -30,7 +32,7 @@ pub(crate) fn tcp_and_udp() -> StackConfig {
 pub(crate) fn stack(config: StackConfig, frames: usize) -> (Stack<Uncounted>, MemoryDevice) {
     let (near, far) = MemoryDevice::pair(frames);
     assert_eq!((near.mac(), far.mac()), (OUR_MAC, THEIR_MAC));
-    (Stack::new(config, Uncounted::new(near), CounterBlock::none()).unwrap(), far)
+    (Stack::new(config, Uncounted::new(near), CounterBlock::none(), StackOptions::default()).unwrap(), far)
 }
 
 /// The participants' host at the far end of a wire.

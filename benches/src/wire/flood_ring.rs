@@ -9,7 +9,9 @@ use rialto::agent::{pin, real_time};
 use rialto::counters::CounterBlock;
 use rialto::net::device::RX_BURST_MAX;
 use rialto::net::ethernet::MacAddress;
-use rialto::net::{Device, DpdkConfig, DpdkDevice, Stack, StackConfig, Transport as _};
+use rialto::net::{
+    Device, DpdkConfig, DpdkDevice, Stack, StackConfig, StackOptions, Transport as _,
+};
 use rialto_runtime::quantile::median;
 use serde::{Deserialize, Serialize};
 
@@ -77,7 +79,7 @@ pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
         answer: [0; FRAME_BYTES],
         answers: 0,
     };
-    let stack = Stack::new(settings, flooded, CounterBlock::none());
+    let stack = Stack::new(settings, flooded, CounterBlock::none(), StackOptions::default());
     let mut stack = stack.expect("the settings are sound");
     let mut costs = Vec::new();
     // Connection requests are last: the stack repeats its answers to them for seconds, which would

@@ -201,30 +201,18 @@ struct Source {
 }
 
 impl AeronTransport {
-    /// Starts the driver and adds all streams. All memory is allocated here.
-    ///
-    /// # Errors
-    /// [`AeronError`].
-    pub fn new(config: &AeronConfig) -> Result<Self, AeronError> {
-        Self::with(config, Silence::USUAL)
-    }
-
-    /// As [`AeronTransport::new`], for a cluster with this election timeout. `start` is
-    /// [`Driver::start`], or takes its place.
+    /// Starts the driver and adds all streams, for a cluster with this election timeout. All memory
+    /// is allocated here. `start` is [`Driver::start`], or takes its place.
     ///
     /// # Errors
     /// [`AeronError`].
     #[doc(hidden)]
-    pub fn with_driver(
+    pub fn new(
         config: &AeronConfig,
         election: Duration,
         start: impl FnOnce(&Path, u64, Duration) -> Result<Driver, AeronError>,
     ) -> Result<Self, AeronError> {
         Self::start(config, Silence::with_election(election), start)
-    }
-
-    fn with(config: &AeronConfig, silence: Silence) -> Result<Self, AeronError> {
-        Self::start(config, silence, Driver::start)
     }
 
     fn start(

@@ -131,8 +131,6 @@ pub struct UdpTransport<W = Sockets> {
     /// Number of the next message. It starts at a random value, so that parts still in flight from
     /// an earlier process of this host do not mix with new ones, and no other host can guess it.
     number: u64,
-    /// Whether messages wait in `batch` for a flush.
-    batches: bool,
     batch: Batch,
     inbox: Received,
     /// Number of datagrams in `inbox` that were read.
@@ -153,16 +151,6 @@ struct Peer {
 }
 
 impl UdpTransport {
-    /// Binds the socket of a transport that sends each message at once. All memory is allocated
-    /// here: half a megabyte for each peer.
-    ///
-    /// # Errors
-    /// [`UdpError`].
-    pub fn new(config: &UdpConfig) -> Result<Self, UdpError> {
-        let transport = Self::over(Sockets::bind(config)?, config, None, CounterBlock::none())?;
-        Ok(Self { batches: false, ..transport })
-    }
-
     /// Address at which the transport receives.
     ///
     /// # Errors
@@ -194,7 +182,6 @@ impl<W: Wire> UdpTransport<W> {
             peers: peers.collect(),
             group: group.map(Group::new),
             number: RandomState::new().hash_one(config.host),
-            batches: true,
             batch: Batch::new(config.datagram_bytes()),
             inbox: Received::new(),
             read: 0,
@@ -268,7 +255,7 @@ impl<W: Wire> UdpTransport<W> {
                 self.inbox.clear();
                 self.read = 0;
                 let is_more = self.wire.receive(&mut self.inbox);
-                self.is_drained = self.batches && !is_more && self.inbox.get(0).is_some();
+                self.is_drained = !is_more && self.inbox.get(0).is_some();
             }
             let (from, datagram) = self.inbox.get(self.read)?;
             self.read += 1;
@@ -347,9 +334,6 @@ impl<W: Wire> Transport for UdpTransport<W> {
         };
         let stored = self.store(message, 1);
         self.batch.address(stored, address, 1);
-        if !self.batches {
-            self.flush();
-        }
     }
 
     /// Sends once to the group, and to each peer that is not known to receive the group.
@@ -367,9 +351,6 @@ impl<W: Wire> Transport for UdpTransport<W> {
         }
         for peer in self.peers.iter().filter(|peer| !peer.reception.is_confirmed()) {
             self.batch.address(stored.clone(), peer.address, 1);
-        }
-        if !self.batches {
-            self.flush();
         }
     }
 

@@ -86,9 +86,6 @@ pub enum RegistryError {
         /// The reason, which has nothing of the value.
         why: &'static str,
     },
-    /// The log uses a cluster key that is not in the ring.
-    #[error("the log uses the cluster key {0}, which is not among these keys")]
-    ForeignKey(KeyId),
     /// No node has opened the logs since the machine's boot.
     #[error("no node has run with the logs in {} since this machine started", .0.display())]
     NoLog(PathBuf),

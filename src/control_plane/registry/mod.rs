@@ -28,7 +28,6 @@ pub use grant::{GRANT_VARIABLE, Grant, Role, renew_grants, write_grant};
 pub use limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 pub(crate) use read::seek_last_day;
 pub use rialto_protocol::types::{TRANSFERS_BLOCKED, Table};
-pub use rotation::check_key;
 pub use rows::{Change, ChangeKind, Registry, Row, all_tables};
 pub use write::{Expect, Write};
 pub use writer::Writer;

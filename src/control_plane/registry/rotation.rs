@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 
 use rialto_config::secrets::KeyFile;
 use rialto_engine::Engine;
-use rialto_protocol::types::{ClusterKey, KeyId, OwnPort, Rules, Table};
+use rialto_protocol::types::{KeyId, OwnPort, Rules, Table};
 use serde::{Deserialize, Serialize};
 
+use super::Registry;
 use super::grant::of_table;
-use super::{Registry, RegistryError};
 
 /// The tables of these rows.
 pub const TABLES: [Table; 2] = [Table::KEY_RING, Table::NEW_KEYS];
@@ -82,13 +82,4 @@ pub fn follow(file: &mut KeyFile, registry: &Registry) {
 pub fn key_of_log(engine: &Engine) -> Option<KeyId> {
     let port = engine.order_manager().port_named(OwnPort::Operator.names()[0])?;
     Rules::of(engine.version()).has_registry().then(|| KeyId::of_verifier(&port.verifier))
-}
-
-/// Checks that a ring has the key that a venue's log uses.
-///
-/// # Errors
-/// [`RegistryError::ForeignKey`].
-pub fn check_key(engine: &Engine, ring: &ClusterKey) -> Result<(), RegistryError> {
-    let missing = key_of_log(engine).filter(|&id| ring.each().iter().all(|key| key.id() != id));
-    missing.map_or(Ok(()), |id| Err(RegistryError::ForeignKey(id)))
 }

@@ -351,14 +351,16 @@ mod tests {
     use rialto_runtime::counters::CounterBlock;
 
     use super::*;
-    use crate::{ConnectionId, MemoryDevice, NetEvent, Stack, StackConfig, Transport};
+    use crate::{
+        ConnectionId, MemoryDevice, NetEvent, Stack, StackConfig, StackOptions, Transport,
+    };
 
     #[test]
     fn a_client_host_exchanges_bytes_with_a_server() {
         let ours = Ipv4Addr::new(10, 9, 0, 1);
         let (near, far) = MemoryDevice::pair(64);
         let mut server =
-            Stack::new(StackConfig::new(ours, 24, 7001), near, CounterBlock::none()).unwrap();
+            Stack::new(StackConfig::new(ours, 24, 7001), near, CounterBlock::none(), StackOptions::default()).unwrap();
         let network = Ipv4Network::new(Ipv4Addr::new(10, 9, 0, 2), 24).unwrap();
         let mut now = Nanos::from_secs(1);
         let mut host = ClientHost::new(far, network, SocketAddrV4::new(ours, 7001), now);
@@ -409,7 +411,7 @@ mod tests {
             let address = Ipv4Addr::new(10, 9, 0, 1);
             let (near, far) = MemoryDevice::pair(64);
             let config = StackConfig::new(address, 24, 7001);
-            let server = Stack::new(config, near, CounterBlock::none()).unwrap();
+            let server = Stack::new(config, near, CounterBlock::none(), StackOptions::default()).unwrap();
             let network = Ipv4Network::new(Ipv4Addr::new(10, 9, 0, 2), 24).unwrap();
             let now = Nanos::from_secs(1);
             let host = ClientHost::new(far, network, SocketAddrV4::new(address, 7001), now);

@@ -49,7 +49,7 @@ impl<D: Device> DatagramPort<D> {
             ..StackConfig::new(network.address(), network.prefix(), u16::MAX)
         };
         let mut stack =
-            Stack::with_options(config, device, CounterBlock::none(), StackOptions::default())?;
+            Stack::new(config, device, CounterBlock::none(), StackOptions::default())?;
         // Without a free slot, no TCP connection is accepted.
         stack.free.clear();
         stack.connections.clear();

@@ -188,7 +188,7 @@ impl<D: Device> Stack<D> {
     /// # Errors
     /// [`StackError`] for the first setting that cannot be used.
     #[doc(hidden)]
-    pub fn with_options(
+    pub fn new(
         config: StackConfig,
         mut device: D,
         published: CounterBlock,
@@ -276,7 +276,7 @@ impl<D: Device> Stack<D> {
     }
 
     /// Makes the stack one of several shards. Only the first announces the address that they share.
-    pub(crate) fn become_shard(&mut self, steering: Steering) {
+    fn become_shard(&mut self, steering: Steering) {
         if !steering.is_first() {
             self.announcing = Announcing::OVER;
         }

@@ -195,7 +195,7 @@ impl<T: Transport> Tls<T> {
     /// Creates TLS over the transport of `parts`.
     #[doc(hidden)]
     #[must_use]
-    pub fn from_parts(parts: TlsParts<T>) -> Self {
+    pub fn new(parts: TlsParts<T>) -> Self {
         let TlsParts { transport, slots, identity, renewals, published } = parts;
         Self {
             transport,

@@ -44,7 +44,7 @@ impl Server {
         let transport = KernelTransport::new(&config, CounterBlock::none()).unwrap();
         let address = transport.local_address().unwrap();
         let config = identity(Path::new(CERTIFICATE), Path::new(KEY)).unwrap();
-        let tls = Tls::from_parts(TlsParts {
+        let tls = Tls::new(TlsParts {
             transport,
             slots: SLOTS,
             identity: config,

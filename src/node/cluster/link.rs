@@ -322,7 +322,7 @@ fn over_aeron(
         let start = |directory: &_, bytes, silence| {
             Driver::start_over((port, descriptors), directory, bytes, silence)
         };
-        return Ok(Box::new(AeronTransport::with_driver(&settings, election, start)?));
+        return Ok(Box::new(AeronTransport::new(&settings, election, start)?));
     }
-    Ok(Box::new(AeronTransport::with_driver(&settings, election, Driver::start)?))
+    Ok(Box::new(AeronTransport::new(&settings, election, Driver::start)?))
 }

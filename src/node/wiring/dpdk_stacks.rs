@@ -86,7 +86,7 @@ impl DpdkStacks<'_> {
                 feed,
                 feed_group: Some(feed_group),
             };
-            let stack = Stack::with_options(self.stack_config(), queue, published, options);
+            let stack = Stack::new(self.stack_config(), queue, published, options);
             stacks.push(stack.map_err(NodeError::order_entry)?);
         }
 

@@ -122,7 +122,7 @@ impl<'a> Transports<'a> {
                 let sockets = sockets(settings).map_err(NodeError::order_entry)?;
                 let mut renewals = self.access.identity().expect("TLS has a certificate");
                 let identity = Identity::clone(&renewals.changed().expect("a new watch has one"));
-                Ok(AnyTransport::Tls(Tls::from_parts(TlsParts {
+                Ok(AnyTransport::Tls(Tls::new(TlsParts {
                     transport: sockets.watching(Some(self.access.list())),
                     slots,
                     identity,

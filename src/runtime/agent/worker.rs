@@ -1,7 +1,6 @@
 //! A thread that does an agent's blocking work, such as reading from the disk.
 
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::sync::{Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::{fmt, io};
 
@@ -10,16 +9,14 @@ use super::wake;
 /// Does jobs in their order, and hands each back. The agent never waits for it, and bounds the
 /// number of jobs itself.
 pub struct Worker<J> {
-    /// Never locked: it keeps the types that hold a worker `Sync` and unwind safe.
-    running: Mutex<Option<Running<J>>>,
+    /// `None` only while the worker is dropped.
+    running: Option<Running<J>>,
 }
 
-type Running<J> = (Sender<J>, Receiver<J>, JoinHandle<()>);
-
-impl<J> Worker<J> {
-    fn running(&mut self) -> &mut Option<Running<J>> {
-        self.running.get_mut().unwrap_or_else(PoisonError::into_inner)
-    }
+struct Running<J> {
+    jobs: Sender<J>,
+    done: Receiver<J>,
+    thread: JoinHandle<()>,
 }
 
 impl<J: Send + 'static> Worker<J> {
@@ -39,7 +36,7 @@ impl<J: Send + 'static> Worker<J> {
                 wake::others();
             }
         })?;
-        Ok(Self { running: Mutex::new(Some((jobs, done, thread))) })
+        Ok(Self { running: Some(Running { jobs, done, thread }) })
     }
 
     /// Queues a job.
@@ -47,22 +44,23 @@ impl<J: Send + 'static> Worker<J> {
     /// # Panics
     /// If an earlier job has panicked.
     pub fn give(&mut self, job: J) {
-        let is_queued = self.running().as_ref().is_some_and(|(jobs, ..)| jobs.send(job).is_ok());
+        let is_queued = self.running.as_ref().is_some_and(|running| running.jobs.send(job).is_ok());
         assert!(is_queued, "the worker has panicked");
     }
 
     /// The next job that is done.
     #[must_use]
     pub fn take(&mut self) -> Option<J> {
-        self.running().as_ref()?.1.try_recv().ok()
+        self.running.as_ref()?.done.try_recv().ok()
     }
 }
 
 impl<J> Drop for Worker<J> {
     /// Waits for the current job, so that the thread's files are closed.
     fn drop(&mut self) {
-        if let Some((jobs, done, thread)) = self.running().take() {
-            drop((jobs, done));
+        if let Some(Running { jobs, done, thread }) = self.running.take() {
+            drop(jobs);
+            drop(done);
             let _reported_by_the_panic = thread.join();
         }
     }

@@ -32,7 +32,6 @@ mod creating;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
-use std::panic::AssertUnwindSafe;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -394,8 +393,7 @@ impl Segment {
 /// The only writer of a log.
 #[derive(Debug)]
 pub struct LogWriter {
-    /// Only ever dropped, so a panic cannot leave it half changed.
-    _prefaulter: AssertUnwindSafe<Option<Prefaulter>>,
+    _prefaulter: Option<Prefaulter>,
     log: Arc<LogMemory>,
     // Both are held until the last write is done. The lock is declared last, so that it is released
     // last.
@@ -424,7 +422,7 @@ impl LogWriter {
         let prefaulter =
             (!log.is_prefaulted_whole()).then(|| Prefaulter::start(&log)).transpose()?;
         Ok(Self {
-            _prefaulter: AssertUnwindSafe(prefaulter),
+            _prefaulter: prefaulter,
             log,
             _presence: presence,
             _lock: lock,
@@ -512,12 +510,6 @@ impl LogWriter {
         assert!(at >= self.appended(), "write at {at}, before the append position");
         let offset = segment.offset(at, bytes).expect("a write stays in its segment");
         segment.map.as_mut_ptr().wrapping_add(offset)
-    }
-
-    /// See [`LogWriter::prefetch`].
-    #[deprecated(note = "renamed to `prefetch`")]
-    pub fn expect(&self, segment: &Segment, at: Position, count: usize) {
-        self.prefetch(segment, at, count);
     }
 
     /// Prefetches up to `count` lines from position `at` on, which will be written soon. Usually

@@ -42,7 +42,10 @@ fn cluster_messages_over_udp_allocate_nothing() {
 #[cfg(feature = "aeron")]
 #[test]
 fn cluster_messages_over_aeron_allocate_nothing() {
+    use std::time::Duration;
+
     use rialto::consensus::aeron::{AeronConfig, AeronTransport, PayloadStream};
+    use rialto::net::aeron::Driver;
     /// Cycles after which a message counts as lost.
     const CYCLES_MAX: usize = 20_000;
     let place = |host: u8| place(host, 26_704);
@@ -59,7 +62,7 @@ fn cluster_messages_over_aeron_allocate_nothing() {
             payload,
             mtu: 1_500,
         };
-        AeronTransport::new(&config).unwrap()
+        AeronTransport::new(&config, Duration::from_millis(100), Driver::start).unwrap()
     };
     let (mut one, mut other) = (host(1, 2), host(2, 1));
     let message = vec![7; MESSAGE_BYTES_MAX];

@@ -102,7 +102,9 @@ mod over_tls {
 
     use rialto::counters::CounterBlock;
     use rialto::net::KernelTransport;
-    use rialto::net::tls::{BYTES_PER_CONNECTION_MAX, BYTES_PER_HANDSHAKE_MAX, Tls, identity};
+    use rialto::net::tls::{
+        BYTES_PER_CONNECTION_MAX, BYTES_PER_HANDSHAKE_MAX, Tls, TlsParts, identity,
+    };
     use rialto::sys::alloc_count::counted_held;
     use rustls::pki_types::pem::PemObject as _;
     use rustls::pki_types::{CertificateDer, ServerName};
@@ -127,7 +129,7 @@ mod over_tls {
         fn new() -> Self {
             let (transport, address) = kernel(&loopback());
             let config = identity(Path::new(CERTIFICATE), Path::new(KEY)).unwrap();
-            let tls = Tls::new(transport, loopback().connections_max, config, CounterBlock::none());
+            let tls = Tls::new(TlsParts { transport, slots: loopback().connections_max, identity: config, renewals: None, published: CounterBlock::none() });
             Self { tls, address, user: User::new(), held: 0, most: 0 }
         }
 

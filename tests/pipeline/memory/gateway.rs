@@ -5,18 +5,20 @@
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::sync::Mutex;
 
+use rialto::counters::CounterBlock;
 use rialto::gateway::{SESSION_BYTES_MAX, TOKENS_BYTES_MAX};
 use rialto::net::device::Device as _;
 use rialto::net::steering::{PLACES, Spread, Steering};
-use rialto::net::{KernelTransport, Transport as _};
+use rialto::net::{KernelTransport, MemoryDevice, Stack, StackOptions, Transport as _};
 use rialto::sys::alloc_count::counted;
 use rialto::types::{Nanos, Quantity, Side, Symbol, TimeInForce};
 use rialto::wire::ouch42::{self, Token};
 use zerocopy::IntoBytes as _;
 
 use super::exchange::{Client, Exchange};
-use crate::network::{OURS, connect, kernel, loopback, send_datagram, stack, tcp_and_udp};
+use crate::network::{OURS, connect, kernel, loopback, send_datagram, tcp_and_udp};
 use crate::orders::order;
+use crate::uncounted::Uncounted;
 
 const OLDER_AND_COPIES: &str = r#"
 [[port]]
@@ -171,8 +173,10 @@ fn nothing_is_allocated_for_frames_passed_between_shards() {
     const ROUNDS: u64 = 5_000;
     let spread = Spread::new(2, *OURS.ip(), PLACES);
     let shard = |part| {
-        let (stack, far) = stack(tcp_and_udp(), 1_024);
-        (stack.steered(part), far)
+        let (near, far) = MemoryDevice::pair(1_024);
+        let options = StackOptions { steering: Some(part), ..StackOptions::default() };
+        let stack = Stack::new(tcp_and_udp(), Uncounted::new(near), CounterBlock::none(), options);
+        (stack.unwrap(), far)
     };
     let (mut stacks, mut fars): (Vec<_>, Vec<_>) =
         Steering::mesh(&spread, None).into_iter().map(shard).unzip();

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use rialto::agent::{Agent as _, Composite, Tracer};
+use rialto::agent::{Agent as _, Composite};
 use rialto::config::market::Market;
 use rialto::config::secrets::PortSecrets;
 use rialto::counters::{COUNTERS_FILE, CounterFile};
@@ -85,11 +85,10 @@ impl Node {
         let counters =
             CounterFile::create(&directory.join(COUNTERS_FILE), 1, OPENING).map_err(file)?;
         let mut core = Core::within(directory, counters, &market, &capacity, SEGMENT_BYTES, 7, 1)?;
-        let tracer = Tracer::new();
         let (times_in, times) = ring(TRACE_LINES, 1);
         let config = GatewayConfig {
             messages_per_second_max: Some(1_000_000),
-            traces: Some(Traces::new(tracer.clone(), times_in)),
+            traces: Some(Traces::new(core.tracer.clone(), times_in)),
             ..core.gateway_config()
         };
         let (gateway, market_data) = core.fronts(config, cable.transport());
@@ -98,8 +97,8 @@ impl Node {
         // As in a node with all agents on one thread: answers leave right after the engine.
         let agents = Composite::new(vec![
             Box::new(gateway),
-            Box::new(sequencer.traced(tracer.clone())),
-            Box::new(engine.traced(tracer)),
+            Box::new(sequencer),
+            Box::new(engine),
             Box::new(market_data),
         ]);
         let mut node = Self { agents: agents.revisiting(0, 2), times, now: OPENING, secrets };

@@ -6,7 +6,7 @@ use std::fmt::Debug;
 use std::path::Path;
 use std::sync::Arc;
 
-use rialto::agent::{Progress, ReadyFlag};
+use rialto::agent::{Tracer, Progress, ReadyFlag};
 use rialto::config::market::Market;
 use rialto::config::secrets::{PortSecrets, load_or_create_cluster_key};
 use rialto::counters::{CounterBlock, CounterFile, CounterSet as _};
@@ -51,6 +51,8 @@ pub(crate) struct Core {
     counters: CounterFile,
     pub(crate) now: Nanos,
     pub(super) secrets: PortSecrets,
+    /// The sequencer and the engine report the steps of a traced order to it.
+    pub(super) tracer: Tracer,
     key: ClusterKey,
     /// The directory of the files, if it is to be removed with them.
     pub(super) scratch: Option<Scratch>,
@@ -104,6 +106,7 @@ impl Core {
             (0..gateways).map(|_| ring(RING_LINES, RECORD_LINES_MAX)).unzip();
         let commands = rings.remove(0);
         let (now, scratch, progress) = (OPENING, None, Arc::new(Progress::of_gateways(gateways)));
+        let tracer = Tracer::new();
         let sequencer = Sequencer::open(SequencerParts {
             log: command_log,
             journal: None,
@@ -113,13 +116,14 @@ impl Core {
             inputs,
             system_clock: rialto::agent::SystemClock::STEADY,
             alarm: rialto::agent::Alarm::default(),
-            tracer: rialto::agent::Tracer::default(),
+            tracer: tracer.clone(),
             progress: Arc::clone(&progress),
             published,
         });
         let engine = EngineAgent::open(EngineParts {
             progress: Arc::clone(&progress),
             published: engine_blocks,
+            tracer: tracer.clone(),
             ..EngineParts::standalone(recovered)
         });
         Ok(Self {
@@ -133,6 +137,7 @@ impl Core {
             counters,
             now,
             secrets,
+            tracer,
             key,
             scratch,
         })
@@ -172,7 +177,6 @@ impl Core {
             datagrams: datagrams_in,
             progress: Arc::clone(&self.progress),
             published: self.counters.block("market_data", FeedCounters::NAMES),
-            published_caps: CounterBlock::none(),
         });
         let market_data = market_data.expect("a start at the reader reads nothing");
         let published = self.counters.block("order_entry", GatewayCounters::NAMES);

@@ -33,7 +33,7 @@ pub(crate) fn bench_over(config: StackConfig, frames: usize) -> Bench {
 impl Bench {
     fn new(config: StackConfig, options: StackOptions<MemoryDevice>, frames: usize) -> Self {
         let (near, far) = MemoryDevice::pair(frames);
-        let stack = Stack::with_options(config, near, CounterBlock::none(), options).unwrap();
+        let stack = Stack::new(config, near, CounterBlock::none(), options).unwrap();
         Self { stack, far, now: Nanos::from_secs(100), announced: Vec::new() }
     }
 

@@ -124,7 +124,7 @@ struct StackWorld<D> {
 
 fn world_of<D: Device>(config: StackConfig, near: D, far: MemoryDevice) -> StackWorld<D> {
     let clients = Clients::new(far, near.mac());
-    let stack = Stack::new(config, near, CounterBlock::none()).unwrap();
+    let stack = Stack::new(config, near, CounterBlock::none(), StackOptions::default()).unwrap();
     StackWorld { stack, clients, now: Nanos::from_secs(100) }
 }
 
@@ -367,7 +367,7 @@ fn errors_name_the_invalid_setting() {
     for (spoil, names) in spoils {
         let mut config = config();
         spoil(&mut config);
-        let error = Stack::new(config, MemoryDevice::pair(1).0, CounterBlock::none());
+        let error = Stack::new(config, MemoryDevice::pair(1).0, CounterBlock::none(), StackOptions::default());
         let error = error.unwrap_err().to_string();
         assert!(error.contains(names), "{error}");
     }

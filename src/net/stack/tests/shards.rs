@@ -31,7 +31,7 @@ impl Sharded {
         let stack = |part| {
             let (near, far) = MemoryDevice::pair(4_096);
             let options = StackOptions { steering: Some(part), ..StackOptions::default() };
-            let stack = Stack::with_options(config.clone(), near, CounterBlock::none(), options);
+            let stack = Stack::new(config.clone(), near, CounterBlock::none(), options);
             (stack.unwrap(), far)
         };
         let (stacks, queues) = parts.into_iter().map(stack).unzip();

@@ -21,9 +21,6 @@ use tokio::time::{sleep, timeout};
 
 use crate::ledger::Answer;
 
-// Released names.
-pub use self::{ReconnectingSession as Keeper, SessionHandler as Trade};
-
 /// Timeout of a login, and of the response to a request.
 pub const ANSWER_MAX: Duration = Duration::from_secs(5);
 /// Delay before reconnecting.

@@ -8,7 +8,6 @@ mod format;
 pub mod health;
 pub mod market;
 pub mod metrics;
-mod old_names;
 pub mod reading;
 pub mod screen;
 pub mod serve;

@@ -17,7 +17,7 @@ use rialto_control_plane::signals;
 use rialto_control_plane::supervisor::output_to_log;
 use rialto_engine::{ApplyError, Engine, IndexSeed};
 use rialto_event_store::{LogKind, Reader, SnapshotMark, Snapshots, WriterState};
-use rialto_node::{Progress, StartShadow, known_limits, resume_shadow};
+use rialto_node::{Progress, StartCompanion, known_limits, resume_shadow};
 use rialto_protocol::types::{FrameHeader, FrameSink, LINE_BYTES, Line, Position};
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::log::warn;
@@ -93,7 +93,7 @@ pub(super) fn run(directory: &Path, args: &ShadowArgs, to: Option<u64>) -> Resul
 /// Returns a function that starts the shadow engine for this configuration, if it takes snapshots.
 /// The shadow engine runs the same program as this process, even if the file at its path has
 /// changed.
-pub(crate) fn start_shadow(config: &Config) -> Option<StartShadow> {
+pub(crate) fn start_shadow(config: &Config) -> Option<StartCompanion> {
     let snapshots = config.snapshots().clone();
     let (commands, prefaults) = (config.logs().commands(), config.prefaults());
     let start = move || {
@@ -110,7 +110,7 @@ pub(crate) fn start_shadow(config: &Config) -> Option<StartShadow> {
         // In its own process group, so that an interrupt from the keyboard reaches only the node.
         command.stdin(Stdio::null()).stdout(output_to_log()?).process_group(0).spawn()
     };
-    (config.snapshots().every_commands > 0).then(|| Box::new(start) as StartShadow)
+    (config.snapshots().every_commands > 0).then(|| Box::new(start) as StartCompanion)
 }
 
 /// Applies commands at the usual priority. Under lasting load the lowest gets no time, and without

@@ -15,7 +15,6 @@ use rialto_runtime::counters::{LoggedError, logged_errors};
 pub use theme::Theme;
 
 #[doc(hidden)]
-pub use self::{Model as Picture, ViewState as Look};
 use crate::health::{Findings, Watcher};
 use crate::market::Market;
 use crate::reading::Span;

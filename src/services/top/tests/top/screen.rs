@@ -9,26 +9,26 @@ use rialto::config::venue::Program;
 use rialto_site::{Venue, VenuePlan, eventually};
 use rialto_top::health::Watcher;
 use rialto_top::market::Market;
-use rialto_top::screen::{Look, Picture, Theme, draw};
+use rialto_top::screen::{ViewState, Model, Theme, draw};
 
 use crate::{start, trade};
 
 /// The node as `rialto top` sees it, once it has seen the trade.
-fn picture(venue: &Venue) -> Picture {
+fn model(venue: &Venue) -> Model {
     let market = Market::follow(&venue.logs(1)).unwrap();
     eventually("both sessions and the trade are seen", || {
         let now = market.now();
         now.activity.sessions().filter(|session| session.traffic.executed == 1).count() == 2
     });
-    let mut picture = Picture::new(venue.logs(1), Watcher::new(venue.logs(1)), market);
-    picture.renew();
-    picture
+    let mut model = Model::new(venue.logs(1), Watcher::new(venue.logs(1)), market);
+    model.refresh();
+    model
 }
 
 /// The lines of a terminal of this size.
-fn lines(picture: &Picture, look: &mut Look, (width, height): (u16, u16)) -> Vec<String> {
+fn lines(model: &Model, view: &mut ViewState, (width, height): (u16, u16)) -> Vec<String> {
     let mut terminal = Terminal::new(TestBackend::new(width, height)).unwrap();
-    terminal.draw(|frame| draw(frame, picture, look)).unwrap();
+    terminal.draw(|frame| draw(frame, model, view)).unwrap();
     let cells = terminal.backend().buffer().content();
     let line = |cells: &[ratatui::buffer::Cell]| {
         let line: String = cells.iter().map(ratatui::buffer::Cell::symbol).collect();
@@ -48,10 +48,10 @@ fn row(lines: &[String], word: &str) -> Vec<String> {
 fn a_small_terminal_shows_one_view_at_a_time() {
     let venue = start();
     let _stay = trade(&venue);
-    let picture = picture(&venue);
-    let mut look = Look::new(Theme::TEXT);
-    let press = |look: &mut Look, key| assert!(!look.press(KeyEvent::from(key)));
-    let all = lines(&picture, &mut look, (80, 24));
+    let model = model(&venue);
+    let mut view = ViewState::new(Theme::TEXT);
+    let press = |view: &mut ViewState, key| assert!(!view.press(KeyEvent::from(key)));
+    let all = lines(&model, &mut view, (80, 24));
     assert!(
         all[0].starts_with("node 1  standalone  up ") && all[0].ends_with("  ready"),
         "{}",
@@ -61,21 +61,21 @@ fn a_small_terminal_shows_one_view_at_a_time() {
     assert_eq!(row(&all, "sessions")[..5], ["sessions", "up", "2", "of", "17"]);
     assert!(all[23].contains("q quit"), "{}", all[23]);
 
-    press(&mut look, KeyCode::Char('4'));
-    let books = lines(&picture, &mut look, (80, 24));
+    press(&mut view, KeyCode::Char('4'));
+    let books = lines(&model, &mut view, (80, 24));
     // 40 of the 100 shares are still for sale.
     assert_eq!(row(&books, "ACME")[..7], ["ACME", "-", "25.0000", "25.0000", "1", "60", "2"]);
-    press(&mut look, KeyCode::Tab);
-    let sessions = lines(&picture, &mut look, (80, 24));
+    press(&mut view, KeyCode::Tab);
+    let sessions = lines(&model, &mut view, (80, 24));
     assert_eq!(row(&sessions, "BETA01")[1..4], ["BETA", "up", "since"]);
-    assert!(look.press(KeyEvent::from(KeyCode::Char('q'))));
+    assert!(view.press(KeyEvent::from(KeyCode::Char('q'))));
 }
 
 #[test]
 fn a_large_terminal_shows_everything() {
     let venue = start();
     let _stay = trade(&venue);
-    let all = lines(&picture(&venue), &mut Look::new(Theme::TEXT), (200, 50)).join("\n");
+    let all = lines(&model(&venue), &mut ViewState::new(Theme::TEXT), (200, 50)).join("\n");
     for part in
         ["Traffic", "Latency", "Cluster", "Duty cycles", "Queues", "Network", "Books", "Sessions"]
     {
@@ -88,10 +88,10 @@ fn a_large_terminal_shows_everything() {
 fn orders_make_bars_of_rate_and_latency_and_stages_have_the_names_of_the_page() {
     let venue = start();
     let [_seller, mut buyer] = trade(&venue);
-    let mut picture = picture(&venue);
+    let mut model = model(&venue);
     let mut refresh = || {
-        picture.refresh();
-        lines(&picture, &mut Look::new(Theme::TEXT), (80, 24))
+        model.refresh();
+        lines(&model, &mut ViewState::new(Theme::TEXT), (80, 24))
     };
     eventually("both graphs have a bar", || {
         buyer.buys(1, "ACME", "24.00");
@@ -112,12 +112,12 @@ fn the_view_of_latency_has_the_time_of_a_write_and_its_commands() {
     for durability in ["disk", "memory"] {
         let plan = VenuePlan::new(1).only(&[]);
         let venue = Venue::start(&plan.settings(&format!("logs.durability = '{durability}'")));
-        let mut picture = picture_without_trade(&venue);
-        let mut look = Look::new(Theme::TEXT);
-        look.press(KeyEvent::from(KeyCode::Char('2')));
+        let mut model = model_without_trade(&venue);
+        let mut view = ViewState::new(Theme::TEXT);
+        view.press(KeyEvent::from(KeyCode::Char('2')));
         eventually("the panel describes the writes", || {
-            picture.refresh();
-            let screen = lines(&picture, &mut look, (80, 24));
+            model.refresh();
+            let screen = lines(&model, &mut view, (80, 24));
             if screen.iter().any(|line| line.contains("orders do not wait for the disk")) {
                 return durability == "memory";
             }
@@ -133,11 +133,11 @@ fn the_view_of_latency_has_the_time_of_a_write_and_its_commands() {
 fn a_reader_that_falls_behind_is_marked_in_the_overview() {
     rialto_site::keep_users_deadlines();
     let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Api]));
-    let mut picture = picture_without_trade(&venue);
+    let mut model = model_without_trade(&venue);
     let mut shows = |readers: &str| {
         eventually(readers, || {
-            picture.refresh();
-            let screen = lines(&picture, &mut Look::new(Theme::TEXT), (80, 24));
+            model.refresh();
+            let screen = lines(&model, &mut ViewState::new(Theme::TEXT), (80, 24));
             row(&screen, "Readers").join(" ").ends_with(readers)
         });
     };
@@ -148,11 +148,11 @@ fn a_reader_that_falls_behind_is_marked_in_the_overview() {
 #[test]
 fn the_heading_names_a_closed_market_and_a_lost_host() {
     let mut venue = Venue::start(&VenuePlan::new(3).only(&[]));
-    let mut picture = picture_without_trade(&venue);
+    let mut model = model_without_trade(&venue);
     let mut shows = |words: &str| {
         eventually(words, || {
-            picture.refresh();
-            lines(&picture, &mut Look::new(Theme::TEXT), (80, 24))[0].contains(words)
+            model.refresh();
+            lines(&model, &mut ViewState::new(Theme::TEXT), (80, 24))[0].contains(words)
         });
     };
     venue.operate(&["day-end"]);
@@ -164,20 +164,20 @@ fn the_heading_names_a_closed_market_and_a_lost_host() {
 #[test]
 fn any_size_and_any_key_are_survived() {
     let venue = start();
-    let picture = picture_without_trade(&venue);
-    let mut look = Look::new(Theme::TEXT);
+    let model = model_without_trade(&venue);
+    let mut view = ViewState::new(Theme::TEXT);
     for size in [(1, 1), (3, 3), (20, 5), (79, 23), (150, 44), (300, 100)] {
         for key in ['1', '2', '3', '4', '5', '6', '7', '8', 's', 'p', 'x'] {
-            assert!(!look.press(KeyEvent::from(KeyCode::Char(key))));
-            look.press(KeyEvent::from(KeyCode::PageDown));
-            lines(&picture, &mut look, size);
+            assert!(!view.press(KeyEvent::from(KeyCode::Char(key))));
+            view.press(KeyEvent::from(KeyCode::PageDown));
+            lines(&model, &mut view, size);
         }
     }
 }
 
-fn picture_without_trade(venue: &Venue) -> Picture {
+fn model_without_trade(venue: &Venue) -> Model {
     let market = Market::follow(&venue.logs(1)).unwrap();
-    Picture::new(venue.logs(1), Watcher::new(venue.logs(1)), market)
+    Model::new(venue.logs(1), Watcher::new(venue.logs(1)), market)
 }
 
 #[test]
