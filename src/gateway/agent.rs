@@ -19,7 +19,6 @@ use super::GatewayCounters;
 use super::core::Core;
 use super::feed::{FeedFirstGate, FeedRelay};
 use super::sampler::Sampler;
-use super::with_arrivals::WithArrivals;
 
 /// Event frames read in one duty cycle.
 const FRAMES_PER_CYCLE_MAX: usize = 8;
@@ -30,7 +29,7 @@ const PAST_FRAMES_PER_CYCLE_MAX: usize = 1_024;
 /// The stage between sessions and the logs.
 #[derive(Debug)]
 pub struct Gateway<T: Transport> {
-    pub(super) transport: WithArrivals<T>,
+    pub(super) transport: T,
     /// The feed, if it leaves through this gateway's device.
     pub(super) relay: Option<FeedRelay>,
     /// `None` if reports do not wait for the feed.

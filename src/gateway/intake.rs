@@ -26,10 +26,9 @@ use super::link::Link;
 use super::session::{PACKET_LENGTH_MAX, Received, Request, Violation};
 use super::stopped::TOO_MANY_REQUESTS;
 use super::throttle::{OVER_TOO_LONG, Throttle, Verdict};
-use super::with_arrivals::WithArrivals;
 
 /// Network events handled in one duty cycle.
-pub(super) const NET_EVENTS_PER_CYCLE_MAX: usize = 256;
+const NET_EVENTS_PER_CYCLE_MAX: usize = 256;
 /// Messages read in one duty cycle. On one thread with sequencer and engine, order entry runs twice
 /// in each turn, and so can fill the four frames that the sequencer writes in one cycle.
 const MESSAGES_PER_CYCLE_MAX: usize = 2 * FRAME_COMMANDS_MAX;
@@ -169,7 +168,7 @@ impl Core {
 impl Core {
     /// Reads the queue from its first entry on, as far as the duty cycle and the window allow.
     /// Returns the number of messages read.
-    pub(super) fn read_arrivals<T: Transport>(&mut self, transport: &mut WithArrivals<T>) -> usize {
+    pub(super) fn read_arrivals<T: Transport>(&mut self, transport: &mut T) -> usize {
         debug_assert!(self.leadership.serves(), "only the leader's gateways make commands");
         let mut work = 0;
         self.merge.release(&mut self.arrivals, self.now);
@@ -218,7 +217,7 @@ impl Core {
         end: u32,
         arrived: Nanos,
         work: &mut usize,
-        transport: &mut WithArrivals<T>,
+        transport: &mut T,
     ) -> Read {
         let Some(slot) = self.slot_of_token(token) else { return Read::LeftQueue };
         let span = Span { slot, end, arrived };
@@ -242,7 +241,7 @@ impl Core {
         &mut self,
         span: Span,
         read: Read,
-        transport: &mut WithArrivals<T>,
+        transport: &mut T,
     ) {
         let Some(connection) = &mut self.connections[span.slot as usize] else { return };
         let input = &mut connection.input;
@@ -251,8 +250,9 @@ impl Core {
         if read != Read::All || input.entries > 0 {
             return;
         }
-        let Link::Tcp(id) = connection.link else { return };
-        input.unread = length(transport.unread_bytes(id, input.unread as usize));
+        if !connection.link.is_tcp() {
+            return;
+        }
         if input.unread > input.before(span.end) {
             // Later bytes have no entry, because the session had too many or was not logged in.
             self.enqueue(span.slot, self.now);

@@ -52,7 +52,6 @@ mod throttle;
 mod tokens;
 mod traces;
 mod window;
-mod with_arrivals;
 
 pub use agent::Gateway;
 #[doc(hidden)]

@@ -34,7 +34,7 @@ pub(super) struct Merge {
     /// `None` if the gateway is merged with no other.
     position: Option<MergePosition>,
     /// The source of the times of this gateway's arrivals, if its transport has one.
-    timestamps: Option<TimestampSource>,
+    timestamps: TimestampSource,
     /// Bounds the wait for each shard of the trading port.
     holds: Box<[Hold]>,
     progress: Arc<Progress>,
@@ -45,7 +45,7 @@ pub(super) struct Merge {
 impl Merge {
     pub(super) fn new(
         position: Option<MergePosition>,
-        timestamps: Option<TimestampSource>,
+        timestamps: TimestampSource,
         progress: Arc<Progress>,
     ) -> Self {
         let shards = position.map_or(0, |position| position.shards);
@@ -110,10 +110,10 @@ impl Merge {
         if self.position.is_some_and(MergePosition::is_shard) {
             // With receive timestamps, input that is still in a socket will be dated back, at most
             // to just after the watermark.
-            let has_timestamps = self.timestamps == Some(TimestampSource::Kernel);
+            let has_timestamps = self.timestamps == TimestampSource::Kernel;
             let unpolled = if has_timestamps { watermark.after(Nanos(1)) } else { Nanos::ZERO };
             marks.unread.update(arrivals.oldest().unwrap_or(unpolled).0);
-            if self.timestamps == Some(TimestampSource::Poll) {
+            if self.timestamps == TimestampSource::Poll {
                 marks.drained.set(watermark.0);
             }
         }

@@ -17,7 +17,6 @@ use super::ports::Ports;
 use super::sampler::{Sampler, Samples};
 use super::tail::follows_loss;
 use super::window::Window;
-use super::with_arrivals::WithArrivals;
 use super::{Gateway, GatewayConfig};
 
 /// All that a gateway needs; see [`Gateway::open`].
@@ -103,7 +102,7 @@ impl<T: Transport> Gateway<T> {
     fn assemble(parts: GatewayParts<'_, T>, tail: Reader) -> Self {
         let GatewayParts { config, commands, events, progress, rejects, .. } = parts;
         let window = Window::new(commands, parts.durability);
-        let mut transport = WithArrivals::new(parts.transport, config.ufo_sessions_max > 0);
+        let mut transport = parts.transport;
         let merge = Merge::new(parts.merge, transport.report_arrivals(), Arc::clone(&progress));
         // A reader that starts later than the log did has missed the definitions of the market. The
         // next start of a day repeats them.

@@ -156,7 +156,7 @@ impl<T: Transport> Transport for WithEcho<T> {
         self.events.pop_front()
     }
 
-    fn report_arrivals(&mut self) -> Option<TimestampSource> {
+    fn report_arrivals(&mut self) -> TimestampSource {
         self.transport.report_arrivals()
     }
 
@@ -295,6 +295,12 @@ mod tests {
     impl Transport for Datagrams {
         fn poll(&mut self, _: Nanos) -> usize {
             0
+        }
+        fn report_arrivals(&mut self) -> TimestampSource {
+            TimestampSource::Poll
+        }
+        fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {
+            None
         }
         fn next_event(&mut self) -> Option<NetEvent> {
             None

@@ -172,20 +172,14 @@ pub trait Transport: Send {
     /// `Writable` or `Closed` always follows.
     fn next_event(&mut self) -> Option<NetEvent>;
 
-    /// Asks for [`Transport::next_arrival`]; `None` if the transport cannot report arrivals. From
+    /// Asks for [`Transport::next_arrival`], and returns the source of the arrivals' times. From
     /// then on, a connection that breaks is `Ended` instead of `Closed`: its bytes can be read
     /// until the user closes it.
-    #[doc(hidden)]
-    fn report_arrivals(&mut self) -> Option<TimestampSource> {
-        None
-    }
+    fn report_arrivals(&mut self) -> TimestampSource;
 
     /// The next arrival in the order of the wire, and its time, which is at most that of the poll.
     /// All must be taken after each poll, before the events.
-    #[doc(hidden)]
-    fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {
-        None
-    }
+    fn next_arrival(&mut self) -> Option<(Arrival, Nanos)>;
 
     /// All that arrived up to this time has been reported.
     #[doc(hidden)]

@@ -1,12 +1,12 @@
 //! Checks what a duty cycle of the gateway does for which session. The transport accepts and
-//! delivers everything at once, and reports no arrivals, like a library user's transport.
+//! delivers everything at once.
 
 use std::collections::VecDeque;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use rialto::agent::Agent;
-use rialto::net::{ConnectionId, NetEvent, Transport};
+use rialto::net::{Arrival, ConnectionId, NetEvent, TimestampSource, Transport};
 use rialto::types::{Nanos, Side, TimeInForce};
 use rialto::wire::soup::{self, Packet};
 
@@ -17,8 +17,8 @@ use crate::orders;
 const TURNS: usize = 64;
 /// Replayed messages in a turn.
 const REPLAYED_PER_TURN: usize = 64;
-/// Bytes of a connection that the transport shows at once: 200 orders.
-const SHOWN_BYTES: usize = 10_000;
+/// Heartbeats that a flooding session sends at once: as many bytes as 200 orders.
+const FLOOD_HEARTBEATS: usize = 3_333;
 /// More sessions than have a turn in one duty cycle.
 const MANY: usize = 100;
 /// Slots that other connections take over, spread over the queue of turns.
@@ -30,6 +30,8 @@ const CYCLES_MAX: usize = 10_000;
 #[derive(Debug, Default)]
 struct Wire {
     events: VecDeque<NetEvent>,
+    /// The connections that have new bytes, in the order of the wire.
+    arrivals: VecDeque<ConnectionId>,
     lines: Vec<Line>,
 }
 
@@ -51,6 +53,7 @@ struct Line {
 struct Boundless {
     wire: Arc<Mutex<Wire>>,
     shown: Vec<u8>,
+    polled_at: Nanos,
 }
 
 fn lock(wire: &Mutex<Wire>) -> MutexGuard<'_, Wire> {
@@ -70,8 +73,20 @@ impl Wire {
 }
 
 impl Transport for Boundless {
-    fn poll(&mut self, _: Nanos) -> usize {
+    fn poll(&mut self, now: Nanos) -> usize {
+        self.polled_at = now;
         0
+    }
+
+    fn report_arrivals(&mut self) -> TimestampSource {
+        TimestampSource::Poll
+    }
+
+    fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {
+        let mut wire = lock(&self.wire);
+        let connection = wire.arrivals.pop_front()?;
+        let unread = wire.line(connection).map_or(0, |line| line.sent.len() - line.read);
+        Some((Arrival::Bytes { connection, unread }, self.polled_at))
     }
 
     fn next_event(&mut self) -> Option<NetEvent> {
@@ -81,8 +96,7 @@ impl Transport for Boundless {
     fn received(&mut self, connection: ConnectionId) -> &[u8] {
         self.shown.clear();
         if let Some(line) = lock(&self.wire).line(connection) {
-            let unread = &line.sent[line.read..];
-            self.shown.extend_from_slice(&unread[..unread.len().min(SHOWN_BYTES)]);
+            self.shown.extend_from_slice(&line.sent[line.read..]);
         }
         &self.shown
     }
@@ -140,7 +154,7 @@ impl World {
     fn with_ports(count: usize) -> Self {
         let wire = Arc::<Mutex<Wire>>::default();
         lock(&wire).lines.resize(count + 1, Line::default());
-        let transport = Boundless { wire: Arc::clone(&wire), shown: Vec::new() };
+        let transport = Boundless { wire: Arc::clone(&wire), shown: Vec::new(), polled_at: Nanos::ZERO };
         Self { pipeline: Pipeline::open(transport, SEGMENT_BYTES, &ports(count)), wire }
     }
 
@@ -179,7 +193,7 @@ impl World {
         let mut wire = lock(&self.wire);
         wire.lines[slot].sent.extend_from_slice(bytes);
         let id = wire.id(slot);
-        wire.events.push_back(NetEvent::Readable(id));
+        wire.arrivals.push_back(id);
     }
 
     /// Resets the connection of a slot.
@@ -346,7 +360,7 @@ fn reused_slot_does_not_inherit_the_place_of_a_flooding_session() {
     }
     world.until(|lines| lines[..MANY].iter().all(|line| line.is_accepted));
     for slot in 0..MANY {
-        world.sends(slot, &soup::CLIENT_HEARTBEAT.repeat(SHOWN_BYTES / 3));
+        world.sends(slot, &soup::CLIENT_HEARTBEAT.repeat(FLOOD_HEARTBEATS));
     }
     world.cycle(&mut |_| ());
     for (slot, port) in REUSED.into_iter().zip(MANY..) {

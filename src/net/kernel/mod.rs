@@ -514,10 +514,10 @@ impl Transport for KernelTransport {
         self.may_skip_poll() && self.events.is_empty()
     }
 
-    fn report_arrivals(&mut self) -> Option<TimestampSource> {
+    fn report_arrivals(&mut self) -> TimestampSource {
         // A duty cycle has two polls, whose reads may all wait for the next.
         self.reorder = Some(Reorder::new(3 * self.connections.len() + datagrams::READS_MAX));
-        Some(TimestampSource::Kernel)
+        TimestampSource::Kernel
     }
 
     #[inline]

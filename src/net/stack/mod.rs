@@ -561,9 +561,9 @@ impl<D: Device> Transport for Stack<D> {
         self.events.pop()
     }
 
-    fn report_arrivals(&mut self) -> Option<TimestampSource> {
+    fn report_arrivals(&mut self) -> TimestampSource {
         self.keeps_unread = true;
-        Some(TimestampSource::Poll)
+        TimestampSource::Poll
     }
 
     fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {

@@ -501,10 +501,9 @@ impl<T: Transport> Transport for Tls<T> {
         self.events.pop()
     }
 
-    fn report_arrivals(&mut self) -> Option<TimestampSource> {
-        let source = self.transport.report_arrivals()?;
+    fn report_arrivals(&mut self) -> TimestampSource {
         self.arrivals = Some(VecDeque::new());
-        Some(source)
+        self.transport.report_arrivals()
     }
 
     fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {

@@ -6,7 +6,7 @@ use std::mem;
 use std::net::SocketAddrV4;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use rialto::net::{ConnectionId, NetEvent, Transport};
+use rialto::net::{Arrival, TimestampSource, ConnectionId, NetEvent, Transport};
 use rialto::types::Nanos;
 
 /// Small, so that a few messages fill it when a client stops reading.
@@ -18,6 +18,8 @@ pub(super) struct Wire {
     /// The latest connection of each slot.
     sockets: Vec<Socket>,
     events: VecDeque<NetEvent>,
+    /// The connections that have new bytes, in the order of the wire.
+    arrivals: VecDeque<ConnectionId>,
     datagrams_in: VecDeque<Datagram>,
     datagrams_out: Vec<Datagram>,
 }
@@ -61,7 +63,7 @@ impl Wire {
             && !socket.has_ended
         {
             socket.inbound.extend_from_slice(bytes);
-            self.events.push_back(NetEvent::Readable(connection));
+            self.arrivals.push_back(connection);
         }
     }
 
@@ -119,6 +121,9 @@ pub(super) struct WireEnd {
     wire: Arc<Mutex<Wire>>,
     /// A copy of the bytes that the gateway is reading, which cannot be lent through the lock.
     lent: Vec<u8>,
+    polled_at: Nanos,
+    /// Datagrams of the last poll that were not reported as arrivals yet.
+    unreported_datagrams: usize,
 }
 
 impl WireEnd {
@@ -129,9 +134,28 @@ impl WireEnd {
 
 /// The gateway's side.
 impl Transport for WireEnd {
-    fn poll(&mut self, _now: Nanos) -> usize {
+    fn poll(&mut self, now: Nanos) -> usize {
+        let datagrams = self.wire().datagrams_in.len();
+        self.polled_at = now;
+        self.unreported_datagrams = datagrams;
         let wire = self.wire();
-        wire.events.len() + wire.datagrams_in.len()
+        wire.events.len() + wire.arrivals.len() + datagrams
+    }
+
+    fn report_arrivals(&mut self) -> TimestampSource {
+        TimestampSource::Poll
+    }
+
+    fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {
+        let next = self.wire().arrivals.pop_front();
+        let arrival = if let Some(connection) = next {
+            let unread = self.wire().open_socket(connection).map_or(0, |it| it.inbound.len());
+            Arrival::Bytes { connection, unread }
+        } else {
+            self.unreported_datagrams = self.unreported_datagrams.checked_sub(1)?;
+            Arrival::Datagram
+        };
+        Some((arrival, self.polled_at))
     }
 
     fn next_event(&mut self) -> Option<NetEvent> {

@@ -117,8 +117,8 @@ impl Transport for CableTransport {
     }
 
     /// As the stack over DPDK does.
-    fn report_arrivals(&mut self) -> Option<TimestampSource> {
-        Some(TimestampSource::Poll)
+    fn report_arrivals(&mut self) -> TimestampSource {
+        TimestampSource::Poll
     }
 
     fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {
