@@ -44,7 +44,7 @@ pub struct EngineAgent {
     alarm: Alarm,
     progress: Arc<Progress>,
     tracer: Tracer,
-    published: EngineBlocks,
+    published: CounterBlock,
     on_close: Option<OnClose>,
 }
 
@@ -60,43 +60,14 @@ pub struct EngineParts {
     pub progress: Arc<Progress>,
     /// Records when the traced order is committed and applied.
     pub tracer: Tracer,
-    /// The blocks in which the stage publishes its counters.
-    pub published: EngineBlocks,
+    /// The block from [`counter_block`].
+    pub published: CounterBlock,
     /// A function to call with the engine after its last command.
     pub on_close: Option<OnClose>,
 }
 
 /// Called once with the engine when the node stops.
 pub type OnClose = Box<dyn FnOnce(&Engine) + Send>;
-
-/// The engine's blocks in the counters file.
-#[derive(Debug)]
-pub struct EngineBlocks {
-    /// For [`EngineCounters`], then [`EngineGauges`].
-    pub engine: CounterBlock,
-    /// For [`FastPathCounters`].
-    pub fast_path: CounterBlock,
-    /// For the counters of the event log.
-    pub event_log: CounterBlock,
-}
-
-counter_set! {
-    /// Use of the fast path.
-    #[non_exhaustive]
-    pub struct FastPathCounters {
-        /// Commands that took the fast path.
-        fast_path_commands,
-    }
-}
-
-counter_set! {
-    /// Waits of the event log.
-    #[doc(hidden)]
-    pub struct EventLogCounters {
-        /// New segments that were not prepared in time, so that the engine had to wait.
-        segments_late,
-    }
-}
 
 counter_set! {
     /// Progress and load of the engine.
@@ -109,19 +80,17 @@ counter_set! {
         behind_bytes,
         /// Orders in all books.
         resting_orders,
+        /// Commands that took the fast path.
+        fast_path_commands,
+        /// New segments that were not prepared in time, so that the engine had to wait.
+        segments_late,
     }
 }
 
-impl EngineBlocks {
-    /// Adds the blocks to `file`.
-    #[must_use]
-    pub fn new(file: &mut CounterFile) -> Self {
-        Self {
-            engine: file.block("engine", &[EngineCounters::NAMES, EngineGauges::NAMES].concat()),
-            fast_path: file.block("engine", FastPathCounters::NAMES),
-            event_log: file.block("engine", EventLogCounters::NAMES),
-        }
-    }
+/// Adds the engine's block to `file`: [`EngineCounters`], then [`EngineGauges`].
+#[must_use]
+pub fn counter_block(file: &mut CounterFile) -> CounterBlock {
+    file.block("engine", &[EngineCounters::NAMES, EngineGauges::NAMES].concat())
 }
 
 impl EngineParts {
@@ -138,11 +107,7 @@ impl EngineParts {
             alarm: Alarm::default(),
             progress: Arc::default(),
             tracer: Tracer::default(),
-            published: EngineBlocks {
-                engine: CounterBlock::none(),
-                fast_path: CounterBlock::none(),
-                event_log: CounterBlock::none(),
-            },
+            published: CounterBlock::none(),
             on_close: None,
         }
     }
@@ -200,7 +165,7 @@ impl Agent for EngineAgent {
             self.alarm.set(self.engine.next_wake());
         }
         self.propose_state_hash(now);
-        if self.published.engine.is_due(now) {
+        if self.published.is_due(now) {
             self.publish_counters();
         }
         Ok(frames)
@@ -269,14 +234,12 @@ impl EngineAgent {
             commit_position: self.events.committed().0,
             behind_bytes: self.commands.committed().0 - self.commands.position().0,
             resting_orders: self.engine.books().order_count() as u64,
+            fast_path_commands: self.engine.fast_path_commands(),
+            segments_late: self.events.segments_late(),
         };
         // The gauges follow the counters in the same block.
-        self.published.engine.publish_now(self.engine.counters());
-        gauges.publish(&mut self.published.engine);
-        let fast_path = FastPathCounters { fast_path_commands: self.engine.fast_path_commands() };
-        self.published.fast_path.publish_now(&fast_path);
-        let event_log = EventLogCounters { segments_late: self.events.segments_late() };
-        self.published.event_log.publish_now(&event_log);
+        self.published.publish_now(self.engine.counters());
+        gauges.publish(&mut self.published);
     }
 }
 

@@ -51,10 +51,10 @@ use serde::{Deserialize, Serialize};
 
 #[doc(hidden)]
 pub use self::agent::{
-    Crash, EngineBlocks, EngineParts, EventLogCounters, RecoveredEngine, RecoveryParts,
+    Crash, counter_block, EngineParts, RecoveredEngine, RecoveryParts,
 };
 pub use self::agent::{
-    EngineAgent, EngineGauges, FastPathCounters, OnClose, RecoveryError, Replayed,
+    EngineAgent, EngineGauges, OnClose, RecoveryError, Replayed,
 };
 pub use self::error::{ApplyError, CommandError};
 pub use self::memory::{CommandFrames, FrameList, MEMORY_SEGMENT_BYTES};

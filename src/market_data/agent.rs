@@ -62,8 +62,6 @@ pub struct MarketDataParts<'a> {
     pub progress: Arc<Progress>,
     /// The block for [`FeedCounters`].
     pub published: CounterBlock,
-    /// The block for [`CapCounters`](crate::CapCounters).
-    pub published_caps: CounterBlock,
 }
 
 /// Where the publisher begins to read the event log.
@@ -113,6 +111,8 @@ counter_set! {
         ring_full,
         /// Lines in the ring of datagrams now.
         ring_lines,
+        /// Prices that were too high for the feed, and were sent as its highest price.
+        prices_capped,
     }
 }
 
@@ -245,7 +245,7 @@ impl MarketData {
             encoder,
             progress: parts.progress,
             published: parts.published,
-            cap_alarm: CapAlarm::new(parts.published_caps),
+            cap_alarm: CapAlarm::default(),
         };
         market_data.seek(parts.start)?;
         Ok(market_data)
@@ -366,8 +366,10 @@ impl MarketData {
     fn publish_counters(&mut self, now: Nanos) {
         if self.published.is_due(now) {
             self.encoder.counters.ring_lines = self.encoder.datagrams.waiting() as u64;
+            let capped = self.encoder.messages.capped.get();
+            self.encoder.counters.prices_capped = capped.count;
             self.encoder.counters.publish(&mut self.published);
-            self.cap_alarm.check(self.encoder.messages.capped.get(), now);
+            self.cap_alarm.check(capped, now);
         }
     }
 }

@@ -15,7 +15,6 @@ pub mod views;
 pub use agent::{FeedCounters, HEARTBEAT_INTERVAL, MarketData, REPEAT_MAX};
 #[doc(hidden)]
 pub use agent::{FeedStart, MarketDataParts, Publishes};
-pub use capped::CapCounters;
 #[doc(hidden)]
 pub use file::{DayExport, FeedFile};
 #[doc(hidden)]

@@ -58,7 +58,6 @@ impl World {
             datagrams,
             progress: Arc::default(),
             published: CounterBlock::none(),
-            published_caps: CounterBlock::none(),
         }
     }
 

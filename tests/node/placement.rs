@@ -106,7 +106,6 @@ fn run_pipeline(
         datagrams: datagrams_in,
         progress: std::sync::Arc::default(),
         published: CounterBlock::none(),
-        published_caps: CounterBlock::none(),
     })
     .unwrap();
     let frames = commands.clone();

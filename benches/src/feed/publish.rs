@@ -41,7 +41,6 @@ pub(super) fn publish(events: Reader, term: u32) -> Result<Published, BenchError
         datagrams: producer,
         progress: Arc::default(),
         published: CounterBlock::none(),
-        published_caps: CounterBlock::none(),
     });
     let mut feed = opened.map_err(|error| BenchError::Stage(error.into()))?;
     let begin = thread_cpu_time();

@@ -106,7 +106,6 @@ pub(super) fn open_line(
         // No gateway waits for this line, and the first line counts the capped prices.
         ready: ReadyFlag::default(),
         progress: Arc::default(),
-        published_caps: CounterBlock::none(),
     })?;
     Ok((feed, consumer))
 }

@@ -155,7 +155,7 @@ pub(crate) fn boot(
     let path = logs.counters();
     let mut counters = CounterFile::create(&path, id.host, now)
         .map_err(|source| NodeError::Counters { path, source })?;
-    let Derived { engine, engine_blocks, events, resume, held } =
+    let Derived { engine, engine_counters, events, resume, held } =
         derived::recover(config, commands.writer(), events, &limits, restart, &mut counters, now)?;
     let on_close = start.books_out.map(|path| books_to(path, config));
     let after_loss = commands_after_loss(config, &was, &engine, now)?;
@@ -214,7 +214,7 @@ pub(crate) fn boot(
             durability_switch,
         })),
         engine,
-        engine_blocks,
+        engine_counters,
         on_close,
         commands: commands_reader,
         events,

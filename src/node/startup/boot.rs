@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use rialto_config::{Config, secrets};
-use rialto_engine::{EngineBlocks, OnClose, RecoveredEngine, VERSION_MAX};
+use rialto_engine::{OnClose, RecoveredEngine, VERSION_MAX};
 use rialto_event_store::{
     Control, ControlFile, Damage, Durability, Journal, JournalMonitor, Landmark, LogKind, Options,
     Reader, Recovered, Snapshots, StoreError, Writer, check_space, is_blank_log,
@@ -15,8 +15,7 @@ use rialto_protocol::types::{
 };
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
 use rialto_restart::{Restart, index_seed, lacks_beginning};
-use rialto_runtime::counters::CounterFile;
-use rialto_runtime::log::{error, info, warn};
+use rialto_runtime::counters::{CounterBlock, CounterFile};
 use rialto_runtime::sys::file::{boot_id, sync_name};
 use rialto_runtime::sys::log_memory::segment_path;
 use zerocopy::FromZeros as _;
@@ -42,7 +41,7 @@ use crate::{DurabilitySwitch, NodeError, Start, known_limits};
 pub(crate) struct Booted {
     pub(crate) sequencing: SequencingMode,
     pub(crate) engine: RecoveredEngine,
-    pub(crate) engine_blocks: EngineBlocks,
+    pub(crate) engine_counters: CounterBlock,
     /// Writes the books to a file when the engine stops, if the start asked for that.
     pub(crate) on_close: Option<OnClose>,
     /// A reader before the first command.
@@ -206,7 +205,7 @@ pub(crate) fn boot(config: &Config, start: Start, now: Nanos) -> Result<Booted, 
     let path = config.logs().counters();
     let mut counters = CounterFile::create(&path, node, now)
         .map_err(|source| NodeError::Counters { path, source })?;
-    let Derived { engine, engine_blocks, events, resume, held } =
+    let Derived { engine, engine_counters, events, resume, held } =
         derived::recover(config, &commands, events, &limits, restart, &mut counters, now)?;
     time_jump::check(config, engine.engine(), (commands.chain().time, now), time_jump::CONFIRM)?;
 
@@ -239,7 +238,7 @@ pub(crate) fn boot(config: &Config, start: Start, now: Nanos) -> Result<Booted, 
     .with_reopening_ms(config.outage().reopening_ms(now.since(commands.chain().time)));
     Ok(Booted {
         engine,
-        engine_blocks,
+        engine_counters,
         on_close,
         commands: commands.reader(),
         events,

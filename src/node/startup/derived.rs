@@ -2,15 +2,15 @@
 //! log what it lacks.
 
 use rialto_config::Config;
-use rialto_engine::{EngineBlocks, RecoveredEngine, RecoveryParts};
+use rialto_engine::{counter_block, RecoveredEngine, RecoveryParts};
 use rialto_event_store::{
     CHECKED_AGAIN_BYTES, Landmark, LogKind, Options, Reader, Snapshots, StoreError, Writer,
 };
 use rialto_protocol::types::command::VenueLimits;
 use rialto_protocol::types::{Nanos, Position, ResumeState};
 use rialto_restart::{Restart, Resumed, lacks_beginning};
-use rialto_runtime::counters::CounterFile;
-use rialto_runtime::log::{info, warn};
+use rialto_runtime::counters::{CounterBlock, CounterFile};
+use tracing::{info, warn};
 
 use crate::NodeError;
 use crate::startup::boot::{open_log, set_aside};
@@ -20,7 +20,7 @@ use crate::storage::retention::Held;
 /// The engine after the last committed command.
 pub(crate) struct Derived {
     pub(crate) engine: RecoveredEngine,
-    pub(crate) engine_blocks: EngineBlocks,
+    pub(crate) engine_counters: CounterBlock,
     /// A reader before the first event.
     pub(crate) events: Reader,
     /// Where gateways and feed begin in the event log, so that a start does not read all of it.
@@ -91,7 +91,7 @@ pub(crate) fn recover(
     counters: &mut CounterFile,
     now: Nanos,
 ) -> Result<Derived, NodeError> {
-    let engine_blocks = EngineBlocks::new(counters);
+    let engine_counters = counter_block(counters);
     let Resumed { engine, commands: to_apply, events: mut existing } =
         restart.resume(limits, commands.reader(), events.reader())?;
     if engine.next_command() == 1 && lacks_beginning(&existing) {
@@ -111,5 +111,5 @@ pub(crate) fn recover(
         RecoveredEngine::replay(logs, &mut |done| progress.at(done, commands.committed()))?;
     drop(progress);
     info!(replayed = ?engine.replayed(), "recovered");
-    Ok(Derived { engine, engine_blocks, events: reader, resume, held })
+    Ok(Derived { engine, engine_counters, events: reader, resume, held })
 }

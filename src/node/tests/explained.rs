@@ -3,12 +3,12 @@
 
 use rialto_consensus::udp::BatchCounters;
 use rialto_control_plane::supervisor::{CompanionCounters, UNCONFINED, WatchCounters};
-use rialto_engine::{EngineCounters, EngineGauges, EventLogCounters, FastPathCounters};
+use rialto_engine::{EngineCounters, EngineGauges};
 use rialto_gateway::GatewayCounters;
 #[cfg(feature = "aeron")]
 use rialto_market_data::recovery::AeronLineCounters;
 use rialto_market_data::recovery::{RequestsCounters, SnapshotsCounters};
-use rialto_market_data::{CapCounters, FeedCounters};
+use rialto_market_data::FeedCounters;
 use rialto_meanings::Meanings;
 use rialto_net::KernelCounters;
 #[cfg(feature = "dpdk")]
@@ -49,8 +49,6 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         ("journal", JournalCounters::NAMES.to_vec()),
         ("durable", DurableCounters::NAMES.to_vec()),
         ("engine", [EngineCounters::NAMES, EngineGauges::NAMES].concat()),
-        ("engine", FastPathCounters::NAMES.to_vec()),
-        ("engine", EventLogCounters::NAMES.to_vec()),
         ("latency.recent", vec!["p50_ns", "p99_ns"]),
         ("reporter", vec!["behind_bytes"]),
         ("shadow", CompanionCounters::NAMES.to_vec()),
@@ -58,7 +56,7 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         ("node", [ReloadCounters::NAMES, &[UNCONFINED]].concat()),
         ("host", HostCounters::NAMES.to_vec()),
         ("access", AccessCounters::NAMES.to_vec()),
-        ("market_data", [FeedCounters::NAMES, CapCounters::NAMES].concat()),
+        ("market_data", FeedCounters::NAMES.to_vec()),
         ("recovery.second_line", FeedCounters::NAMES.to_vec()),
         ("recovery.requests", RequestsCounters::NAMES.to_vec()),
         ("recovery.snapshots", SnapshotsCounters::NAMES.to_vec()),

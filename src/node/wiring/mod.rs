@@ -26,7 +26,7 @@ use rialto_engine::order_manager::Instrument;
 use rialto_engine::{Engine, EngineAgent, EngineParts};
 use rialto_gateway::{Samples, Traces};
 use rialto_market_data::{
-    CapCounters, FeedCounters, FeedStart, MarketData, MarketDataParts, Publishes,
+    FeedCounters, FeedStart, MarketData, MarketDataParts, Publishes,
 };
 use rialto_net::DATAGRAM_LINES_MAX;
 use rialto_protocol::types::{Nanos, Price, RECORD_LINES_MAX, Rules, SessionId};
@@ -134,7 +134,7 @@ pub(crate) fn wire(
         alarm: signals.alarm,
         progress: Arc::clone(&signals.progress),
         tracer: signals.tracer,
-        published: booted.engine_blocks,
+        published: booted.engine_counters,
         on_close: booted.on_close,
     });
 
@@ -150,7 +150,6 @@ pub(crate) fn wire(
         datagrams: datagrams_producer,
         progress: signals.progress,
         published: counters.block(Stage::MarketData.name(), FeedCounters::NAMES),
-        published_caps: counters.block(Stage::MarketData.name(), CapCounters::NAMES),
     })?;
     let market_data = leadership.govern(market_data, AfterStall::Continue);
 
@@ -190,7 +189,7 @@ pub(crate) fn wire_observer(mut booted: Booted) -> Stages {
         alarm: signals.alarm,
         progress: signals.progress,
         tracer: signals.tracer,
-        published: booted.engine_blocks,
+        published: booted.engine_counters,
         on_close: booted.on_close,
     });
     Stages {

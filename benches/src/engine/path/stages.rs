@@ -11,7 +11,7 @@ use rialto::config::market::Market;
 use rialto::config::secrets::{PortSecrets, load_or_create_cluster_key};
 use rialto::counters::{CounterBlock, CounterFile, CounterSet as _};
 use rialto::engine::{
-    Capacity, Engine, EngineAgent, EngineBlocks, EngineParts, IndexSeed, RecoveredEngine,
+    Capacity, Engine, EngineAgent, counter_block, EngineParts, IndexSeed, RecoveredEngine,
     RecoveryParts,
 };
 use rialto::event_store::{LogKind, Options, Reader, Writer};
@@ -87,7 +87,7 @@ impl Core {
             events: event_log,
         };
         let recovered = RecoveredEngine::replay(logs, &mut |_| ())?;
-        let engine_blocks = EngineBlocks::new(&mut counters);
+        let engine_counters = counter_block(&mut counters);
 
         let today = Date::of(OPENING);
         let day = DayStart {
@@ -122,7 +122,7 @@ impl Core {
         });
         let engine = EngineAgent::open(EngineParts {
             progress: Arc::clone(&progress),
-            published: engine_blocks,
+            published: engine_counters,
             tracer: tracer.clone(),
             ..EngineParts::standalone(recovered)
         });
