@@ -72,7 +72,7 @@ pub use membership::members::{Change, Members, Place};
 #[doc(hidden)]
 pub use membership::operating::PeerState;
 pub use membership::operating::Refused;
-pub use membership::status::{NotGivenUp, Stand};
+pub use membership::status::{NotGivenUp, Status};
 #[doc(hidden)]
 pub use node::NodeParts;
 pub use node::proposing::{NotProposed, UNCOMMITTED_FRAMES_MAX};

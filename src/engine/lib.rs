@@ -36,7 +36,7 @@ mod orders;
 mod phases;
 mod sessions;
 mod snapshot;
-mod standing;
+mod resume;
 mod state_hash;
 mod timers;
 mod version;

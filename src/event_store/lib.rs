@@ -87,7 +87,7 @@ pub use integrity::frame_check::FrameCheck;
 pub use integrity::recovery::{CHECKED_AGAIN_BYTES, Landmark, Recovered, Torn, is_blank_log};
 #[doc(hidden)]
 pub use integrity::recovery::{may_continue, sound_end};
-pub use integrity::repair::{Mended, Repair, RepairError, repair};
+pub use integrity::repair::{RepairedRange, Repair, RepairError, repair};
 pub use integrity::survey::{Known, SegmentSurvey, Survey, survey, survey_knowing};
 #[doc(hidden)]
 pub use integrity::{damage, scrub};

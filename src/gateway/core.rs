@@ -9,7 +9,7 @@ use rialto_event_store::Reader;
 use rialto_net::{ConnectionId, Transport, Wheel};
 use rialto_protocol::types;
 use rialto_protocol::types::{
-    DownReason, Line, Nanos, RECORD_LINES_MAX, Rules, SessionId, Standing,
+    DownReason, Line, Nanos, RECORD_LINES_MAX, Rules, SessionId, ResumeState,
 };
 use rialto_runtime::counters::{CounterBlock, Rejects};
 use rialto_runtime::log::info;
@@ -170,17 +170,20 @@ impl Core {
     }
 
     /// Takes over the state of a snapshot.
-    pub(super) fn resume(&mut self, standing: &Standing, is_day_over: bool) {
-        self.ports = Ports::resume(standing);
-        let symbols = standing.symbols.iter().copied();
+    pub(super) fn resume(&mut self, state: &ResumeState) {
+        for &firm in &state.stopped_firms {
+            self.stopped.insert(firm);
+        }
+        self.ports = Ports::resume(state);
+        let symbols = state.symbols.iter().copied();
         self.market = Market {
-            price_decimals: symbols.zip(standing.price_decimals.iter().copied()).collect(),
-            rules: Rules::of(standing.version),
+            price_decimals: symbols.zip(state.price_decimals.iter().copied()).collect(),
+            rules: Rules::of(state.version),
         };
         self.day = Some(Day {
-            session: standing.session,
-            midnight: standing.midnight,
-            open: !is_day_over,
+            session: state.session,
+            midnight: state.midnight,
+            open: !state.is_day_over,
         });
         self.awaits_day = false;
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rialto_event_store::{Durability, Reader, StoreError};
 use rialto_net::Transport;
-use rialto_protocol::types::{PortKind, Position, ResumeState};
+use rialto_protocol::types::{PortKind, Position, ResumePoint, ResumeState};
 use rialto_runtime::agent::Progress;
 use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::ring;
@@ -34,7 +34,7 @@ pub struct GatewayParts<'a, T> {
     /// The event log, at the first record that it still has.
     pub events: Reader,
     /// Where in the event log the gateway starts, and the state at that position.
-    pub resume: &'a ResumeState,
+    pub resume: &'a ResumePoint,
     /// The feed's datagrams, if they leave through this gateway's transport.
     pub feed: Option<ring::Consumer>,
     /// Makes commands wait for a slow engine, and reports of trades for the feed. The sequencer,
@@ -93,7 +93,9 @@ impl<T: Transport> Gateway<T> {
         if old_events == OldEventsReader::HistoryThread {
             gateway.core.history.start_thread().map_err(OpenError::Thread)?;
         }
-        gateway.restore(resume)?;
+        if let Some(state) = &resume.state {
+            gateway.restore(state)?;
+        }
         Ok(gateway)
     }
 
@@ -141,15 +143,11 @@ impl<T: Transport> Gateway<T> {
 
     /// Takes over the state of a snapshot, and skips the events that it covers.
     fn restore(&mut self, state: &ResumeState) -> Result<(), StoreError> {
-        for &firm in &state.stopped_firms {
-            self.core.stopped.insert(firm);
-        }
-        let Some(standing) = &state.standing else { return Ok(()) };
-        self.core.resume(standing, state.is_day_over);
+        self.core.resume(state);
         // The tail is still at the start of the day, where the streams begin. A snapshot lacks the
         // tokens of OUCH 4.2 ports, so they are read from those streams before the tail moves on.
         self.core.ports.day_start = self.tail.position();
         self.core.ports.recall_tokens(&mut self.tail.clone())?;
-        self.tail.seek(standing.position)
+        self.tail.seek(state.position)
     }
 }

@@ -8,7 +8,7 @@ use rialto_event_store::{LogRecord, Reader, StoreError};
 use rialto_protocol::types::event::{DayStarted, EventHeader, Event, PortDefined};
 use rialto_protocol::types::{
     DisconnectPolicy, Epoch, FirmId, LINE_BYTES, Nanos, OuchVersion, PortId, PortKind, PortName,
-    PortStanding, Position, Record as _, SessionId, Standing, StreamEnd,
+    PortState, Position, Record as _, SessionId, ResumeState, StreamEnd,
 };
 
 use super::outbound::Form;
@@ -159,16 +159,16 @@ impl Lane {
 
 impl Ports {
     /// Takes over ports and streams from a known state.
-    pub(super) fn resume(standing: &Standing) -> Self {
+    pub(super) fn resume(state: &ResumeState) -> Self {
         let mut ports = Self::default();
-        for PortStanding { defined, epoch, stream } in &standing.ports {
+        for PortState { defined, epoch, stream } in &state.ports {
             ports.define(defined);
             if let Some(port) = ports.get_mut(defined.port) {
                 port.epoch = *epoch;
                 port.stream = Stream::resume(Lane::Port, *stream);
             }
         }
-        for (number, end) in (1..).zip(&standing.firms) {
+        for (number, end) in (1..).zip(&state.firms) {
             ports.firm_mut(FirmId(number)).stream = Stream::resume(Lane::Firm, *end);
         }
         ports

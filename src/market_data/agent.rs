@@ -15,7 +15,7 @@ use std::sync::Arc;
 use rialto_event_store::{CHECKED_AGAIN_BYTES, Frame, Reader, StoreError};
 use rialto_net::{Datagram, TailProbe};
 use rialto_protocol::types::event::{DayStarted, EventHeader, Event};
-use rialto_protocol::types::{Nanos, Position, Record as _, ResumeState, Standing};
+use rialto_protocol::types::{Nanos, Position, Record as _, ResumePoint, ResumeState};
 use rialto_protocol::wire::mold;
 use rialto_runtime::agent::{Agent, AgentError, Leads, Progress, ReadyFlag, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
@@ -73,16 +73,16 @@ pub enum FeedStart<'a> {
     NearEnd,
     /// [`CHECKED_AGAIN_BYTES`] before the snapshot with this state, so that the messages in between
     /// can be repeated.
-    NearSnapshot(&'a Standing),
+    NearSnapshot(&'a ResumeState),
 }
 
 impl<'a> FeedStart<'a> {
-    /// The start for a node that resumes with `state`.
+    /// The start for a node that resumes at `point`.
     #[must_use]
-    pub const fn resuming(state: &'a ResumeState) -> Self {
-        match &state.standing {
-            Some(standing) if !state.is_day_over => Self::NearSnapshot(standing),
-            _ if state.day_start.is_some() => Self::NearEnd,
+    pub const fn resuming(point: &'a ResumePoint) -> Self {
+        match &point.state {
+            Some(state) if !state.is_day_over => Self::NearSnapshot(state),
+            _ if point.day_start.is_some() => Self::NearEnd,
             _ => Self::AtReader,
         }
     }
@@ -264,10 +264,10 @@ impl MarketData {
             FeedStart::NearEnd => {
                 self.encoder.messages.skip_ahead(&mut self.events)?;
             }
-            FeedStart::NearSnapshot(standing) => {
-                let before = Position(standing.position.0.saturating_sub(CHECKED_AGAIN_BYTES));
+            FeedStart::NearSnapshot(state) => {
+                let before = Position(state.position.0.saturating_sub(CHECKED_AGAIN_BYTES));
                 self.events.seek(before.max(self.events.beginning().end))?;
-                self.encoder.messages.restore(standing);
+                self.encoder.messages.restore(state);
             }
         }
         Ok(())

@@ -7,7 +7,7 @@ use std::ops::Range;
 use rialto_event_store::{CHECKED_AGAIN_BYTES, Reader, StoreError};
 use rialto_protocol::events;
 use rialto_protocol::types::event::{EventHeader, InstrumentDefined, Event};
-use rialto_protocol::types::{Nanos, Position, Rules, SessionId, Standing};
+use rialto_protocol::types::{Nanos, Position, Rules, SessionId, ResumeState};
 use rialto_protocol::wire::itch;
 use rialto_protocol::wire::itch::{Capped, Listing};
 
@@ -54,16 +54,16 @@ impl Messages {
     }
 
     /// Sets the state that the events before a place in the log lead to.
-    pub(super) fn restore(&mut self, standing: &Standing) {
-        let Standing { session, midnight, version, feed_sequence, .. } = *standing;
+    pub(super) fn restore(&mut self, state: &ResumeState) {
+        let ResumeState { session, midnight, version, feed_sequence, .. } = *state;
         self.rules = Rules::of(version);
         let next = feed_sequence + 1;
         self.day = Some(FeedDay { session, midnight, next, has_ended: false });
-        let instruments = standing.symbols.iter().zip(&standing.price_decimals);
+        let instruments = state.symbols.iter().zip(&state.price_decimals);
         let listing =
             |(&symbol, &price_decimals)| Listing { symbol, price_decimals, ..Listing::NONE };
         self.listings = instruments.map(listing).collect();
-        self.firms = Firms::of(&standing.firm_codes);
+        self.firms = Firms::of(&state.firm_codes);
     }
 
     /// Moves `events` to some messages before the last one, and learns their day. Returns where

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::Duration;
 
-use rialto::event_store::{Damage, Mended, Reader, Repair, RepairError, StoreError, repair};
+use rialto::event_store::{Damage, RepairedRange, Reader, Repair, RepairError, StoreError, repair};
 use rialto::types::{Cause, FrameKind, Nanos, Position};
 
 use super::{SEGMENT, Scratch, append, new_log, open, record};
@@ -70,7 +70,7 @@ fn place(start: Position, bytes: u64) -> usize {
 
 /// The repaired runs of frames: start, end and number of frames.
 fn runs(repair: &Repair) -> Vec<(Position, Position, u64)> {
-    repair.mended.iter().map(|&Mended { from, to, frames, .. }| (from, to, frames)).collect()
+    repair.repaired.iter().map(|&RepairedRange { from, to, frames, .. }| (from, to, frames)).collect()
 }
 
 #[test]
@@ -111,10 +111,10 @@ fn damaged_parts_are_restored_and_the_rest_is_not_changed() {
         assert!(before.is_none_or(|before| log.contents() == before), "{what}: a dry run wrote");
         let done = mend(&log, &copy).unwrap();
         assert_eq!((&done, done.end), (&planned, end), "{what}");
-        assert!(!done.mended.is_empty(), "{what}");
+        assert!(!done.repaired.is_empty(), "{what}");
         assert!(segments(log.contents()) == segments(whole.clone()), "{what}: not as it was");
         let again = mend(&log, &copy).unwrap();
-        assert_eq!((again.mended, again.end), (Vec::new(), end), "{what}");
+        assert_eq!((again.repaired, again.end), (Vec::new(), end), "{what}");
         log.restore(&whole);
     }
     assert!(segments(copy.contents()).iter().zip(&whole).all(|((_, a), (_, b))| a == b));
@@ -226,7 +226,7 @@ fn a_log_with_other_frames_is_no_copy_wherever_the_damage_is() {
     assert!(rival(starts[4])(&error) && error.to_string().contains("not a copy of this log"));
     // All different frames are gone, so taking those of the copy loses nothing.
     write_at(&log, starts[3], &[0; 1_024]);
-    assert_eq!(mend(&log, &copy).unwrap().mended.len(), 1);
+    assert_eq!(mend(&log, &copy).unwrap().repaired.len(), 1);
 }
 
 #[test]
@@ -234,7 +234,7 @@ fn a_restored_backup_repairs_the_frames_from_before_its_own_history() {
     let ((log, starts), (restored, _)) = (story(3), story(4));
     let sound = log.contents();
     write_at(&log, starts[2], &[0; 64]);
-    assert_eq!(mend(&log, &restored).unwrap().mended.len(), 1);
+    assert_eq!(mend(&log, &restored).unwrap().repaired.len(), 1);
     assert!(log.contents() == sound);
 }
 

@@ -391,7 +391,7 @@ fn a_log_without_its_first_segments_is_repaired_from_an_older_copy_but_not_the_r
     bytes[70_000..90_000].fill(9);
     fs::write(scratch.segment(3), bytes).unwrap();
     let done = repair(&scratch.0, &copy.0, false, |_, _| ()).unwrap();
-    assert_eq!((done.mended.len(), done.end), (1, end));
+    assert_eq!((done.repaired.len(), done.end), (1, end));
     assert!(fs::read(scratch.segment(3)).unwrap() == whole);
     File::options().write(true).open(copy.segment(1)).unwrap().set_len(999).unwrap();
     let error = repair(&copy.0, &scratch.0, false, |_, _| ()).unwrap_err();

@@ -18,7 +18,7 @@ use self::mac::{Authenticated, Keys};
 pub(crate) use self::replication::{Carried, Receiver, heartbeat};
 use crate::health::fitness::Report;
 use crate::{
-    IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, LogBlock, NodeId, Offer, Sample, Stand,
+    IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, LogBlock, NodeId, Offer, Sample, Status,
 };
 
 /// Maximum number of entries in one message.
@@ -128,7 +128,7 @@ pub enum Body<'a> {
     /// Requests the status of a node.
     Survey,
     /// Status of a node.
-    Stand(Stand),
+    Status(Status),
 }
 
 /// A request for frames with indexes in a range of 64.
@@ -300,7 +300,7 @@ impl Codec {
             | Body::Get { .. }
             | Body::Sample(_)
             | Body::Survey
-            | Body::Stand(_) => {}
+            | Body::Status(_) => {}
         }
         self.sign(out);
     }
@@ -421,7 +421,7 @@ impl Codec {
                 Envelope { kind: SAMPLE, index: at, commit: hash, ..envelope }
             }
             Body::Survey => Envelope { kind: SURVEY, ..envelope },
-            &Body::Stand(Stand { term, last, committed, hears, supports, observes }) => Envelope {
+            &Body::Status(Status { term, last, committed, hears, supports, observes }) => Envelope {
                 kind: STAND,
                 term,
                 log_term: last.0,
@@ -525,7 +525,7 @@ fn read_body<'a>(envelope: &Envelope, rest: &'a [u8]) -> Option<Body<'a>> {
         }
         SAMPLE => Some(Body::Sample(Sample { at: envelope.index, hash: envelope.commit })),
         SURVEY => Some(Body::Survey),
-        STAND => Some(Body::Stand(Stand {
+        STAND => Some(Body::Status(Status {
             term: envelope.term,
             last: (envelope.log_term, envelope.index),
             committed: envelope.commit,

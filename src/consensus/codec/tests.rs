@@ -156,16 +156,16 @@ fn other_messages_are_decoded_unchanged() {
         (None, Body::Survey),
         (
             Some(TO),
-            Body::Stand(Stand {
+            Body::Status(Status {
                 term: 3,
                 last: (2, 9),
                 committed: 8,
                 supports: 1,
                 observes: true,
-                ..Stand::default()
+                ..Status::default()
             }),
         ),
-        (Some(FROM), Body::Stand(Stand { hears: Some(TO), ..Stand::default() })),
+        (Some(FROM), Body::Status(Status { hears: Some(TO), ..Status::default() })),
         (Some(TO), Body::Sample(Sample { at: 65_536, hash: 7 })),
     ] {
         let packet = Packet { from: FROM, to, body };

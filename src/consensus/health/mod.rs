@@ -383,7 +383,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         transport: &mut impl Transport,
     ) {
         let stand = self.stand(now.monotonic);
-        self.send(from, Body::Stand(stand), transport);
+        self.send(from, Body::Status(stand), transport);
         if wants_report {
             self.report(now, from, self.histories.refusal(from, self.leader()), transport);
         }

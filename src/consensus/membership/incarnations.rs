@@ -99,7 +99,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         // the status of an empty node may be late answers, and show no cluster.
         match contents {
             Contents::Body(Body::Fetch(Fetch { wanted: 0, .. })) => return Ok(()),
-            Contents::Body(Body::Stand(stand)) if stand.last.1 == 0 => return Ok(()),
+            Contents::Body(Body::Status(stand)) if stand.last.1 == 0 => return Ok(()),
             _ => {}
         }
         let own = self.settings.id;

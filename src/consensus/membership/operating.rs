@@ -14,7 +14,7 @@ use crate::health::ANSWER_AGE_MAX;
 use crate::membership::status::{NotGivenUp, judge};
 use crate::node::Node;
 use crate::storage::{Control, ControlState, FrameLog};
-use crate::{Change, Members, Mismatch, Moment, NodeId, Place, Stand, Transport, Troubles};
+use crate::{Change, Members, Mismatch, Moment, NodeId, Place, Status, Transport, Troubles};
 
 /// Number of election timeouts after which a silent node counts as unreachable.
 const SILENT_TIMEOUTS: u64 = 3;
@@ -305,11 +305,11 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// The status of this node.
     #[must_use]
-    pub fn stand(&self, now: Nanos) -> Stand {
+    pub fn stand(&self, now: Nanos) -> Status {
         let chain = self.log().chain();
         let timeouts = Nanos(2 * self.longest_election_timeout().0);
         let is_heard = self.is_leader() || now.since(self.leader_heard_at) < timeouts;
-        Stand {
+        Status {
             term: self.term(),
             last: (chain.term.into(), chain.index),
             committed: self.committed,
@@ -326,7 +326,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         };
         if self.is_periodic_message_due() {
             let stand = self.stand(now.monotonic);
-            self.send(leader, Body::Stand(stand), transport);
+            self.send(leader, Body::Status(stand), transport);
         }
     }
 

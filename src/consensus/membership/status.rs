@@ -8,7 +8,7 @@ use crate::{Members, NodeId};
 
 /// Status of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Stand {
+pub struct Status {
     /// Term of the node.
     pub term: u64,
     /// Term and index of the last frame in its log. The log with the higher pair is the longer one.
@@ -86,7 +86,7 @@ pub(crate) fn judge(
     members: &Members,
     hosts: &BTreeSet<u32>,
     lost: &BTreeSet<u32>,
-    statuses: &BTreeMap<u32, (NodeId, Stand)>,
+    statuses: &BTreeMap<u32, (NodeId, Status)>,
 ) -> Result<Vec<NodeId>, NotGivenUp> {
     let led = statuses.values().find_map(|(node, status)| Some((*node, status.hears?)));
     if let Some((node, leader)) = led {
@@ -109,7 +109,7 @@ pub(crate) fn judge(
         return Err(NotGivenUp::Silent { hosts: silent });
     }
     // All hosts must choose the same one, because the command may run on all at once.
-    let rank = |(node, stand): &&(NodeId, Stand)| {
+    let rank = |(node, stand): &&(NodeId, Status)| {
         sabotage!(EqualLogsAllRecover, (stand.last, *node == own, Reverse(node.host)));
         (stand.last, !stand.observes, Reverse(node.host))
     };
@@ -137,7 +137,7 @@ mod tests {
         lost: &[u32],
     ) -> Result<Vec<NodeId>, NotGivenUp> {
         let statuses = statuses.iter().map(|&(host, incarnation, last)| {
-            let status = Stand { last, ..Stand::default() };
+            let status = Status { last, ..Status::default() };
             (host, (NodeId { host, incarnation }, status))
         });
         let (hosts, lost) = (BTreeSet::from([1, 2, 3]), lost.iter().copied().collect());
@@ -158,7 +158,7 @@ mod tests {
         let there = [(1, 1, (3, 50)), (2, 1, (3, 40)), (3, 2, (3, 0))];
         assert_eq!(judged(&there, &[]), Err(NotGivenUp::Quorum { there: 2, voters: 3 }));
         let leader = NodeId::first(2);
-        let status = Stand { hears: Some(leader), ..Stand::default() };
+        let status = Status { hears: Some(leader), ..Status::default() };
         let statuses = BTreeMap::from([(3, (NodeId::first(3), status))]);
         let (hosts, none) = (BTreeSet::from([1, 2, 3]), BTreeSet::new());
         let judged = judge(NodeId::first(1), &members(), &hosts, &none, &statuses);

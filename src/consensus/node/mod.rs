@@ -39,7 +39,7 @@ use crate::replication::repair::Repair;
 use crate::replication::staging::Staging;
 use crate::storage::raft_storage::{LogStorage, applied};
 use crate::storage::{Control, ControlState, FrameLog};
-use crate::{Images, Members, Moment, NodeFailure, NodeId, Settings, Stand, Transport};
+use crate::{Images, Members, Moment, NodeFailure, NodeId, Settings, Status, Transport};
 
 /// Limits the committed entries of one step: after a restart, the whole log may be unapplied.
 const APPLIED_BYTES_MAX: u64 = 1 << 20;
@@ -118,7 +118,7 @@ pub struct Node<L: FrameLog, C> {
     /// The highest incarnation of each host that has been a member.
     pub(crate) incarnations: BTreeMap<u32, u32>,
     /// The last reported status of each other host, with the incarnation that reported it.
-    pub(crate) statuses: BTreeMap<u32, (NodeId, Stand)>,
+    pub(crate) statuses: BTreeMap<u32, (NodeId, Status)>,
     /// Time of the last message of each node.
     pub(crate) last_heard: BTreeMap<NodeId, Nanos>,
     pub(crate) admissions: Admissions,

@@ -268,7 +268,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             }
             Contents::Body(Body::Join) => self.note_join(from, transport),
             Contents::Body(Body::Survey) => self.answer_survey(now, from, to.is_some(), transport),
-            Contents::Body(Body::Stand(status)) => {
+            Contents::Body(Body::Status(status)) => {
                 self.statuses.insert(from.host, (from, status));
                 self.note_version(from, status.supports);
             }

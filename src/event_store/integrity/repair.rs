@@ -25,7 +25,7 @@ use crate::{Damage, LogKind, StoreError};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Repair {
     /// The replaced frames in the order of the log; empty if the log is undamaged.
-    pub mended: Vec<Mended>,
+    pub repaired: Vec<RepairedRange>,
     /// Number of frames in the copy. All of them are sound.
     pub frames: u64,
     /// The end of the repaired log.
@@ -34,7 +34,7 @@ pub struct Repair {
 
 /// Consecutive frames of one segment that are replaced.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mended {
+pub struct RepairedRange {
     /// The segment.
     pub path: PathBuf,
     /// The position of the first frame.
@@ -115,11 +115,11 @@ pub fn repair(
 
     let extent = extent(&copy)?;
     let plan = Plan::make(&own, &copy, &mut |done| progress(done, extent))?;
-    let Plan { mended, frames, end } = plan;
-    if !dry_run && !mended.is_empty() {
+    let Plan { repaired, frames, end } = plan;
+    if !dry_run && !repaired.is_empty() {
         // The log is no longer mapped, so its bytes may change.
         let lock = own.memory.into_lock().expect("the plan unmapped its segments");
-        let by_segment = || mended.chunk_by(|a, b| a.path == b.path);
+        let by_segment = || repaired.chunk_by(|a, b| a.path == b.path);
         for runs in by_segment() {
             open_to_repair(&runs[0].path)?;
         }
@@ -138,12 +138,12 @@ pub fn repair(
         // This also syncs segments that an earlier repair created before it failed.
         file::sync_directory(directory).map_err(StoreError::io("sync", directory))?;
     }
-    Ok(Repair { mended, frames, end })
+    Ok(Repair { repaired, frames, end })
 }
 
 /// The frames to replace.
 struct Plan {
-    mended: Vec<Mended>,
+    repaired: Vec<RepairedRange>,
     frames: u64,
     end: Position,
 }
@@ -154,7 +154,7 @@ impl Plan {
         copy: &Log,
         progress: &mut dyn FnMut(Position),
     ) -> Result<Self, RepairError> {
-        let mut plan = Self { mended: Vec::new(), frames: 0, end: Position::FIRST };
+        let mut plan = Self { repaired: Vec::new(), frames: 0, end: Position::FIRST };
         let begins = own.beginning();
         if begins.end < copy.beginning().end {
             return Err(RepairError::CopyBegins { copy: copy.beginning().end, log: begins.end });
@@ -174,7 +174,7 @@ impl Plan {
                         // The copy diverges here, as a restored backup does. The log's own frame
                         // has the hash of all earlier ones, which proves the replacements so far.
                         Err(RepairError::Rival { .. })
-                            if !plan.mended.is_empty()
+                            if !plan.repaired.is_empty()
                                 && Walk::after(own, before).step().is_ok() =>
                         {
                             break before;
@@ -204,7 +204,7 @@ impl Plan {
         };
         // If the copy ends within an unreadable block, the repair leaves the rest of that blank.
         let is_blanked = stopped == Damage::Short
-            && plan.mended.last().is_some_and(|run| run.to == rest.chain.end)
+            && plan.repaired.last().is_some_and(|run| run.to == rest.chain.end)
             && !rest.chain.end.0.is_multiple_of(sectors::BLOCK_BYTES);
         judge_end(&rest, if is_blanked { Damage::Blank } else { stopped }, Expectation::NONE)
             .map_err(|damage| RepairError::CopyEnds { end: copied.end, damage })?;
@@ -216,12 +216,12 @@ impl Plan {
     fn add(&mut self, own: &Log, header: &FrameHeader) {
         let path = own.segment_path(own.segment_number(header.start));
         let to = header.start.plus(header.frame_bytes());
-        match self.mended.last_mut() {
+        match self.repaired.last_mut() {
             Some(run) if run.to == header.start && run.path == path => {
                 run.to = to;
                 run.frames += 1;
             }
-            _ => self.mended.push(Mended { path, from: header.start, to, frames: 1 }),
+            _ => self.repaired.push(RepairedRange { path, from: header.start, to, frames: 1 }),
         }
     }
 }
@@ -319,7 +319,7 @@ impl Drop for Locked {
 
 /// Replaces consecutive frames. If the file has no valid segment header, its contents are
 /// discarded; the frames to replace are then all those of the segment.
-fn replace_frames(file: &File, copy: &Log, run: &Mended) -> Result<(), StoreError> {
+fn replace_frames(file: &File, copy: &Log, run: &RepairedRange) -> Result<(), StoreError> {
     let segment_bytes = copy.memory.segment_bytes();
     let number = copy.segment_number(run.from);
     let path = &run.path;

@@ -68,22 +68,22 @@ pub struct Day {
     /// Whether the day has ended. The view keeps its last state until the next day begins.
     pub is_over: bool,
     /// The event that began the day: the feed's first message.
-    pub started: Told<DayStarted>,
+    pub started: Announced<DayStarted>,
     /// The later system events on the feed, in order.
-    pub system_messages: Vec<Told<SystemMessage>>,
+    pub system_messages: Vec<Announced<SystemMessage>>,
 }
 
 /// An instrument of the day.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Instrument {
     /// Its definition: the feed's Stock Directory.
-    pub defined: Told<InstrumentDefined>,
+    pub defined: Announced<InstrumentDefined>,
     /// Its trading state and phase, with the reason: the feed's Stock Trading Action.
-    pub action: Option<Told<TradingAction>>,
+    pub action: Option<Announced<TradingAction>>,
     /// Whether the instrument may be sold short: the feed's Reg SHO message.
-    pub short_sales: Option<Told<ShortSalesSet>>,
+    pub short_sales: Option<Announced<ShortSalesSet>>,
     /// The expected result of the instrument's auction. `None` while there is no auction.
-    pub indication: Option<Told<Indication>>,
+    pub indication: Option<Announced<Indication>>,
     /// Sequence number of the last feed message about the instrument.
     pub feed_sequence: u64,
 }
@@ -93,7 +93,7 @@ const _: () = assert!(size_of::<Instrument>() <= 896);
 /// An event with the sequence and time that its feed message contains.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(bound = "T: FromBytes + IntoBytes + Immutable")]
-pub struct Told<T> {
+pub struct Announced<T> {
     /// The event's sequence in the log.
     pub sequence: u64,
     /// The event's log time.
@@ -188,7 +188,7 @@ impl MarketView {
         change: Option<Change>,
     ) -> Result<(), Contradiction> {
         if let Event::DayStarted(event) = event {
-            self.start_day(Told { sequence, time, event: **event });
+            self.start_day(Announced { sequence, time, event: **event });
             self.carried = Some(0);
         }
         if self.is_starting() {
@@ -204,7 +204,7 @@ impl MarketView {
                 self.books.apply(instrument, change).ok_or(wrong)?;
             }
         } else {
-            self.learn(event, header, Told { sequence, time, event: () }).ok_or(wrong)?;
+            self.learn(event, header, Announced { sequence, time, event: () }).ok_or(wrong)?;
         }
         if header.feed_sequence != 0 {
             if let Some(day) = &mut self.day {
@@ -350,7 +350,7 @@ impl MarketView {
         Listing::new(self.rules, symbol, price_decimals, feed_decimals)
     }
 
-    fn start_day(&mut self, started: Told<DayStarted>) {
+    fn start_day(&mut self, started: Announced<DayStarted>) {
         let &DayStarted { date, session, midnight, .. } = &started.event;
         self.day = Some(Day {
             date,
@@ -371,9 +371,9 @@ impl MarketView {
     }
 
     /// Applies an event that changes no visible order.
-    fn learn(&mut self, event: &Event<'_>, header: &EventHeader, told: Told<()>) -> Option<()> {
+    fn learn(&mut self, event: &Event<'_>, header: &EventHeader, announced: Announced<()>) -> Option<()> {
         match event {
-            Event::InstrumentDefined(e) => self.define(header.instrument, told.of(**e))?,
+            Event::InstrumentDefined(e) => self.define(header.instrument, announced.of(**e))?,
             Event::TradingAction(e) => {
                 let instrument = self.instrument_mut(header.instrument)?;
                 let mut action = **e;
@@ -384,23 +384,23 @@ impl MarketView {
                 {
                     action.header.feed_sequence = before.event.header.feed_sequence;
                 }
-                instrument.action = Some(told.of(action));
+                instrument.action = Some(announced.of(action));
                 // An auction phase sends its first indication after this event.
                 instrument.indication = None;
                 self.collars.remove(&header.instrument);
             }
             Event::Indication(e) => {
-                self.instrument_mut(header.instrument)?.indication = Some(told.of(**e));
+                self.instrument_mut(header.instrument)?.indication = Some(announced.of(**e));
                 self.collars.extend(e.collar().map(|_| (header.instrument, Raw(**e))));
             }
             Event::SystemMessage(e) if header.feed_sequence != 0 => {
                 let day = self.day.as_mut()?;
-                day.system_messages.push(told.of(**e));
+                day.system_messages.push(announced.of(**e));
             }
             Event::FirmDefined(e) => self.firms.learn(e),
             Event::VersionActivated(e) => self.rules = Rules::of(e.version),
             Event::ShortSalesSet(e) => {
-                self.instrument_mut(header.instrument)?.short_sales = Some(told.of(**e));
+                self.instrument_mut(header.instrument)?.short_sales = Some(announced.of(**e));
             }
             Event::DayEnded(_) => self.day.as_mut()?.is_over = true,
             Event::TickTableDefined(e) => self.tick_tables.push(Raw(e.steps)),
@@ -435,7 +435,7 @@ impl MarketView {
 
     /// Instruments are defined once a day, and again whenever their definition changes. The feed
     /// does not publish changes, so its earlier message stays the current one.
-    fn define(&mut self, id: InstrumentId, defined: Told<InstrumentDefined>) -> Option<()> {
+    fn define(&mut self, id: InstrumentId, defined: Announced<InstrumentDefined>) -> Option<()> {
         let place = usize::from(id.0).checked_sub(1)?;
         let symbol = defined.event.symbol;
         let is_next = place == self.instruments.len();
@@ -443,7 +443,7 @@ impl MarketView {
             Some(known) => {
                 self.by_symbol.remove(&known.defined.event.symbol);
                 self.names.remove(&id);
-                let Told { sequence, time, event: before } = known.defined;
+                let Announced { sequence, time, event: before } = known.defined;
                 known.defined = defined;
                 if defined.event.header.feed_sequence == 0 {
                     known.defined.event.header.feed_sequence = before.header.feed_sequence;
@@ -472,10 +472,10 @@ impl MarketView {
     }
 }
 
-impl Told<()> {
-    fn of<T>(self, event: T) -> Told<T> {
+impl Announced<()> {
+    fn of<T>(self, event: T) -> Announced<T> {
         let Self { sequence, time, .. } = self;
-        Told { sequence, time, event }
+        Announced { sequence, time, event }
     }
 }
 

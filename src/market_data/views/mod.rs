@@ -44,7 +44,7 @@ mod trades;
 
 pub use books::{Books, VisibleOrder};
 pub use follower::{Follower, ViewError};
-pub use market::{Contradiction, Day, Instrument, MarketView, Told};
+pub use market::{Contradiction, Day, Instrument, MarketView, Announced};
 #[doc(hidden)]
 pub use order_side::OrderSide;
 pub use trades::{

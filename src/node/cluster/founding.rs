@@ -237,14 +237,14 @@ fn ask(
             }
             let Ok(Packet { from, to, body }) = decoded else { continue };
             match body {
-                Body::Stand(stand) if stand.last.1 == 0 && stand.hears.is_none() => {
+                Body::Status(stand) if stand.last.1 == 0 && stand.hears.is_none() => {
                     let only_this = Rounds { first: round, last: round };
                     heard.empty.entry(from.host).or_insert(only_this).last = round;
                 }
                 Body::Survey if to.is_none() => {
                     heard.asking.insert(from.host);
                 }
-                Body::Stand(_) | Body::Raft(_) => return Ok(Some(from.host)),
+                Body::Status(_) | Body::Raft(_) => return Ok(Some(from.host)),
                 _ => {}
             }
         }

@@ -11,7 +11,7 @@ use rialto_event_store::{
 };
 use rialto_protocol::types::command::{ActivateVersion, Command, CommandHeader, DayStart, TermStart, VenueLimits};
 use rialto_protocol::types::{
-    ClusterKey, Line, Nanos, Position, Record, ResumeState, SessionId, split_record,
+    ClusterKey, Line, Nanos, Position, Record, ResumePoint, SessionId, split_record,
 };
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
 use rialto_restart::{Restart, index_seed, lacks_beginning};
@@ -49,7 +49,7 @@ pub(crate) struct Booted {
     /// A reader before the first event, to be cloned.
     pub(crate) events: Reader,
     /// Where gateways and feed begin in the event log.
-    pub(crate) resume: ResumeState,
+    pub(crate) resume: ResumePoint,
     /// Limits the retirement of old segments in both logs.
     pub(crate) held: Held,
     /// `None` if the logs are in memory, and so have no journal.

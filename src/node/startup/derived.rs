@@ -7,7 +7,7 @@ use rialto_event_store::{
     CHECKED_AGAIN_BYTES, Landmark, LogKind, Options, Reader, Snapshots, StoreError, Writer,
 };
 use rialto_protocol::types::command::VenueLimits;
-use rialto_protocol::types::{Nanos, Position, ResumeState};
+use rialto_protocol::types::{Nanos, Position, ResumePoint};
 use rialto_restart::{Restart, Resumed, lacks_beginning};
 use rialto_runtime::counters::{CounterBlock, CounterFile};
 use tracing::{info, warn};
@@ -24,7 +24,7 @@ pub(crate) struct Derived {
     /// A reader before the first event.
     pub(crate) events: Reader,
     /// Where gateways and feed begin in the event log, so that a start does not read all of it.
-    pub(crate) resume: ResumeState,
+    pub(crate) resume: ResumePoint,
     pub(crate) held: Held,
 }
 
@@ -104,7 +104,7 @@ pub(crate) fn recover(
     let held = Held::new(commands, &events);
     // From the snapshot's engine, before later commands change it. Damage before the snapshot
     // concerns only the sessions that ask for those messages.
-    let resume = engine.resume_state(reader.days_back().next().as_ref());
+    let resume = engine.resume_point(reader.days_back().next().as_ref());
     let mut progress = Progress::new("applying commands");
     let logs = RecoveryParts { engine, commands: to_apply, existing_events: existing, events };
     let engine =

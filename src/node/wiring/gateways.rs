@@ -14,7 +14,7 @@ use rialto_gateway::{
     OpenError, Samples, Traces,
 };
 use rialto_net::{Transport, WithEcho};
-use rialto_protocol::types::{ClusterKey, Nanos, PortKind, RECORD_LINES_MAX, ResumeState};
+use rialto_protocol::types::{ClusterKey, Nanos, PortKind, RECORD_LINES_MAX, ResumePoint};
 use rialto_runtime::agent::{Agent, AgentError, Progress, ReadyFlag, WorkResult};
 use rialto_runtime::counters::CounterSet as _;
 use rialto_runtime::counters::{CounterBlock, CounterFile, Rejects};
@@ -124,7 +124,7 @@ pub(super) struct GatewayFactory<'a> {
     /// A reader before the first event, of which each gateway gets a clone.
     pub(super) durability: Durability,
     pub(super) events: &'a Reader,
-    pub(super) resume: &'a ResumeState,
+    pub(super) resume: &'a ResumePoint,
     pub(super) progress: &'a Arc<Progress>,
     pub(super) bench: Option<&'a Bench>,
 }

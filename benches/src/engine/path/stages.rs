@@ -24,7 +24,7 @@ use rialto::ring::{Consumer, Producer, ring};
 use rialto::sequencer::{Sequencer, SequencerCounters, SequencerParts};
 use rialto::types::command::{CommandHeader, DayStart, TermStart};
 use rialto::types::{
-    ClusterKey, Date, Nanos, PortKind, PortName, RECORD_LINES_MAX, Record as _, ResumeState,
+    ClusterKey, Date, Nanos, PortKind, PortName, RECORD_LINES_MAX, Record as _, ResumePoint,
     SessionId,
 };
 use rialto::wire::itch;
@@ -212,7 +212,7 @@ impl Core {
             transport,
             commands,
             events: self.events.clone(),
-            resume: &ResumeState::default(),
+            resume: &ResumePoint::default(),
             feed,
             progress: Arc::clone(&self.progress),
             merge: (!self.progress.gateways.is_empty()).then_some(position),

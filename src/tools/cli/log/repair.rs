@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use rialto_admin::CliError;
 use rialto_event_store as event_store;
-use rialto_event_store::{LogKind, Mended, Reader, Repair};
+use rialto_event_store::{LogKind, RepairedRange, Reader, Repair};
 use rialto_node::Progress;
 use rialto_runtime::sys::owner::become_owner;
 
@@ -37,20 +37,20 @@ pub(super) fn run(args: &Args) -> Result<(), CliError> {
         progress.at(done, all);
     })?;
     drop(progress);
-    let Repair { mended, frames, end } = repair;
+    let Repair { repaired, frames, end } = repair;
     let mut out = io::stdout().lock();
     writeln!(out, "the copy is sound: {frames} frames")?;
     let verb = if args.dry_run { "to repair" } else { "repaired" };
-    for Mended { path, from, to, frames } in &mended {
+    for RepairedRange { path, from, to, frames } in &repaired {
         let file = path.display();
         writeln!(out, "{verb}: {file}: from position {from} up to {to}, frames: {frames}")?;
     }
-    if mended.is_empty() {
+    if repaired.is_empty() {
         writeln!(out, "nothing to repair")?;
     }
     writeln!(out, "the log ends at position {end}")?;
     let is_commands = || Reader::open(&args.from).is_ok_and(|it| it.kind() == LogKind::Commands);
-    if mended.last().is_some_and(|last| last.to == end) && is_commands() {
+    if repaired.last().is_some_and(|last| last.to == end) && is_commands() {
         writeln!(
             out,
             "the damage reaches the end, so later commands may be lost: start a host of a cluster \

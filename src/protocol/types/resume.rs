@@ -4,13 +4,24 @@
 use super::event::PortDefined;
 use super::{Epoch, FirmCode, FirmId, Nanos, Position, SessionId, Symbol};
 
+/// Where a reader of the event log starts. The default reads the whole log.
+#[derive(Clone, Debug, Default)]
+pub struct ResumePoint {
+    /// The frame that starts the last day and repeats all definitions, if the log has it.
+    pub day_start: Option<Position>,
+    /// The state at a snapshot after that frame, if there is one.
+    pub state: Option<ResumeState>,
+}
+
 /// The state that a reader of the event log needs in order to begin at a position.
 #[derive(Clone, Debug)]
-pub struct Standing {
+pub struct ResumeState {
     /// The position, at the end of a frame.
     pub position: Position,
-    /// The session id of the current day, which is open.
+    /// The session id of the last day.
     pub session: SessionId,
+    /// Whether that day has ended.
+    pub is_day_over: bool,
     /// Local midnight of that day.
     pub midnight: Nanos,
     /// The version of the engine's rules.
@@ -22,37 +33,18 @@ pub struct Standing {
     /// The price decimals of the instruments, in the same order.
     pub price_decimals: Vec<u8>,
     /// The ports in the order of their numbers, from 1.
-    pub ports: Vec<PortStanding>,
+    pub ports: Vec<PortState>,
     /// The codes of the firms in the order of their numbers, from 1.
     pub firm_codes: Vec<FirmCode>,
     /// The last message of each firm's stream, in the order of the firms' numbers, from 1.
     pub firms: Vec<StreamEnd>,
-}
-
-/// Where a reader of the event log starts, and all that it must know there. [`Standing`] is
-/// released and cannot grow, so further state goes here. The default reads the whole log.
-#[doc(hidden)]
-#[derive(Clone, Debug, Default)]
-pub struct ResumeState {
-    /// The frame that starts the last day and repeats all definitions, if the log has it.
-    pub day_start: Option<Position>,
-    /// The state of all streams at a snapshot after that frame, if there is one.
-    pub standing: Option<Standing>,
-    /// Whether the day had ended at the snapshot.
-    pub is_day_over: bool,
-    /// The firms that were stopped at the snapshot.
+    /// The firms that are stopped.
     pub stopped_firms: Vec<FirmId>,
-}
-
-impl From<&Standing> for ResumeState {
-    fn from(standing: &Standing) -> Self {
-        Self { standing: Some(standing.clone()), ..Self::default() }
-    }
 }
 
 /// The definition and the session of a port.
 #[derive(Clone, Copy, Debug)]
-pub struct PortStanding {
+pub struct PortState {
     /// The port's definition.
     pub defined: PortDefined,
     /// The epoch of its session, none while no session is up.
