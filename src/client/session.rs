@@ -11,8 +11,7 @@ use rialto_protocol::types::{Conditions, SessionId};
 use rialto_protocol::wire::inquiry::{Answer, Question};
 use rialto_protocol::wire::ouch::{
     CANCEL_BYTES_MAX, CONDITIONAL_BYTES_MAX, Cancel, ENTER_BYTES_MAX, Enter, Options,
-    PRICE_DECIMALS_BYTES, REPLACE_BYTES_MAX, REPLACE_OR_KEEP_BYTES_MAX, Replace, emit_enter_of,
-    emit_enter_with, emit_replace_or_keep, emit_replace_with,
+    REPLACE_BYTES_MAX, Replace, emit_enter_with, emit_replace_with,
 };
 use rialto_protocol::wire::soup::{LoginAccepted, LoginRequest, Packet};
 
@@ -66,27 +65,6 @@ pub enum Heard<'a> {
 }
 
 impl SessionClient {
-    /// Logs in over `protocol`; otherwise like [`SessionClient::login`].
-    ///
-    /// # Errors
-    /// [`ClientError`].
-    pub fn login_by(
-        protocol: Protocol,
-        address: SocketAddr,
-        credentials: Credentials,
-        session: SessionId,
-        sequence: u64,
-        timeout: Duration,
-    ) -> Result<Self, ClientError> {
-        match protocol {
-            Protocol::Soup => Self::login(address, credentials, session, sequence, timeout),
-            Protocol::Ufo => {
-                let ufo = UfoClient::login(address, credentials, session, sequence, timeout)?;
-                Ok(Self { way: Way::Ufo(ufo) })
-            }
-        }
-    }
-
     /// Connects and logs in. A blank `session` selects the current one. The exchange sends the
     /// messages from `sequence` on again; with 0 it sends only new ones.
     ///
@@ -104,13 +82,12 @@ impl SessionClient {
         Ok(Self::over(connection, accepted))
     }
 
-    /// Like [`SessionClient::login_by`], but a refused login returns the reason as text if the
-    /// exchange gives one: [`ClientError::RefusedBecause`].
+    /// Like [`SessionClient::login`], over either protocol. Over SoupBinTCP it also asks for the
+    /// reason of a refusal, which it returns as [`ClientError::RefusedBecause`].
     ///
     /// # Errors
     /// [`ClientError`].
-    #[doc(hidden)]
-    pub fn login_asking(
+    pub fn login_by(
         protocol: Protocol,
         address: SocketAddr,
         credentials: Credentials,
@@ -119,7 +96,8 @@ impl SessionClient {
         timeout: Duration,
     ) -> Result<Self, ClientError> {
         if protocol == Protocol::Ufo {
-            return Self::login_by(protocol, address, credentials, session, sequence, timeout);
+            let ufo = UfoClient::login(address, credentials, session, sequence, timeout)?;
+            return Ok(Self { way: Way::Ufo(ufo) });
         }
         let mut connection = SoupClient::connect(address, timeout)?;
         let request = request(credentials, session, sequence);
@@ -247,23 +225,6 @@ impl SessionClient {
         self.queue(&message[..size])
     }
 
-    /// Queues an order that states the number of decimals of its price. The exchange refuses the
-    /// order if the instrument has another number.
-    ///
-    /// # Errors
-    /// [`ClientError`].
-    #[doc(hidden)]
-    pub fn enter_of(
-        &mut self,
-        order: &Enter,
-        options: &Options,
-        decimals: u8,
-    ) -> Result<(), ClientError> {
-        let mut message = [0; ENTER_BYTES_MAX + PRICE_DECIMALS_BYTES];
-        let size = emit_enter_of(order, options, decimals, &mut message);
-        self.queue(&message[..size])
-    }
-
     /// Queues a replace; it leaves with the next [`SessionClient::flush`] or
     /// [`SessionClient::receive`].
     ///
@@ -272,21 +233,6 @@ impl SessionClient {
     pub fn replace(&mut self, replace: &Replace, options: &Options) -> Result<(), ClientError> {
         let mut message = [0; REPLACE_BYTES_MAX];
         let size = replace.emit(options, &mut message);
-        self.queue(&message[..size])
-    }
-
-    /// Like [`SessionClient::replace`], but an invalid replace is rejected and leaves the order as
-    /// it is. Before version 3 of the rules it cancels the order all the same.
-    ///
-    /// # Errors
-    /// [`ClientError`].
-    pub fn replace_or_keep(
-        &mut self,
-        replace: &Replace,
-        options: &Options,
-    ) -> Result<(), ClientError> {
-        let mut message = [0; REPLACE_OR_KEEP_BYTES_MAX];
-        let size = emit_replace_or_keep(replace, options, &mut message);
         self.queue(&message[..size])
     }
 
@@ -306,8 +252,8 @@ impl SessionClient {
         self.queue(&message[..size])
     }
 
-    /// Like [`SessionClient::replace_or_keep`], with conditions. An order that only gets smaller
-    /// keeps its place in the queue.
+    /// Like [`SessionClient::replace`], with conditions. An invalid replace is rejected and leaves
+    /// the order as it is, and an order that only gets smaller keeps its place in the queue.
     ///
     /// # Errors
     /// [`ClientError`].

@@ -162,7 +162,7 @@ impl Access {
         let (credentials, none) = (credentials(port, &password), SessionId::new("FIX LOGON"));
         let login = spawn_blocking(move || {
             let none = none.expect("ten characters fit");
-            SessionClient::login_asking(Protocol::Soup, exchange, credentials, none, 0, ANSWER_MAX)
+            SessionClient::login_by(Protocol::Soup, exchange, credentials, none, 0, ANSWER_MAX)
         });
         let login = login.await.map_err(|error| Denial::Unverified(error.to_string()))?;
         let verdict = verdict(login.as_ref().map(|_| ()));

@@ -128,7 +128,7 @@ fn log_in(args: &Args, given: &[Action]) -> Result<SessionClient, CliError> {
     let login = |session| {
         let (protocol, address) = (args.protocol.into(), args.connect);
         let timeout = LOGIN_TIMEOUT;
-        SessionClient::login_asking(protocol, address, credentials, session, args.sequence, timeout)
+        SessionClient::login_by(protocol, address, credentials, session, args.sequence, timeout)
     };
     match (login(args.session.unwrap_or(SessionId::BLANK)), args.session) {
         // Without an order to enter, the ended day can be read.

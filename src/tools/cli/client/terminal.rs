@@ -14,7 +14,7 @@ use rialto_client::{ClientError, SessionClient};
 use rialto_protocol::types::{
     ClientOrderId, Conditions, DisconnectPolicy, Price, Side, Symbol, UserRefNum,
 };
-use rialto_protocol::wire::ouch::{
+use rialto_protocol::wire::ouch::{ENTER_BYTES_MAX, PRICE_DECIMALS_BYTES, emit_enter_of, 
     AccountQuery, Cancel, Enter, EntrySwitch, MassCancel, Modify, Options, Outbound,
     REQUEST_BYTES_MAX,
 };
@@ -393,7 +393,9 @@ impl<'a, W: Write> Terminal<'a, W> {
         let client = &mut self.exchange.client;
         if is_assumed {
             self.assumed.insert(number, symbol);
-            client.enter_of(&enter, &order.options, DECIMALS)?;
+            let mut message = [0; ENTER_BYTES_MAX + PRICE_DECIMALS_BYTES];
+            let size = emit_enter_of(&enter, &order.options, DECIMALS, &mut message);
+            client.queue(&message[..size])?;
         } else {
             client.enter_with(
                 &enter,
