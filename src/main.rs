@@ -118,7 +118,7 @@ fn main() -> ExitCode {
     let (log, _flush_at_exit) = queue.buffered_lines_limit(16_384).finish(stderr());
     let levels = match arguments.command {
         // A simulation has faults on purpose, and its nodes would log each.
-        Command::Sim(_) => "info,rialto::agent::log_clock=off,rialto::node=off",
+        Command::Sim(_) => "info,rialto_runtime::agent::log_clock=off,rialto_node=off",
         Command::Run(_) => cli::run::log_levels(),
         Command::Demo(_) if stdout().is_terminal() => "warn",
         _ => "info",

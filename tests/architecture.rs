@@ -29,11 +29,11 @@ const OUTSIDE_LAYERS: &[&str] = &["src/services", "src/tools/lab/checker", "src/
 /// Layers inside crates: a folder, and the only names of its crate that it may import besides
 /// itself.
 const INNER_LAYERS: &[(&str, &[&str])] = &[
-    ("protocol/types", &["events", "events"]),
-    ("runtime/sys", &["log"]),
-    ("runtime/ring", &["log", "sys"]),
-    ("runtime/agent", &["log", "sys"]),
-    ("runtime/counters", &["log", "sys", "ring", "agent", "counter_set", "deadlines"]),
+    ("protocol/types", &["events"]),
+    ("runtime/sys", &[]),
+    ("runtime/ring", &["sys"]),
+    ("runtime/agent", &["sys"]),
+    ("runtime/counters", &["sys", "ring", "agent", "counter_set", "deadlines"]),
     ("engine/matching", &[]),
     ("engine/order_manager", &[]),
     ("net/dpdk", &[]),
@@ -206,30 +206,6 @@ fn a_new_kind_of_event_breaks_the_build_of_every_reader() {
                 broken.push(format!("{}:{}: a wildcard for events", file.path, index + 1));
             }
         }
-    }
-    assert_none(&broken);
-}
-
-/// The macros of `tracing` would name the inner crate as the target, not `rialto::gateway`.
-#[test]
-fn inner_crates_log_under_their_public_paths() {
-    let mut broken = Vec::new();
-    for file in rust_files(&["src"]) {
-        // DPDK's lines have the target `dpdk`, and services have their own names. A file that was
-        // renamed gives its released target itself.
-        let exempt = ["src/services/", "src/net/dpdk/"];
-        let names_target = file.text.contains("const TARGET: &str = \"rialto::");
-        if names_target || exempt.iter().any(|folder| file.path.starts_with(folder)) {
-            continue;
-        }
-        let imports = file.imports("tracing").into_iter();
-        let macros =
-            imports.filter(|(_, name)| ["debug", "info", "warn", "error"].contains(&&**name));
-        broken.extend(
-            macros.map(|(line, name)| {
-                format!("{}:{line}: use rialto_runtime::log::{name}", file.path)
-            }),
-        );
     }
     assert_none(&broken);
 }

@@ -9,7 +9,7 @@ use std::{fs, io};
 
 use rialto_config::{Access, AccessRules};
 use rialto_protocol::types::PortName;
-use rialto_runtime::log::warn;
+use tracing::warn;
 use rialto_runtime::sync::lock;
 
 const FILE: &str = "clients.toml";

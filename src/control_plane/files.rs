@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use rialto_config::Config;
 use rialto_config::venue::Program;
-use rialto_runtime::log::warn;
+use tracing::warn;
 use rialto_runtime::sys::file::{create_directory, sync_directory};
 use rialto_runtime::sys::owner::become_owner;
 use rialto_runtime::sys::process::keep_files_private;

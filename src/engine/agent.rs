@@ -17,7 +17,7 @@ use rialto_protocol::types::command::{CommandHeader, StateHash};
 use rialto_protocol::types::{FrameSink, Nanos, Record as _};
 use rialto_runtime::agent::{Agent, AgentError, Alarm, Progress, Step, Tracer, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _, counter_set};
-use rialto_runtime::log::{error, info};
+use tracing::{error, info};
 use rialto_runtime::ring::{Producer, ring};
 
 pub use self::recovery::{RecoveredEngine, RecoveryError, RecoveryParts, Replayed};

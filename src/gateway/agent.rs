@@ -13,7 +13,7 @@ use rialto_net::Transport;
 use rialto_protocol::types::{Nanos, PortKind};
 use rialto_runtime::agent::{Agent, AgentError, Leads, Progress, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _};
-use rialto_runtime::log::info;
+use tracing::info;
 
 use super::GatewayCounters;
 use super::core::Core;

@@ -6,8 +6,8 @@ use rialto_net::Transport;
 use rialto_protocol::types::event::{EventHeader, Event};
 use rialto_protocol::types::{DownReason, Nanos, PortId};
 use rialto_runtime::agent::{AgentError, WorkResult};
-use rialto_runtime::log::error;
-use rialto_runtime::log::tracing::field::display;
+use tracing::error;
+use tracing::field::display;
 
 use super::connection::{LoginState, Turn};
 use super::core::Core;

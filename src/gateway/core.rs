@@ -12,8 +12,8 @@ use rialto_protocol::types::{
     DownReason, Line, Nanos, RECORD_LINES_MAX, Rules, SessionId, ResumeState,
 };
 use rialto_runtime::counters::{CounterBlock, Rejects};
-use rialto_runtime::log::info;
-use rialto_runtime::log::tracing::field::display;
+use tracing::info;
+use tracing::field::display;
 
 use super::arrivals::{ArrivalQueue, Item};
 use super::connection::{ClientConnection, LoginState, Turn, slot_in};

@@ -6,7 +6,7 @@ use rialto_net::{Datagram, Transport};
 use rialto_protocol::types::event::{EventHeader, Executed};
 use rialto_protocol::types::{Nanos, PortKind, Position, Record as _};
 use rialto_runtime::agent::Progress;
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 use rialto_runtime::ring::Consumer;
 
 /// Datagrams sent at once.

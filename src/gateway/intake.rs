@@ -15,8 +15,8 @@ use rialto_protocol::types::{
 };
 use rialto_protocol::wire::inquiry::Question;
 use rialto_protocol::wire::soup::LoginRequest;
-use rialto_runtime::log::tracing::field::display;
-use rialto_runtime::log::{debug, warn};
+use tracing::field::display;
+use tracing::{debug, warn};
 
 use super::arrivals::{Entry, Item, length};
 use super::connection::{ClientConnection, LoginState, connection_token};

@@ -4,7 +4,7 @@
 use rialto_net::RateLimit;
 use rialto_protocol::types::Nanos;
 use rialto_protocol::wire::soup::LoginReject;
-use rialto_runtime::log::warn;
+use tracing::warn;
 
 use super::connection::{ClientConnection, LoginState};
 use super::refusal::Refusal;
@@ -86,7 +86,7 @@ impl LogLimit {
 mod tests {
     use std::sync::Mutex;
 
-    use rialto_runtime::log::info;
+    use tracing::info;
 
     use super::*;
 

@@ -11,7 +11,7 @@ use rialto_protocol::types::{
     Epoch, Nanos, OwnPort, PortId, PortKind, PortName, PortSecret, Record as _, SessionId,
 };
 use rialto_protocol::wire::soup::{LoginReject, LoginRequest};
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 use zerocopy::FromZeros as _;
 
 use super::PROBE_SESSION;

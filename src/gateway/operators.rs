@@ -6,7 +6,7 @@ use rialto_protocol::events;
 use rialto_protocol::types::command::{AdminHeader, Command, CommandKind};
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{Line, PortId, PortName, Refusal};
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 
 /// Commands that may await their result at once. Beyond that, the oldest is forgotten: it may never
 /// get a result, for example because its session had ended.

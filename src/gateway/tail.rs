@@ -14,8 +14,8 @@ use rialto_protocol::types::event::{
 use rialto_protocol::types::{
     DownReason, Epoch, Nanos, PortId, PortKind, PortName, Rules, SessionId,
 };
-use rialto_runtime::log::tracing::field::display;
-use rialto_runtime::log::{debug, info};
+use tracing::field::display;
+use tracing::{debug, info};
 
 use super::arrivals::Item;
 use super::connection::{LoginState, shard_in};

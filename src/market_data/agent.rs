@@ -19,7 +19,7 @@ use rialto_protocol::types::{Nanos, Position, Record as _, ResumePoint, ResumeSt
 use rialto_protocol::wire::mold;
 use rialto_runtime::agent::{Agent, AgentError, Leads, Progress, ReadyFlag, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use rialto_runtime::log::info;
+use tracing::info;
 use rialto_runtime::ring::Producer;
 
 use super::capped::CapAlarm;

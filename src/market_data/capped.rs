@@ -3,7 +3,7 @@
 
 use rialto_protocol::types::Nanos;
 use rialto_protocol::wire::itch::Capped;
-use rialto_runtime::log::warn;
+use tracing::warn;
 use rialto_text::decimal;
 
 /// The shortest time between two warnings.

@@ -4,7 +4,7 @@ use std::io::{self, Write as _};
 use std::sync::Once;
 
 use rialto_engine::{Crash, EngineAgent};
-use rialto_runtime::log::error;
+use tracing::error;
 
 /// Makes a panic in any thread end the process at once, because the other stages must not continue
 /// without one of them.

@@ -68,7 +68,7 @@ use rialto_protocol::types::{Line, Nanos};
 pub use rialto_restart::current_state;
 pub use rialto_restart::{NodeError, Restart, Resumed, known_limits, resume_shadow};
 use rialto_runtime::agent::StopFlag;
-use rialto_runtime::log::{error, info, warn};
+use tracing::{error, info, warn};
 #[doc(inline)]
 pub use rialto_sequencer as sequencer;
 #[doc(hidden)]

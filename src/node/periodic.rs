@@ -13,7 +13,7 @@ use rialto_protocol::types::Position;
 use rialto_protocol::types::event::Event;
 use rialto_runtime::agent::{real_time, steady_time};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, ErrorsFile};
-use rialto_runtime::log::info;
+use tracing::info;
 use rialto_runtime::ring::Producer;
 
 use crate::administration::alone;
@@ -193,7 +193,7 @@ impl PeriodicWork {
         // A new process opens the port from the beginning, and shares its queues with no thread.
         #[cfg(feature = "dpdk")]
         if rialto_net::dpdk::Port::any_was_reset() {
-            rialto_runtime::log::warn!("{}", NodeError::PortReset);
+            tracing::warn!("{}", NodeError::PortReset);
             return Err(NodeError::PortReset);
         }
         pipeline.duty_cycles.poll();

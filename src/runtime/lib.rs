@@ -6,7 +6,6 @@
 pub mod agent;
 pub mod counters;
 pub mod deadlines;
-pub mod log;
 pub mod logging;
 pub mod quantile;
 pub mod ring;

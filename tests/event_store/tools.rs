@@ -19,7 +19,7 @@ type Said = (Option<i32>, String, String);
 fn tool(arguments: &[&str], path: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rialto"));
     // Whether a tool reports its progress depends on the machine's speed.
-    command.env("RUST_LOG", "info,rialto::node::progress=off");
+    command.env("RUST_LOG", "info,rialto_node::startup::progress=off");
     command.arg("log").arg(arguments[0]).arg(path).args(&arguments[1..]);
     command
 }

@@ -25,7 +25,7 @@ pub use rialto_net::aeron::AeronError;
 use rialto_net::aeron::{Driver, Sending};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::{steady_time, wake};
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 use rusteron_media_driver::{AeronExclusivePublication, AeronOfferError, AeronSubscription};
 
 use super::{Transport, codec};

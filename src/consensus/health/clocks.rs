@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::LogClock;
-use rialto_runtime::log::warn;
+use tracing::warn;
 
 use crate::health::ANSWER_AGE_MAX;
 use crate::node::Node;

@@ -9,7 +9,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddrV4;
 
 use rialto_protocol::types::Nanos;
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 
 const PROBE_INTERVAL: Nanos = Nanos::from_millis(25);
 /// A confirmation counts until this number of later probes has been sent.

@@ -7,7 +7,7 @@ use std::path::Path;
 use rialto_config::Config;
 use rialto_event_store::Identity;
 use rialto_runtime::agent::real_time;
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 
 use super::hosts::Hosts;
 use super::joining::{Application, FILES_BYTES_MAX, Files};

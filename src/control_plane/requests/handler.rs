@@ -12,7 +12,7 @@ use std::{fs, thread};
 use hmac::Mac as _;
 use rialto_config::Config;
 use rialto_config::secrets::load_cluster_key;
-use rialto_runtime::log::warn;
+use tracing::warn;
 use rialto_runtime::sync::lock;
 use socket2::SockRef;
 

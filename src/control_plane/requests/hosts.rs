@@ -10,7 +10,7 @@ use std::{io, thread};
 use rialto_config::Config;
 use rialto_event_store::NodeCounters;
 use rialto_runtime::agent::real_time;
-use rialto_runtime::log::info;
+use tracing::info;
 use rialto_runtime::sync::lock;
 
 use super::client::ask_host;

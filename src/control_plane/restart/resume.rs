@@ -11,7 +11,7 @@ use std::thread::{self, JoinHandle};
 use rialto_engine::{Engine, IndexSeed};
 use rialto_event_store::{Reader, SnapshotFileError, SnapshotMark, Snapshots};
 use rialto_protocol::types::command::VenueLimits;
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 
 use super::error::{NodeError, Useless};
 use super::limits::lacks_beginning;

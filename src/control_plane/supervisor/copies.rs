@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use rialto_config::Config;
 use rialto_config::venue::{HOST_FILE, Program};
-use rialto_runtime::log::warn;
+use tracing::warn;
 use toml::{Table, Value};
 
 /// Keys that can hold a password, each with the companions that need it.

@@ -21,7 +21,7 @@ use std::sync::mpsc::Sender;
 use rialto_config::Config;
 use rialto_config::venue::Program;
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
-use rialto_runtime::log::warn;
+use tracing::warn;
 
 use self::process::Signs;
 pub use self::process::{

@@ -10,7 +10,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::Duration;
 use std::{fs, io, thread};
 
-use rialto_runtime::log::warn;
+use tracing::warn;
 use rialto_runtime::sys::file::{create_directory, mount_id};
 
 const STORAGE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, counter_set};
 use rialto_runtime::deadlines::{COMPANION_RESTART, COMPANION_SILENCE};
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 use rialto_runtime::logging::{pass_on, queued_stderr};
 use rialto_runtime::sys::process::{hang_up, terminate};
 

@@ -8,7 +8,7 @@ use std::{env, fs, io};
 
 use rialto_config::Config;
 use rialto_config::venue::{Program, Venue};
-use rialto_runtime::log::warn;
+use tracing::warn;
 use rialto_runtime::sys::file::create_directory;
 
 use super::mounts::{answers, watch_copies};

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::thread::{self, JoinHandle};
 use std::time::SystemTime;
 
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 use rialto_runtime::sys::page_cache::PageCache;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

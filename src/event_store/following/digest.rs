@@ -18,7 +18,7 @@ use rialto_protocol::types::{
     FRAME_BYTES_MAX, FrameHeader, LINE_BYTES, Line, Nanos, Position, Record as _,
     SEGMENT_HEADER_BYTES, split_record,
 };
-use rialto_runtime::log::warn;
+use tracing::warn;
 use zerocopy::{FromBytes as _, IntoBytes as _, transmute};
 
 use crate::{Frame, LogRecord, Reader, StoreError};

@@ -29,7 +29,7 @@ use std::{fmt, io};
 
 use rialto_protocol::types::{Nanos, Position};
 use rialto_runtime::agent::{pin, wake};
-use rialto_runtime::log::warn;
+use tracing::warn;
 use rialto_runtime::sys::scheduling::prefer_short_slices;
 
 use self::file::JournalFile;

@@ -13,7 +13,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use rialto_runtime::log::warn;
+use tracing::warn;
 use rialto_runtime::sys::file::used_percent_with;
 use rialto_runtime::sys::log_memory::Pace;
 

@@ -9,7 +9,7 @@ use rialto_net::aeron::{FeedPublication, Offer};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::{Agent, AgentError, ReadyFlag, WorkResult, wake};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use rialto_runtime::log::warn;
+use tracing::warn;
 use rialto_runtime::ring::Consumer;
 
 use super::second_line::open_line;

@@ -15,7 +15,7 @@ use rialto_protocol::types::Nanos;
 use rialto_protocol::wire::mold::{HEADER_BYTES, Request};
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use rialto_runtime::log::warn;
+use tracing::warn;
 use rialto_runtime::sys::datagrams::Asked;
 
 use super::lookup::{Lookup, Unanswered};

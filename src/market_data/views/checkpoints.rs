@@ -6,7 +6,7 @@ use std::time::Instant;
 use rialto_event_store::checkpoint::{Checkpoint, Writing};
 use rialto_event_store::{Cursor, Place, Reader};
 use rialto_protocol::types::{Nanos, Position};
-use rialto_runtime::log::{debug, info, warn};
+use tracing::{debug, info, warn};
 use rialto_runtime::sync::lock;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use rialto_runtime::counters::counter_set;
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 
 counter_set! {
     /// The link of a port.

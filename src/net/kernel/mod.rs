@@ -28,7 +28,7 @@ use std::sync::Arc;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::{Watch, wake};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use rialto_runtime::log::warn;
+use tracing::warn;
 use rialto_runtime::sys::epoll::Epoll;
 use rialto_runtime::sys::tcp::TcpInfo;
 

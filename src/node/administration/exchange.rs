@@ -12,7 +12,7 @@ use rialto_engine::Engine;
 use rialto_event_store::Identity;
 use rialto_protocol::types::{Line, Nanos, split_record};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 use rialto_runtime::ring::Producer;
 use serde::Serialize;
 

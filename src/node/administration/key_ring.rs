@@ -17,7 +17,7 @@ use rialto_engine::Engine;
 use rialto_event_store::sync_committed;
 use rialto_protocol::types::event::{PortDefined, VersionActivated};
 use rialto_protocol::types::{ClusterKey, Line, Record as _, Rules, Table};
-use rialto_runtime::log::{debug, info, warn};
+use tracing::{debug, info, warn};
 use rialto_runtime::ring::Producer;
 
 use crate::administration::own_ports::OwnPorts;

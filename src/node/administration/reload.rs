@@ -10,7 +10,7 @@ use std::{fmt, io};
 use rialto_config::Config;
 use rialto_control_plane::supervisor::Supervisor;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 
 use crate::cluster::SharedSettings;
 use crate::monitoring::graces::FixPorts;

@@ -16,7 +16,7 @@ use rialto_consensus::{Body, Codec, CodecError, Members, NodeId, Packet};
 use rialto_event_store::{Control, ControlFile};
 use rialto_protocol::types::{ClusterKey, Position, SessionId};
 use rialto_runtime::agent::real_time;
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 
 use super::identity::{Evidence, incarnation_of};
 use super::images::remove;

@@ -19,7 +19,7 @@ use rialto_event_store::{
     FrameCheck, LogCopy, LogKind, LogRange, OpenRange, Reader, Snapshots, check_space,
 };
 use rialto_protocol::types::{LINE_BYTES, Nanos, Position};
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 use rialto_runtime::sys::file::{create_directory, sync_directory};
 use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;

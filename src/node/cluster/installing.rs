@@ -9,7 +9,7 @@ use std::path::Path;
 use rialto_config::Config;
 use rialto_event_store::{Reader, Snapshots};
 use rialto_restart::{index_seed, resume};
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 use rialto_runtime::sys::file::{create_directory, sync_directory};
 
 use super::images::{Description, remove};

@@ -133,7 +133,7 @@ impl<W: Wire + Send> Link for UdpTransport<W> {
 impl Link for AeronTransport {
     fn use_small_packets(&mut self) {
         if let Err(error) = Self::use_small_packets(self) {
-            rialto_runtime::log::warn!(%error, "cannot change to smaller packets");
+            tracing::warn!(%error, "cannot change to smaller packets");
         }
     }
 

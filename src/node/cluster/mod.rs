@@ -37,7 +37,7 @@ use rialto_consensus as consensus;
 use rialto_consensus::{CommandLog, ControlState, FrameLog, Members, NodeId, StoreFailure};
 use rialto_event_store::{Control, Durability};
 use rialto_protocol::types::FrameChain;
-use rialto_runtime::log::warn;
+use tracing::warn;
 pub(super) use role::Led;
 pub use role::Role;
 pub use settings::setting_names;

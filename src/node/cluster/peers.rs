@@ -8,7 +8,7 @@ use rialto_consensus::{Control, FrameLog, JumpLimit, Mismatch, Moment, Node, Tro
 use rialto_net::Probes;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterBlock, counter_set};
-use rialto_runtime::log::{error, info, warn};
+use tracing::{error, info, warn};
 
 use super::Link;
 use super::settings::{ACCESS_FILE_BIT, SharedSettings, setting_names};

@@ -26,7 +26,7 @@ use rialto_runtime::agent::{
     wake,
 };
 use rialto_runtime::counters::CounterBlock;
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 use rialto_runtime::ring::Consumer;
 use rialto_sequencer::{DurabilitySwitch, FRAMES_PER_CYCLE_MAX, Intake, is_tick_due};
 use zerocopy::FromZeros as _;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::{Agent, AgentError, Leads, ReadyFlag, WorkResult};
-use rialto_runtime::log::warn;
+use tracing::warn;
 
 /// The term that this node leads, set by consensus and read by the stages, and the terms that
 /// stages have given up.

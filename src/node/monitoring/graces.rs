@@ -16,7 +16,7 @@ use rialto_protocol::types::command::{CommandHeader, Tick};
 use rialto_protocol::types::{Nanos, PortName, Record as _};
 use rialto_runtime::agent::steady_time;
 use rialto_runtime::deadlines::{GATEWAY_ABSENCE, GATEWAY_START};
-use rialto_runtime::log::warn;
+use tracing::warn;
 use rialto_runtime::ring::Producer;
 use rialto_runtime::sync::lock;
 use rialto_runtime::sys::clock::since_boot;

@@ -12,7 +12,7 @@ use std::thread;
 use std::time::Duration;
 
 use rialto_runtime::counters::{CounterFile, CounterSet as _, counter_set};
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 use rialto_runtime::sys::process::give_way;
 use serde::Deserialize;
 

@@ -8,7 +8,7 @@ use rialto_event_store::Reader;
 use rialto_protocol::types::event::StateConfirmed;
 use rialto_runtime::counters::CounterReader;
 use rialto_runtime::deadlines::REPLICA_LAG;
-use rialto_runtime::log::info;
+use tracing::info;
 
 /// Interval between two checks, and between two log lines while the observer catches up; and
 /// between log lines once it has caught up.

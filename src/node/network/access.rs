@@ -18,7 +18,7 @@ use rialto_net::{AccessList, PortNetworks};
 use rialto_protocol::types::PortName;
 use rialto_runtime::agent::{Publisher, Watch, steady_time};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 
 use crate::NodeError;
 use crate::cluster::SharedSettings;

@@ -11,7 +11,7 @@ use rialto_net::dpdk::DpdkError;
 use rialto_net::{DpdkDevice, PortCounters, PortSettings, Ports};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::CounterFile;
-use rialto_runtime::log::warn;
+use tracing::warn;
 use rialto_runtime::sync::lock;
 
 use crate::network::capture::Capturing;

@@ -21,7 +21,7 @@ use rialto_market_data::recovery::{
 };
 use rialto_runtime::agent::{ReadyFlag, StopFlag};
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
-use rialto_runtime::log::{error, info};
+use tracing::{error, info};
 
 use crate::NodeError;
 

@@ -15,7 +15,7 @@ use rialto_config::venue::Endpoint;
 use rialto_net::KernelError;
 use rialto_net::kernel::ServiceAddress;
 use rialto_runtime::agent::steady_time;
-use rialto_runtime::log::warn;
+use tracing::warn;
 use rialto_runtime::sys::listener::listen;
 
 use crate::NodeError;

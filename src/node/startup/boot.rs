@@ -15,7 +15,8 @@ use rialto_protocol::types::{
 };
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
 use rialto_restart::{Restart, index_seed, lacks_beginning};
-use rialto_runtime::counters::{CounterBlock, CounterFile};
+use rialto_runtime::counters::CounterFile;
+use tracing::{error, info, warn};
 use rialto_runtime::sys::file::{boot_id, sync_name};
 use rialto_runtime::sys::log_memory::segment_path;
 use zerocopy::FromZeros as _;

@@ -5,7 +5,7 @@ use rialto_config::Zone;
 use rialto_engine::{DAY_LENGTH_MAX, Engine};
 use rialto_protocol::types::command::{Command, CommandHeader, DayEnd, DayStart};
 use rialto_protocol::types::{Date, Line, Nanos, Record as _, SessionId, split_record};
-use rialto_runtime::log::warn;
+use tracing::warn;
 use zerocopy::FromZeros as _;
 
 /// The first trading day of an empty log, in its market's time zone: today, or the date of the

@@ -11,7 +11,7 @@ use rialto_event_store::{
 };
 use rialto_protocol::types::Position;
 use rialto_runtime::agent::real_time;
-use rialto_runtime::log::{error, info, warn};
+use tracing::{error, info, warn};
 use rialto_runtime::sys::file::{boot_id, sync_name};
 use rialto_runtime::sys::log_positions::committed_in_this_boot;
 

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use rialto_config::Config;
 use rialto_event_store::{ControlError, ControlFile, StoreError};
-use rialto_runtime::log::info;
+use tracing::info;
 
 /// A node that was killed holds its locks until each thread has had a core to end on, which can
 /// take seconds on a busy host.

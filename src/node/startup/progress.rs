@@ -7,7 +7,7 @@ use std::io::{IsTerminal as _, Write as _, stderr};
 use std::time::{Duration, Instant};
 
 use rialto_protocol::types::Position;
-use rialto_runtime::log::info;
+use tracing::info;
 
 /// The progress of one operation.
 #[derive(Debug)]

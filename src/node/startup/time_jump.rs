@@ -9,7 +9,7 @@ use rialto_consensus::JumpLimit;
 use rialto_control_plane::files::write_private;
 use rialto_engine::Engine;
 use rialto_protocol::types::{Date, Nanos};
-use rialto_runtime::log::warn;
+use tracing::warn;
 
 use crate::NodeError;
 use crate::administration::exchange::{calendar_in, rows_of};

@@ -9,7 +9,7 @@ use rialto_event_store::{
     Control, ControlFile, FailedSyncs, StoreError, is_blank_log, write_again,
 };
 use rialto_protocol::types::Position;
-use rialto_runtime::log::tracing::{error, info, warn};
+use tracing::{error, info, warn};
 use rialto_runtime::sys::file::{BootId, is_volatile};
 use rialto_runtime::sys::log_positions::{POSITIONS_FILE, committed_in_this_boot};
 
@@ -17,8 +17,6 @@ use crate::NodeError;
 use crate::startup::journal::{JournalLoss, copy_journal};
 use crate::startup::locks::when_unlocked;
 
-/// The log target that operators' filters name.
-const TARGET: &str = "rialto::node::forgotten";
 
 /// Whether the page cache of the logs was lost since the control file was written: the machine was
 /// restarted, or the file system of the logs was unmounted. The writer of a log keeps its positions
@@ -71,7 +69,7 @@ pub(crate) fn open_written_again<T>(
         match open(last_run) {
             Err(NodeError::Store(damage @ StoreError::Damaged { .. })) if failed.commands => {
                 error!(
-                    target: TARGET, %damage,
+                    %damage,
                     "a sync had failed, and some commands are lost from memory too"
                 );
                 remove_positions(config)?;
@@ -104,12 +102,12 @@ fn write_commands_again(
     if failed.commands {
         from = from.saturating_sub(DOUBTED_BYTES);
         warn!(
-            target: TARGET, from,
+            from,
             "a sync of the command log had failed: writing its end to the disk again"
         );
     } else {
         info!(
-            target: TARGET, from,
+            from,
             "unclean end of the last process: writing the last commands to the disk again"
         );
     }

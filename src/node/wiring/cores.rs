@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::PathBuf;
 
-use rialto_runtime::log::info;
+use tracing::info;
 use rialto_runtime::sys::scheduling::{CoreSet, family, thread_id};
 
 /// The number of physical cores that this thread may use, within its CPU quota.

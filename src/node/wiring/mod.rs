@@ -33,7 +33,7 @@ use rialto_protocol::types::{Nanos, Price, RECORD_LINES_MAX, Rules, SessionId};
 use rialto_protocol::wire::itch::Listing;
 use rialto_runtime::agent::{Agent, Alarm, Leads, Progress, ReadyFlag, SystemClock, Tracer};
 use rialto_runtime::counters::{CounterFile, CounterSet as _};
-use rialto_runtime::log::warn;
+use tracing::warn;
 use rialto_runtime::ring::{Consumer, Producer, ring};
 use rialto_sequencer::{Sequencer, SequencerCounters, SequencerParts};
 

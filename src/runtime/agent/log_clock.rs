@@ -8,7 +8,7 @@ use std::fmt;
 
 use rialto_protocol::types::{Date, Nanos};
 
-use crate::log::{info, warn};
+use tracing::{info, warn};
 
 /// Log time runs at most 1/10 faster or slower than steady time. A difference of an hour is gone
 /// after ten hours.

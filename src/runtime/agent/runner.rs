@@ -14,7 +14,7 @@ use super::clock::steady_time;
 use super::cores::cores;
 use super::idle::{Cycle, Idle, Idler};
 use super::{Agent, AgentError, Duty, WorkResult, wake};
-use crate::log::{error, info, warn};
+use tracing::{error, info, warn};
 
 /// Most duty cycles after the stop flag is set. They end earlier with the first cycle without work,
 /// but clients may never stop sending.

@@ -206,7 +206,7 @@ mod tests {
     use tracing_subscriber::layer::SubscriberExt as _;
 
     use super::*;
-    use crate::log::{info, warn};
+    use tracing::{info, warn};
 
     #[test]
     fn a_repeated_warning_is_one_error_with_a_count() {

@@ -13,7 +13,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::log::warn;
+use tracing::warn;
 
 /// A lock on a directory: exclusive for the only writer, or shared while there is no writer.
 ///

@@ -8,7 +8,7 @@ use rialto_admin::CliError;
 use rialto_config::{Config, HostChecks as Wish};
 use rialto_control_plane::programs::HW;
 use rialto_node::HostChecks;
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 
 /// Starts the checks that concern the node with the configuration `config` in the file `path`.
 /// Waits for them only if the node requires that none fails.

@@ -75,7 +75,7 @@ fn ports(text: &str) -> Result<RangeInclusive<u16>, String> {
 #[doc(hidden)]
 #[must_use]
 pub fn log_levels() -> &'static str {
-    if is_watched() { "warn,rialto::node::progress=info,rialto::node::locks=info" } else { "info" }
+    if is_watched() { "warn,rialto_node::startup::progress=info,rialto_node::startup::locks=info" } else { "info" }
 }
 
 /// Runs the node until it is told to stop.

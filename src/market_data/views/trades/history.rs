@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use rialto_event_store::Reader;
 use rialto_protocol::types::{InstrumentId, Nanos, Position, SessionId, Symbol, chain_hash};
-use rialto_runtime::log::warn;
+use tracing::warn;
 use rialto_runtime::sys::file::{DirectoryLock, create_directory, is_full, sync_directory};
 use serde::{Deserialize, Serialize};
 use zerocopy::{FromBytes, FromZeros as _, Immutable, IntoBytes, KnownLayout};

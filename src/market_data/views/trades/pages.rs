@@ -7,7 +7,7 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use rialto_runtime::log::warn;
+use tracing::warn;
 use rialto_runtime::sys::file::is_full;
 use serde::{Deserialize, Serialize, Serializer, ser};
 use zerocopy::{FromBytes, Immutable, IntoBytes};

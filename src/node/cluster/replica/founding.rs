@@ -7,7 +7,7 @@
 use rialto_consensus::FrameLog;
 use rialto_engine::VERSION_MAX;
 use rialto_protocol::types::{Line, split_record};
-use rialto_runtime::log::{error, info, warn};
+use tracing::{error, info, warn};
 
 use super::logged::{Logged, continues_in_next};
 use crate::startup::boot::lowered;

@@ -5,7 +5,7 @@ use rialto_consensus::{Control, Moment};
 use rialto_event_store::Durability;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{PUBLISH_INTERVAL, counter_set};
-use rialto_runtime::log::warn;
+use tracing::warn;
 
 use super::{Replica, ReplicaLog};
 

@@ -11,7 +11,7 @@ use rialto_market_data::recovery::{AeronLine, AeronLineCounters, AeronLineParts}
 use rialto_net::aeron::{FeedChannel, FeedPublication};
 use rialto_runtime::agent::{Agent as _, Composite, pin, run};
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 use twox_hash::XxHash3_64;
 
 use super::FeedRecovery;

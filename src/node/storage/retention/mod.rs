@@ -26,7 +26,7 @@ use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{LINE_BYTES, Position};
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::CounterBlock;
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 use rialto_runtime::sys::file::{sync_directory, used_percent};
 
 use self::days::{Days, Start};

@@ -19,7 +19,7 @@ use rialto_event_store::{LogKind, Reader, StoreError};
 use rialto_protocol::types::Position;
 use rialto_runtime::agent::{StopFlag, real_time};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use rialto_runtime::log::{error, warn};
+use tracing::{error, warn};
 
 pub(crate) use self::blocks::{BlockClient, BlockRelay, block_channel, read_block};
 use self::repair::Repairer;

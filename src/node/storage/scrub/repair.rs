@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use rialto_event_store::scrub::{Patch, ScrubRecord, SegmentScrub};
 use rialto_event_store::{Control, ControlError, LogKind, StoreError};
 use rialto_protocol::types::Position;
-use rialto_runtime::log::warn;
+use tracing::warn;
 
 use super::BlockClient;
 use crate::cluster::renounced;

@@ -15,7 +15,7 @@ use rialto_event_store::scrub::{ScrubRecord, SegmentScrub};
 use rialto_event_store::{LogKind, Snapshots, StoreError, beginning_of, sound_end};
 use rialto_protocol::types::Position;
 use rialto_runtime::agent::real_time;
-use rialto_runtime::log::warn;
+use tracing::warn;
 use rialto_runtime::sys::log_positions::committed_in_this_boot;
 
 use super::blocks::read_stored_block;

@@ -21,8 +21,6 @@ const RATE_TOTAL: u32 = 500;
 const HOUR: u32 = 3_600;
 /// How long a request waits for the requests before it.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Log lines of the store have the target of its endpoints.
-const LOG_TARGET: &str = "rialto_api::rest::applications";
 
 /// The database of applications, and the public key that encrypts them.
 #[derive(Debug)]
@@ -112,7 +110,7 @@ impl ApplicationStore {
             Ok(Err(error)) => error.to_string(),
             Err(panicked) => panicked.to_string(),
         };
-        tracing::error!(target: LOG_TARGET, "the applications database failed: {why}");
+        tracing::error!("the applications database failed: {why}");
         Err(unavailable("its database has failed or cannot be reached"))
     }
 }

@@ -87,8 +87,6 @@ const PROPOSAL_TTL_MS: u64 = 24 * 3_600_000;
 const STALL_WAIT: Duration = Duration::from_secs(2);
 /// Interval between two polls of the logs.
 pub(crate) const WATCH_INTERVAL: Duration = Duration::from_millis(100);
-/// The target of log lines about actions.
-pub(crate) const LOG_TARGET: &str = module_path!();
 
 impl Desk {
     pub(crate) fn open(args: &Args) -> Result<Self, DeskError> {

@@ -16,7 +16,7 @@ use rialto_runtime::sync::lock;
 use crate::action::Action;
 use crate::blocklist;
 use crate::case::{Case, Event, Step};
-use crate::desk::{Credential, Desk, LOG_TARGET};
+use crate::desk::{Credential, Desk, };
 use crate::error::DeskError;
 use crate::venue::gaps::BEFORE_GAP;
 
@@ -88,7 +88,7 @@ impl Desk {
         }
         for position in 1..=case.steps.len() {
             if let Err(error) = self.send(number, position) {
-                tracing::warn!(target: LOG_TARGET, "action {number}: {error}");
+                tracing::warn!("action {number}: {error}");
                 let note = format!("not executed yet, the desk will retry: {error}");
                 return waits(note, self.audit_log().case(number)?);
             }
@@ -115,7 +115,7 @@ impl Desk {
                 Ok((self.end(number, Event::Done, note)?, key))
             }
             Err(error) => {
-                tracing::error!(target: LOG_TARGET, "action {number}: {error}");
+                tracing::error!("action {number}: {error}");
                 waits(
                     format!("executed by the node; the desk will retry its follow-up: {error}"),
                     case,

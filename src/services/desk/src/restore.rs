@@ -12,7 +12,7 @@ use rialto_event_store::{Cursor, Place, Reader, StoreError};
 use rialto_protocol::types::Position;
 
 use crate::client::timestamp;
-use crate::desk::{Desk, LOG_TARGET};
+use crate::desk::{Desk, };
 use crate::error::DeskError;
 
 /// The newest frame of a command log.
@@ -68,7 +68,7 @@ impl Desk {
             timestamp(audit_log.case(first)?.time)
         );
         audit_log.doubt(&doubted, &warning)?;
-        tracing::warn!(target: LOG_TARGET, "{warning}; check and repeat the actions {doubted:?}");
+        tracing::warn!("{warning}; check and repeat the actions {doubted:?}");
         Ok(true)
     }
 }

@@ -22,11 +22,9 @@ use crate::counters::COUNTS;
 use crate::fields::text;
 use crate::gateway::Gateway;
 use crate::protocol::Identity;
-use crate::session::{LOGON_LOG_TARGET, Logon, Session};
+use crate::session::{Logon, Session};
 use crate::wire::{Framed, Inbound, next_frame};
 
-/// The released name, which `RUST_LOG` filters match.
-const LOG_TARGET: &str = "rialto_fix::door";
 
 /// Limit on connections whose Logon has not been accepted yet.
 const PENDING_LOGONS_MAX: usize = 256;
@@ -89,7 +87,7 @@ impl Listener {
             let (stream, peer) = match socket.accept().await {
                 Ok(accepted) => accepted,
                 Err(error) => {
-                    tracing::warn!(target: LOG_TARGET, "cannot accept a connection: {error}");
+                    tracing::warn!("cannot accept a connection: {error}");
                     sleep(ACCEPT_BACKOFF).await;
                     continue;
                 }
@@ -112,9 +110,9 @@ impl Listener {
                 };
                 if counts && Instant::now() >= quiet_until {
                     quiet_until = Instant::now() + WARNING_PAUSE;
-                    tracing::warn!(target: LOG_TARGET, "connection from {address} closed: {why}");
+                    tracing::warn!("connection from {address} closed: {why}");
                 } else {
-                    tracing::debug!(target: LOG_TARGET, "connection from {address} closed: {why}");
+                    tracing::debug!("connection from {address} closed: {why}");
                 }
                 continue;
             }
@@ -137,7 +135,7 @@ impl Listener {
         }
         if let Err(why) = self.connect(stream, address).await {
             COUNTS.refused_logons.add(1);
-            tracing::info!(target: LOG_TARGET, "logon from {address} failed: {why}");
+            tracing::info!("logon from {address} failed: {why}");
             sleep(REJECT_DELAY).await;
             self.pending_logons.remove(address);
         }
@@ -218,7 +216,7 @@ const GARBLED: &str = "the first message is garbled, or not FIX";
 /// Logs why a session's logon is rejected, and returns it.
 fn rejected(session: &Session, why: &str) -> String {
     let comp_id = &session.settings.comp_id;
-    tracing::warn!(target: LOGON_LOG_TARGET, "{comp_id}: logon rejected: {why}");
+    tracing::warn!("{comp_id}: logon rejected: {why}");
     format!("rejected for {comp_id}")
 }
 

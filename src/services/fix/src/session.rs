@@ -34,9 +34,6 @@ use crate::takeover::{Point, Seat};
 use crate::throttle::Throttle;
 use crate::wire::Inbound;
 
-/// The released names, which `RUST_LOG` filters match.
-const LOG_TARGET: &str = "rialto_fix::member";
-pub(crate) const LOGON_LOG_TARGET: &str = "rialto_fix::gateway";
 
 /// How long a logon waits for the previous connection, whose end may not have been noticed yet.
 const PREVIOUS_WAIT: Duration = Duration::from_secs(1);
@@ -175,7 +172,6 @@ impl Session {
         drop(state);
         if is_lost {
             tracing::warn!(
-                target: LOG_TARGET,
                 "{}: there is no journal, but orders of today seem to have come over FIX; the day \
                  is reported with PossResend, and the broker cannot continue its sequence numbers",
                 self.settings.comp_id
@@ -366,7 +362,7 @@ impl Session {
         let connection = Connection::new(protocol, Arc::clone(&self.has_output));
         if is_accepted {
             COUNTS.logons.add(1);
-            tracing::info!(target: LOGON_LOG_TARGET, "{comp_id}: logged on");
+            tracing::info!("{comp_id}: logged on");
             self.is_logout_due.store(false, Ordering::Relaxed);
             self.connection.send_replace(Some(connection.clone()));
             self.access.changed.notify_one();
@@ -383,7 +379,6 @@ impl Session {
         self.connection.send_replace(None);
         self.access.changed.notify_one();
         tracing::info!(
-            target: LOG_TARGET,
             "{comp_id}: session ended: {reason}; {} messages were rejected",
             self.rejected_count.swap(0, Ordering::Relaxed)
         );
@@ -423,7 +418,7 @@ impl Session {
     fn log_journal_error(&self) -> impl FnOnce(&io::Error) {
         let comp_id = &self.settings.comp_id;
         move |error| {
-            tracing::error!(target: LOG_TARGET, "{comp_id}: cannot write the journal: {error}");
+            tracing::error!("{comp_id}: cannot write the journal: {error}");
         }
     }
 }

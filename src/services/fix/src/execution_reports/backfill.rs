@@ -15,7 +15,7 @@ use rialto_protocol::types::{PortId, PortKind, Position};
 use rialto_runtime::sync::lock;
 use serde::{Deserialize, Serialize};
 
-use super::{LOG_TARGET, Port, ReportBuilder, Role};
+use super::{Port, ReportBuilder, Role};
 use crate::log_follower::LogFollower;
 use crate::session::Session;
 
@@ -180,13 +180,12 @@ pub(crate) fn backfill(main: &LogFollower, index: usize) {
     session.session_state().stand_by(told.unwrap_or(state.day_start()));
     drop(state);
     let comp_id = &session.settings.comp_id;
-    tracing::info!(target: LOG_TARGET, "{comp_id}: reading the day's orders for its first logon");
+    tracing::info!("{comp_id}: reading the day's orders for its first logon");
     match (run(reports, &session, main), &session.seat) {
         (Ok(()), _) => {}
         (Err(_), Some(seat)) if !session.is_unmarked() => seat.read_again(),
         (Err(error), _) => {
             tracing::error!(
-                target: LOG_TARGET,
                 "{comp_id}: {error}; the session gets no reports of orders from before its logon"
             );
             main.read().reports.attend(&session);

@@ -52,8 +52,6 @@ use crate::session::Session;
 use crate::session_state::Entry;
 use crate::takeover::{Rows, Seat};
 
-/// The released name, which `RUST_LOG` filters match.
-const LOG_TARGET: &str = "rialto_fix::scribe";
 
 /// The resend of an order of an earlier day is ignored if it is among this many most recent orders,
 /// and otherwise rejected as stale.

@@ -7,7 +7,7 @@ use rialto_protocol::types::event::PortDefined;
 use rialto_protocol::types::{FirmId, Lei, PortId, PortKind, PortName};
 use serde::{Deserialize, Serialize};
 
-use super::{LOG_TARGET, Port, ReportBuilder};
+use super::{Port, ReportBuilder};
 use crate::session::Session;
 
 /// The sessions for which a builder makes reports.
@@ -81,7 +81,6 @@ impl ReportBuilder {
             Some(PortKind::DropCopy) => {}
             _ => {
                 tracing::error!(
-                    target: LOG_TARGET,
                     "port {name} is neither order entry nor drop copy; its session gets no reports"
                 );
             }

@@ -8,7 +8,7 @@ use rialto_broker::refusal;
 use rialto_protocol::types::event::{Canceled, EventHeader, Rejected};
 use rialto_protocol::types::{CancelReason, ClientOrderId, Lapse, Nanos, OrderRef, RejectReason};
 
-use super::{Detail, LOG_TARGET, ReportBuilder};
+use super::{Detail, ReportBuilder};
 use crate::encode::{NO_SYMBOL, UNDISCLOSED_SIDE, order_reject_reason, parties};
 use crate::orders::{Rejection, echo, reject};
 use crate::refusals::REJECTED_BEFORE;
@@ -188,7 +188,6 @@ impl ReportBuilder {
                 session.session_state().requests.refusals.note_logged(id, rejection, event_id);
             }
             Some(Err(error)) => tracing::warn!(
-                target: LOG_TARGET,
                 "the request that event {sequence} rejects is unknown, and a resend may enter it: \
                  {error}"
             ),

@@ -33,8 +33,6 @@ use crate::recovery::{CursorFile, RETIRED};
 use crate::session::Session;
 use crate::{Failure, checkpoint};
 
-/// The released name, which `RUST_LOG` filters match.
-const LOG_TARGET: &str = "rialto_fix::floor";
 
 /// Polling interval while no request is pending.
 const POLL_IDLE: Duration = Duration::from_millis(10);
@@ -344,13 +342,13 @@ impl LogFollower {
     }
 
     fn tell_of_skipped_events(&self) {
-        tracing::error!(target: LOG_TARGET, "reports are missing: events were retired unread");
+        tracing::error!("reports are missing: events were retired unread");
         for session in self.own().filter(|session| !session.is_removed()) {
             if let Some(seat) = session.seat.as_ref().filter(|_| session.stands_by()) {
                 let day = self.read().day_start();
                 seat.on_retired(day);
             } else if let Err(failure) = session.journal.add_notice(RETIRED) {
-                tracing::error!(target: LOG_TARGET, "{failure}");
+                tracing::error!("{failure}");
             }
             if let Some(connection) = session.connection() {
                 connection.log_out(session, "reports may be missing; log on again for a notice");
@@ -366,12 +364,11 @@ impl LogFollower {
         match self.freshness.stale() {
             now if std::mem::replace(logged, now) == now => {}
             Some(Stale::Reader) if self.ahead.is_some() => {
-                tracing::warn!(target: LOG_TARGET, "drop copies are more than 1 s late");
+                tracing::warn!("drop copies are more than 1 s late");
             }
             _ if self.ahead.is_some() => {}
-            None => tracing::info!(target: LOG_TARGET, "the event log is current again"),
+            None => tracing::info!("the event log is current again"),
             Some(why) => tracing::warn!(
-                target: LOG_TARGET,
                 "{why}; orders and replaces are rejected, cancels are forwarded"
             ),
         }

@@ -12,7 +12,7 @@ use rialto_protocol::types::Nanos;
 use rialto_protocol::types::event::{EventHeader, Event};
 use rialto_runtime::deadlines::READER_LAG;
 
-use super::{LOG_TARGET, LogFollower, State, cursor_of, day_since, time_of_event};
+use super::{LogFollower, State, cursor_of, day_since, time_of_event};
 use crate::execution_reports::{ReportBuilder, Role};
 use crate::gateway::Options;
 use crate::market_data::BookFollower;
@@ -72,7 +72,6 @@ fn go_back(follower: &mut Follower, reports: &ReportBuilder) -> Result<(), ViewE
     }
     if last_reported + 1 < log.beginning().next_sequence {
         tracing::warn!(
-            target: LOG_TARGET,
             "reports are missing: the last reported event is {last_reported}, and the log no \
              longer has the events that follow it"
         );

@@ -11,7 +11,7 @@ use std::{io, thread};
 
 use rialto_archive::eod::{PART_EVENTS, archive_next};
 use rialto_runtime::agent::real_time;
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 use rialto_runtime::sync::lock;
 use rialto_runtime::sys::process::give_way;
 

@@ -26,7 +26,7 @@ use rialto_protocol::events;
 use rialto_protocol::types::command::Calendar;
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{Date, Nanos, Rules, SessionId};
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 
 use self::archiver::{Archiver, Seen};
 use self::breaks::MarketHalt;

@@ -19,7 +19,7 @@ use rialto_control_plane::programs::ARCHIVE;
 use rialto_event_store::manifest::{CLOSING, MANIFEST, Part, Sealed, Summary, newest_first};
 use rialto_event_store::{Cursor, Identity, Place, Reader};
 use rialto_protocol::types::Position;
-use rialto_runtime::log::{info, warn};
+use tracing::{info, warn};
 use rialto_runtime::sys::file::{DirectoryLock, create_directory, free_bytes, sync_directory};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
