@@ -8,7 +8,8 @@ use std::thread;
 use std::time::Instant;
 
 use rialto::consensus::Transport;
-use rialto::consensus::udp::{UdpConfig, UdpTransport};
+use rialto::counters::CounterBlock;
+use rialto::consensus::udp::{Sockets, UdpConfig, UdpTransport};
 use rialto::types::Line;
 
 use super::member::{Member, member, moment};
@@ -139,7 +140,7 @@ impl Running {
                     since,
                     node: member(directory, host, setting.hosts(), moment(since))?,
                     transport: Lossy {
-                        transport: UdpTransport::new(&config)?,
+                        transport: UdpTransport::over(Sockets::bind(&config)?, &config, None, CounterBlock::none())?,
                         permille: setting.lost_permille(),
                         drawn: host,
                     },
@@ -216,6 +217,7 @@ impl Transport for Lossy {
     fn send(&mut self, host: u32, message: &[u8]) {
         if !self.is_lost() {
             self.transport.send(host, message);
+            self.transport.flush();
         }
     }
 
@@ -223,6 +225,7 @@ impl Transport for Lossy {
     fn publish(&mut self, message: &[u8]) {
         if !self.is_lost() {
             self.transport.publish(message);
+            self.transport.flush();
         }
     }
 }

@@ -116,7 +116,7 @@ fn a_published_message_leaves_once_for_all_hosts_that_receive_the_group() {
 fn a_host_without_the_group_gets_a_copy_and_no_unknown_datagram() {
     let place = Hosts::at(26_715);
     let [one, two] = [1, 2].map(|host| place.start(host, Some(place.group)));
-    let mut hosts = [one, two, UdpTransport::new(&place.config(3)).unwrap()];
+    let mut hosts = [one, two, place.start(3, None)];
     confirm(&mut hosts, Nanos::SECOND, 1);
     hosts[0].publish(b"frame");
     hosts[0].flush();

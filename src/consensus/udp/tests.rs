@@ -24,10 +24,14 @@ fn config(host: u32, peers: &[(u32, SocketAddrV4)]) -> UdpConfig {
     UdpConfig { host, bind: LOOPBACK, peers: peers.to_vec(), mtu: 1_500 }
 }
 
+fn bind(config: &UdpConfig) -> Result<UdpTransport, UdpError> {
+    UdpTransport::over(Sockets::bind(config)?, config, None, CounterBlock::none())
+}
+
 /// Host 1 with the transport, and its peer 2 as a plain socket.
 fn pair() -> (UdpTransport, UdpSocket) {
     let (peer, address) = raw();
-    let transport = UdpTransport::new(&config(1, &[(2, address)])).unwrap();
+    let transport = bind(&config(1, &[(2, address)])).unwrap();
     peer.connect(transport.address().unwrap()).unwrap();
     (transport, peer)
 }
@@ -40,7 +44,7 @@ fn cluster(port: u16) -> Vec<UdpTransport> {
         let others = (1..=3).filter(|other| *other != host);
         let peers = others.map(|other| (other.into(), place(other))).collect();
         let config = UdpConfig { host: host.into(), bind: place(host), peers, mtu: 1_500 };
-        UdpTransport::new(&config).unwrap()
+        bind(&config).unwrap()
     };
     (1..=3).map(transport).collect()
 }
@@ -82,8 +86,10 @@ fn messages_of_every_size_arrive_from_the_host_that_sent_them() {
     let mut hosts = cluster(26_701);
     for bytes in [1, 128, 1_448, 1_449, 8_192, MESSAGE_BYTES_MAX] {
         hosts[0].send(2, &message(1, bytes));
+        hosts[0].flush();
         assert!(receive(&mut hosts[1], 1) == [(1, message(1, bytes))], "{bytes} bytes");
         hosts[2].publish(&message(3, bytes));
+        hosts[2].flush();
         for host in [0, 1] {
             assert!(receive(&mut hosts[host], 1) == [(3, message(3, bytes))], "{bytes} bytes");
         }
@@ -98,6 +104,7 @@ fn messages_of_every_size_arrive_from_the_host_that_sent_them() {
 fn messages_to_unknown_hosts_are_only_counted() {
     let (mut transport, _peer) = pair();
     transport.send(3, b"nobody");
+    transport.flush();
     assert_eq!(transport.counters(), UdpCounters { not_sent_unknown: 1, ..Default::default() });
 }
 
@@ -213,6 +220,7 @@ fn a_host_that_does_not_receive_does_not_delay_the_sender() {
     let frame = message(1, 8_320);
     for _ in 0..5_000 {
         hosts[0].publish(&frame);
+        hosts[0].flush();
         // Host 2 receives, host 3 does not.
         assert!(receive(&mut hosts[1], 1) == [(1, frame.clone())]);
     }
@@ -222,13 +230,14 @@ fn a_host_that_does_not_receive_does_not_delay_the_sender() {
     // ones arrive.
     while hosts[2].receive().is_some() || hosts[2].receive().is_some() {}
     hosts[0].send(3, b"and now?");
+    hosts[0].flush();
     assert_eq!(receive(&mut hosts[2], 1), [(1, b"and now?".to_vec())]);
 }
 
 #[test]
 fn invalid_configurations_are_refused_with_their_rule() {
     let at = |port| SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
-    let refused = |config: &UdpConfig| UdpTransport::new(config).unwrap_err().to_string();
+    let refused = |config: &UdpConfig| bind(config).unwrap_err().to_string();
     let two = [(2, at(9_002)), (2, at(9_003))];
     assert_eq!(refused(&config(1, &two)), "peer 2 at 127.0.0.1:9003: two peers have this number");
     let two = [(2, at(9_002)), (3, at(9_002))];

@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Instant;
 
-use rialto::consensus::udp::{UdpConfig, UdpTransport};
+use rialto::consensus::udp::{Sockets, UdpConfig, UdpTransport};
 use rialto::consensus::{MESSAGE_BYTES_MAX, Transport as _};
 use rialto::sys::alloc_count::counted;
 use rialto_site::SOON;
@@ -20,7 +20,8 @@ fn cluster_messages_over_udp_allocate_nothing() {
     let host = |host: u8, other: u8| {
         let peers = vec![(u32::from(other), place(other))];
         let config = UdpConfig { host: host.into(), bind: place(host), peers, mtu: 1_500 };
-        UdpTransport::new(&config).unwrap()
+        let sockets = Sockets::bind(&config).unwrap();
+        UdpTransport::over(sockets, &config, None, rialto::counters::CounterBlock::none()).unwrap()
     };
     let (mut one, mut other) = (host(1, 2), host(2, 1));
     let message = vec![7; MESSAGE_BYTES_MAX];
@@ -29,6 +30,7 @@ fn cluster_messages_over_udp_allocate_nothing() {
         for round in 0..500 {
             one.send(2, &message[..=round * 131]);
             one.publish(&message[..200]);
+            one.flush();
             while received < 2 * (round + 1) && start.elapsed() < SOON {
                 received += usize::from(other.receive().is_some());
             }
