@@ -10,7 +10,7 @@
 use std::process::Command;
 use std::{env, fs, hint};
 
-use rialto::cli::bench::engine::{Appender, Crowd, Flow, Log, Workload};
+use rialto::cli::bench::workloads::{Appender, Crowd, Flow, Log, Workload};
 use rialto::engine::{Engine, FrameList};
 use rialto::types::command::{Cancel, NewOrder, Replace};
 use rialto::types::event::Event;

@@ -2,8 +2,6 @@
 //! and demo brokers.
 //!
 //! No stage of the exchange imports this module, and it uses only what participants can know.
-//!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 #[cfg(feature = "aeron")]
 mod aeron;

@@ -61,7 +61,6 @@ impl Access {
 
 /// The lists as the file has them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub struct AccessRules {
     pub allow: Option<Vec<Ipv4Network>>,

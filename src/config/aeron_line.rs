@@ -32,7 +32,6 @@ impl AeronLine {
     ///
     /// # Errors
     /// The machine does not have its core.
-    #[doc(hidden)]
     pub fn fits(&self, path: &Path, cores: &[usize]) -> Result<(), ConfigError> {
         has_core(&Source::new(path), CORE.to_owned(), self.core, cores)
     }

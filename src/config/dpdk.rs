@@ -52,7 +52,6 @@ impl Dpdk {
     }
 
     /// The settings of the port, without a standby, VLANs or an MTU.
-    #[doc(hidden)]
     #[must_use]
     pub fn port(&self) -> PortSettings {
         let &Self { ref device, queues, mbufs, rx_descriptors, tx_descriptors, .. } = self;
@@ -62,7 +61,6 @@ impl Dpdk {
 
     /// The arguments of an EAL that serves all `ports`, without their devices. The defaults for a
     /// virtual device give way to those for a PCI device.
-    #[doc(hidden)]
     #[must_use]
     pub fn eal_args_for(&self, ports: &[&PortSettings]) -> Vec<String> {
         let card = ports.iter().flat_map(|port| port.devices()).find(|device| !is_virtual(device));

@@ -3,8 +3,6 @@
 //!
 //! The names of keys contain their units, because a TOML number has none. An unknown key is an
 //! error. Relative paths are relative to the working directory of the command.
-//!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 mod access;
 mod aeron;
@@ -26,7 +24,6 @@ mod recovery;
 mod replication;
 pub mod secrets;
 mod table;
-#[doc(hidden)]
 pub mod venue;
 mod zone;
 
@@ -34,7 +31,6 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 
 pub use access::Access;
-#[doc(hidden)]
 pub use access::AccessRules;
 pub use aeron::{Aeron, ClusterTransport, PayloadStream};
 pub use aeron_line::AeronLine;
@@ -44,19 +40,13 @@ pub use disks::DiskError;
 pub use dpdk::Dpdk;
 pub use error::ConfigError;
 use error::read;
-#[doc(hidden)]
 pub use features::{Features, NO_AERON};
-#[doc(hidden)]
 pub use logs::ScrubPace;
-#[doc(hidden)]
 pub use memory::MemoryShortage;
-#[doc(hidden)]
 pub use network::{Capture, FeedNetwork, Network};
 pub use placement::{Placement, Stage, ThreadPlacement};
-#[doc(hidden)]
 pub use purpose::{CONFIG_VARIABLE, PACKAGE_CONFIG, default_path, locate};
 pub use recovery::Recovery;
-#[doc(hidden)]
 pub use replication::{ClusterPort, Replication};
 use rialto_engine::order_manager;
 pub use rialto_event_store::Durability;
@@ -93,7 +83,6 @@ pub struct Config {
 }
 
 /// How a leader returns from an outage. By default, as from any other gap.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Outage {
     gap_max_s: u32,
@@ -213,7 +202,6 @@ pub struct Control {
 impl Control {
     /// The file with the current hosts of a venue, which replace those of `[cluster]`. It has a
     /// folder of its own, because companions may read it and not the cluster key.
-    #[doc(hidden)]
     #[must_use]
     pub fn hosts_file(&self) -> PathBuf {
         self.directory.join(venue::HOSTS_FILE)
@@ -221,7 +209,6 @@ impl Control {
 
     /// The folder with the market and the first rows of a venue that `rialto init` has set up. It
     /// exists until the log has them.
-    #[doc(hidden)]
     #[must_use]
     pub fn founding(&self) -> PathBuf {
         self.directory.join("founding")
@@ -395,7 +382,6 @@ impl Config {
     ///
     /// # Errors
     /// Those of [`Config::load`].
-    #[doc(hidden)]
     pub fn parse_with_host(
         path: &Path,
         text: &str,
@@ -406,7 +392,6 @@ impl Config {
     }
 
     /// The settings of the venue, if the file has `[venue]`.
-    #[doc(hidden)]
     #[must_use]
     pub fn venue(&self) -> Option<&venue::Venue> {
         self.venue.as_deref()
@@ -425,7 +410,6 @@ impl Config {
     }
 
     /// `node.outage_s` and `node.reopening_s`.
-    #[doc(hidden)]
     #[must_use]
     pub const fn outage(&self) -> Outage {
         self.outage
@@ -450,7 +434,6 @@ impl Config {
     }
 
     /// Whether retention removes segments of the open day, and of days that are not archived.
-    #[doc(hidden)]
     #[must_use]
     pub const fn is_load_test(&self) -> bool {
         self.is_load_test
@@ -491,7 +474,6 @@ impl Config {
     }
 
     /// How order entry and the feed use their DPDK ports.
-    #[doc(hidden)]
     #[must_use]
     pub const fn network(&self) -> &Network {
         &self.network
@@ -511,14 +493,12 @@ impl Config {
 
     /// Whether all memory of the tables and logs is mapped at the start. Otherwise it is mapped on
     /// first use.
-    #[doc(hidden)]
     #[must_use]
     pub const fn prefaults(&self) -> bool {
         self.prefaults
     }
 
     /// The pace of the scrub; `None` if it is turned off.
-    #[doc(hidden)]
     #[must_use]
     pub const fn scrub(&self) -> Option<ScrubPace> {
         self.scrub
@@ -531,7 +511,6 @@ impl Config {
     }
 
     /// The path of the messages between the nodes of the cluster.
-    #[doc(hidden)]
     #[must_use]
     pub const fn replication(&self) -> &Replication {
         &self.replication

@@ -21,7 +21,6 @@ impl fmt::Display for MemoryShortage {
 impl Capacity {
     /// The shortage that this many engines would have with full tables. `None` if they fit, or if
     /// the size of the host's memory is unknown.
-    #[doc(hidden)]
     #[must_use]
     pub fn memory_shortage(&self, engines: u64) -> Option<MemoryShortage> {
         self.shortage_on(&fs::read_to_string("/proc/meminfo").ok()?, engines)

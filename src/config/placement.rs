@@ -99,7 +99,6 @@ impl Placement {
     ///
     /// # Errors
     /// The first missing core.
-    #[doc(hidden)]
     pub fn fits(&self, path: &Path, cores: &[usize]) -> Result<(), ConfigError> {
         let source = Source::new(path);
         has_core(&source, JOURNAL_CORE.to_owned(), self.journal_core, cores)?;

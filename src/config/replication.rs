@@ -24,10 +24,8 @@ pub struct Replication {
     /// The DPDK port; `None` = kernel sockets.
     pub port: Option<ClusterPort>,
     /// Whether messages of version 1, which can be replayed, are refused.
-    #[doc(hidden)]
     pub refuses_old_messages: bool,
     /// Whether the hosts probe each other on the trading network.
-    #[doc(hidden)]
     pub probes: bool,
 }
 

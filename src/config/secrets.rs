@@ -11,7 +11,6 @@ use rialto_protocol::types::{ClusterKey, PortName, PortSecret};
 use rialto_runtime::sys::file;
 pub use rialto_text::hex::{decode_array as from_hex, encode as to_hex};
 
-#[doc(hidden)]
 pub use self::key_file::KeyFile;
 use super::error::{ConfigError, Source, read};
 
@@ -106,7 +105,6 @@ impl PortSecrets {
     ///
     /// # Errors
     /// Those of [`PortSecrets::write_new`].
-    #[doc(hidden)]
     pub fn prepare(&self, path: &Path) -> Result<PreparedSecrets, ConfigError> {
         check_absent(path)?;
         let prepared = PreparedSecrets { path: path.to_owned(), waiting: waiting(path) };
@@ -115,7 +113,6 @@ impl PortSecrets {
     }
 
     /// The secrets of the ports in `names`.
-    #[doc(hidden)]
     #[must_use]
     pub fn only(&self, names: &[PortName]) -> Self {
         Self(self.0.iter().filter(|(name, _)| names.contains(name)).cloned().collect())
@@ -138,7 +135,6 @@ impl PortSecrets {
 /// Secrets in a temporary file, which is moved to its final path once they are valid. If this value
 /// is dropped before, the file is removed, because no port has these secrets.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct PreparedSecrets {
     path: PathBuf,
     waiting: PathBuf,
@@ -147,7 +143,6 @@ pub struct PreparedSecrets {
 impl PreparedSecrets {
     /// The temporary file of a process that was killed before it knew whether the secrets are
     /// valid.
-    #[doc(hidden)]
     #[must_use]
     pub fn left_for(path: &Path) -> Option<Self> {
         let waiting = waiting(path);
@@ -158,7 +153,6 @@ impl PreparedSecrets {
     ///
     /// # Errors
     /// Those of [`PortSecrets::read`].
-    #[doc(hidden)]
     pub fn read(&self) -> Result<PortSecrets, ConfigError> {
         PortSecrets::read(&self.waiting)
     }
@@ -167,7 +161,6 @@ impl PreparedSecrets {
     ///
     /// # Errors
     /// If that file exists by now or cannot be written.
-    #[doc(hidden)]
     pub fn publish(self) -> Result<(), ConfigError> {
         // Ports have these secrets by now, so an error must not remove the only copy.
         let kept = ManuallyDrop::new(self);
@@ -196,7 +189,6 @@ fn waiting(path: &Path) -> PathBuf {
 ///
 /// # Errors
 /// [`ConfigError::SecretsExist`].
-#[doc(hidden)]
 pub fn check_absent(path: &Path) -> Result<(), ConfigError> {
     let exists = path.symlink_metadata().is_ok();
     if exists { Err(ConfigError::SecretsExist { path: path.to_owned() }) } else { Ok(()) }
@@ -229,7 +221,6 @@ pub fn random(bytes: &mut [u8]) -> Result<(), ConfigError> {
 ///
 /// # Errors
 /// If the file cannot be written.
-#[doc(hidden)]
 pub fn write_private(path: &Path, text: &str) -> Result<(), ConfigError> {
     let mut unfinished = path.as_os_str().to_owned();
     unfinished.push(".new");

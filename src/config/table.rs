@@ -455,7 +455,6 @@ impl PlacementTable {
 
 impl Capacity {
     /// The highest capacity that a node accepts.
-    #[doc(hidden)]
     pub const MAX: Self = Self {
         orders: *ORDERS.end(),
         ports: *PORTS.end(),

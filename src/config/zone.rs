@@ -85,7 +85,6 @@ impl Zone {
 
     /// When local clocks first show this many seconds after 00:00 of `date`, or more. A time that a
     /// change of the clocks skips is the moment of that change.
-    #[doc(hidden)]
     #[must_use]
     pub fn moment(&self, date: Date, seconds: u64) -> Nanos {
         let in_utc = date.midnight().after(Nanos::from_secs(seconds));

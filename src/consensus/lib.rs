@@ -17,8 +17,6 @@
 //! | `membership` | incarnations, joining and leaving, and the commands of operators |
 //! | `images` | catching up from another node's snapshot |
 //! | `health` | fitness to lead, clocks, and the comparison of state hashes |
-//!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 /// Returns `$value` if a test has switched this flaw on.
 macro_rules! sabotage {
@@ -42,38 +40,28 @@ mod membership;
 mod node;
 mod replication;
 #[cfg(feature = "sabotage")]
-#[doc(hidden)]
 pub mod sabotage;
 mod settings;
 mod storage;
 mod transport;
 pub mod udp;
 
-#[doc(hidden)]
 pub use codec::channel::{Dropped, MessageVersions};
-#[doc(hidden)]
 pub use codec::is_periodic;
 pub use codec::{Body, Codec, CodecError, Fetch, Packet};
 pub use failure::NodeFailure;
-#[doc(hidden)]
 pub use health::clocks::JumpLimit;
-#[doc(hidden)]
 pub use health::fitness::{Fitness, SettingHashes, Troubles, host_bit};
 pub use health::samples::Sample;
-#[doc(hidden)]
 pub use health::{NotHandedOver, Overview};
-#[doc(hidden)]
 pub use images::log_blocks::LogBlock;
 pub use images::{IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, Images, Offer};
-#[doc(hidden)]
 pub use membership::history::Mismatch;
 pub use membership::id::NodeId;
 pub use membership::members::{Change, Members, Place};
-#[doc(hidden)]
 pub use membership::operating::PeerState;
 pub use membership::operating::Refused;
 pub use membership::status::{NotGivenUp, Status};
-#[doc(hidden)]
 pub use node::NodeParts;
 pub use node::proposing::{NotProposed, UNCOMMITTED_FRAMES_MAX};
 pub use node::{Node, NodeCounters};

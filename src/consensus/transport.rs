@@ -20,7 +20,6 @@ pub trait Transport {
     fn flush(&mut self) {}
 
     /// Whether messages have arrived that were not taken yet. A missing payload may be among them.
-    #[doc(hidden)]
     fn has_unread(&mut self) -> bool {
         false
     }

@@ -9,8 +9,8 @@ use std::{fs, io};
 
 use rialto_config::{Access, AccessRules};
 use rialto_protocol::types::PortName;
-use tracing::warn;
 use rialto_runtime::sync::lock;
+use tracing::warn;
 
 const FILE: &str = "clients.toml";
 

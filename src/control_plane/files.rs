@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 
 use rialto_config::Config;
 use rialto_config::venue::Program;
-use tracing::warn;
 use rialto_runtime::sys::file::{create_directory, sync_directory};
 use rialto_runtime::sys::owner::become_owner;
 use rialto_runtime::sys::process::keep_files_private;
+use tracing::warn;
 
 /// Replaces `path` by a file that only its owner can read, atomically and durably. Creates its
 /// directory.

@@ -6,18 +6,12 @@
 //!
 //! The node runs the [`supervisor`] of its companions, and the handler of operators' [`requests`].
 //! The venue's shared state is in the [`registry`], and its hosts are in [`membership`].
-//!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
-#[doc(hidden)]
 pub mod clients;
-#[doc(hidden)]
 pub mod copies;
 pub mod files;
 pub mod init;
-#[doc(hidden)]
 pub mod lags;
-#[doc(hidden)]
 pub mod market;
 pub mod membership;
 pub mod operator;

@@ -17,8 +17,8 @@ use rialto_protocol::types::command::{CommandHeader, StateHash};
 use rialto_protocol::types::{FrameSink, Nanos, Record as _};
 use rialto_runtime::agent::{Agent, AgentError, Alarm, Progress, Step, Tracer, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _, counter_set};
-use tracing::{error, info};
 use rialto_runtime::ring::{Producer, ring};
+use tracing::{error, info};
 
 pub use self::recovery::{RecoveredEngine, RecoveryError, RecoveryParts, Replayed};
 use crate::{ApplyError, Engine, EngineCounters, StateSample};
@@ -115,7 +115,6 @@ impl EngineParts {
 
 impl EngineAgent {
     /// Makes the stage, and sets the alarm to the engine's next timer.
-    #[doc(hidden)]
     #[must_use]
     pub fn open(parts: EngineParts) -> Self {
         let EngineParts { recovered, state_hashes, alarm, progress, tracer, published, on_close } =
@@ -146,7 +145,6 @@ impl EngineAgent {
 
     /// For a panic hook: whether this thread is applying commands. If the hook then lets the panic
     /// unwind, a second one follows with a [`Crash`].
-    #[doc(hidden)]
     #[must_use]
     pub fn is_applying() -> bool {
         APPLYING.get()

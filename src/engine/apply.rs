@@ -5,7 +5,7 @@
 
 use std::mem;
 
-use rialto_protocol::types::command::{CommandKind, Identity, Command};
+use rialto_protocol::types::command::{Command, CommandKind, Identity};
 use rialto_protocol::types::event::{EventHeader, TimePassed};
 use rialto_protocol::types::{
     Cause, FrameHeader, FrameKind, FrameSink, Line, Nanos, RecordError, split_record,

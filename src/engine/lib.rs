@@ -17,8 +17,6 @@
 //! | `snapshot`, `state_hash` | the state as bytes, and its hash that nodes compare |
 //!
 //! `docs/concepts/trading-rules.md` describes the rules.
-//!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 pub mod matching;
 pub mod order_manager;
@@ -34,9 +32,9 @@ mod look_ahead;
 mod memory;
 mod orders;
 mod phases;
+mod resume;
 mod sessions;
 mod snapshot;
-mod resume;
 mod state_hash;
 mod timers;
 mod version;
@@ -49,13 +47,8 @@ use rialto_protocol::types::{
 use rialto_runtime::counters::counter_set;
 use serde::{Deserialize, Serialize};
 
-#[doc(hidden)]
-pub use self::agent::{
-    Crash, counter_block, EngineParts, RecoveredEngine, RecoveryParts,
-};
-pub use self::agent::{
-    EngineAgent, EngineGauges, OnClose, RecoveryError, Replayed,
-};
+pub use self::agent::{Crash, EngineParts, RecoveredEngine, RecoveryParts, counter_block};
+pub use self::agent::{EngineAgent, EngineGauges, OnClose, RecoveryError, Replayed};
 pub use self::error::{ApplyError, CommandError};
 pub use self::memory::{CommandFrames, FrameList, MEMORY_SEGMENT_BYTES};
 pub use self::order_manager::{Capacity, IndexSeed};
@@ -250,7 +243,6 @@ pub struct Engine {
     to_cancel: Vec<(OrderRef, OrderHandle)>,
     /// Replaces guesses about commands with random ones, to test that no outcome depends on them.
     #[cfg(any(test, feature = "scenarios"))]
-    #[doc(hidden)]
     pub guesses_wildly: bool,
 }
 
@@ -379,7 +371,6 @@ impl Engine {
 
     /// Name of the market's time zone; blank = UTC.
     #[must_use]
-    #[doc(hidden)]
     pub const fn time_zone(&self) -> &[u8; TimeZone::NAME_BYTES] {
         &self.time_zone
     }
@@ -397,5 +388,4 @@ fn header_of<R: Record>(instrument: InstrumentId) -> EventHeader {
 }
 
 #[cfg(any(test, feature = "scenarios"))]
-#[doc(hidden)]
 pub mod tests;

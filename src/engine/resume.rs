@@ -2,7 +2,7 @@
 
 use rialto_protocol::types::event::DayStarted;
 use rialto_protocol::types::{
-    Date, FrameHeader, Nanos, OuchVersion, PortState, ResumePoint, SessionId, ResumeState,
+    Date, FrameHeader, Nanos, OuchVersion, PortState, ResumePoint, ResumeState, SessionId,
 };
 
 use crate::Engine;
@@ -10,7 +10,6 @@ use crate::administration::definitions::port_defined;
 
 impl Engine {
     /// The session id of the latest trading day, open or not; `None` before the first.
-    #[doc(hidden)]
     #[must_use]
     pub fn last_session(&self) -> Option<SessionId> {
         let (date, generation) = self.last_day;

@@ -137,7 +137,6 @@ impl IndexedWriter {
     }
 
     /// The index and the start of this frame or of one before it in its segment. Reads no frame.
-    #[doc(hidden)]
     #[must_use]
     pub fn mark_before(&self, index: u64) -> Option<(u64, Position)> {
         self.starts.near(index).map(|mark| (mark.index, mark.start))
@@ -183,7 +182,6 @@ impl IndexedWriter {
     ///
     /// # Panics
     /// As [`IndexedWriter::append`].
-    #[doc(hidden)]
     pub fn append_sealed(
         &mut self,
         header: &FrameHeader,

@@ -18,8 +18,6 @@
 //! | `following` | cursors, digests and freshness for programs that follow the logs |
 //! | `records` | fields of records and joined trades, for tools and services |
 //!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
-//!
 //! ```no_run
 //! use std::path::Path;
 //!
@@ -58,57 +56,40 @@ mod reader;
 mod records;
 mod writer;
 
-#[doc(hidden)]
 pub use copies::columns::ColumnWriter;
 pub use copies::copy::{LogCopy, LogRange, OpenRange};
-#[doc(hidden)]
 pub use copies::manifest;
 pub use copies::stream::{FrameStream, Frames};
 pub use copies::walk::{Cause, Causes, LogWalk, Passed, WalkError, WalkStart};
-#[doc(hidden)]
 pub use durability::background::BackgroundSyncParts;
 pub use durability::background::{BackgroundSync, Watermark};
-#[doc(hidden)]
 pub use durability::rewriting::{sync_committed, write_again};
 pub use error::{Damage, StoreError};
-#[doc(hidden)]
 pub use following::cursor::{Cursor, Place};
-#[doc(hidden)]
 pub use following::digest::Digests;
-#[doc(hidden)]
 pub use following::node_counters::NodeCounters;
-#[doc(hidden)]
 pub use following::tail::{LogTail, Stall, TailState};
-#[doc(hidden)]
 pub use following::{checkpoint, freshness};
 pub use indexed::IndexedWriter;
-#[doc(hidden)]
 pub use integrity::frame_check::FrameCheck;
 pub use integrity::recovery::{CHECKED_AGAIN_BYTES, Landmark, Recovered, Torn, is_blank_log};
-#[doc(hidden)]
 pub use integrity::recovery::{may_continue, sound_end};
-pub use integrity::repair::{RepairedRange, Repair, RepairError, repair};
+pub use integrity::repair::{Repair, RepairError, RepairedRange, repair};
 pub use integrity::survey::{Known, SegmentSurvey, Survey, survey, survey_knowing};
-#[doc(hidden)]
 pub use integrity::{damage, scrub};
-#[doc(hidden)]
 pub use journal::{
     JOURNAL_FILE, Journal, JournalFault, JournalId, JournalMonitor, JournalOptions,
     JournalStatistics, JournaledEnd, journal_bytes,
 };
-#[doc(hidden)]
 pub use log::beginning::beginning_of;
 pub use log::retirement::{Retention, Retirement};
 pub use log::segment::{LogKind, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN};
-#[doc(hidden)]
 pub use node_state::control::FailedSyncs;
 pub use node_state::control::{Control, ControlError, ControlFile, MEMBERS_MAX, MemberRecord};
-#[doc(hidden)]
 pub use node_state::identity::{ExchangeId, Identity};
 pub use node_state::snapshots::{SNAPSHOTS_KEPT, SnapshotFileError, SnapshotMark, Snapshots};
 pub use reader::{Frame, LogRecord, Reader, Records};
 pub use records::limits::venue_limits;
-#[doc(hidden)]
 pub use records::{difference, fields, trades};
 pub use rialto_runtime::sys::log_positions::WriterState;
 pub use writer::{Durability, Options, Writer, check_space};

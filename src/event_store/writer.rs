@@ -407,7 +407,6 @@ impl Writer {
 
     /// For an event log as it was opened: up to this position, each command frame has all its
     /// events. Later frames may be the first events of a large command in which the engine crashed.
-    #[doc(hidden)]
     #[must_use]
     pub fn found_whole(&self) -> Position {
         self.whole.max(self.committed())
@@ -464,7 +463,6 @@ impl Writer {
 
     /// Lets a log on a disk prepare more than one segment ahead while it fills one in less than
     /// five seconds: at most 256 MiB, and only while the disk stays below `disk_percent_max`.
-    #[doc(hidden)]
     pub fn prepare_more_segments(&self, disk_percent_max: u8) {
         self.preparer.allow_more(disk_percent_max);
     }

@@ -3,7 +3,7 @@
 use std::mem;
 
 use rialto_net::Transport;
-use rialto_protocol::types::event::{EventHeader, Event};
+use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{DownReason, Nanos, PortId};
 use rialto_runtime::agent::{AgentError, WorkResult};
 use tracing::error;

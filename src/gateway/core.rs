@@ -9,11 +9,11 @@ use rialto_event_store::Reader;
 use rialto_net::{ConnectionId, Transport, Wheel};
 use rialto_protocol::types;
 use rialto_protocol::types::{
-    DownReason, Line, Nanos, RECORD_LINES_MAX, Rules, SessionId, ResumeState,
+    DownReason, Line, Nanos, RECORD_LINES_MAX, ResumeState, Rules, SessionId,
 };
 use rialto_runtime::counters::{CounterBlock, Rejects};
-use tracing::info;
 use tracing::field::display;
+use tracing::info;
 
 use super::arrivals::{ArrivalQueue, Item};
 use super::connection::{ClientConnection, LoginState, Turn, slot_in};

@@ -6,8 +6,8 @@ use rialto_net::{Datagram, Transport};
 use rialto_protocol::types::event::{EventHeader, Executed};
 use rialto_protocol::types::{Nanos, PortKind, Position, Record as _};
 use rialto_runtime::agent::Progress;
-use tracing::{info, warn};
 use rialto_runtime::ring::Consumer;
+use tracing::{info, warn};
 
 /// Datagrams sent at once.
 const DATAGRAMS_PER_CYCLE_MAX: usize = 32;
@@ -152,7 +152,8 @@ mod tests {
     fn reports_do_not_wait_for_a_slow_feed_until_it_has_caught_up() {
         let (near, mut far) = MemoryDevice::pair(1);
         let config = StackConfig::new([10, 9, 0, 1].into(), 24, 9_001);
-        let mut stack = Stack::new(config, near, CounterBlock::none(), StackOptions::default()).unwrap();
+        let mut stack =
+            Stack::new(config, near, CounterBlock::none(), StackOptions::default()).unwrap();
         let (mut publisher, datagrams) = ring(64, DATAGRAM_LINES_MAX);
         let mut relay = FeedRelay::new(datagrams);
         let progress = Progress::default();

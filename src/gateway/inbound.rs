@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use rialto_protocol::types::command::{Command, CommandKind, CommandHeader, Identity, TimeZone};
+use rialto_protocol::types::command::{Command, CommandHeader, CommandKind, Identity, TimeZone};
 use rialto_protocol::types::event::EarlierTrades;
 use rialto_protocol::types::{
     ClientOrderId, Conditions, Epoch, LINE_BYTES, Line, Nanos, PortId, PortKind, Quantity,
@@ -114,7 +114,6 @@ fn from_ouch42(
 }
 
 /// The command for a message of OUCH 5.0, as a gateway makes it. `None` if it is malformed.
-#[doc(hidden)]
 pub fn command_of<'a>(
     message: &[u8],
     origin: Origin,

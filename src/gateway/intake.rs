@@ -237,12 +237,7 @@ impl Core {
     /// Ends a session's entry in the queue. After its last entry, decides what the session does
     /// next.
     #[inline]
-    fn finish_span<T: Transport>(
-        &mut self,
-        span: Span,
-        read: Read,
-        transport: &mut T,
-    ) {
+    fn finish_span<T: Transport>(&mut self, span: Span, read: Read, transport: &mut T) {
         let Some(connection) = &mut self.connections[span.slot as usize] else { return };
         let input = &mut connection.input;
         debug_assert!(input.entries > 0, "a session counts its entries in the queue");

@@ -3,8 +3,6 @@
 //! A gateway serves one kind of port: order entry for brokers on the trading network, or
 //! administration for operators on loopback. `docs/reference/memory.md` has its memory limits.
 //!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
-//!
 //! # Modules
 //!
 //! Start with `do_work` in `agent`, which has the five steps of a duty cycle.
@@ -54,17 +52,13 @@ mod traces;
 mod window;
 
 pub use agent::Gateway;
-#[doc(hidden)]
 pub use inbound::{Market, Origin, command_of};
-#[doc(hidden)]
 pub use merge::MergePosition;
-#[doc(hidden)]
 pub use open::{GatewayParts, OldEventsReader, OpenError};
 use rialto_net::PortNetworks;
 use rialto_protocol::types::{ClusterKey, PortKind, Position, SessionId};
 use rialto_runtime::agent::{ReadyFlag, Watch};
 use rialto_runtime::counters::counter_set;
-#[doc(hidden)]
 pub use sampler::Samples;
 pub use tokens::TOKENS_BYTES_MAX;
 pub use traces::{Times, Traces};
@@ -178,5 +172,4 @@ counter_set! {
 
 /// A login for this session only tests its secret. It is refused like any unknown session, without
 /// ending the port's own, but is neither counted nor logged.
-#[doc(hidden)]
 pub const PROBE_SESSION: &str = "PROBE";

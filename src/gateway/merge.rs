@@ -13,7 +13,6 @@ use rialto_runtime::agent::{Hold, Progress, Watermarks};
 use super::arrivals::ArrivalQueue;
 
 /// The position of a gateway among a node's gateways for brokers.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MergePosition {
     /// The index of its marks in the [`Progress`], and of its ring at the sequencer.

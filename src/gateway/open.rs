@@ -20,7 +20,6 @@ use super::window::Window;
 use super::{Gateway, GatewayConfig};
 
 /// All that a gateway needs; see [`Gateway::open`].
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct GatewayParts<'a, T> {
     /// The gateway's settings.
@@ -55,7 +54,6 @@ pub struct GatewayParts<'a, T> {
 }
 
 /// The thread that reads events which may have left the page cache.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OldEventsReader {
     /// A further thread, so that no replay makes orders wait for the disk.
@@ -65,7 +63,6 @@ pub enum OldEventsReader {
 }
 
 /// Why a gateway cannot be opened.
-#[doc(hidden)]
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// The event log lacks the position at which the gateway is to start, or is damaged there.
@@ -81,7 +78,6 @@ impl<T: Transport> Gateway<T> {
     ///
     /// # Errors
     /// [`OpenError`].
-    #[doc(hidden)]
     pub fn open(parts: GatewayParts<'_, T>) -> Result<Self, OpenError> {
         let GatewayParts { resume, old_events, .. } = parts;
         let mut tail = parts.events.clone();

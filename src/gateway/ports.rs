@@ -5,10 +5,10 @@ use std::collections::HashMap;
 use std::mem;
 
 use rialto_event_store::{LogRecord, Reader, StoreError};
-use rialto_protocol::types::event::{DayStarted, EventHeader, Event, PortDefined};
+use rialto_protocol::types::event::{DayStarted, Event, EventHeader, PortDefined};
 use rialto_protocol::types::{
     DisconnectPolicy, Epoch, FirmId, LINE_BYTES, Nanos, OuchVersion, PortId, PortKind, PortName,
-    PortState, Position, Record as _, SessionId, ResumeState, StreamEnd,
+    PortState, Position, Record as _, ResumeState, SessionId, StreamEnd,
 };
 
 use super::outbound::Form;

@@ -9,7 +9,7 @@ use rialto_event_store::{Frame, LogRecord};
 use rialto_net::Transport;
 use rialto_protocol::events;
 use rialto_protocol::types::event::{
-    CancelRejected, DayStarted, EventHeader, Event, PortWentDown, PortWentUp, Rejected,
+    CancelRejected, DayStarted, Event, EventHeader, PortWentDown, PortWentUp, Rejected,
 };
 use rialto_protocol::types::{
     DownReason, Epoch, Nanos, PortId, PortKind, PortName, Rules, SessionId,

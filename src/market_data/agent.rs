@@ -14,13 +14,13 @@ use std::sync::Arc;
 
 use rialto_event_store::{CHECKED_AGAIN_BYTES, Frame, Reader, StoreError};
 use rialto_net::{Datagram, TailProbe};
-use rialto_protocol::types::event::{DayStarted, EventHeader, Event};
+use rialto_protocol::types::event::{DayStarted, Event, EventHeader};
 use rialto_protocol::types::{Nanos, Position, Record as _, ResumePoint, ResumeState};
 use rialto_protocol::wire::mold;
 use rialto_runtime::agent::{Agent, AgentError, Leads, Progress, ReadyFlag, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use tracing::info;
 use rialto_runtime::ring::Producer;
+use tracing::info;
 
 use super::capped::CapAlarm;
 use super::messages::Messages;
@@ -220,7 +220,6 @@ impl MarketData {
     ///
     /// # Errors
     /// If the log cannot be read there.
-    #[doc(hidden)]
     pub fn open(parts: MarketDataParts<'_>) -> Result<Self, StoreError> {
         let encoder = Encoder {
             group: parts.group,

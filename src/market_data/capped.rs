@@ -3,8 +3,8 @@
 
 use rialto_protocol::types::Nanos;
 use rialto_protocol::wire::itch::Capped;
-use tracing::warn;
 use rialto_text::decimal;
+use tracing::warn;
 
 /// The shortest time between two warnings.
 const WARNING_INTERVAL: Nanos = Nanos::from_secs(60);

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use rialto_event_store::Frame;
-use rialto_protocol::types::event::{EventHeader, Event};
+use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{Nanos, SessionId};
 use rialto_protocol::wire::itch::Header;
 use rialto_protocol::wire::mold::{PacketBuilder, end_of_session};

@@ -6,8 +6,8 @@ use std::ops::Range;
 
 use rialto_event_store::{CHECKED_AGAIN_BYTES, Reader, StoreError};
 use rialto_protocol::events;
-use rialto_protocol::types::event::{EventHeader, InstrumentDefined, Event};
-use rialto_protocol::types::{Nanos, Position, Rules, SessionId, ResumeState};
+use rialto_protocol::types::event::{Event, EventHeader, InstrumentDefined};
+use rialto_protocol::types::{Nanos, Position, ResumeState, Rules, SessionId};
 use rialto_protocol::wire::itch;
 use rialto_protocol::wire::itch::{Capped, Listing};
 

@@ -19,7 +19,6 @@ use rialto_runtime::counters::counter_set;
 use rialto_runtime::ring::{Consumer, Producer, ring};
 
 /// The most bytes of a frame that can be kept.
-#[doc(hidden)]
 pub const SNAP_BYTES_MAX: u16 = 9_216;
 /// Lines of the ring of each tap: 8 MiB, or some 65,000 small frames.
 const RING_LINES: usize = 128 * 1_024;
@@ -35,7 +34,6 @@ const LINK_TYPE_ETHERNET: u32 = 1;
 
 counter_set! {
     /// The counters of a capture.
-    #[doc(hidden)]
     pub struct CaptureCounters {
         /// Frames written.
         frames,
@@ -45,7 +43,6 @@ counter_set! {
 }
 
 /// Copies the frames of one thread.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Tap {
     ring: Producer,
@@ -115,7 +112,6 @@ fn parse(copy: &[Line]) -> (Nanos, u32, &[u8]) {
 
 /// Writes the frames of its taps to a file. When that has half of the allowed size, it gets the
 /// suffix `.1`, replacing the one before, and a new one begins.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Capture {
     /// `None` while nothing is captured.

@@ -3,8 +3,6 @@
 //! A [`Transport`] carries bytes for a gateway, which knows the sessions. There are two: `stack`
 //! implements Ethernet, ARP and IPv4 itself and uses smoltcp for TCP, over a [`Device`]; `kernel`
 //! uses non-blocking sockets. Neither ever blocks, and each call does a bounded amount of work.
-//!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 #[cfg(feature = "aeron")]
 pub mod aeron;
@@ -15,7 +13,6 @@ mod capture;
 mod datagram;
 pub mod device;
 #[cfg(feature = "dpdk")]
-#[doc(hidden)]
 pub mod dpdk;
 mod echo;
 mod elapsed;
@@ -35,46 +32,34 @@ use std::io;
 use std::net::SocketAddrV4;
 use std::time::Instant;
 
-#[doc(hidden)]
 pub use capture::{Capture, CaptureCounters, SNAP_BYTES_MAX, Tap};
 pub use datagram::{DATAGRAM_BYTES_MAX, DATAGRAM_LINES_MAX, Datagram};
 #[cfg(feature = "dpdk")]
 pub use device::dpdk::{DpdkConfig, DpdkDevice};
-#[doc(hidden)]
 pub use device::marked::Marking;
 pub use device::memory::MemoryDevice;
 #[cfg(feature = "dpdk")]
-#[doc(hidden)]
 pub use device::port_counters::PortCounters;
 #[cfg(feature = "dpdk")]
-#[doc(hidden)]
 pub use device::ports::Ports;
-#[doc(hidden)]
 pub use device::settings::{MTU_MAX, PortSettings, device_name};
 pub use device::{Device, steering};
 pub use echo::WithEcho;
 pub use kernel::{KernelConfig, KernelCounters, KernelError, KernelTransport};
 pub use limits::access::{self, AccessList, PortNetworks};
-#[doc(hidden)]
 pub use limits::rate::Rate;
 pub use limits::rate::RateLimit;
-#[doc(hidden)]
 pub use limits::recent::Lasting;
-#[doc(hidden)]
 pub use limits::recent::Recent;
 pub use packets::{arp, ethernet, igmp, ipv4, tcp, udp};
-#[doc(hidden)]
 pub use probes::Probes;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::sys::tcp::TcpInfo;
 pub use stack::{
     ClientConnection, ClientHost, Counters as StackCounters, Stack, StackConfig, StackError,
 };
-#[doc(hidden)]
 pub use stack::{FeedGroupOptions, FeedOptions, StackOptions};
-#[doc(hidden)]
 pub use tail_probe::TailProbe;
-#[doc(hidden)]
 pub use wheel::Wheel;
 
 /// Identifies a connection of a transport: its slot, and the slot's generation. So an old value
@@ -111,7 +96,6 @@ pub enum NetEvent {
 
 /// The input of one frame or one read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Arrival {
     /// New bytes of a connection.
     Bytes {
@@ -126,7 +110,6 @@ pub enum Arrival {
 
 /// The source of the times of a transport's arrivals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum TimestampSource {
     /// The start of the poll that took them from the device, however long they had waited there.
     Poll,
@@ -148,7 +131,6 @@ pub trait Transport: Send {
     fn shut(&mut self) {}
 
     /// Takes the place of [`Transport::poll`] while the user serves no connection.
-    #[doc(hidden)]
     fn stand_by(&mut self, _now: Nanos) {}
 
     /// Says that the service is known to run on this host now. An address that moves between hosts
@@ -162,7 +144,6 @@ pub trait Transport: Send {
 
     /// Whether [`Transport::poll`] and [`Transport::flush`] would do nothing now, because the
     /// transport polls at intervals and has nothing to send or report.
-    #[doc(hidden)]
     fn is_between_polls(&mut self, _now: Nanos) -> bool {
         false
     }
@@ -182,7 +163,6 @@ pub trait Transport: Send {
     fn next_arrival(&mut self) -> Option<(Arrival, Nanos)>;
 
     /// All that arrived up to this time has been reported.
-    #[doc(hidden)]
     fn watermark(&self) -> Nanos {
         Nanos::MAX
     }
@@ -202,7 +182,6 @@ pub trait Transport: Send {
     fn send_room(&self, connection: ConnectionId) -> usize;
 
     /// The state of a connection, for operators. It may take system calls.
-    #[doc(hidden)]
     fn tcp_info(&mut self, _connection: ConnectionId) -> Option<TcpInfo> {
         None
     }
@@ -237,7 +216,6 @@ pub trait Transport: Send {
     fn send_datagram(&mut self, to: SocketAddrV4, payload: &[u8]) -> bool;
 
     /// As [`Transport::send_datagram`], but it may wait for the next [`Transport::flush`].
-    #[doc(hidden)]
     fn queue_datagram(&mut self, to: SocketAddrV4, payload: &[u8]) -> bool {
         self.send_datagram(to, payload)
     }

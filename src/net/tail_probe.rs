@@ -8,7 +8,6 @@ const SILENCES: [Nanos; 2] = [Nanos::from_millis(10), Nanos::from_millis(100)];
 
 /// When a stream of datagrams needs its next early heartbeat.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct TailProbe {
     data_at: Nanos,
     sent: usize,

@@ -9,7 +9,6 @@ use rialto_protocol::types::Nanos;
 
 /// Timers by connection slot.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Wheel {
     /// The first slot in each bucket's list.
     heads: Vec<u32>,
@@ -44,7 +43,6 @@ impl Link {
 
 impl Wheel {
     /// Creates a wheel for `slots` timers that starts at `now`.
-    #[doc(hidden)]
     #[must_use]
     pub fn new(slots: usize, now: Nanos) -> Self {
         Self {
@@ -55,13 +53,11 @@ impl Wheel {
     }
 
     /// Makes room for at least `slots` timers.
-    #[doc(hidden)]
     pub fn grow(&mut self, slots: usize) {
         self.links.resize(self.links.len().max(slots), Link::UNARMED);
     }
 
     /// Makes sure that `slot`'s timer is due at `deadline`, rounded up to a tick, or earlier.
-    #[doc(hidden)]
     pub fn arm(&mut self, slot: u32, deadline: Nanos) {
         let tick = deadline.0.div_ceil(TICK.0).clamp(self.cursor + 1, self.cursor + TURN - 1);
         if self.links[slot as usize].tick <= tick {
@@ -98,7 +94,6 @@ impl Wheel {
     ///
     /// All calls together walk at most one turn, because every timer is due less than a turn after
     /// the cursor.
-    #[doc(hidden)]
     #[inline]
     pub fn due(&mut self, now: Nanos) -> Option<u32> {
         let tick = now.0 / TICK.0;

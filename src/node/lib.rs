@@ -11,8 +11,6 @@
 //!
 //! Stages meet only here. The placement decides on which thread each stage runs; it does not
 //! influence the event log.
-//!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 mod administration;
 mod cluster;
@@ -35,25 +33,20 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 use std::{fmt, thread};
 
-#[doc(hidden)]
 pub use administration::exchange::{KEYS_BLOCKED, LAST_BACKUP};
 use administration::reload::ReloadSource;
-#[doc(hidden)]
 pub use administration::reload::check_certificates;
-#[doc(hidden)]
 pub use cluster::{
     AddressCheck, ClusterMember, Evidence, Found, LogEnd, Peers, Replica, ReplicaLog, ReplicaParts,
     Role, answering_host, before_repair, forget_lone_founding, founds, has_unfinished_market,
     setting_names, start_up,
 };
 pub use cluster::{Link, LinkCounters};
-#[doc(hidden)]
 pub use monitoring::health::{check_file_system, checks};
 pub use monitoring::host::{HostCheck, HostChecks};
 use periodic::PeriodicWork;
 use rialto_config as config;
 use rialto_config::{Config, ConfigError};
-#[doc(hidden)]
 pub use rialto_consensus::{PeerState, Troubles};
 pub use rialto_control_plane::requests::Request;
 use rialto_control_plane::requests::Task;
@@ -64,37 +57,29 @@ pub use rialto_event_store::manifest::{REPORTED_FILE, reported_text};
 pub use rialto_event_store::venue_limits;
 use rialto_event_store::{Control, FailedSyncs};
 use rialto_protocol::types::{Line, Nanos};
-#[doc(hidden)]
 pub use rialto_restart::current_state;
 pub use rialto_restart::{NodeError, Restart, Resumed, known_limits, resume_shadow};
 use rialto_runtime::agent::StopFlag;
-use tracing::{error, info, warn};
 #[doc(inline)]
 pub use rialto_sequencer as sequencer;
-#[doc(hidden)]
 pub use rialto_sequencer::DurabilitySwitch;
 use services::{PreparedServices, Services};
-#[doc(hidden)]
 pub use startup::boot::has_begun;
 use startup::boot::{self, Booted};
 pub use startup::data_loss::CommandLogPast;
-#[doc(hidden)]
 pub use startup::journal::{JournalLoss, recover_journal};
 pub use startup::progress::{Progress, per_second};
-#[doc(hidden)]
 pub use startup::restoring::{
     MARKET_HALTED, Restored, begin_generation, end_log_before, halted_symbols,
 };
-#[doc(hidden)]
 pub use startup::time_jump::confirm_date;
 pub use storage::retention::{ArchiveSignError, Below, archived, reported};
-#[doc(hidden)]
 pub use storage::scrub::repair_logs;
+use tracing::{error, info, warn};
 pub use wiring::cores::{cores_by_physical_core, physical_cores};
 use wiring::threads::Pipeline;
 
 /// The optional parts of this build.
-#[doc(hidden)]
 pub const FEATURES: config::Features = config::Features {
     dpdk: cfg!(feature = "dpdk"),
     tls: cfg!(feature = "tls"),
@@ -178,7 +163,6 @@ impl Node {
     ///
     /// # Errors
     /// As [`Node::start`].
-    #[doc(hidden)]
     pub fn start_and_inspect(
         config: &Config,
         mut start: Start,
@@ -238,7 +222,6 @@ impl Node {
 
     /// Starts the companions of `config`, which was read from `path`. From now on the node admits
     /// joining hosts, and reads that file again whenever `reload` is set.
-    #[doc(hidden)]
     pub fn supervise(&mut self, config: &Config, path: &Path, reload: Arc<AtomicBool>) {
         self.services.admit_hosts(path);
         self.supervisor.start(config, path);

@@ -13,8 +13,8 @@ use rialto_protocol::types::Position;
 use rialto_protocol::types::event::Event;
 use rialto_runtime::agent::{real_time, steady_time};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, ErrorsFile};
-use tracing::info;
 use rialto_runtime::ring::Producer;
+use tracing::info;
 
 use crate::administration::alone;
 use crate::administration::exchange::Exchange;

@@ -1,7 +1,5 @@
 //! The vocabulary of the exchange: [`types`] has the records of the two logs with their units and
 //! identifiers, [`wire`] the codecs of the protocols. No clock and no I/O.
-//!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 pub mod types;
 pub mod wire;

@@ -1,7 +1,5 @@
 //! The runtime of every stage: system calls behind safe types, rings, agents on their threads,
 //! counters in shared memory, the deadlines of health, logging, and a seeded RNG for the lab.
-//!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 pub mod agent;
 pub mod counters;

@@ -44,7 +44,6 @@ static QUEUE: OnceLock<Arc<LogQueue>> = OnceLock::new();
 
 /// Standard error behind a queue, for a program that must go on while that is blocked. From the
 /// first call on, [`tell`] uses it too.
-#[doc(hidden)]
 pub fn queued_stderr() -> Arc<LogQueue> {
     Arc::clone(QUEUE.get_or_init(|| LogQueue::start(stderr())))
 }

@@ -66,7 +66,6 @@ impl Intake {
     ///
     /// # Panics
     /// If there are fewer rings than gateways.
-    #[doc(hidden)]
     #[must_use]
     pub fn open(inputs: Vec<Consumer>, progress: Arc<Progress>) -> Self {
         let gateways = progress.gateways.len();
@@ -91,7 +90,6 @@ impl Intake {
 
     /// Takes only the commands that are received by the next duty cycle. A thread stops when it has
     /// no work, and a gateway on the same thread goes on reading as long as brokers send.
-    #[doc(hidden)]
     pub const fn close(&mut self) {
         self.is_closing = true;
     }
@@ -113,7 +111,6 @@ impl Intake {
     }
 
     /// Whether records wait that precede those in the rings.
-    #[doc(hidden)]
     #[inline]
     #[must_use]
     pub const fn has_first(&self) -> bool {
@@ -163,7 +160,6 @@ impl Intake {
 
     /// Whether the last [`Intake::gather`] has taken all commands that could be sequenced, so that
     /// another one in this duty cycle is not worth its time.
-    #[doc(hidden)]
     #[inline]
     #[must_use]
     pub const fn is_drained(&self) -> bool {
@@ -171,7 +167,6 @@ impl Intake {
     }
 
     /// Begins a duty cycle, in which the steady time `now` equals the log time `time`.
-    #[doc(hidden)]
     #[inline]
     pub fn set_time(&mut self, now: Nanos, time: Nanos) {
         self.stalls.advance(now, &self.progress);
@@ -209,7 +204,6 @@ impl Intake {
     }
 
     /// Tells `tracer` if the order that it follows is in the batch.
-    #[doc(hidden)]
     pub fn trace_batch(&self, tracer: &Tracer) {
         let Some((port, received)) = tracer.command() else { return };
         let receive_time = self.log_time(received);
@@ -224,7 +218,6 @@ impl Intake {
     }
 
     /// Whether any command waits, even one that must still wait for another gateway.
-    #[doc(hidden)]
     pub fn has_waiting(&mut self) -> bool {
         self.has_first() || self.oldest(0).is_some()
     }

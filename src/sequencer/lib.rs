@@ -8,15 +8,12 @@
 //!
 //! In a cluster, the node's replica takes the sequencer's place. It uses the same [`Intake`], and
 //! leaves appending and committing to consensus.
-//!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 mod durability_switch;
 mod intake;
 
 use std::sync::Arc;
 
-#[doc(hidden)]
 pub use durability_switch::DurabilitySwitch;
 pub use intake::Intake;
 use rialto_event_store::{Durability, Journal, Writer};
@@ -37,7 +34,6 @@ pub const FRAMES_PER_CYCLE_MAX: usize = 4;
 
 /// All that a [`Sequencer`] needs.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct SequencerParts {
     /// The command log. The term continues at its end.
     pub log: Writer,
@@ -112,7 +108,6 @@ impl Sequencer {
     ///
     /// # Panics
     /// If there is a durability switch without a journal, or a gateway without a ring.
-    #[doc(hidden)]
     #[must_use]
     pub fn open(parts: SequencerParts) -> Self {
         assert!(
@@ -259,7 +254,6 @@ impl Sequencer {
 /// Whether a log without new commands gets a tick at the log time `time`. It does when the engine's
 /// next timer is due, and once a second: views need that to close their candles, and readers to see
 /// that there is a leader.
-#[doc(hidden)]
 #[inline]
 #[must_use]
 pub fn is_tick_due(last_frame: Nanos, time: Nanos, next_timer: Nanos) -> bool {

@@ -9,7 +9,12 @@ const PAGE: u64 = 4096;
 const NOTHING: Watermark = Watermark { position: Position::FIRST, sequence: 1 };
 
 fn follow(log: &Scratch, durable: Watermark) -> BackgroundSync {
-    BackgroundSync::open(BackgroundSyncParts { reader: Reader::open(&log.0).unwrap(), durable, writers_reader: None }).unwrap()
+    BackgroundSync::open(BackgroundSyncParts {
+        reader: Reader::open(&log.0).unwrap(),
+        durable,
+        writers_reader: None,
+    })
+    .unwrap()
 }
 
 fn end(writer: &Writer) -> Watermark {

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::Duration;
 
-use rialto::event_store::{Damage, RepairedRange, Reader, Repair, RepairError, StoreError, repair};
+use rialto::event_store::{Damage, Reader, Repair, RepairError, RepairedRange, StoreError, repair};
 use rialto::types::{Cause, FrameKind, Nanos, Position};
 
 use super::{SEGMENT, Scratch, append, new_log, open, record};
@@ -70,7 +70,11 @@ fn place(start: Position, bytes: u64) -> usize {
 
 /// The repaired runs of frames: start, end and number of frames.
 fn runs(repair: &Repair) -> Vec<(Position, Position, u64)> {
-    repair.repaired.iter().map(|&RepairedRange { from, to, frames, .. }| (from, to, frames)).collect()
+    repair
+        .repaired
+        .iter()
+        .map(|&RepairedRange { from, to, frames, .. }| (from, to, frames))
+        .collect()
 }
 
 #[test]

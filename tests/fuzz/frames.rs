@@ -124,7 +124,8 @@ impl Wire {
         config.tx_buffer_bytes = 4_096;
         config.receive_port = Some(PORT);
         config.groups = vec![GROUP];
-        let stack = Stack::new(config, near, CounterBlock::none(), StackOptions::default()).unwrap();
+        let stack =
+            Stack::new(config, near, CounterBlock::none(), StackOptions::default()).unwrap();
         let (now, open, next) = (Nanos::from_secs(100), Vec::new(), BTreeMap::new());
         Self { stack, far, now, open, next, received: 0, sent: 0 }
     }

@@ -32,7 +32,11 @@ pub(crate) fn tcp_and_udp() -> StackConfig {
 pub(crate) fn stack(config: StackConfig, frames: usize) -> (Stack<Uncounted>, MemoryDevice) {
     let (near, far) = MemoryDevice::pair(frames);
     assert_eq!((near.mac(), far.mac()), (OUR_MAC, THEIR_MAC));
-    (Stack::new(config, Uncounted::new(near), CounterBlock::none(), StackOptions::default()).unwrap(), far)
+    (
+        Stack::new(config, Uncounted::new(near), CounterBlock::none(), StackOptions::default())
+            .unwrap(),
+        far,
+    )
 }
 
 /// The participants' host at the far end of a wire.

@@ -154,7 +154,8 @@ impl World {
     fn with_ports(count: usize) -> Self {
         let wire = Arc::<Mutex<Wire>>::default();
         lock(&wire).lines.resize(count + 1, Line::default());
-        let transport = Boundless { wire: Arc::clone(&wire), shown: Vec::new(), polled_at: Nanos::ZERO };
+        let transport =
+            Boundless { wire: Arc::clone(&wire), shown: Vec::new(), polled_at: Nanos::ZERO };
         Self { pipeline: Pipeline::open(transport, SEGMENT_BYTES, &ports(count)), wire }
     }
 

@@ -9,7 +9,7 @@ mod orderbook_rs_book;
 
 use matchcore_books::MatchcoreBooks;
 use orderbook_rs_book::OrderBookRs;
-use rialto::cli::bench::engine::{OurBooks, Run, SlabBooks, Workload, run_once};
+use rialto::cli::bench::workloads::{OurBooks, Run, SlabBooks, Workload, run_once};
 
 /// orderbook-rs gets a tenth of workload (b), because its times are microseconds.
 const SHORT: usize = 200_000;

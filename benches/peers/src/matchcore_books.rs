@@ -6,7 +6,7 @@ use matchcore::{
     NewOrder, OrderBook, OrderFlags, OrderId, OrderKind, Price, Quantity, QuantityPolicy,
     SequenceNumber, Side, SubmitCmd, TimeInForce, Timestamp,
 };
-use rialto::cli::bench::engine::{Kind, Matcher, Operation, Trade};
+use rialto::cli::bench::workloads::{Kind, Matcher, Operation, Trade};
 use rialto::matching::BookSide;
 
 /// The books of all instruments.

@@ -1,7 +1,7 @@
 //! orderbook-rs: a single book, designed for many concurrent threads. Here one thread uses it.
 
 use orderbook_rs::{Id, OrderBook, Side, TimeInForce};
-use rialto::cli::bench::engine::{Kind, Matcher, Operation, Trade};
+use rialto::cli::bench::workloads::{Kind, Matcher, Operation, Trade};
 use rialto::matching::BookSide;
 
 /// The book.

@@ -8,8 +8,8 @@ use std::thread;
 use std::time::Instant;
 
 use rialto::consensus::Transport;
-use rialto::counters::CounterBlock;
 use rialto::consensus::udp::{Sockets, UdpConfig, UdpTransport};
+use rialto::counters::CounterBlock;
 use rialto::types::Line;
 
 use super::member::{Member, member, moment};
@@ -140,7 +140,12 @@ impl Running {
                     since,
                     node: member(directory, host, setting.hosts(), moment(since))?,
                     transport: Lossy {
-                        transport: UdpTransport::over(Sockets::bind(&config)?, &config, None, CounterBlock::none())?,
+                        transport: UdpTransport::over(
+                            Sockets::bind(&config)?,
+                            &config,
+                            None,
+                            CounterBlock::none(),
+                        )?,
                         permille: setting.lost_permille(),
                         drawn: host,
                     },

@@ -11,7 +11,8 @@ use rialto::client::{SnapshotEnd, read_snapshot};
 use rialto::counters::CounterBlock;
 use rialto::event_store::Reader;
 use rialto::market_data::recovery::{
-    Requests, RequestsConfig, Snapshots, SnapshotsConfig, SnapshotsParts, open_requests, open_snapshots,
+    Requests, RequestsConfig, Snapshots, SnapshotsConfig, SnapshotsParts, open_requests,
+    open_snapshots,
 };
 use rialto::net::ipv4::Ipv4Network;
 use rialto::wire::itch::PRICE_DECIMALS;
@@ -60,7 +61,15 @@ pub(super) fn serve(events: &Reader, term: u32, count: u32) -> Result<Services, 
 fn snapshots(listener: TcpListener, events: &Reader) -> Result<Snapshots, BenchError> {
     let config =
         SnapshotsConfig { allow: allowed(), readers_max: 1, price_decimals: PRICE_DECIMALS };
-    Ok(Snapshots::open(SnapshotsParts { listener, config, events: events.clone(), checkpoint: None, caught_up: None, published: CounterBlock::none(), published_lag: None })?)
+    Ok(Snapshots::open(SnapshotsParts {
+        listener,
+        config,
+        events: events.clone(),
+        checkpoint: None,
+        caught_up: None,
+        published: CounterBlock::none(),
+        published_lag: None,
+    })?)
 }
 
 /// The time from each of `count` requests until its answer, in nanoseconds. The feed ends at `end`.

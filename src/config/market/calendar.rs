@@ -43,7 +43,6 @@ pub(super) struct CalendarTable {
 }
 
 /// A checked calendar. Times are those of local clocks, in seconds; dates are YYYYMMDD.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TradingCalendar {
     /// From Monday on.
@@ -71,7 +70,6 @@ pub struct TradingCalendar {
 struct Schedule(u8, [u64; 4]);
 
 /// One trading day of a calendar.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TradingDay {
     /// Its date.

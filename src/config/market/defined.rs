@@ -7,7 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use rialto_engine::Engine;
 use rialto_protocol::events;
 use rialto_protocol::types::command::TimeZone;
-use rialto_protocol::types::event::{AccountDefined, ActionNoted, Event, BalanceChanged, CalendarSet, CurrencyDefined, FirmDefined, InstrumentDefined, IssueDefined, PortDefined, PriceBandSet};
+use rialto_protocol::types::event::{
+    AccountDefined, ActionNoted, BalanceChanged, CalendarSet, CurrencyDefined, Event, FirmDefined,
+    InstrumentDefined, IssueDefined, PortDefined, PriceBandSet,
+};
 use rialto_protocol::types::{
     AccountId, ActionKind, ActionState, ActionTerms, CurrencyCode, CurrencyId, Date, FirmCode,
     InstrumentId, Lei, Line, Nanos, PortKind, PortName, Price, Rules, Symbol, TickTable,
@@ -101,7 +104,6 @@ impl Defined {
     /// Collects the definitions of an engine. All its accounts count as used, because the engine
     /// does not know their opening balances.
     #[must_use]
-    #[doc(hidden)]
     pub fn of(engine: &Engine) -> Self {
         let mut defined = Self::default();
         let learn = &mut |record: &[Line]| {
@@ -116,7 +118,6 @@ impl Defined {
 
     /// Begins with a log whose first segments were deleted.
     #[must_use]
-    #[doc(hidden)]
     pub fn late() -> Self {
         Self { lacks_beginning: true, ..Self::default() }
     }
@@ -136,14 +137,12 @@ impl Defined {
     }
 
     /// The active rules.
-    #[doc(hidden)]
     #[must_use]
     pub const fn rules(&self) -> Rules {
         self.rules
     }
 
     /// The date of the trading day that is open.
-    #[doc(hidden)]
     #[must_use]
     pub fn open_date(&self) -> Option<Date> {
         self.last_date.filter(|_| self.day_is_open)
@@ -162,28 +161,24 @@ impl Defined {
     }
 
     /// The deposit or withdrawal with this reference.
-    #[doc(hidden)]
     #[must_use]
     pub fn transfer(&self, reference: u64) -> Option<&BalanceChanged> {
         self.transfers.get(&reference)
     }
 
     /// The currency with this code.
-    #[doc(hidden)]
     #[must_use]
     pub fn currency(&self, code: CurrencyCode) -> Option<&CurrencyDefined> {
         self.currencies.get(&code)
     }
 
     /// Whether any port is defined. Without one the log has no market yet.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_ports(&self) -> bool {
         !self.ports.is_empty()
     }
 
     /// Whether the account is defined.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_account(&self, account: AccountId) -> bool {
         self.accounts.contains_key(&account)
@@ -207,28 +202,24 @@ impl Defined {
     }
 
     /// Whether the port exists, and takes administrative commands.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_admin_port(&self, port: PortName) -> bool {
         self.ports.get(&port.upper()).is_some_and(|port| port.kind == PortKind::Admin.byte())
     }
 
     /// Whether any corporate action waits.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_actions(&self) -> bool {
         !self.actions.is_empty()
     }
 
     /// Whether an account pays the instrument's dividends and fractions.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_issuer(&self, of: &InstrumentDefined) -> bool {
         self.issues.get(&of.header.instrument).is_some_and(|issue| issue.account != 0)
     }
 
     /// Whether a split waits that can leave fractions for which no account pays.
-    #[doc(hidden)]
     #[must_use]
     pub fn may_drop_fractions(&self) -> bool {
         let unpaid = self.instruments.values().filter(|it| !self.has_issuer(it));
@@ -255,7 +246,6 @@ impl Defined {
     }
 
     /// Whether an action of this date may be sent now, or else why not.
-    #[doc(hidden)]
     pub fn check_date(&self, date: Date, now: Nanos, is_late: bool) -> Result<(), &'static str> {
         let today = self.zone().unwrap_or(Zone::UTC).date_of(now);
         let is_past = |date| date < today || Some(date) <= self.last_date;
@@ -304,7 +294,6 @@ impl Defined {
     }
 
     /// The verifier of the port's secret, against which a login is checked.
-    #[doc(hidden)]
     #[must_use]
     pub fn verifier(&self, port: PortName) -> Option<&[u8; 32]> {
         self.ports.get(&port.upper()).map(|port| &port.verifier)

@@ -119,7 +119,6 @@ impl Market {
     }
 
     /// All keys but the opening balances, each in one spelling.
-    #[doc(hidden)]
     #[must_use]
     pub fn outline(&self) -> Outline {
         let mut all = Outline::default();

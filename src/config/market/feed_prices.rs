@@ -41,13 +41,11 @@ impl Market {
     ///
     /// # Errors
     /// [`ConfigError::Rule`], which names the price and the number of decimals that suits it.
-    #[doc(hidden)]
     pub fn prices_can_rise(&self, config: &Config) -> Result<(), ConfigError> {
         config.service().map_or(Ok(()), |service| self.has_headroom(service.feed.price_decimals))
     }
 
     /// The `feed.price_decimals` that suits this market: ITCH's four if it can, else the nearest.
-    #[doc(hidden)]
     #[must_use]
     pub fn feed_decimals(&self) -> Option<u8> {
         let usual = itch::PRICE_DECIMALS;

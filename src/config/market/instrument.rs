@@ -201,7 +201,6 @@ impl Market {
     }
 
     /// Whether an instrument of `defined` gets another number of issued shares.
-    #[doc(hidden)]
     #[must_use]
     pub fn caps_shares(&self, defined: &Defined) -> bool {
         self.instruments.iter().zip(&self.lives).any(|(wanted, life)| {
@@ -213,7 +212,6 @@ impl Market {
     }
 
     /// Checks the issued shares against those that the accounts hold.
-    #[doc(hidden)]
     pub fn check_supply(&self, manager: &OrderManager) -> Result<(), ConfigError> {
         let source = Source::new(&self.path);
         for row in manager.instruments.rows() {
@@ -229,7 +227,6 @@ impl Market {
 
     /// Checks the dates of the splits that `defined` lacks. One for a date that has been traded
     /// must be marked as `late`.
-    #[doc(hidden)]
     pub fn check_dates(
         &self,
         defined: &Defined,
@@ -277,7 +274,6 @@ fn symbol(keys: &Keys, key: &str, text: &str) -> Result<Symbol, ConfigError> {
 ///
 /// # Errors
 /// The rule for symbols, in words that follow the value.
-#[doc(hidden)]
 pub fn parse_symbol(text: &str) -> Result<Symbol, String> {
     let is_plain = |byte: u8| byte.is_ascii_uppercase() || byte.is_ascii_digit();
     let words = text.split(' ').all(|word| !word.is_empty());

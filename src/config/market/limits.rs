@@ -247,7 +247,6 @@ impl Market {
 impl Market {
     /// The limits of one table `[[limit]]`, given without its heading, for a market that is already
     /// defined. Each has a description with its present and its new value.
-    #[doc(hidden)]
     pub fn limits_within(
         defined: &Defined,
         table: &str,
@@ -270,7 +269,6 @@ impl Market {
     }
 
     /// Prints a warning for each limit of 0.
-    #[doc(hidden)]
     pub fn warn_of_zero_limits(&self) {
         for limit in self.limits.iter().filter(|limit| is_unclear_zero(limit)) {
             eprintln!("warning: {}: {} = 0 {ZERO}", self.path.display(), describe(limit));

@@ -19,12 +19,9 @@ mod table;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-#[doc(hidden)]
 pub use calendar::{TradingCalendar, TradingDay};
 pub use defined::Defined;
-#[doc(hidden)]
 pub use instrument::parse_symbol;
-#[doc(hidden)]
 pub use outline::Outline;
 pub use plan::{Change, Plan};
 use rialto_engine::order_manager;
@@ -244,7 +241,6 @@ impl Market {
     ///
     /// # Errors
     /// [`ConfigError::Rule`].
-    #[doc(hidden)]
     pub fn defines_something(&self) -> Result<(), ConfigError> {
         let is_empty = self.currencies.is_empty() && self.firms.is_empty() && self.ports.is_empty();
         let rule =
@@ -267,7 +263,6 @@ impl Market {
     }
 
     /// The calendar, if the file has one.
-    #[doc(hidden)]
     #[must_use]
     pub const fn calendar(&self) -> Option<&TradingCalendar> {
         self.calendar.as_ref()

@@ -148,7 +148,6 @@ impl Market {
     ///
     /// # Errors
     /// The keys that both have changed.
-    #[doc(hidden)]
     pub fn merged(
         self,
         base: Outline,

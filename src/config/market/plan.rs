@@ -113,7 +113,6 @@ impl Plan {
     }
 
     /// The accounts of `defined` that get an opening balance, unless they turn out to have traded.
-    #[doc(hidden)]
     #[must_use]
     pub fn unfunded(market: &Market, defined: &Defined) -> BTreeSet<AccountId> {
         let unpaid = market.transfers.iter().filter(|it| paid(it, market, defined).is_none());

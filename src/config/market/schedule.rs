@@ -50,7 +50,6 @@ impl Market {
     }
 
     /// The calendar's break that includes `now`.
-    #[doc(hidden)]
     #[must_use]
     pub fn break_at(&self, now: Nanos) -> Option<Range<Nanos>> {
         let (date, _) = self.zone.today(now);
@@ -58,7 +57,6 @@ impl Market {
     }
 
     /// The break or the schedule that keeps instruments from continuous trading at `now`.
-    #[doc(hidden)]
     #[must_use]
     pub fn pause_at(&self, now: Nanos) -> Option<String> {
         let (date, midnight) = self.zone.today(now);

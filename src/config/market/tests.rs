@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use rialto_protocol::types::command::{Command};
+use rialto_protocol::types::command::Command;
 
 use super::*;
 

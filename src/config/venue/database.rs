@@ -95,7 +95,6 @@ impl Venue {
     }
 
     /// The files of `sslrootcert`.
-    #[doc(hidden)]
     pub fn root_certificates(&self) -> impl Iterator<Item = PathBuf> {
         self.servers().filter_map(|(_, url)| url.ok()?.root_certificate)
     }

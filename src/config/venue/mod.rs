@@ -264,7 +264,6 @@ impl Venue {
 
     /// The directory in which the reporter leaves closing files for the archive. Only a venue whose
     /// database lacks rows needs them.
-    #[doc(hidden)]
     #[must_use]
     pub fn closings(&self) -> Option<PathBuf> {
         let lacks_rows = self.kept_days.is_some() || self.reported_firms.is_some();
@@ -273,7 +272,6 @@ impl Venue {
     }
 
     /// The file in which a companion tells the node its status.
-    #[doc(hidden)]
     #[must_use]
     pub fn status_file(&self, program: Program) -> PathBuf {
         self.state(program).join(STATUS_FILE)
@@ -283,7 +281,6 @@ impl Venue {
     ///
     /// # Errors
     /// The operating system's error.
-    #[doc(hidden)]
     pub fn write_status(&self, program: Program, numbers: &[(&str, u64)]) -> io::Result<()> {
         let members = numbers.iter().map(|(name, value)| format!("\"{name}\": {value}"));
         let path = self.status_file(program);
@@ -341,7 +338,6 @@ impl Venue {
 
     /// Where a kernel socket finds that the venue serves. It may have no way to a DPDK port, but
     /// FIX and API have the service address.
-    #[doc(hidden)]
     #[must_use]
     pub fn probes(&self) -> Vec<SocketAddrV4> {
         let entry = self.public(Endpoint::OrderEntry);

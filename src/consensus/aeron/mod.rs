@@ -25,8 +25,8 @@ pub use rialto_net::aeron::AeronError;
 use rialto_net::aeron::{Driver, Sending};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::{steady_time, wake};
-use tracing::{info, warn};
 use rusteron_media_driver::{AeronExclusivePublication, AeronOfferError, AeronSubscription};
+use tracing::{info, warn};
 
 use super::{Transport, codec};
 
@@ -206,7 +206,6 @@ impl AeronTransport {
     ///
     /// # Errors
     /// [`AeronError`].
-    #[doc(hidden)]
     pub fn new(
         config: &AeronConfig,
         election: Duration,
@@ -307,7 +306,6 @@ impl AeronTransport {
     ///
     /// # Errors
     /// [`AeronError`]: the remaining streams are unchanged.
-    #[doc(hidden)]
     pub fn use_small_packets(&mut self) -> Result<(), AeronError> {
         let Self { config, driver, .. } = self;
         config.mtu = MTU_MIN;
@@ -339,7 +337,6 @@ impl AeronTransport {
     ///
     /// # Errors
     /// As there.
-    #[doc(hidden)]
     pub fn do_work_at(&mut self, now: Nanos) -> Result<usize, AeronError> {
         // Only a whole step tells a thread that is about to sleep what should wake it.
         if now >= self.next_step_at || wake::is_final_poll() {
@@ -370,7 +367,6 @@ impl AeronTransport {
     ///
     /// # Errors
     /// As [`AeronTransport::do_work`].
-    #[doc(hidden)]
     pub fn send_queued(&mut self) -> Result<usize, AeronError> {
         if !self.has_unsent {
             return Ok(0);

@@ -66,7 +66,8 @@ impl Cluster {
         let hosts: Vec<_> = hosts.into_iter().collect();
         let count = u8::try_from(hosts.len()).unwrap();
         let start = |(host, payload)| {
-            AeronTransport::start(&config(host, count, port, payload), silence, Driver::start).unwrap()
+            AeronTransport::start(&config(host, count, port, payload), silence, Driver::start)
+                .unwrap()
         };
         let hosts: Vec<_> = hosts.into_iter().map(start).collect();
         Self { heard: vec![Vec::new(); hosts.len()], hosts, stopped: Vec::new() }
@@ -308,7 +309,10 @@ fn a_restarted_host_is_received_again() {
     let mut cluster = Cluster::with(3, 26_851, group(26_850), Silence::USUAL);
     drop(cluster.hosts.pop());
     cluster.until("it is missed", |cluster| !cluster.hosts[0].peers[1].consensus.is_connected());
-    cluster.hosts.push(AeronTransport::start(&config(3, 3, 26_851, group(26_850)), Silence::USUAL, Driver::start).unwrap());
+    cluster.hosts.push(
+        AeronTransport::start(&config(3, 3, 26_851, group(26_850)), Silence::USUAL, Driver::start)
+            .unwrap(),
+    );
     cluster.until("all hear each other", Cluster::is_connected);
     cluster.heard.iter_mut().for_each(Vec::clear);
     // Hosts that still listen to the previous driver of that host receive the new one a little
@@ -333,7 +337,9 @@ fn a_longer_election_timeout_lets_streams_be_silent_for_longer() {
 #[test]
 fn invalid_configurations_are_refused_with_their_rule() {
     let good = config(1, 3, 26_861, group(26_860));
-    let refused = |config: &AeronConfig| AeronTransport::start(config, Silence::USUAL, Driver::start).unwrap_err().to_string();
+    let refused = |config: &AeronConfig| {
+        AeronTransport::start(config, Silence::USUAL, Driver::start).unwrap_err().to_string()
+    };
     let even = SocketAddrV4::new(Ipv4Addr::new(239, 9, 0, 2), 26_860);
     let payload = PayloadStream::Multicast { group: even, interface: Ipv4Addr::LOCALHOST, ttl: 0 };
     assert_eq!(

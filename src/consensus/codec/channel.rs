@@ -29,7 +29,6 @@ const WINDOW_WORDS: usize = 1_024;
 
 /// Authentic messages that were dropped as replays.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub struct Dropped {
     /// Messages that had been received before.
@@ -40,7 +39,6 @@ pub struct Dropped {
 
 /// The versions of messages that a node reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum MessageVersions {
     /// Versions 1 and 2, so that the cluster can have hosts of earlier releases.
     Both,

@@ -307,7 +307,6 @@ impl Codec {
 
     /// Whether `bytes` look like a message that only a node with a log sends. Nothing is
     /// authenticated, so this may only be a reason to wait.
-    #[doc(hidden)]
     #[must_use]
     pub fn seems_of_a_member(bytes: &[u8]) -> bool {
         Envelope::read_from_prefix(bytes).is_ok_and(|(envelope, _)| {
@@ -421,17 +420,19 @@ impl Codec {
                 Envelope { kind: SAMPLE, index: at, commit: hash, ..envelope }
             }
             Body::Survey => Envelope { kind: SURVEY, ..envelope },
-            &Body::Status(Status { term, last, committed, hears, supports, observes }) => Envelope {
-                kind: STAND,
-                term,
-                log_term: last.0,
-                index: last.1,
-                commit: committed,
-                wanted: hears.map_or(0, NodeId::raft),
-                reject_hint: supports.into(),
-                flags: if observes { OBSERVES } else { 0 },
-                ..envelope
-            },
+            &Body::Status(Status { term, last, committed, hears, supports, observes }) => {
+                Envelope {
+                    kind: STAND,
+                    term,
+                    log_term: last.0,
+                    index: last.1,
+                    commit: committed,
+                    wanted: hears.map_or(0, NodeId::raft),
+                    reject_hint: supports.into(),
+                    flags: if observes { OBSERVES } else { 0 },
+                    ..envelope
+                }
+            }
             &Body::Part { image, part, bytes } => Envelope {
                 kind: PART,
                 index: part,
@@ -498,7 +499,6 @@ pub(crate) fn is_bulk(message: &[u8]) -> bool {
 }
 
 /// Whether an idle cluster sends this message too: a heartbeat, its response, a report or a sample.
-#[doc(hidden)]
 #[must_use]
 pub fn is_periodic(message: &[u8]) -> bool {
     Envelope::read_from_prefix(message).is_ok_and(|(Envelope { kind, .. }, _)| {

@@ -92,7 +92,6 @@ fn better_clock(
 
 impl<L: FrameLog, C: Control> Node<L, C> {
     /// The current log time. It continues after the times stamped by the last leader.
-    #[doc(hidden)]
     pub fn log_time(&mut self, now: Moment) -> Nanos {
         let wall = self.trusted_time(now);
         self.log_clock(now.monotonic, wall).at(now.monotonic, wall)
@@ -116,20 +115,17 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// Whether this host's clock is far from those of the other voters.
-    #[doc(hidden)]
     #[must_use]
     pub const fn has_wrong_clock(&self) -> bool {
         self.clocks.trusted.is_some()
     }
 
     /// Sets how far log time may jump.
-    #[doc(hidden)]
     pub const fn set_jump_limit(&mut self, limit: JumpLimit) {
         self.clocks.limit = limit;
     }
 
     /// Whether this node stands in no election until an operator confirms the time, on any host.
-    #[doc(hidden)]
     #[must_use]
     pub fn refuses_jump(&self, now: Moment) -> bool {
         self.clocks.log.is_none() && !self.allows_jump(now)
@@ -196,7 +192,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// Milliseconds by which the clock of each host that reports it is ahead of this host's.
-    #[doc(hidden)]
     pub fn clock_offsets(&self, now: Moment) -> impl Iterator<Item = (u32, i64)> {
         self.clocks.readings.iter().map(move |(host, reading)| {
             let ahead = shown(*reading, now.monotonic).0.wrapping_sub(now.wall.0);

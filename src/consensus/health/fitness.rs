@@ -11,7 +11,6 @@ use crate::membership::history::History;
 /// A set of troubles of a node. Each bit is worse than all lower ones together, so the lower of two
 /// sets belongs to the node that is better off.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Troubles(pub u32);
 
 impl Troubles {
@@ -84,7 +83,6 @@ impl fmt::Display for Troubles {
 
 /// How fit a node is to lead.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Fitness {
     /// The conditions that make it unfit.
     pub troubles: Troubles,
@@ -111,7 +109,6 @@ impl Fitness {
 
 /// Hashes of the settings that must be equal on all nodes, each setting at its fixed index. 0 = the
 /// node does not have the setting. Index 0 belongs to consensus, for the lists of hosts.
-#[doc(hidden)]
 pub type SettingHashes = [u32; 32];
 
 /// The health report that a node sends to its peers.
@@ -135,7 +132,6 @@ pub(crate) struct Report {
 }
 
 /// A host's place in a set of hosts.
-#[doc(hidden)]
 #[must_use]
 pub const fn host_bit(host: u32) -> u64 {
     1_u64.rotate_left(host.wrapping_sub(1))

@@ -93,7 +93,6 @@ impl Health {
 
 /// The health of a cluster, as one node sees it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Overview {
     /// Voters that answer, this node included.
     pub reachable_voters: u64,
@@ -117,7 +116,6 @@ pub struct Overview {
 
 /// Why a leader does not hand over to the host that an operator named.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub enum NotHandedOver {
     /// This node does not lead.
@@ -139,7 +137,6 @@ pub enum NotHandedOver {
 
 impl<L: FrameLog, C: Control> Node<L, C> {
     /// Sets the health that this node reports.
-    #[doc(hidden)]
     pub fn set_health(&mut self, mut fitness: Fitness, mut settings: SettingHashes) {
         fitness.troubles = fitness.troubles.with(Troubles::CLOCK, self.has_wrong_clock());
         // These lists follow `expect` and `dismiss`, unlike the file that the node started with.
@@ -155,7 +152,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// The health of the cluster, from the last answers of the members.
-    #[doc(hidden)]
     #[must_use]
     pub fn overview(&self, now: Nanos) -> Overview {
         let leader = self.stand(now).hears;
@@ -190,7 +186,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// Each member's host, whether it votes, and whether it answers.
-    #[doc(hidden)]
     pub fn roll_call(&self, now: Nanos) -> impl Iterator<Item = (u32, bool, bool)> {
         let members = &self.saved.members;
         members
@@ -221,7 +216,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// Reports the last event of the newest day that this host has reconciled. Returns the highest
     /// that another host reports.
-    #[doc(hidden)]
     pub fn share_reconciled(&mut self, sequence: u64) -> u64 {
         self.health.reconciled = sequence;
         self.health.reports.values().map(|(.., report)| report.reconciled).max().unwrap_or(0)
@@ -229,7 +223,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// Reports the tag of this host's trading network, and the hosts whose probes it hears there.
     /// Returns whether two other hosts of that network hear each other.
-    #[doc(hidden)]
     pub fn share_probes(&mut self, now: Nanos, probes @ [network, _]: [u64; 2]) -> bool {
         self.health.probes = probes;
         let others = || {
@@ -240,7 +233,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// Another voter that reports no link.
-    #[doc(hidden)]
     #[must_use]
     pub fn unlinked_host(&self, now: Nanos) -> Option<u32> {
         let mut voters = self.peer_reports(now).filter(|it| self.members().voters.contains(&it.0));
@@ -254,7 +246,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// The leader's commit index of a moment ago, once this node has committed a frame of its term.
     /// Heartbeats do not tell it: they name only what their receiver has.
-    #[doc(hidden)]
     #[must_use]
     pub fn leaders_commit(&self, now: Nanos) -> Option<u64> {
         if !self.has_committed_in_term() {
@@ -272,7 +263,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     ///
     /// # Errors
     /// [`NotHandedOver`]; this node then leads on.
-    #[doc(hidden)]
     pub fn hand_over_to(&mut self, now: Nanos, host: u32) -> Result<(), NotHandedOver> {
         if !self.is_serving() {
             return Err(NotHandedOver::NotLeading);

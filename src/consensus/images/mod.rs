@@ -64,24 +64,20 @@ pub trait Images: Debug + Send {
     fn finish(&mut self) -> Result<bool, StoreFailure>;
 
     /// The bytes of a block of this node's logs; none if it lacks them.
-    #[doc(hidden)]
     fn read_block(&mut self, _block: LogBlock) -> Vec<u8> {
         Vec::new()
     }
 
     /// The index of a frame after all damage of this node's log that could not be repaired.
-    #[doc(hidden)]
     fn first_after_damage(&self) -> Option<u64> {
         None
     }
 
     /// A block to request, with the host to ask.
-    #[doc(hidden)]
     fn wanted_block(&mut self) -> Option<(u32, LogBlock)> {
         None
     }
 
     /// Takes the answer to such a request.
-    #[doc(hidden)]
     fn take_block(&mut self, _block: LogBlock, _bytes: &[u8]) {}
 }

@@ -106,14 +106,12 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// While this is set, an only voter stays the only one, and no other node can take the lead.
-    #[doc(hidden)]
     pub fn hold_promotions(&mut self, holds: bool) {
         sabotage!(PromoteBeforeMarket);
         self.admissions.holds_promotions = holds && self.saved.members.voters == [self.settings.id];
     }
 
     /// The number of learners that would vote by now, if promotions were not held.
-    #[doc(hidden)]
     #[must_use]
     pub fn held_promotions(&self) -> usize {
         if self.admissions.holds_promotions { self.ready_to_vote().count() } else { 0 }

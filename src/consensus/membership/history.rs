@@ -25,7 +25,6 @@ const IDENTITY_VERSION: u32 = 3;
 
 /// Why two nodes cannot be in one cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub enum Mismatch {
     /// Their exchange ids differ.
@@ -98,20 +97,17 @@ impl Histories {
 
 impl<L: FrameLog, C: Control> Node<L, C> {
     /// Sets this node's identity, as far as it is known. From then on it refuses other histories.
-    #[doc(hidden)]
     pub fn set_identity(&mut self, identity: Option<Identity>) {
         self.histories.are_checked = !self.channels.is_earlier_release();
         self.histories.identity = identity;
     }
 
     /// Returns the hosts that were found to be incompatible since the last call, with the reasons.
-    #[doc(hidden)]
     pub fn take_mismatches(&mut self) -> Vec<(u32, Mismatch)> {
         std::mem::take(&mut self.histories.unreported)
     }
 
     /// The highest version of the rules that this node and all hosts that have answered support.
-    #[doc(hidden)]
     #[must_use]
     pub fn version_of_all(&self) -> u32 {
         let others = self.statuses.values().filter(|reported| self.may_be_member(reported.0));

@@ -73,51 +73,39 @@ pub enum Refused {
 
 /// State of another host, as this node knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct PeerState {
     /// Number of the host.
-    #[doc(hidden)]
     pub host: u32,
     /// Whether it votes, according to the members that this node knows.
-    #[doc(hidden)]
     pub votes: bool,
     /// Whether it is a member.
-    #[doc(hidden)]
     pub is_member: bool,
     /// Whether a message of it arrived recently.
-    #[doc(hidden)]
     pub is_there: bool,
     /// The host that it follows as the leader.
-    #[doc(hidden)]
     pub leader: Option<u32>,
     /// Index of the last frame in its log.
-    #[doc(hidden)]
     pub last_index: u64,
     /// Index of the last frame that it knows to be committed.
     pub(crate) committed_index: u64,
     /// The highest version of the rules that it supports.
     pub(crate) supports: u32,
     /// Its troubles; `None` if it does not report them.
-    #[doc(hidden)]
     #[serde(default)]
     pub troubles: Option<Troubles>,
     /// Bit `i` is set if its setting `i` differs from this node's.
-    #[doc(hidden)]
     #[serde(default)]
     pub differing_settings: u32,
     /// Why it cannot be in one cluster with this node.
-    #[doc(hidden)]
     #[serde(default)]
     pub stranger: Option<Mismatch>,
     /// Milliseconds by which its clock is ahead of this host's; `None` if it does not report it.
-    #[doc(hidden)]
     #[serde(default)]
     pub clock_offset_ms: Option<i64>,
 }
 
 impl<L: FrameLog, C: Control> Node<L, C> {
     /// The state of all other hosts, from their last status messages.
-    #[doc(hidden)]
     pub fn peers(&self, now: Moment) -> Vec<PeerState> {
         let members = &self.saved.members;
         let state = |host: u32| {
@@ -166,7 +154,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// The number of voters that must have joined before a leader serves: enough that the other
     /// listed hosts are no majority.
-    #[doc(hidden)]
     #[must_use]
     pub const fn voters_needed(&self) -> usize {
         self.settings.voters.len().div_ceil(2)

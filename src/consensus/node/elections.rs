@@ -75,7 +75,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// Whether this node votes, as far as it knows.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_vote(&self) -> bool {
         self.electorate().any(|voter| *voter == self.settings.id)

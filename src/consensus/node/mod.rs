@@ -46,7 +46,6 @@ const APPLIED_BYTES_MAX: u64 = 1 << 20;
 
 /// Everything that [`Node::open`] needs.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct NodeParts<L, C> {
     /// The node's settings.
     pub settings: Settings,
@@ -164,7 +163,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     ///
     /// # Errors
     /// If raft refuses the settings, or an observer is a voter.
-    #[doc(hidden)]
     pub fn open(parts: NodeParts<L, C>) -> Result<Self, NodeFailure> {
         let NodeParts {
             settings,
@@ -245,7 +243,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// Whether this node leads, and the messages taken since [`Node::do_work`] have completed the
     /// quorum for its last frame.
-    #[doc(hidden)]
     #[inline]
     #[must_use]
     pub fn has_just_decided_all(&self) -> bool {
@@ -424,7 +421,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// Approximate time since this node last had all frames that a leader announced as committed.
-    #[doc(hidden)]
     #[must_use]
     pub fn lag(&self) -> Nanos {
         self.lag.as_of.map_or(Nanos::ZERO, |as_of| self.leader_heard_at.since(as_of))
@@ -442,19 +438,16 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// The control file.
-    #[doc(hidden)]
     pub const fn control(&self) -> &C {
         &self.control
     }
 
     /// The control file, for the parts that are not Raft's.
-    #[doc(hidden)]
     pub const fn control_mut(&mut self) -> &mut C {
         &mut self.control
     }
 
     /// Changes when frames count as persisted. The log must have changed with it.
-    #[doc(hidden)]
     pub const fn set_durability(&mut self, durability: Durability) {
         self.settings.durability = durability;
     }
@@ -489,14 +482,12 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// Authentic messages that were dropped as replays.
-    #[doc(hidden)]
     #[must_use]
     pub const fn dropped(&self) -> Dropped {
         self.channels.dropped
     }
 
     /// Number of hosts that lately sent messages of version 1.
-    #[doc(hidden)]
     #[must_use]
     pub fn earlier_hosts(&self, now: Nanos) -> usize {
         self.channels.earlier_hosts(now)

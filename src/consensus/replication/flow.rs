@@ -354,7 +354,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// A host that answers, and has lacked committed frames for seconds. Only a leader knows one.
-    #[doc(hidden)]
     #[must_use]
     pub fn lagging_host(&self, now: Nanos) -> Option<u32> {
         let lags = |flow: &&Flow| {

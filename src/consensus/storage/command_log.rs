@@ -119,7 +119,6 @@ impl CommandLog {
     ///
     /// # Panics
     /// If the log has no journal.
-    #[doc(hidden)]
     pub fn set_durability(&mut self, durability: Durability) {
         let journal = self.journal.as_mut().expect("only a log on a disk changes its durability");
         if journal.durability() != durability {

@@ -37,13 +37,11 @@ pub trait FrameLog {
 
     /// Whether these frames can be read without waiting for the disk. If not, the log reads them in
     /// the background, and the caller asks again later.
-    #[doc(hidden)]
     fn prefetch(&self, _frames: RangeInclusive<u64>) -> bool {
         true
     }
 
     /// Takes over the frames that were read in the background.
-    #[doc(hidden)]
     fn collect(&mut self, _now: Nanos) {}
 
     /// Appends the next frame. It can be read at once, and is durable once [`FrameLog::synced`]
@@ -55,7 +53,6 @@ pub trait FrameLog {
 
     /// As [`FrameLog::append`], for a frame that this node has sealed. `chain` is the chain after
     /// it, so the log need not hash the frame again.
-    #[doc(hidden)]
     fn append_sealed(
         &mut self,
         header: &FrameHeader,
@@ -126,7 +123,6 @@ pub trait Control {
     ///
     /// # Errors
     /// If the disk fails.
-    #[doc(hidden)]
     fn supersede(&mut self, _known: NodeId) -> Result<bool, StoreFailure> {
         Ok(false)
     }

@@ -20,9 +20,7 @@ use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::wake;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::sys::datagrams::Received;
-#[doc(hidden)]
 pub use sockets::Sockets;
-#[doc(hidden)]
 pub use wire::{Batch, Loss, Wire};
 
 use super::Transport;
@@ -109,7 +107,6 @@ pub struct UdpCounters {
 
 counter_set! {
     /// How the transport sends.
-    #[doc(hidden)]
     pub struct BatchCounters {
         /// Batches of datagrams handed to the wire.
         batches,
@@ -166,7 +163,6 @@ impl<W: Wire> UdpTransport<W> {
     ///
     /// # Errors
     /// [`UdpError`].
-    #[doc(hidden)]
     pub fn over(
         wire: W,
         config: &UdpConfig,
@@ -210,14 +206,12 @@ impl<W: Wire> UdpTransport<W> {
     }
 
     /// Sends packets of at most [`MTU_MIN`] bytes from now on.
-    #[doc(hidden)]
     pub fn use_small_packets(&mut self) {
         self.flush();
         self.batch = Batch::new(MTU_MIN - IP_AND_UDP_BYTES);
     }
 
     /// Runs the timers, and sends the collected messages.
-    #[doc(hidden)]
     pub fn do_work(&mut self, now: Nanos) {
         self.wire.tend(now, self.peers.iter().map(|peer| peer.address));
         if let Some(group) = &mut self.group
@@ -319,7 +313,6 @@ impl<W: Wire> UdpTransport<W> {
     }
 
     /// Counters of batches and multicast.
-    #[doc(hidden)]
     #[must_use]
     pub fn batch_counters(&self) -> BatchCounters {
         BatchCounters { group_hosts: self.group_hosts(), ..self.batch_counters }

@@ -5,9 +5,9 @@ use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, SocketAddrV4, UdpSocket};
 
 use rialto_runtime::agent::wake;
-use tracing::warn;
 use rialto_runtime::sys::datagrams::{self, BATCH_MAX, PAYLOAD_BYTES_MAX, Received};
 use socket2::{Domain, SockFilter, SockRef, Socket, Type};
+use tracing::warn;
 
 use super::{Batch, Loss, UdpConfig, UdpError, Wire};
 

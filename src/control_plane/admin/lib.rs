@@ -1,7 +1,5 @@
 //! Administration of a running node, for `rialto market` and `rialto desk`, and what all commands
 //! share: their error, their output, and units as text.
-//!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 // First, because the modules below use its macros.
 #[macro_use]

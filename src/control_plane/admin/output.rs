@@ -41,14 +41,12 @@ macro_rules! eprintln {
 /// The first error of standard output that is not a closed pipe, such as a full disk.
 static FAILED: Mutex<Option<io::Error>> = Mutex::new(None);
 
-#[doc(hidden)]
 pub fn to_stdout(words: Arguments<'_>) {
     if let Err(error) = write(&mut io::stdout().lock(), words) {
         FAILED.lock().unwrap_or_else(std::sync::PoisonError::into_inner).get_or_insert(error);
     }
 }
 
-#[doc(hidden)]
 pub fn to_stderr(words: Arguments<'_>) {
     // An error of standard error cannot be reported anywhere.
     let _ = write(&mut io::stderr().lock(), words);

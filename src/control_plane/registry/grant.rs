@@ -16,11 +16,11 @@ use rialto_config::Config;
 use rialto_config::secrets::{KeyFile, write_private};
 use rialto_protocol::types::{ClusterKey, KeyId, OwnPort, PortName, PortSecret, SessionId, Table};
 use rialto_protocol::wire::soup::LoginReject;
-use tracing::warn;
 use rialto_runtime::sync::lock;
 use rialto_runtime::sys::file::create_directory;
 use ring::rand::{SystemRandom, generate};
 use serde::{Deserialize, Serialize};
+use tracing::warn;
 
 use super::RegistryError;
 

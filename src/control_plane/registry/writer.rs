@@ -167,9 +167,7 @@ fn answer_in(message: &[u8]) -> Option<(u64, Result<u64, Option<Refusal>>)> {
     Line::bytes_mut(&mut lines).get_mut(..message.len())?.copy_from_slice(message);
     match Event::parse(&lines).ok()? {
         Event::RowPut(put) => Some((put.request, Ok(put.version))),
-        Event::Refused(refused) => {
-            Some((refused.request, Err(Refusal::from_byte(refused.reason))))
-        }
+        Event::Refused(refused) => Some((refused.request, Err(Refusal::from_byte(refused.reason)))),
         events! {
             TermStarted DayStarted DayEnded TimePassed SystemMessage VenueLimitsSet StateConfirmed
             VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined BalanceChanged

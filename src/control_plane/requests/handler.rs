@@ -12,9 +12,9 @@ use std::{fs, thread};
 use hmac::Mac as _;
 use rialto_config::Config;
 use rialto_config::secrets::load_cluster_key;
-use tracing::warn;
 use rialto_runtime::sync::lock;
 use socket2::SockRef;
+use tracing::warn;
 
 use super::file;
 use super::hosts::{HostList, spawn};

@@ -10,8 +10,8 @@ use std::{io, thread};
 use rialto_config::Config;
 use rialto_event_store::NodeCounters;
 use rialto_runtime::agent::real_time;
-use tracing::info;
 use rialto_runtime::sync::lock;
+use tracing::info;
 
 use super::client::ask_host;
 use super::message::{Request, Signed, Task};

@@ -17,7 +17,6 @@ use super::resume::newest_of_use;
 /// # Errors
 /// An error of the log, or [`NodeError::CommandsRetired`] if the log lacks its beginning and there
 /// is no usable snapshot.
-#[doc(hidden)]
 pub fn current_state(config: &Config) -> Result<Engine, NodeError> {
     let commands = Reader::open(&config.logs().commands())?;
     let snapshots = Snapshots::new(&config.snapshots().directory);

@@ -247,7 +247,6 @@ pub enum NodeError {
          calendar explains. Log time never goes back, so nothing was written: correct the clock \
          or, if it is right, {remedy}"
     )]
-    #[doc(hidden)]
     ClockJump {
         /// The date of the last frame, in UTC.
         last: Date,
@@ -269,7 +268,6 @@ pub enum NodeError {
 
 /// Why a snapshot cannot be used.
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
 pub enum Useless {
     #[error(transparent)]
     File(#[from] SnapshotFileError),
@@ -281,7 +279,6 @@ pub enum Useless {
     Header,
 }
 
-#[doc(hidden)]
 impl NodeError {
     /// The error of a failed stage. An image or a lost quorum also ends the stage, but asks for a
     /// restart.

@@ -1,8 +1,6 @@
 //! Restores an engine from snapshots and the command log: for the start of a node, for its shadow
 //! engine, and for commands that need the present state. Those commands and the desk do not link
 //! the node, so its error, which released functions of this crate return, is here too.
-//!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 mod current_state;
 mod error;

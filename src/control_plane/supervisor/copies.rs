@@ -12,8 +12,8 @@ use std::path::{Path, PathBuf};
 
 use rialto_config::Config;
 use rialto_config::venue::{HOST_FILE, Program};
-use tracing::warn;
 use toml::{Table, Value};
+use tracing::warn;
 
 /// Keys that can hold a password, each with the companions that need it.
 const PRIVATE: [(&str, &str, &[Program]); 3] = [

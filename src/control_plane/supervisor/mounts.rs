@@ -10,8 +10,8 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::Duration;
 use std::{fs, io, thread};
 
-use tracing::warn;
 use rialto_runtime::sys::file::{create_directory, mount_id};
+use tracing::warn;
 
 const STORAGE_TIMEOUT: Duration = Duration::from_secs(5);
 /// No companion needs the copies to start.

@@ -16,9 +16,9 @@ use std::time::{Duration, Instant};
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, counter_set};
 use rialto_runtime::deadlines::{COMPANION_RESTART, COMPANION_SILENCE};
-use tracing::{info, warn};
 use rialto_runtime::logging::{pass_on, queued_stderr};
 use rialto_runtime::sys::process::{hang_up, terminate};
+use tracing::{info, warn};
 
 /// Starts the process. Always called on the same thread, because the process may be set to end with
 /// the thread that started it.

@@ -8,8 +8,8 @@ use std::{env, fs, io};
 
 use rialto_config::Config;
 use rialto_config::venue::{Program, Venue};
-use tracing::warn;
 use rialto_runtime::sys::file::create_directory;
+use tracing::warn;
 
 use super::mounts::{answers, watch_copies};
 use crate::copies::is_url;

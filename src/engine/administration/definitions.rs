@@ -224,7 +224,6 @@ impl Engine {
 
     /// Passes every definition and every balance to `see`, as the records that the start of a day
     /// emits.
-    #[doc(hidden)]
     pub fn show_definitions(&self, see: &mut dyn FnMut(&[Line])) {
         let told = (&self.manager, &self.limits, self.phases.calendar.schedules());
         list_definitions(told, &self.time_zone, self.now, &mut Shown(see));

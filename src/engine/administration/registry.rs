@@ -54,7 +54,6 @@ struct Written<'a> {
 
 impl Engine {
     /// Version and value of a row of the registry.
-    #[doc(hidden)]
     #[must_use]
     pub fn row(&self, table: Table, key: &[u8]) -> Option<(u64, &[u8])> {
         let (version, value) = self.registry.rows.get(&(table.0, key.to_vec()))?;
@@ -62,7 +61,6 @@ impl Engine {
     }
 
     /// Passes every row to `see`, as the records that the start of a day emits.
-    #[doc(hidden)]
     pub fn show_rows(&self, see: &mut dyn FnMut(&[Line])) {
         self.registry.events(self.now.second()).for_each(|event| see(event.lines()));
     }

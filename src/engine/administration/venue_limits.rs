@@ -37,7 +37,6 @@ pub(crate) fn raises(new: &VenueLimits, old: &VenueLimits) -> bool {
 
 impl Engine {
     /// The capacity that is in force.
-    #[doc(hidden)]
     #[must_use]
     pub fn capacity(&self) -> Capacity {
         Capacity::from(&self.limits)

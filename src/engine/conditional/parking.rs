@@ -188,7 +188,6 @@ impl Engine {
     }
 
     /// Whether any order is parked, or could be.
-    #[doc(hidden)]
     #[must_use]
     pub fn may_carry_orders(&self) -> bool {
         !(self.conditional.parked.is_empty() && self.conditional.open.is_empty())

@@ -359,7 +359,6 @@ impl Books {
     /// # Panics
     /// If no order has this handle.
     #[inline(always)]
-    #[doc(hidden)]
     pub fn remove(&mut self, OrderHandle(slot): OrderHandle) -> Quantity {
         let resting = *self.orders.get(slot);
         let level = self.rungs.levels.get_mut(resting.level);

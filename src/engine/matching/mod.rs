@@ -22,12 +22,8 @@ pub use auction::{Auction, Clearing};
 pub(crate) use book::{ALL_SHOWN_AS_OTHER, ladders};
 pub use book::{BookSide, Books, Fill, Incoming, Section};
 pub use depth::Wanted;
-#[doc(hidden)]
 pub use slab::Slab;
-#[doc(hidden)]
 pub use tree::Nodes;
-#[doc(hidden)]
 pub use tree::Tree;
-#[doc(hidden)]
 pub use tree::UNUSED;
 pub use views::{LevelView, OrderView};

@@ -9,7 +9,6 @@ use rialto_runtime::sys::prefault::prefaulted_part;
 
 /// A number of slots of type `T`, each in use or free.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Slab<T> {
     /// Slot 0 is never used. Slots after the last entry have never been used either.
     slots: Vec<T>,
@@ -29,7 +28,6 @@ impl<T: Copy + Default> Slab<T> {
     }
 
     /// Creates a slab without a limit, which allocates memory as it grows.
-    #[doc(hidden)]
     #[must_use]
     pub fn growing() -> Self {
         Self { slots: vec![T::default()], free: Vec::new(), max: u32::MAX }
@@ -46,7 +44,6 @@ impl<T: Copy + Default> Slab<T> {
     /// Puts `value` into a free slot, preferably one that was used before. `None` if all are in
     /// use.
     #[inline(always)]
-    #[doc(hidden)]
     pub fn insert(&mut self, value: T) -> Option<u32> {
         if let Some(slot) = self.free.pop() {
             self.slots[slot as usize] = value;
@@ -64,14 +61,12 @@ impl<T: Copy + Default> Slab<T> {
 
     /// Frees a slot that is in use.
     #[inline(always)]
-    #[doc(hidden)]
     pub fn remove(&mut self, slot: u32) {
         self.slots[slot as usize] = T::default();
         self.free.push(slot);
     }
 
     /// Number of slots in use.
-    #[doc(hidden)]
     #[must_use]
     #[expect(clippy::len_without_is_empty, reason = "nothing asks whether a slab is empty")]
     pub fn len(&self) -> usize {
@@ -79,24 +74,20 @@ impl<T: Copy + Default> Slab<T> {
     }
 
     /// All slots with their numbers. Those that are free have the default value.
-    #[doc(hidden)]
     pub fn iter(&self) -> impl Iterator<Item = (u32, &T)> {
         (0..).zip(&self.slots)
     }
 
     /// Prefetches a slot that will be used soon. Any number is allowed.
-    #[doc(hidden)]
     pub fn prefetch(&self, slot: u32) {
         prefetch_in(&self.slots, slot as usize);
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn get(&self, slot: u32) -> &T {
         &self.slots[slot as usize]
     }
 
-    #[doc(hidden)]
     pub fn get_mut(&mut self, slot: u32) -> &mut T {
         &mut self.slots[slot as usize]
     }

@@ -7,7 +7,6 @@ use super::slab::Slab;
 
 /// Maps ranks to the levels of one side.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct Tree {
     /// The root node, 0 = no levels.
     root: u32,
@@ -21,7 +20,6 @@ pub struct Tree {
 /// A leaf, whose children are levels, or an inner node, whose children are nodes.
 #[derive(Clone, Copy, Debug)]
 #[repr(C, align(64))]
-#[doc(hidden)]
 pub struct Node {
     /// In ascending order, followed by [`UNUSED`]. In an inner node, each rank is a lower bound of
     /// the ranks below its child, and higher than those below the previous child. The first rank of
@@ -37,13 +35,11 @@ const _: () = assert!(size_of::<Node>() == 128);
 /// The path to a rank, or to where it would be inserted: for each node from the root to the leaf,
 /// the position in the node.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Way {
     steps: [(u32, u32); HEIGHT_MAX + 1],
 }
 
 /// A rank that no level has.
-#[doc(hidden)]
 pub const UNUSED: u32 = u32::MAX;
 
 const RANKS_MAX: usize = 15;
@@ -55,7 +51,6 @@ const NODES_OF_A_WAY: u32 = 14;
 
 const _: () = assert!(NODES_OF_A_WAY as usize == HEIGHT_MAX + 1);
 
-#[doc(hidden)]
 pub type Nodes = Slab<Node>;
 
 /// Maximum number of nodes that `trees` trees with `ranks` ranks in total can need. Every node but
@@ -74,7 +69,6 @@ impl Default for Node {
 
 impl Tree {
     /// The level with this `rank`, or the path to where it would be inserted.
-    #[doc(hidden)]
     pub fn find(&self, nodes: &Nodes, rank: u32) -> Result<u32, Way> {
         let mut way = Way { steps: [(0, 0); HEIGHT_MAX + 1] };
         if self.root == 0 {
@@ -98,7 +92,6 @@ impl Tree {
 
     /// The levels with the lowest ranks: one in a tree of one level, at least five in a tree that
     /// needs more than one node, none in an empty tree.
-    #[doc(hidden)]
     #[must_use]
     pub fn first<'n>(&self, nodes: &'n Nodes) -> &'n [u32] {
         let leaf = nodes.get(self.first);
@@ -111,7 +104,6 @@ impl Tree {
     }
 
     /// The levels in ascending order of their ranks.
-    #[doc(hidden)]
     pub fn iter(&self, nodes: &Nodes) -> impl Iterator<Item = u32> {
         let mut steps = [(0, 0); HEIGHT_MAX + 1];
         steps[0] = (self.root, 0);
@@ -136,7 +128,6 @@ impl Tree {
     }
 
     /// Inserts `rank` at the path that [`Tree::find`] returned.
-    #[doc(hidden)]
     pub fn insert(&mut self, nodes: &mut Nodes, way: &Way, rank: u32, level: u32) {
         if self.root == 0 {
             let mut leaf = Node::default();
@@ -177,7 +168,6 @@ impl Tree {
     ///
     /// # Panics
     /// If the tree does not have it.
-    #[doc(hidden)]
     pub fn remove(&mut self, nodes: &mut Nodes, rank: u32) {
         let first = nodes.get_mut(self.first);
         if first.ranks[0] == rank && first.len() > RANKS_MIN {

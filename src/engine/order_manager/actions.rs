@@ -52,7 +52,6 @@ impl OrderManager {
 
     /// The waiting actions by date, and whether each could be carried out with the present prices
     /// and balances, after those before it have been paid.
-    #[doc(hidden)]
     #[must_use]
     pub fn forecast(&self) -> Vec<(InstrumentId, ActionTerms, Result<(), Refusal>)> {
         let mut paid = BTreeMap::new();
@@ -86,7 +85,6 @@ impl OrderManager {
     /// The fractions that a split would drop unpaid, at the present positions and price and after
     /// the splits that wait before it. For each holder who loses one: its size in parts of
     /// `old_shares`, and its value in cash units. Empty if an issuer's account pays for them.
-    #[doc(hidden)]
     #[must_use]
     pub fn unpaid_fractions(&self, row: &Instrument, split: &ActionTerms) -> Vec<(u64, u64)> {
         let is_split = |it: &ActionTerms| {

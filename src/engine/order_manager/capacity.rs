@@ -102,7 +102,6 @@ impl Capacity {
     pub const ORDERS_MAX: u32 = 1 << 28;
 
     /// Orders that one command carries into a new day.
-    #[doc(hidden)]
     pub const CARRIED_MAX: usize = 4_096;
 
     /// A small venue for examples and tests, created quickly.

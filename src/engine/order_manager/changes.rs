@@ -16,7 +16,6 @@ use super::{Asset, FeePayer, Instrument, OrderManager, Subject};
 
 /// The largest number on either side of a split's ratio. A larger number is assumed to be a
 /// mistake.
-#[doc(hidden)]
 pub const RATIO_MAX: u32 = 10_000;
 
 /// Other changes that a corporate action causes.
@@ -194,7 +193,6 @@ impl OrderManager {
     }
 
     /// The port with this name, which is in upper case.
-    #[doc(hidden)]
     #[must_use]
     pub fn port_named(&self, name: PortName) -> Option<&super::Port> {
         self.ports.get(self.ports.find(name_key(&name.0))?)

@@ -211,7 +211,6 @@ pub struct Instrument {
     /// The currency that the instrument settles in.
     pub currency: CurrencyId,
     /// Whether the instrument is retired: it is not traded, and not listed in the feed.
-    #[doc(hidden)]
     pub retired: bool,
     /// The trading phase and prices.
     pub trading: Trading,

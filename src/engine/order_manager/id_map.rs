@@ -16,7 +16,6 @@ use zerocopy::FromZeros;
 
 /// An index from keys to numbers of rows; 0 is not a valid number.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct IdMap {
     /// The entries, of which there is a power of two. At most three fifths are used.
     lines: Vec<Neighbourhood>,
@@ -108,7 +107,6 @@ const _: () = assert!(size_of::<Neighbourhood>() == 64);
 impl IdMap {
     /// An empty index with room for `count` entries before it grows.
     #[must_use]
-    #[doc(hidden)]
     pub fn with_capacity(count: usize, seed: IndexSeed) -> Self {
         Self { lines: zeroes(lines_for(count)), len: 0, seed }
     }
@@ -127,7 +125,6 @@ impl IdMap {
     /// The number of the row with this key. `is_key` says whether the key is that of the row with a
     /// given number.
     #[must_use]
-    #[doc(hidden)]
     pub fn get(&self, key: u64, is_key: impl Fn(u32) -> bool) -> Option<u32> {
         self.find(self.hash(key), is_key)
     }
@@ -166,7 +163,6 @@ impl IdMap {
     ///
     /// # Panics
     /// If the key is in use or the number is 0. Callers check this first.
-    #[doc(hidden)]
     pub fn insert(&mut self, key: u64, id: u32, is_key: impl Fn(u32) -> bool) {
         assert_ne!(id, 0, "row numbers begin at 1");
         if (self.len + 1) * 5 > self.slots() * 3 {
@@ -185,7 +181,6 @@ impl IdMap {
     }
 
     /// Removes the entry of a row. Returns false if the row has no entry with this key.
-    #[doc(hidden)]
     pub fn remove(&mut self, key: u64, id: u32) -> bool {
         let mask = self.slots() - 1;
         let mut hole = self.home(self.hash(key));
@@ -216,7 +211,6 @@ impl IdMap {
     }
 
     /// Makes room for `count` entries in total, so that it does not grow before it has more.
-    #[doc(hidden)]
     pub fn reserve(&mut self, count: usize) {
         while count * 5 > self.slots() * 3 {
             self.grow();
@@ -224,7 +218,6 @@ impl IdMap {
     }
 
     /// Removes all entries.
-    #[doc(hidden)]
     pub fn clear(&mut self) {
         self.lines.fill(Neighbourhood::default());
         self.len = 0;

@@ -459,7 +459,6 @@ const fn is_amount(key: RiskKey) -> bool {
 }
 
 /// Whether limits of this key can be set for this scope.
-#[doc(hidden)]
 #[must_use]
 pub const fn scope_takes(scope: RiskScope, key: RiskKey) -> bool {
     use RiskKey as K;
@@ -478,7 +477,6 @@ pub const fn scope_takes(scope: RiskScope, key: RiskKey) -> bool {
 }
 
 /// The largest allowed value of a key.
-#[doc(hidden)]
 #[must_use]
 pub const fn limit_max(key: RiskKey) -> u64 {
     use RiskKey as K;

@@ -45,7 +45,6 @@ pub(crate) use by_filter::Filter;
 pub use capacity::Capacity;
 pub(crate) use capacity::FILLS_MAX;
 pub(crate) use changes::Effects;
-#[doc(hidden)]
 pub use changes::RATIO_MAX;
 pub(crate) use checks::{AdmittedOrder, NamedRows, SelfMatch, successor};
 use client_order_ids::ClientOrderIds;
@@ -57,13 +56,10 @@ pub(crate) use definitions::{DISABLED_BY_FIRM, DISABLED_BY_STOP, DISABLED_BY_VEN
 pub(crate) use fees::{FeeMeter, FeePayer};
 pub use fees::{Fees, Rates};
 pub(crate) use guess::Guess;
-#[doc(hidden)]
 pub use id_map::IdMap;
 pub use id_map::IndexSeed;
 pub(crate) use id_map::KeyHash;
-#[doc(hidden)]
 pub use limits::limit_max;
-#[doc(hidden)]
 pub use limits::scope_takes;
 pub use limits::{Limits, Subject};
 use listing::{Listings, PriceRange};
@@ -81,5 +77,4 @@ pub use wallet::{Asset, Balance, BalanceId, Wallet};
 
 /// The account of `rialto replay`. It has the finest tick of a tick table at every price, so that
 /// it can repeat midpoint trades. Version 4 knows it by this number.
-#[doc(hidden)]
 pub const RECORD_ACCOUNT: u32 = 4_294_967_290;

@@ -176,7 +176,6 @@ impl Engine {
     ///
     /// # Errors
     /// As [`Engine::from_snapshot`].
-    #[doc(hidden)]
     pub fn restored(self, bytes: &[u8]) -> Result<Self, SnapshotError> {
         let mut engine = self;
         let [before, rest] = engine.read_snapshot(bytes)?;

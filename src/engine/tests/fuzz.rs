@@ -2,7 +2,10 @@
 //! and bytes that are no longer a command must not be applied.
 
 use proptest::prelude::*;
-use rialto_protocol::types::command::{CommandKind, BustTrade, Cancel, Command, CommandHeader, EnableEntry, MassCancel, Modify, NewOrder, Replace, TradeCorrection};
+use rialto_protocol::types::command::{
+    BustTrade, Cancel, Command, CommandHeader, CommandKind, EnableEntry, MassCancel, Modify,
+    NewOrder, Replace, TradeCorrection,
+};
 use rialto_protocol::types::{Line, Record, TradeTerms, UserRefNum};
 use zerocopy::FromBytes;
 

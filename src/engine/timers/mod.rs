@@ -39,7 +39,6 @@ impl Engine {
     }
 
     /// The log time at which the engine needs a tick, unless another command comes first.
-    #[doc(hidden)]
     #[must_use]
     pub fn next_wake(&self) -> Nanos {
         if self.conditional.is_busy { self.now } else { self.next_due() }

@@ -2,7 +2,6 @@
 
 pub(crate) mod columns;
 pub(crate) mod copy;
-#[doc(hidden)]
 pub mod manifest;
 pub(crate) mod stream;
 pub(crate) mod walk;

@@ -26,7 +26,6 @@ impl Watermark {
 }
 
 /// All that a [`BackgroundSync`] needs.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct BackgroundSyncParts<'a> {
     /// A reader that was opened for this purpose ([`Reader::open`]). A clone shares locks with
@@ -62,7 +61,6 @@ impl BackgroundSync {
     ///
     /// # Errors
     /// As [`Reader::seek`].
-    #[doc(hidden)]
     pub fn open(parts: BackgroundSyncParts<'_>) -> Result<Self, StoreError> {
         let BackgroundSyncParts { mut reader, mut durable, writers_reader } = parts;
         // Retired segments were durable, so the remaining log begins at a durable position.

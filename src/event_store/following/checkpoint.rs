@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 use std::thread::{self, JoinHandle};
 use std::time::SystemTime;
 
-use tracing::{info, warn};
 use rialto_runtime::sys::page_cache::PageCache;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use tracing::{info, warn};
 use twox_hash::XxHash3_64;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
@@ -54,7 +54,6 @@ impl Checkpoint {
 
     /// As [`Checkpoint::write`], but only copies the state: another thread waits for the disk.
     /// Dropping the result waits for that thread, and must precede any other use of the file.
-    #[doc(hidden)]
     pub fn write_behind(&self, state: &impl Serialize) -> Writing {
         let (file, copy) = (self.clone(), postcard::to_stdvec(state));
         let bytes = copy.as_ref().map_or(0, Vec::len);
@@ -101,7 +100,6 @@ impl Checkpoint {
 }
 
 /// A checkpoint that another thread is writing.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Writing {
     /// The checkpoint's size.

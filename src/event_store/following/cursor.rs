@@ -95,7 +95,6 @@ impl Cursor {
     ///
     /// # Errors
     /// The log cannot be read.
-    #[doc(hidden)]
     pub fn find_as_of(&self, time: Nanos, log: &Reader) -> Result<Place, StoreError> {
         // Taken first, because a log that is catching up may pass the cursor in between.
         let end = log.committed();

@@ -109,20 +109,17 @@ impl LogTail {
 
     /// The state of the logs after a read of them. It is fresh if the read has failed, because a
     /// replaced log can look damaged.
-    #[doc(hidden)]
     pub fn state_after<T, E>(&mut self, read: &Result<T, E>) -> TailState {
         if read.is_ok() { self.state() } else { self.state_now() }
     }
 
     /// The log time of the newest command when the state was last examined.
-    #[doc(hidden)]
     #[must_use]
     pub fn log_time(&self) -> Option<Nanos> {
         self.pace.log_time()?.as_nanos().try_into().ok().map(Nanos)
     }
 
     /// The first state. A follower's logs are stalled until a commit arrives, so it waits a tick.
-    #[doc(hidden)]
     pub fn first_state(&mut self) -> TailState {
         let end = Instant::now() + TICK_WAIT;
         while matches!(self.state_now(), TailState::Stalled(Stall::Silent | Stall::NodeLags))

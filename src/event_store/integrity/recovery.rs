@@ -80,7 +80,6 @@ impl Landmark {
 }
 
 /// Whether an event frame is so full that the events of its command frame may go on in the next.
-#[doc(hidden)]
 #[must_use]
 pub const fn may_continue(events: &FrameHeader) -> bool {
     events.payload_bytes as usize / LINE_BYTES + RECORD_LINES_MAX > FRAME_PAYLOAD_LINES_MAX
@@ -245,7 +244,6 @@ pub(crate) fn judge_end(
 ///
 /// # Errors
 /// There is no log, a writer has it open, or an error of the operating system.
-#[doc(hidden)]
 pub fn sound_end(directory: &Path, position: Position) -> Result<Position, StoreError> {
     let (segment_bytes, kind) = format_of(directory)?;
     let log = Log::frozen(lock_to_read(directory)?, segment_bytes, kind)?;

@@ -29,8 +29,8 @@ use std::{fmt, io};
 
 use rialto_protocol::types::{Nanos, Position};
 use rialto_runtime::agent::{pin, wake};
-use tracing::warn;
 use rialto_runtime::sys::scheduling::prefer_short_slices;
+use tracing::warn;
 
 use self::file::JournalFile;
 use self::format::Header;

@@ -13,9 +13,9 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use tracing::warn;
 use rialto_runtime::sys::file::used_percent_with;
 use rialto_runtime::sys::log_memory::Pace;
+use tracing::warn;
 
 use crate::StoreError;
 use crate::durability::rewriting::SegmentSync;

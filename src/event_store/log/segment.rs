@@ -24,7 +24,6 @@ pub enum LogKind {
 
 impl LogKind {
     /// Commands, then events.
-    #[doc(hidden)]
     pub const BOTH: [Self; 2] = [Self::Commands, Self::Events];
 }
 

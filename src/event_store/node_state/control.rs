@@ -58,13 +58,10 @@ pub struct Control {
 /// The logs with a failed sync. The affected data may be only in memory, even if later syncs
 /// succeed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct FailedSyncs {
     /// A sync of the command log failed, after the durable position.
-    #[doc(hidden)]
     pub commands: bool,
     /// A sync of the event log failed, at any position.
-    #[doc(hidden)]
     pub events: bool,
 }
 
@@ -269,14 +266,12 @@ impl ControlFile {
     }
 
     /// The logs with a failed sync, as last recorded.
-    #[doc(hidden)]
     #[must_use]
     pub const fn failed_syncs(&self) -> FailedSyncs {
         self.failed_syncs
     }
 
     /// Whether the last run has left both logs on the disk up to its snapshots.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_synced_snapshots(&self) -> bool {
         self.failed_syncs == FailedSyncs::default()
@@ -288,7 +283,6 @@ impl ControlFile {
     ///
     /// # Errors
     /// An error of the operating system.
-    #[doc(hidden)]
     pub fn note_failed_syncs(&mut self, failed: FailedSyncs) -> Result<(), ControlError> {
         if std::mem::replace(&mut self.failed_syncs, failed) == failed {
             return Ok(());
@@ -302,7 +296,6 @@ impl ControlFile {
     ///
     /// # Errors
     /// As [`ControlFile::store`].
-    #[doc(hidden)]
     pub fn begin(&mut self, state: &Control, has_forgotten: bool) -> Result<(), ControlError> {
         let events = self.failed_syncs.events && !has_forgotten;
         self.failed_syncs = FailedSyncs { commands: false, events };

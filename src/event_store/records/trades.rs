@@ -4,7 +4,7 @@
 //! one of each side with the amounts. No other event comes between them. Errors describe how an
 //! event contradicts those before it.
 
-use rialto_protocol::types::event::{EventHeader, Executed, FillBusted, FillCorrected, Event};
+use rialto_protocol::types::event::{Event, EventHeader, Executed, FillBusted, FillCorrected};
 use rialto_protocol::types::{
     AccountId, Cross, CurrencyId, FirmId, InstrumentId, Line, Liquidity, MatchNumber, Nanos,
     OrderRef, PortId, Price, Quantity, RiskScope, Side, TradeTerms,

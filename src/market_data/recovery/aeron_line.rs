@@ -9,8 +9,8 @@ use rialto_net::aeron::{FeedPublication, Offer};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::{Agent, AgentError, ReadyFlag, WorkResult, wake};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use tracing::warn;
 use rialto_runtime::ring::Consumer;
+use tracing::warn;
 
 use super::second_line::open_line;
 use crate::MarketData;

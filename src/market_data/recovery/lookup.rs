@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::num::NonZeroU64;
 
 use rialto_event_store::{LogRecord, Reader, StoreError};
-use rialto_protocol::types::event::{EventHeader, Event};
+use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{Position, SessionId};
 use rialto_protocol::wire::mold::{PacketBuilder, Request};
 

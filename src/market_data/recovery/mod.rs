@@ -14,13 +14,10 @@ mod second_line;
 mod snapshots;
 
 #[cfg(feature = "aeron")]
-#[doc(hidden)]
 pub use aeron_line::{AeronLine, AeronLineCounters, AeronLineParts};
 pub use requests::{Requests, RequestsConfig, RequestsCounters, open_requests};
-#[doc(hidden)]
 pub use second_line::SecondLineParts;
 pub use second_line::{SecondLine, open_second_line};
-#[doc(hidden)]
 pub use snapshots::SnapshotsParts;
 pub use snapshots::{Snapshots, SnapshotsConfig, SnapshotsCounters, open_snapshots};
 

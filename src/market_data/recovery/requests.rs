@@ -15,8 +15,8 @@ use rialto_protocol::types::Nanos;
 use rialto_protocol::wire::mold::{HEADER_BYTES, Request};
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use tracing::warn;
 use rialto_runtime::sys::datagrams::Asked;
+use tracing::warn;
 
 use super::lookup::{Lookup, Unanswered};
 

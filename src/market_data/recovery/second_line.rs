@@ -52,7 +52,6 @@ impl SecondLine {
     ///
     /// # Errors
     /// If the log cannot be read.
-    #[doc(hidden)]
     pub fn open(parts: SecondLineParts) -> Result<Self, StoreError> {
         let SecondLineParts { socket, group, price_decimals, events, caught_up, published } = parts;
         let (feed, datagrams) = open_line(group, price_decimals, events, caught_up, published)?;

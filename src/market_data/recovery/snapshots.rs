@@ -24,9 +24,9 @@ use rialto_protocol::wire::soup::{
 };
 use rialto_runtime::agent::{ReadyFlag, StopFlag};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use tracing::warn;
 use rialto_runtime::sys::cpu_time::thread_cpu_time;
 use rialto_runtime::sys::wait;
+use tracing::warn;
 
 use super::image::Image;
 use crate::views::{Follower, ViewError};
@@ -133,7 +133,6 @@ impl Snapshots {
     ///
     /// # Errors
     /// If the log cannot be read.
-    #[doc(hidden)]
     pub fn open(parts: SnapshotsParts) -> Result<Self, ViewError> {
         let follower = match parts.checkpoint {
             Some(file) => {

@@ -3,7 +3,7 @@
 
 use rialto_engine::matching::BookSide;
 use rialto_protocol::events;
-use rialto_protocol::types::event::{Executed, Event};
+use rialto_protocol::types::event::{Event, Executed};
 use rialto_protocol::types::{FirmId, Liquidity, OrderRef, Price, Quantity, Side};
 
 /// A change to the orders of one instrument.

@@ -6,10 +6,10 @@ use std::time::Instant;
 use rialto_event_store::checkpoint::{Checkpoint, Writing};
 use rialto_event_store::{Cursor, Place, Reader};
 use rialto_protocol::types::{Nanos, Position};
-use tracing::{debug, info, warn};
 use rialto_runtime::sync::lock;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tracing::{debug, info, warn};
 
 use super::trades::Saved;
 use super::{Follower, MarketView, TradeSettings, Trades, ViewError};

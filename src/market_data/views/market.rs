@@ -8,7 +8,10 @@ use rialto_engine::matching::BookSide;
 use rialto_engine::order_manager::Capacity;
 use rialto_event_store::checkpoint::{Raw, raw};
 use rialto_protocol::events;
-use rialto_protocol::types::event::{DayStarted, Event, EventHeader, Indication, InstrumentDefined, Rested, ShortSalesSet, SystemMessage, TimeZoneSet, TradingAction};
+use rialto_protocol::types::event::{
+    DayStarted, Event, EventHeader, Indication, InstrumentDefined, Rested, ShortSalesSet,
+    SystemMessage, TimeZoneSet, TradingAction,
+};
 use rialto_protocol::types::{
     ActionState, ActionTerms, AuctionCollar, FirmCode, FirmId, InstrumentId, Isin, Lei, Nanos,
     Rules, SessionId, Symbol, Table, TickTable, Ticks,
@@ -371,7 +374,12 @@ impl MarketView {
     }
 
     /// Applies an event that changes no visible order.
-    fn learn(&mut self, event: &Event<'_>, header: &EventHeader, announced: Announced<()>) -> Option<()> {
+    fn learn(
+        &mut self,
+        event: &Event<'_>,
+        header: &EventHeader,
+        announced: Announced<()>,
+    ) -> Option<()> {
         match event {
             Event::InstrumentDefined(e) => self.define(header.instrument, announced.of(**e))?,
             Event::TradingAction(e) => {

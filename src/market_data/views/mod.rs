@@ -44,7 +44,7 @@ mod trades;
 
 pub use books::{Books, VisibleOrder};
 pub use follower::{Follower, ViewError};
-pub use market::{Contradiction, Day, Instrument, MarketView, Announced};
+pub use market::{Announced, Contradiction, Day, Instrument, MarketView};
 #[doc(hidden)]
 pub use order_side::OrderSide;
 pub use trades::{

@@ -2,7 +2,7 @@
 
 use rialto_event_store::{LogRecord, Reader, StoreError};
 use rialto_protocol::types::event::{
-    Accepted, CancelRejected, Canceled, EventHeader, Executed, FillBusted, FillCorrected, Event,
+    Accepted, CancelRejected, Canceled, Event, EventHeader, Executed, FillBusted, FillCorrected,
     Modified, OrderIdentified, Reduced, Rejected, Replaced, Restated, Rested, SelfMatchCanceled,
 };
 use rialto_protocol::types::{Position, Record as _};

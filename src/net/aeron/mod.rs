@@ -10,10 +10,8 @@ use std::io;
 use std::path::PathBuf;
 
 pub use driver::Driver;
-#[doc(hidden)]
 pub use driver::{Sending, WINDOW_BYTES, in_a_line};
 pub use feed::{FEED_STREAM, FeedChannel};
-#[doc(hidden)]
 pub use feed::{FeedPublication, Offer};
 
 /// Why Aeron cannot start, or has stopped.

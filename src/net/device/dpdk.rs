@@ -94,14 +94,12 @@ impl DpdkDevice {
     /// The names of the counters that [`DpdkDevice::open_queues`] publishes: those of the driver,
     /// and the numbers of packet buffers.
     #[must_use]
-    #[doc(hidden)]
     pub fn counter_names() -> Vec<&'static str> {
         PortCounters::names()
     }
 
     /// Takes the counters, which the thread that polls the device publishes otherwise. Only the
     /// first device of a port has them.
-    #[doc(hidden)]
     pub fn take_counters(&mut self) -> Option<PortCounters> {
         self.counters.take()
     }
@@ -169,7 +167,6 @@ impl DpdkDevice {
 
     /// The rule by which the port distributes the hosts that talk to `ours` over its queues. If the
     /// port has its own way, this is the rule by which shards pass frames on.
-    #[doc(hidden)]
     #[must_use]
     pub fn spread(&self, shards: u8, ours: Ipv4Addr) -> Spread {
         match self.port.spread() {
@@ -180,7 +177,6 @@ impl DpdkDevice {
     }
 
     /// Makes the next poll register its thread, because the device moves to another one.
-    #[doc(hidden)]
     pub fn leave_thread(&mut self) {
         self.registered = false;
     }

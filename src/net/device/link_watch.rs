@@ -8,7 +8,6 @@ use tracing::{info, warn};
 
 counter_set! {
     /// The link of a port.
-    #[doc(hidden)]
     pub struct LinkState {
         /// Whether the port has a link, through its device or its standby.
         up,

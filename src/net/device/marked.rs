@@ -11,7 +11,6 @@ use crate::ethernet::{ETHER_TYPE_IPV4, ETHER_TYPE_VLAN, EthernetHeader, MacAddre
 use crate::ipv4::{checksum, sum};
 
 /// The VLAN of some traffic, and the marks by which switches and routers give it priority.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Marking {
     /// The VLAN, up to 4094; 0 = none.

@@ -16,7 +16,6 @@ use crate::dpdk::drivers::OfLink;
 use crate::dpdk::{Mempool, Port, PortStats, PortWatch, QueueStats};
 
 /// The link and the counters of a port.
-#[doc(hidden)]
 pub struct PortCounters {
     watch: PortWatch,
     pool: Arc<Mempool>,

@@ -11,7 +11,6 @@ use super::settings::{PortSettings, device_name};
 use crate::dpdk::{self, Card, DpdkError, Eal, drivers};
 
 /// A running EAL with the devices of all ports.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Ports(Arc<Eal>);
 

@@ -3,11 +3,9 @@
 use super::BUFFERS_SPARE;
 
 /// The largest MTU that a port can be given.
-#[doc(hidden)]
 pub const MTU_MAX: u16 = 9_000;
 
 /// Settings of one of a process's DPDK ports.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PortSettings {
     /// A PCI address or a virtual device, followed by the arguments of its driver.
@@ -46,7 +44,6 @@ impl PortSettings {
 }
 
 /// The name or PCI address of a device, without the arguments of its driver.
-#[doc(hidden)]
 #[must_use]
 pub fn device_name(device: &str) -> &str {
     device.split(',').next().unwrap_or_default()

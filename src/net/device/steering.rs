@@ -115,7 +115,6 @@ pub struct Steering {
 
 /// Where a frame from the device belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Way {
     /// To this shard.
     Here,

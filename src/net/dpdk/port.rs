@@ -288,7 +288,6 @@ impl Port {
     }
 
     /// Whether the device of any port was reset, as a virtual function is with its physical one.
-    #[doc(hidden)]
     #[must_use]
     pub fn any_was_reset() -> bool {
         // SAFETY: only reads an atomic flag.

@@ -28,9 +28,9 @@ use std::sync::Arc;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::{Watch, wake};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use tracing::warn;
 use rialto_runtime::sys::epoll::Epoll;
 use rialto_runtime::sys::tcp::TcpInfo;
+use tracing::warn;
 
 pub use self::config::{KernelConfig, KernelError};
 use self::connection::{KernelConnection, Phase};
@@ -38,7 +38,6 @@ use self::datagrams::{Datagrams, Refusal};
 pub use self::listener::is_free;
 use self::listener::{Listening, listen};
 use self::reorder::Reorder;
-#[doc(hidden)]
 pub use self::service_address::ServiceAddress;
 use super::access::AccessList;
 use super::elapsed::Elapsed;

@@ -20,7 +20,6 @@ use crate::ipv4::Ipv4Network;
 /// It is leased as a /32, with a route of its own. With the network's prefix it could become the
 /// primary address, with which the kernel removes all others of the network.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct ServiceAddress {
     name: String,
     interface: Interface,

@@ -6,7 +6,6 @@ use rialto_protocol::types::Nanos;
 
 /// A rate and a burst, which any number of limits can share.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Rate {
     interval: Nanos,
     burst: Nanos,
@@ -25,7 +24,6 @@ impl Rate {
     ///
     /// # Panics
     /// If `per_second` is zero.
-    #[doc(hidden)]
     #[must_use]
     pub const fn new(per_second: u64, burst: u64) -> Self {
         let interval = Nanos(Nanos::SECOND.0 / per_second);
@@ -34,7 +32,6 @@ impl Rate {
 
     /// Takes one unit if the limit has room; returns whether it had. `paid` is the limit's state:
     /// the time at which all units granted so far are paid for.
-    #[doc(hidden)]
     pub fn take(&self, paid: &mut Nanos, now: Nanos) -> bool {
         let next = (*paid).max(now).after(self.interval);
         let granted = next.since(now) <= self.burst;
@@ -45,7 +42,6 @@ impl Rate {
     }
 
     /// How many units of the burst are used up at `now`, a partly refilled one included.
-    #[doc(hidden)]
     #[must_use]
     pub fn used(&self, paid: Nanos, now: Nanos) -> u64 {
         paid.0.saturating_sub(now.0).div_ceil(self.interval.0.max(1))
@@ -54,7 +50,6 @@ impl Rate {
 
 impl RateLimit {
     /// The requests of a firm that is stopped, at one gateway.
-    #[doc(hidden)]
     pub const STOPPED_FIRM: Self = Self::new(10, 1_000);
 
     /// Grants `per_second` units per second, and up to `burst` at once.

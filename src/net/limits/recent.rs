@@ -9,7 +9,6 @@ use rialto_protocol::types::Nanos;
 
 /// Values for keys of up to 128 bits.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Recent<V> {
     places: Box<[Place<V>]>,
     /// Random, so that nobody can choose keys that share the same places.
@@ -17,7 +16,6 @@ pub struct Recent<V> {
 }
 
 /// A value that expires.
-#[doc(hidden)]
 pub trait Lasting: Copy + Default {
     /// From this time on, the value means the same as a default one.
     fn until(&self) -> Nanos;
@@ -37,7 +35,6 @@ const WAYS: usize = 4;
 
 impl<V: Lasting> Recent<V> {
     /// Creates a table with `count` places, rounded up to a power of two.
-    #[doc(hidden)]
     #[must_use]
     pub fn new(count: usize) -> Self {
         let count = count.next_power_of_two().max(WAYS);
@@ -47,7 +44,6 @@ impl<V: Lasting> Recent<V> {
     }
 
     /// The value of `key`. A new key gets a default value, and may replace another entry.
-    #[doc(hidden)]
     pub fn entry(&mut self, key: u128) -> &mut V {
         let first = self.first(key);
         let ways = &mut self.places[first..first + WAYS];
@@ -61,7 +57,6 @@ impl<V: Lasting> Recent<V> {
     }
 
     /// The value of `key`, if it is in the table.
-    #[doc(hidden)]
     #[must_use]
     pub fn get(&self, key: u128) -> Option<&V> {
         let first = self.first(key);

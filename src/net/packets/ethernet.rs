@@ -97,7 +97,6 @@ impl EthernetHeader {
 
     /// Splits a frame that may have a VLAN tag into its header with the payload's ether type, its
     /// VLAN, and its payload. The VLAN is 0 without a tag, and with a tag that only has a priority.
-    #[doc(hidden)]
     #[inline]
     #[must_use]
     pub fn parse_tagged(frame: &[u8]) -> Option<(Self, u16, &[u8])> {

@@ -71,7 +71,6 @@ const LOOKUP_INTERVAL: Nanos = Nanos::from_millis(1);
 
 impl ClientConnection {
     /// The number of connections that its host has opened before it.
-    #[doc(hidden)]
     #[must_use]
     pub const fn index(self) -> usize {
         self.0
@@ -106,20 +105,17 @@ impl<D: Device> ClientHost<D> {
     }
 
     /// Keeps the datagrams to `group` from now on. It sends no IGMP, so it needs a direct link.
-    #[doc(hidden)]
     pub fn subscribe(&mut self, group: SocketAddrV4) {
         self.subscription = Some((group, Inbox::new(DATAGRAMS_MAX)));
     }
 
     /// The oldest of those datagrams that [`ClientHost::poll`] has received.
-    #[doc(hidden)]
     pub fn next_datagram(&mut self) -> Option<&[u8]> {
         Some(self.subscription.as_mut()?.1.pop()?.1)
     }
 
     /// A connection for which [`ClientHost::poll`] has received bytes. It is returned again only
     /// after another segment has arrived, so the caller must read all that it has.
-    #[doc(hidden)]
     pub fn next_readable(&mut self) -> Option<ClientConnection> {
         let connection = self.readable.pop_front()?;
         self.connections[connection.0].is_readable = false;
@@ -184,7 +180,6 @@ impl<D: Device> ClientHost<D> {
     }
 
     /// As [`ClientHost::send`], but the segments leave with the next flush or poll.
-    #[doc(hidden)]
     pub fn queue(&mut self, connection: ClientConnection, bytes: &[u8]) -> usize {
         let taken = self.connections[connection.0].socket().send_slice(bytes).unwrap_or(0);
         self.activate(connection);
@@ -193,7 +188,6 @@ impl<D: Device> ClientHost<D> {
     }
 
     /// Sends the segments that are queued.
-    #[doc(hidden)]
     pub fn flush(&mut self) {
         self.device.flush();
     }
@@ -359,8 +353,13 @@ mod tests {
     fn a_client_host_exchanges_bytes_with_a_server() {
         let ours = Ipv4Addr::new(10, 9, 0, 1);
         let (near, far) = MemoryDevice::pair(64);
-        let mut server =
-            Stack::new(StackConfig::new(ours, 24, 7001), near, CounterBlock::none(), StackOptions::default()).unwrap();
+        let mut server = Stack::new(
+            StackConfig::new(ours, 24, 7001),
+            near,
+            CounterBlock::none(),
+            StackOptions::default(),
+        )
+        .unwrap();
         let network = Ipv4Network::new(Ipv4Addr::new(10, 9, 0, 2), 24).unwrap();
         let mut now = Nanos::from_secs(1);
         let mut host = ClientHost::new(far, network, SocketAddrV4::new(ours, 7001), now);
@@ -411,7 +410,8 @@ mod tests {
             let address = Ipv4Addr::new(10, 9, 0, 1);
             let (near, far) = MemoryDevice::pair(64);
             let config = StackConfig::new(address, 24, 7001);
-            let server = Stack::new(config, near, CounterBlock::none(), StackOptions::default()).unwrap();
+            let server =
+                Stack::new(config, near, CounterBlock::none(), StackOptions::default()).unwrap();
             let network = Ipv4Network::new(Ipv4Addr::new(10, 9, 0, 2), 24).unwrap();
             let now = Nanos::from_secs(1);
             let host = ClientHost::new(far, network, SocketAddrV4::new(address, 7001), now);

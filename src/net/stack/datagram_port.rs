@@ -48,8 +48,7 @@ impl<D: Device> DatagramPort<D> {
             multicast_ttl: ttl,
             ..StackConfig::new(network.address(), network.prefix(), u16::MAX)
         };
-        let mut stack =
-            Stack::new(config, device, CounterBlock::none(), StackOptions::default())?;
+        let mut stack = Stack::new(config, device, CounterBlock::none(), StackOptions::default())?;
         // Without a free slot, no TCP connection is accepted.
         stack.free.clear();
         stack.connections.clear();

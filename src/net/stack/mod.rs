@@ -57,17 +57,14 @@ use self::config::check;
 pub use self::config::{CONNECTIONS_MAX, StackConfig, StackError};
 use self::connection::{Phase, StackConnection};
 pub use self::counters::Counters;
-#[doc(hidden)]
 pub use self::datagram_port::{DatagramPort, Unsent};
 use self::datagrams::DATAGRAMS_WAITING_MAX;
 use self::egress::ProbeTimer;
 use self::feed::Feed;
 use self::feed_group::FeedGroup;
-#[doc(hidden)]
 pub use self::feed_group::FeedGroupCounters;
 use self::link::Link;
 use self::neighbours::Following;
-#[doc(hidden)]
 pub use self::options::{FeedGroupOptions, FeedOptions, StackOptions};
 use self::presence::{Announcing, LinkEpochs};
 use super::access::AccessList;
@@ -187,7 +184,6 @@ impl<D: Device> Stack<D> {
     ///
     /// # Errors
     /// [`StackError`] for the first setting that cannot be used.
-    #[doc(hidden)]
     pub fn new(
         config: StackConfig,
         mut device: D,
@@ -284,7 +280,6 @@ impl<D: Device> Stack<D> {
     }
 
     /// Ends the stack, and returns its device.
-    #[doc(hidden)]
     #[must_use]
     pub fn into_device(self) -> D {
         self.device.inner

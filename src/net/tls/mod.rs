@@ -64,11 +64,9 @@ const EVENTS_PER_CYCLE_MAX: usize = 256;
 const LINGER: Nanos = Nanos::from_secs(2);
 
 /// A certificate with its private key.
-#[doc(hidden)]
 pub type Identity = Arc<ServerConfig>;
 
 /// All that [`Tls`] needs.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct TlsParts<T> {
     /// The transport that carries the encrypted bytes.
@@ -193,7 +191,6 @@ pub fn identity(certificate: &Path, key: &Path) -> Result<Arc<ServerConfig>, Tls
 
 impl<T: Transport> Tls<T> {
     /// Creates TLS over the transport of `parts`.
-    #[doc(hidden)]
     #[must_use]
     pub fn new(parts: TlsParts<T>) -> Self {
         let TlsParts { transport, slots, identity, renewals, published } = parts;

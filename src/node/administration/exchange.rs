@@ -12,19 +12,17 @@ use rialto_engine::Engine;
 use rialto_event_store::Identity;
 use rialto_protocol::types::{Line, Nanos, split_record};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use tracing::{info, warn};
 use rialto_runtime::ring::Producer;
 use serde::Serialize;
+use tracing::{info, warn};
 
 use crate::startup::boot::{Booted, SequencingMode};
 use crate::startup::days::zone_in;
 use crate::{MARKET_HALTED, NodeError};
 
 /// The row among the facts with the log time of the last command in the newest backup.
-#[doc(hidden)]
 pub const LAST_BACKUP: &str = "backup";
 /// The row among the facts while which API keys are refused.
-#[doc(hidden)]
 pub const KEYS_BLOCKED: &str = "keys-blocked";
 
 /// A leader proposes a missing identity again after this time.

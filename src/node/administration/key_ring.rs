@@ -17,8 +17,8 @@ use rialto_engine::Engine;
 use rialto_event_store::sync_committed;
 use rialto_protocol::types::event::{PortDefined, VersionActivated};
 use rialto_protocol::types::{ClusterKey, Line, Record as _, Rules, Table};
-use tracing::{debug, info, warn};
 use rialto_runtime::ring::Producer;
+use tracing::{debug, info, warn};
 
 use crate::administration::own_ports::OwnPorts;
 

@@ -14,8 +14,8 @@ use rialto_protocol::types::{ClusterKey, Line, Nanos, Position};
 use rialto_restart::{Restart, index_seed, lacks_beginning};
 use rialto_runtime::agent::{real_time, steady_time};
 use rialto_runtime::counters::{CounterFile, CounterSet as _};
-use tracing::{info, warn};
 use rialto_runtime::sys::file::boot_id;
+use tracing::{info, warn};
 
 use super::address_check::AddressCheck;
 use super::founding::has_unfinished_market;

@@ -81,7 +81,6 @@ impl Heard {
 ///
 /// # Errors
 /// The control file, the cluster key or the transport cannot be used.
-#[doc(hidden)]
 pub fn founds(config: &Config, new_incarnation: bool) -> Result<bool, NodeError> {
     let Some(cluster) = config.cluster().filter(|cluster| cluster.peers.len() > 1) else {
         return Ok(true);
@@ -148,7 +147,6 @@ pub fn founds(config: &Config, new_incarnation: bool) -> Result<bool, NodeError>
 ///
 /// # Errors
 /// The transport cannot be used.
-#[doc(hidden)]
 pub fn answering_host(config: &Config, key: &ClusterKey) -> Result<Option<u32>, NodeError> {
     let Some(cluster) = config.cluster().filter(|cluster| cluster.peers.len() > 1) else {
         return Ok(None);
@@ -174,7 +172,6 @@ pub fn answering_host(config: &Config, key: &ClusterKey) -> Result<Option<u32>, 
 ///
 /// # Errors
 /// The node runs, or its files cannot be removed.
-#[doc(hidden)]
 pub fn forget_lone_founding(config: &Config) -> Result<(), NodeError> {
     let logs = config.logs();
     let mut file = ControlFile::open(&config.control().directory.join("control"))?;

@@ -19,9 +19,9 @@ use rialto_event_store::{
     FrameCheck, LogCopy, LogKind, LogRange, OpenRange, Reader, Snapshots, check_space,
 };
 use rialto_protocol::types::{LINE_BYTES, Nanos, Position};
-use tracing::{info, warn};
 use rialto_runtime::sys::file::{create_directory, sync_directory};
 use serde::{Deserialize, Serialize};
+use tracing::{info, warn};
 use twox_hash::XxHash3_64;
 
 use super::installing::{DESCRIPTION, INCOMING, INSTALLED, LOGS, SNAPSHOTS};

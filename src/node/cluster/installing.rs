@@ -9,8 +9,8 @@ use std::path::Path;
 use rialto_config::Config;
 use rialto_event_store::{Reader, Snapshots};
 use rialto_restart::{index_seed, resume};
-use tracing::{info, warn};
 use rialto_runtime::sys::file::{create_directory, sync_directory};
+use tracing::{info, warn};
 
 use super::images::{Description, remove};
 use crate::{NodeError, known_limits};

@@ -56,13 +56,11 @@ pub trait Link: Transport + Send {
     }
 
     /// The call of [`Link::do_work`] at the beginning of a duty cycle, at the steady time `now`.
-    #[doc(hidden)]
     fn begin_cycle(&mut self, _now: Nanos) -> WorkResult {
         self.do_work()
     }
 
     /// The call of [`Link::do_work`] at the end of a duty cycle.
-    #[doc(hidden)]
     fn end_cycle(&mut self) -> WorkResult {
         self.do_work()
     }
@@ -78,7 +76,6 @@ pub trait Link: Transport + Send {
     fn reach(&mut self, host: u32, address: SocketAddrV4) -> Result<(), NodeError>;
 
     /// Sends the smallest packets that the transport can from now on.
-    #[doc(hidden)]
     fn use_small_packets(&mut self) {}
 
     /// The messages moved and lost so far; zeroes for a transport that does not count.

@@ -37,11 +37,11 @@ use rialto_consensus as consensus;
 use rialto_consensus::{CommandLog, ControlState, FrameLog, Members, NodeId, StoreFailure};
 use rialto_event_store::{Control, Durability};
 use rialto_protocol::types::FrameChain;
-use tracing::warn;
 pub(super) use role::Led;
 pub use role::Role;
 pub use settings::setting_names;
 pub(crate) use settings::{ACCESS_FILE_BIT, SharedSettings};
+use tracing::warn;
 
 use crate::storage::durable::SharedControl;
 

@@ -26,9 +26,9 @@ use rialto_runtime::agent::{
     wake,
 };
 use rialto_runtime::counters::CounterBlock;
-use tracing::{info, warn};
 use rialto_runtime::ring::Consumer;
 use rialto_sequencer::{DurabilitySwitch, FRAMES_PER_CYCLE_MAX, Intake, is_tick_due};
+use tracing::{info, warn};
 use zerocopy::FromZeros as _;
 
 use self::founding::Founding;

@@ -159,7 +159,6 @@ fn hashes(config: &Config) -> SettingHashes {
 }
 
 /// The keys of the settings whose bits are set in `differences`, separated by commas.
-#[doc(hidden)]
 #[must_use]
 pub fn setting_names(differences: u64) -> String {
     let differing = SHARED.iter().enumerate().filter(|(index, _)| differences >> index & 1 == 1);

@@ -16,10 +16,10 @@ use rialto_protocol::types::command::{CommandHeader, Tick};
 use rialto_protocol::types::{Nanos, PortName, Record as _};
 use rialto_runtime::agent::steady_time;
 use rialto_runtime::deadlines::{GATEWAY_ABSENCE, GATEWAY_START};
-use tracing::warn;
 use rialto_runtime::ring::Producer;
 use rialto_runtime::sync::lock;
 use rialto_runtime::sys::clock::since_boot;
+use tracing::warn;
 
 use crate::NodeError;
 use crate::cluster::Role;

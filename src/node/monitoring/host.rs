@@ -12,9 +12,9 @@ use std::thread;
 use std::time::Duration;
 
 use rialto_runtime::counters::{CounterFile, CounterSet as _, counter_set};
-use tracing::{info, warn};
 use rialto_runtime::sys::process::give_way;
 use serde::Deserialize;
+use tracing::{info, warn};
 
 /// How long the checks may take. They usually take a tenth of a second, but longer during a boot.
 const TIME_MAX: Duration = Duration::from_mins(1);

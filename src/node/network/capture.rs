@@ -9,8 +9,8 @@ use rialto_config as config;
 use rialto_net::{Capture, CaptureCounters};
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
-use tracing::{info, warn};
 use rialto_runtime::sync::lock;
+use tracing::{info, warn};
 
 /// The pause after all waiting frames are written. A ring holds ten times as many frames as a
 /// gateway handles meanwhile.

@@ -11,8 +11,8 @@ use rialto_net::dpdk::DpdkError;
 use rialto_net::{DpdkDevice, PortCounters, PortSettings, Ports};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::CounterFile;
-use tracing::warn;
 use rialto_runtime::sync::lock;
+use tracing::warn;
 
 use crate::network::capture::Capturing;
 

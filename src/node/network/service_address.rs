@@ -15,8 +15,8 @@ use rialto_config::venue::Endpoint;
 use rialto_net::KernelError;
 use rialto_net::kernel::ServiceAddress;
 use rialto_runtime::agent::steady_time;
-use tracing::warn;
 use rialto_runtime::sys::listener::listen;
+use tracing::warn;
 
 use crate::NodeError;
 use crate::cluster::Role;

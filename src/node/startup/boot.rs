@@ -9,16 +9,18 @@ use rialto_event_store::{
     Control, ControlFile, Damage, Durability, Journal, JournalMonitor, Landmark, LogKind, Options,
     Reader, Recovered, Snapshots, StoreError, Writer, check_space, is_blank_log,
 };
-use rialto_protocol::types::command::{ActivateVersion, Command, CommandHeader, DayStart, TermStart, VenueLimits};
+use rialto_protocol::types::command::{
+    ActivateVersion, Command, CommandHeader, DayStart, TermStart, VenueLimits,
+};
 use rialto_protocol::types::{
     ClusterKey, Line, Nanos, Position, Record, ResumePoint, SessionId, split_record,
 };
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
 use rialto_restart::{Restart, index_seed, lacks_beginning};
 use rialto_runtime::counters::CounterFile;
-use tracing::{error, info, warn};
 use rialto_runtime::sys::file::{boot_id, sync_name};
 use rialto_runtime::sys::log_memory::segment_path;
+use tracing::{error, info, warn};
 use zerocopy::FromZeros as _;
 
 use crate::administration::books;
@@ -397,7 +399,6 @@ fn open_commands(
 ///
 /// # Errors
 /// The command log cannot be read.
-#[doc(hidden)]
 pub fn has_begun(config: &Config) -> Result<bool, NodeError> {
     let commands = config.logs().commands();
     if is_blank_log(&commands)? {

@@ -2,7 +2,7 @@
 //! log what it lacks.
 
 use rialto_config::Config;
-use rialto_engine::{counter_block, RecoveredEngine, RecoveryParts};
+use rialto_engine::{RecoveredEngine, RecoveryParts, counter_block};
 use rialto_event_store::{
     CHECKED_AGAIN_BYTES, Landmark, LogKind, Options, Reader, Snapshots, StoreError, Writer,
 };

@@ -11,9 +11,9 @@ use rialto_event_store::{
 };
 use rialto_protocol::types::Position;
 use rialto_runtime::agent::real_time;
-use tracing::{error, info, warn};
 use rialto_runtime::sys::file::{boot_id, sync_name};
 use rialto_runtime::sys::log_positions::committed_in_this_boot;
+use tracing::{error, info, warn};
 
 use crate::NodeError;
 use crate::cluster::{has_received_image, renounced};
@@ -45,7 +45,6 @@ impl JournalLoss {
 ///
 /// # Errors
 /// [`StoreError::Journal`] as `on_loss` says, or the files cannot be read or written.
-#[doc(hidden)]
 pub fn recover_journal(config: &Config, on_loss: JournalLoss) -> Result<(), NodeError> {
     // The caller names the remedy for a control file that is missing or damaged.
     let Ok(known) = Control::read(&config.control().directory.join("control")) else {

@@ -39,7 +39,6 @@ use rialto_sequencer::Intake;
 
 /// The row among the facts while which the market waits for an operator after a restore. It lists
 /// the symbols that were halted before.
-#[doc(hidden)]
 pub const MARKET_HALTED: &str = "market-halted";
 
 /// The reason that the feed publishes for the halt.
@@ -47,7 +46,6 @@ const HALT_REASON: [u8; 4] = *b"RSTR";
 
 /// The changes that a restore has made to a log.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub struct Restored {
     /// The new identity; `None` before version 3 of the rules.
@@ -66,7 +64,6 @@ pub struct Restored {
 ///
 /// # Errors
 /// The node runs, or the log is empty, damaged or without a market. Nothing was appended.
-#[doc(hidden)]
 pub fn begin_generation(
     config: &Config,
     incarnation: u32,
@@ -161,7 +158,6 @@ pub fn begin_generation(
 ///
 /// # Errors
 /// The node runs, the log lacks the command, or the engine has applied it. Nothing was changed.
-#[doc(hidden)]
 pub fn end_log_before(
     config: &Config,
     command: u64,
@@ -250,7 +246,6 @@ fn blocking(engine: &Engine, since: Nanos) -> Result<Vec<Line>, NodeError> {
 }
 
 /// The symbols of the instruments that are halted.
-#[doc(hidden)]
 #[must_use]
 pub fn halted_symbols(engine: &Engine) -> Vec<String> {
     let instruments = engine.order_manager().instruments.rows().iter();

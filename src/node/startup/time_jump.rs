@@ -37,7 +37,6 @@ pub(crate) fn confirmed(file: &Path) -> Nanos {
 ///
 /// # Errors
 /// The clock, which shows `now`, has another date; or the file cannot be written.
-#[doc(hidden)]
 pub fn confirm_date(config: &Config, today: Date, now: Nanos) -> io::Result<()> {
     if !(Date::of(now.since(ZONE_MAX))..=Date::of(now.after(ZONE_MAX))).contains(&today) {
         return Err(io::Error::other(format!(

@@ -9,14 +9,13 @@ use rialto_event_store::{
     Control, ControlFile, FailedSyncs, StoreError, is_blank_log, write_again,
 };
 use rialto_protocol::types::Position;
-use tracing::{error, info, warn};
 use rialto_runtime::sys::file::{BootId, is_volatile};
 use rialto_runtime::sys::log_positions::{POSITIONS_FILE, committed_in_this_boot};
+use tracing::{error, info, warn};
 
 use crate::NodeError;
 use crate::startup::journal::{JournalLoss, copy_journal};
 use crate::startup::locks::when_unlocked;
-
 
 /// Whether the page cache of the logs was lost since the control file was written: the machine was
 /// restarted, or the file system of the logs was unmounted. The writer of a log keeps its positions
@@ -101,15 +100,9 @@ fn write_commands_again(
     let mut from = durable.0;
     if failed.commands {
         from = from.saturating_sub(DOUBTED_BYTES);
-        warn!(
-            from,
-            "a sync of the command log had failed: writing its end to the disk again"
-        );
+        warn!(from, "a sync of the command log had failed: writing its end to the disk again");
     } else {
-        info!(
-            from,
-            "unclean end of the last process: writing the last commands to the disk again"
-        );
+        info!(from, "unclean end of the last process: writing the last commands to the disk again");
     }
     Ok(when_unlocked(|| write_again(&directory, Position(from)))?)
 }

@@ -11,9 +11,9 @@ use rialto_protocol::types::command::{CommandHeader, DisableEntry, EnableEntry};
 use rialto_protocol::types::event::EntrySwitched;
 use rialto_protocol::types::{FirmCode, Record};
 use rialto_runtime::agent::steady_time;
-use tracing::{info, warn};
 use rialto_runtime::ring::Producer;
 use rialto_runtime::sys::file::used_percent;
+use tracing::{info, warn};
 use zerocopy::FromZeros as _;
 
 /// Interval between two checks.

@@ -5,10 +5,10 @@ use rialto_consensus::udp::BatchCounters;
 use rialto_control_plane::supervisor::{CompanionCounters, UNCONFINED, WatchCounters};
 use rialto_engine::{EngineCounters, EngineGauges};
 use rialto_gateway::GatewayCounters;
+use rialto_market_data::FeedCounters;
 #[cfg(feature = "aeron")]
 use rialto_market_data::recovery::AeronLineCounters;
 use rialto_market_data::recovery::{RequestsCounters, SnapshotsCounters};
-use rialto_market_data::FeedCounters;
 use rialto_meanings::Meanings;
 use rialto_net::KernelCounters;
 #[cfg(feature = "dpdk")]

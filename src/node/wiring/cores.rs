@@ -8,18 +8,16 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::PathBuf;
 
-use tracing::info;
 use rialto_runtime::sys::scheduling::{CoreSet, family, thread_id};
+use tracing::info;
 
 /// The number of physical cores that this thread may use, within its CPU quota.
-#[doc(hidden)]
 #[must_use]
 pub fn physical_cores() -> usize {
     Cores::new().physical.len().min(std::thread::available_parallelism().map_or(1, usize::from))
 }
 
 /// The cores that this thread may use, grouped into the hyperthreads of each physical core.
-#[doc(hidden)]
 #[must_use]
 pub fn cores_by_physical_core() -> Vec<Vec<usize>> {
     Cores::new().physical

@@ -25,17 +25,15 @@ use rialto_config::{Config, Service, Stage};
 use rialto_engine::order_manager::Instrument;
 use rialto_engine::{Engine, EngineAgent, EngineParts};
 use rialto_gateway::{Samples, Traces};
-use rialto_market_data::{
-    FeedCounters, FeedStart, MarketData, MarketDataParts, Publishes,
-};
+use rialto_market_data::{FeedCounters, FeedStart, MarketData, MarketDataParts, Publishes};
 use rialto_net::DATAGRAM_LINES_MAX;
 use rialto_protocol::types::{Nanos, Price, RECORD_LINES_MAX, Rules, SessionId};
 use rialto_protocol::wire::itch::Listing;
 use rialto_runtime::agent::{Agent, Alarm, Leads, Progress, ReadyFlag, SystemClock, Tracer};
 use rialto_runtime::counters::{CounterFile, CounterSet as _};
-use tracing::warn;
 use rialto_runtime::ring::{Consumer, Producer, ring};
 use rialto_sequencer::{Sequencer, SequencerCounters, SequencerParts};
+use tracing::warn;
 
 use self::gateways::{FirstGateway, GatewayFactory, GatewaySpec};
 use self::transports::Transports;

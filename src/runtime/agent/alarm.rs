@@ -9,18 +9,15 @@ use rialto_protocol::types::Nanos;
 /// A log time at which something is due, shared between threads. Until it is set it is zero,
 /// because something may be due at any time.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Alarm(Arc<AtomicU64>);
 
 impl Alarm {
     /// Declares that nothing is due before `time`.
-    #[doc(hidden)]
     pub fn set(&self, time: Nanos) {
         self.0.store(time.0, Ordering::Release);
     }
 
     /// The time before which nothing is due.
-    #[doc(hidden)]
     #[must_use]
     pub fn time(&self) -> Nanos {
         Nanos(self.0.load(Ordering::Acquire))

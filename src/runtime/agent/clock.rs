@@ -17,7 +17,6 @@ static START: LazyLock<(Nanos, Nanos)> = LazyLock::new(|| (since_boot(), real_ti
 /// Steady time: the system's clock at the start of this process, plus the time that has passed
 /// since. It never jumps, continues while the machine sleeps, and is the same in all threads.
 #[must_use]
-#[doc(hidden)]
 pub fn steady_time() -> Nanos {
     let (boot, real) = *START;
     real.after(since_boot().since(boot))
@@ -33,7 +32,6 @@ pub fn real_time() -> Nanos {
 
 /// The system's clock, extrapolated from its last reading with steady time.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct SystemClock {
     /// Difference between the system's clock and steady time.
     ahead: i64,
@@ -47,11 +45,9 @@ const READ_INTERVAL: Nanos = Nanos::from_millis(100);
 
 impl SystemClock {
     /// A clock that always equals steady time.
-    #[doc(hidden)]
     pub const STEADY: Self = Self { ahead: 0, read_at: Nanos::MAX };
 
     /// The time of the system's clock at the steady time `now`.
-    #[doc(hidden)]
     #[inline]
     pub fn at(&mut self, now: Nanos) -> Nanos {
         if now >= self.read_at {

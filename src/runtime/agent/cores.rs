@@ -7,7 +7,6 @@ const ONLINE: &str = "/sys/devices/system/cpu/online";
 
 /// The numbers of all cores in ascending order, including isolated ones (`isolcpus`). Empty if the
 /// kernel's list cannot be read.
-#[doc(hidden)]
 #[must_use]
 pub fn cores() -> Vec<usize> {
     fs::read_to_string(ONLINE).ok().and_then(|list| parse(list.trim())).unwrap_or_default()

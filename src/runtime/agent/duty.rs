@@ -72,7 +72,6 @@ impl Duty {
     }
 
     /// The id of the thread, once it runs.
-    #[doc(hidden)]
     #[must_use]
     pub fn thread(&self) -> Option<u32> {
         Some(self.0.thread.load(Ordering::Relaxed)).filter(|id| *id != 0)

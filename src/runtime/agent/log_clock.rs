@@ -20,7 +20,6 @@ const LATE_FROM: Nanos = Nanos::from_millis(250);
 
 /// The clock that gives frames their time.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct LogClock {
     /// Steady time of the last call.
     seen: Nanos,
@@ -35,7 +34,6 @@ pub struct LogClock {
 impl LogClock {
     /// Continues from `last`, the time of the log's last frame, or starts with the system's clock
     /// if that is later.
-    #[doc(hidden)]
     #[must_use]
     pub fn new(now: Nanos, real: Nanos, last: Nanos) -> Self {
         Self { seen: now, time: real.max(last), agrees_at: None, is_established: false }
@@ -43,7 +41,6 @@ impl LogClock {
 
     /// Log time at the steady time `now`, while the system's clock shows `real`. It never
     /// decreases.
-    #[doc(hidden)]
     #[inline]
     pub fn at(&mut self, now: Nanos, real: Nanos) -> Nanos {
         let passed = now.since(self.seen);
@@ -63,7 +60,6 @@ impl LogClock {
     /// A frame that is read late, as after a pause of the process, does not set the clock back.
     /// Otherwise this node, once elected, would lag for ten times as long as the pause, and the
     /// programs beside the nodes would take their logs for stale.
-    #[doc(hidden)]
     pub fn follow(&mut self, now: Nanos, real: Nanos, time: Nanos) {
         let expected = self.time.after(now.since(self.seen)).min(real);
         let is_late = self.is_established && expected.since(time) > LATE_FROM;

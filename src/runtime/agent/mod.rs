@@ -12,7 +12,6 @@ mod log_clock;
 mod progress;
 mod runner;
 mod tracer;
-#[doc(hidden)]
 pub mod wake;
 mod watch;
 mod watermarks;
@@ -21,30 +20,21 @@ mod worker;
 use std::error::Error;
 use std::fmt;
 
-#[doc(hidden)]
 pub use alarm::Alarm;
-#[doc(hidden)]
 pub use clock::SystemClock;
 pub use clock::real_time;
-#[doc(hidden)]
 pub use clock::steady_time;
-#[doc(hidden)]
 pub use cores::cores;
 pub use duty::{Duties, Duty};
 pub use idle::Idle;
-#[doc(hidden)]
 pub use log_clock::LogClock;
-#[doc(hidden)]
 pub use progress::Progress;
 use rialto_protocol::types::Nanos;
-#[doc(hidden)]
 pub use runner::run;
 pub use runner::{AgentThread, Composite, ReadyFlag, StopFlag, pin};
 pub use tracer::{STAGES, Step, Tracer};
 pub use watch::{Publisher, Watch};
-#[doc(hidden)]
 pub use watermarks::{Hold, Watermarks};
-#[doc(hidden)]
 pub use worker::Worker;
 
 /// A stage of the pipeline.

@@ -6,7 +6,6 @@ use super::Watermarks;
 
 /// The state that all stages share. Each mark has one writer.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct Progress {
     /// The index of the last frame that the sequencer has appended.
     pub sequenced: Mark,

@@ -51,7 +51,6 @@ impl Composite {
     }
 
     /// Declares that all sources of the agents' work [wake] the thread, which then need not poll.
-    #[doc(hidden)]
     #[must_use]
     pub fn woken(self) -> Self {
         Self { is_woken: true, ..self }

@@ -72,7 +72,6 @@ impl Tracer {
     }
 
     /// Reads the clock of the timestamps. It takes less than half the instructions of [`Instant`].
-    #[doc(hidden)]
     #[must_use]
     #[inline]
     pub fn clock() -> Nanos {
@@ -94,7 +93,6 @@ impl Tracer {
     }
 
     /// As [`Tracer::begin`], for a time of [`Tracer::clock`].
-    #[doc(hidden)]
     pub fn begin_at(&self, received: Nanos, port: PortId, receive_time: Nanos) {
         let Some((shared, state)) = self.is_at(IDLE) else { return };
         shared.port.store(port.0, Ordering::Relaxed);
@@ -133,7 +131,6 @@ impl Tracer {
     }
 
     /// Whether the traced order's events, if it has any, are the next thing to pass.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_applied(&self) -> bool {
         self.is_at(Step::Applied as u8).is_some()

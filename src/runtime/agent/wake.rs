@@ -76,7 +76,6 @@ pub fn by_polling() {
 }
 
 /// Lets this thread sleep through the work of [`others`], while nobody waits for its own.
-#[doc(hidden)]
 #[inline]
 pub fn not_by_others() {
     want(|wanted| wanted.ignores_others = true);

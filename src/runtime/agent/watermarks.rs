@@ -17,7 +17,6 @@ const RETRY: Nanos = Nanos::from_micros(20);
 
 /// The marks of a gateway, in steady time; 0 = none.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct Watermarks {
     /// Of a shard: no command that it has yet to put into its ring is older.
     pub unread: Mark,
@@ -33,7 +32,6 @@ pub struct Watermarks {
 
 /// Bounds the wait for another gateway.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct Hold {
     sign_of_life: u64,
     since: Nanos,

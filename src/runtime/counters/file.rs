@@ -139,14 +139,12 @@ impl CounterBlock {
     }
 
     /// Publishes `counters` at once, whatever the block's interval.
-    #[doc(hidden)]
     pub fn publish_now(&mut self, counters: &impl super::CounterSet) {
         self.rewind();
         counters.publish(self);
     }
 
     /// Makes the next value that of the first counter, whatever the block's interval.
-    #[doc(hidden)]
     pub const fn rewind(&mut self) {
         self.next = self.first;
     }

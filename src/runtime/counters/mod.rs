@@ -5,7 +5,6 @@
 //!
 //! See `docs/reference/formats/counters.md`.
 
-#[doc(hidden)]
 pub mod connections;
 mod errors;
 mod file;
@@ -16,9 +15,7 @@ mod verdict;
 pub use errors::{ERRORS_FILE, ErrorLayer, ErrorsFile, LoggedError, logged_errors};
 pub use file::{CounterBlock, CounterFile, PUBLISH_INTERVAL};
 pub use reader::{CounterReader, CountersError};
-#[doc(hidden)]
 pub use rejects::Rejects;
-#[doc(hidden)]
 pub use verdict::Verdict;
 
 /// The name of the counters file in a node's logs directory.
@@ -34,7 +31,6 @@ pub trait CounterSet {
 }
 
 /// Defines a structure of counters together with their names, so that both always match.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! counter_set {
     (
@@ -56,7 +52,6 @@ macro_rules! counter_set {
         }
     };
 }
-#[doc(hidden)]
 pub use counter_set;
 
 /// Sums of the counters of a stage's shards: `order_entry.logins` is the sum of

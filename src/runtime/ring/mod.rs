@@ -84,7 +84,6 @@ impl Consumer {
     }
 
     /// Whether [`Consumer::peek`] would return no record.
-    #[doc(hidden)]
     #[inline]
     #[must_use]
     pub fn is_empty(&self) -> bool {

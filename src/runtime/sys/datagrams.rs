@@ -172,7 +172,6 @@ pub fn segment_at(socket: &UdpSocket, bytes: u16) -> io::Result<()> {
 
 /// Lets consecutive datagrams of one sender pass through the kernel together (generic receive
 /// offload, GRO). Only [`Received`] separates them again, so nothing else may read `socket`.
-#[doc(hidden)]
 pub fn coalesce(socket: &impl AsRawFd) {
     let _single_before_linux_5 = set_option(socket, (libc::SOL_UDP, libc::UDP_GRO), 1);
 }
@@ -204,7 +203,6 @@ pub(super) fn set_option(
 ///
 /// # Errors
 /// An error of the operating system.
-#[doc(hidden)]
 pub fn dropped(socket: &UdpSocket) -> io::Result<u32> {
     const DROPS: usize = libc::SK_MEMINFO_DROPS as usize;
     let (mut values, mut size) = ([0_u32; DROPS + 1], c_size_of::<[u32; DROPS + 1]>());
@@ -221,7 +219,6 @@ pub fn dropped(socket: &UdpSocket) -> io::Result<u32> {
 /// The two ends of a received datagram. A socket that listens at all addresses must answer from the
 /// one that was asked, or the requester's socket and firewall drop the answer.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Asked {
     pub from: SocketAddrV4,
     at: libc::in_addr,

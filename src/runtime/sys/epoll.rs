@@ -53,7 +53,6 @@ impl Epoll {
     }
 
     /// A file that can be read while there are changes.
-    #[doc(hidden)]
     #[must_use]
     pub const fn file(&self) -> &OwnedFd {
         &self.0

@@ -135,7 +135,6 @@ fn lock_whole(file: &File, what: libc::c_int, kind: libc::c_int) -> io::Result<l
 }
 
 /// Whether the error means that the disk or the user's quota is full.
-#[doc(hidden)]
 #[must_use]
 pub fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
@@ -217,7 +216,6 @@ pub fn used_percent(path: &Path) -> io::Result<u64> {
 ///
 /// # Errors
 /// An error of the operating system.
-#[doc(hidden)]
 pub fn used_percent_with(path: &Path, more_bytes: u64) -> io::Result<u64> {
     let answer = statvfs(path)?;
     let used = answer.f_blocks.saturating_sub(answer.f_bfree);
@@ -263,7 +261,6 @@ pub fn is_in_memory(path: &Path) -> io::Result<bool> {
 }
 
 /// Whether `path`, which need not exist yet, is on ext4 or one of its predecessors.
-#[doc(hidden)]
 #[must_use]
 pub fn is_ext4(path: &Path) -> bool {
     let mut paths = path.ancestors().chain([Path::new(".")]);
@@ -329,7 +326,6 @@ pub fn create_directory(path: &Path) -> io::Result<()> {
 ///
 /// # Errors
 /// An error of the operating system.
-#[doc(hidden)]
 pub fn create_directory_with(path: &Path, mode: u32) -> io::Result<()> {
     if path.as_os_str().is_empty() || path.is_dir() {
         return Ok(());
@@ -345,7 +341,6 @@ pub fn create_directory_with(path: &Path, mode: u32) -> io::Result<()> {
 ///
 /// # Errors
 /// An error of the operating system.
-#[doc(hidden)]
 pub fn sync_name(path: &Path) -> io::Result<()> {
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     sync_directory(parent.unwrap_or(Path::new(".")))
@@ -355,7 +350,6 @@ pub fn sync_name(path: &Path) -> io::Result<()> {
 ///
 /// # Errors
 /// An error of the operating system.
-#[doc(hidden)]
 pub fn mount_id(file: &File) -> io::Result<u64> {
     const STATX_MNT_ID_UNIQUE: u32 = 0x4000;
     let (file, wanted) = (file.as_raw_fd(), libc::STATX_MNT_ID | STATX_MNT_ID_UNIQUE);

@@ -21,7 +21,6 @@ pub struct Interface {
 }
 
 /// Whether the network namespace of the calling thread has an interface with this name.
-#[doc(hidden)]
 #[must_use]
 pub fn exists(name: &str) -> bool {
     CString::new(name).is_ok_and(|name| index(&name) != 0)
@@ -29,7 +28,6 @@ pub fn exists(name: &str) -> bool {
 
 /// An interface with one of its addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Link {
     /// The name of the interface.
     pub name: String,
@@ -46,7 +44,6 @@ pub struct Link {
 ///
 /// # Errors
 /// An error of the operating system.
-#[doc(hidden)]
 pub fn links() -> io::Result<Vec<Link>> {
     let mut first = std::ptr::null_mut();
     // SAFETY: `first` has room for the pointer that the call stores.
@@ -81,7 +78,6 @@ pub fn links() -> io::Result<Vec<Link>> {
 }
 
 /// Whether this process has the capabilities to change interfaces and to read their frames.
-#[doc(hidden)]
 #[must_use]
 pub fn may_use_interfaces() -> bool {
     const NET_ADMIN_AND_RAW: u64 = 1 << 12 | 1 << 13;
@@ -120,7 +116,6 @@ impl Interface {
     ///
     /// # Errors
     /// As [`Interface::open`].
-    #[doc(hidden)]
     pub fn receiving(name: &str, filter: &FrameFilter) -> io::Result<Self> {
         Self::with_filter(name, Some(filter))
     }
@@ -153,7 +148,6 @@ impl Interface {
     ///
     /// # Errors
     /// An error of the operating system.
-    #[doc(hidden)]
     pub fn current_mac(&self) -> io::Result<[u8; 6]> {
         mac_of(&self.frames)
     }
@@ -174,7 +168,6 @@ impl Interface {
     ///
     /// # Errors
     /// An error of the operating system.
-    #[doc(hidden)]
     pub fn route_from(&self, address: Ipv4Addr, prefix: u8) -> io::Result<()> {
         let network = address.to_bits() & !u32::MAX.unbounded_shr(prefix.into());
         let mut request = Request::new(libc::RTM_NEWROUTE, CREATE_OR_REPLACE);
@@ -207,7 +200,6 @@ impl Interface {
     }
 
     /// The start of the next frame, if one waits.
-    #[doc(hidden)]
     pub fn receive<'a>(&self, buffer: &'a mut [u8]) -> Option<&'a [u8]> {
         let length = (&self.frames).read(buffer).ok()?;
         Some(&buffer[..length])

@@ -24,7 +24,6 @@ pub fn listen(address: impl Into<SocketAddr>) -> io::Result<TcpListener> {
 ///
 /// # Errors
 /// As [`listen`].
-#[doc(hidden)]
 pub fn check_free(address: SocketAddr) -> io::Result<()> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
     socket.set_reuse_address(true)?;

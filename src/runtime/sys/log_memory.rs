@@ -41,7 +41,6 @@ use rialto_protocol::types::{LINE_BYTES, Line, Position};
 use zerocopy::FromBytes;
 
 pub use self::appended::AppendedLines;
-#[doc(hidden)]
 pub use self::creating::Pace;
 use super::file::{self, DirectoryLock, Presence};
 use super::log_positions::{APPEND_WORD, COMMIT_WORD, Positions, WriterState};
@@ -153,7 +152,6 @@ impl LogMemory {
 
     /// Takes written pages out of the page tables, all at once. Writeback would protect them one by
     /// one, and interrupt the writer's core for each.
-    #[doc(hidden)]
     pub fn release(&self, range: Range<u64>) {
         if !self.is_volatile {
             self.unmap_pages(range);
@@ -188,7 +186,6 @@ impl LogMemory {
     }
 
     /// Whether the log's file system is in memory.
-    #[doc(hidden)]
     #[must_use]
     pub const fn is_volatile(&self) -> bool {
         self.is_volatile
@@ -222,7 +219,6 @@ impl LogMemory {
 
     /// The first known positions from `at` on at which, by the writer's word, there is nothing but
     /// order flow. A frame starts at their end.
-    #[doc(hidden)]
     #[must_use]
     pub fn routine(&self, at: Position) -> Option<Range<Position>> {
         let Bound::Live(positions) = &self.bound else { return None };
@@ -364,7 +360,6 @@ impl Segment {
     /// Loads the pages of these positions, as far as the file has them. Returns the first position
     /// that the disk cannot read, if there is one. Unless the log is in memory, this is a system
     /// call. A page fault on a sector that the disk cannot read would end the process with SIGBUS.
-    #[doc(hidden)]
     #[must_use]
     pub fn first_unreadable(&self, range: Range<Position>) -> Option<Position> {
         let within = |at: Position| at.0.saturating_sub(self.start).min(self.map.len() as u64);
@@ -421,17 +416,11 @@ impl LogWriter {
         let log = LogMemory::new(lock.path(), segment_bytes, Bound::Live(positions));
         let prefaulter =
             (!log.is_prefaulted_whole()).then(|| Prefaulter::start(&log)).transpose()?;
-        Ok(Self {
-            _prefaulter: prefaulter,
-            log,
-            _presence: presence,
-            _lock: lock,
-        })
+        Ok(Self { _prefaulter: prefaulter, log, _presence: presence, _lock: lock })
     }
 
     /// Lets readahead make large folios for the segments mapped from now on, where the file system
     /// has them. They cost less CPU time, but a sync writes whole ones: only for rare syncs.
-    #[doc(hidden)]
     pub fn allow_large_folios(&self) {
         self.log.has_large_folios.store(true, Ordering::Relaxed);
     }
@@ -481,7 +470,6 @@ impl LogWriter {
     ///
     /// # Panics
     /// As [`LogWriter::write`].
-    #[doc(hidden)]
     #[inline]
     pub fn room<'a>(
         &'a mut self,
@@ -572,7 +560,6 @@ impl LogWriter {
     }
 
     /// Extends [`LogMemory::routine`] up to a new frame, or begins it anew after that.
-    #[doc(hidden)]
     #[inline]
     pub fn note_frame(&mut self, frame: Range<Position>, is_routine: bool) {
         self.positions().note_frame(frame, is_routine);

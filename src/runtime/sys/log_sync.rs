@@ -59,7 +59,6 @@ const PART_BYTES: usize = 8 << 20;
 ///
 /// # Errors
 /// An error of the system. The page cache then still has the contents.
-#[doc(hidden)]
 pub fn write_rest_again(path: &Path, from: u64) -> io::Result<()> {
     let file = File::options().read(true).write(true).open(path)?;
     let length = file.metadata()?.len();
@@ -76,7 +75,6 @@ pub fn write_rest_again(path: &Path, from: u64) -> io::Result<()> {
 ///
 /// # Errors
 /// Like [`write_rest_again`].
-#[doc(hidden)]
 pub fn write_again(path: &Path, range: Range<u64>) -> io::Result<()> {
     let file = File::options().read(true).write(true).open(path)?;
     let end = range.end.min(file.metadata()?.len());
@@ -92,7 +90,6 @@ pub fn write_again(path: &Path, range: Range<u64>) -> io::Result<()> {
 /// ext4 without a journal writes the inode in the background, and no sync reports an error of that
 /// write. A sync writes the inode only if it has changed. So this function changes it, and the last
 /// block of the extent tree: it allocates a block after the end of the file and frees it.
-#[doc(hidden)]
 pub fn write_metadata_again(file: &File) -> io::Result<()> {
     let length = file.metadata()?.len();
     match file::allocate_after(file, length, BLOCK_BYTES) {

@@ -10,7 +10,6 @@ static IS_SPARING: AtomicBool = AtomicBool::new(false);
 
 /// Makes this process save memory from now on: memory is not written before it is needed, and there
 /// are no huge pages. This also applies to processes that it starts.
-#[doc(hidden)]
 pub fn spare() {
     IS_SPARING.store(true, Ordering::Relaxed);
     // SAFETY: takes only numbers. If the kernel refuses, it may use huge pages.
@@ -38,7 +37,6 @@ pub(crate) fn is_sparing() -> bool {
 /// Returns `count` zeroes in memory whose pages are mapped only when they are used. The zeroes are
 /// not written, because the system provides pages of zeroes.
 #[must_use]
-#[doc(hidden)]
 pub fn spare_zeroes<T: FromZeros>(count: usize) -> Vec<T> {
     /// No supported system has larger pages.
     const PAGE_BYTES: usize = 64 << 10;

@@ -6,20 +6,15 @@
 
 pub(crate) mod access_times;
 pub mod alloc_count;
-#[doc(hidden)]
 pub mod bare_writes;
 pub(crate) mod bus_error;
 mod cache_mark;
-#[doc(hidden)]
 pub mod clock;
 pub mod cpu_time;
-#[doc(hidden)]
 pub mod datagrams;
 pub mod epoll;
 pub mod file;
-#[doc(hidden)]
 pub mod frame_filter;
-#[doc(hidden)]
 pub mod heap_lock;
 pub mod interface;
 pub mod listener;
@@ -29,22 +24,15 @@ mod log_prefault;
 pub mod log_sync;
 pub mod memory;
 mod overlay;
-#[doc(hidden)]
 pub mod owner;
-#[doc(hidden)]
 pub mod page_cache;
 pub mod prefault;
 pub mod process;
 pub mod reuse_port;
-#[doc(hidden)]
 pub mod scheduling;
-#[doc(hidden)]
 pub mod sectors;
-#[doc(hidden)]
 pub mod tcp;
-#[doc(hidden)]
 pub mod timestamps;
-#[doc(hidden)]
 pub mod uncached;
 pub mod wait;
 pub mod words;

@@ -5,7 +5,6 @@ use std::hint::black_box;
 
 use zerocopy::FromZeros;
 
-#[doc(hidden)]
 pub use super::memory::spare_zeroes;
 use super::memory::{is_sparing, map_pages, prefer_huge_pages};
 
@@ -24,7 +23,6 @@ pub fn prefaulted<T: Clone>(value: T, count: usize) -> Vec<T> {
 
 /// Returns `count` zeroes in memory whose pages are all mapped.
 #[must_use]
-#[doc(hidden)]
 pub fn zeroes<T: FromZeros + Clone>(count: usize) -> Vec<T> {
     let mut memory = spare_zeroes(count);
     if !is_sparing() {
@@ -62,7 +60,6 @@ pub fn prefaulted_part<T: Clone>(value: T, count: usize, room: usize) -> Vec<T> 
 }
 
 /// Maps all pages for which `memory` has room, and changes no byte. Needs Linux 5.14.
-#[doc(hidden)]
 pub fn prefault<T>(memory: &mut Vec<T>) {
     prefer_huge_pages(memory);
     map_pages(memory, usize::MAX);

@@ -11,7 +11,6 @@ use std::process::{Child, Command};
 
 /// The person who runs this program, for audit trails: the login name, also behind `sudo`. Those
 /// who share a login add their own in `RIALTO_OPERATOR`.
-#[doc(hidden)]
 #[must_use]
 pub fn operator() -> String {
     let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
@@ -22,7 +21,6 @@ pub fn operator() -> String {
 
 /// Replaces this process by a new run of its program, with the same arguments and process id.
 /// Returns only if that fails. Call it on the main thread, which alone ends with the parent.
-#[doc(hidden)]
 #[must_use]
 pub fn execute_again() -> io::Error {
     // After an upgrade only `/proc` still has the file of the running program.
@@ -44,13 +42,11 @@ pub fn terminate(child: &mut Child) -> io::Result<()> {
 ///
 /// # Errors
 /// An error of the operating system.
-#[doc(hidden)]
 pub fn hang_up(child: &mut Child) -> io::Result<()> {
     signal(child, libc::SIGHUP)
 }
 
 /// Ignores SIGHUP. A program that this process becomes does so too, until it handles the signal.
-#[doc(hidden)]
 pub fn ignore_hang_ups() {
     // SAFETY: takes only numbers, and installs no handler. It fails only for an invalid signal.
     unsafe { libc::signal(libc::SIGHUP, libc::SIG_IGN) };
@@ -58,7 +54,6 @@ pub fn ignore_hang_ups() {
 
 /// Keeps other users from all files that this process and its children make, and its group from
 /// writing them. A stricter umask stays.
-#[doc(hidden)]
 pub fn keep_files_private() {
     // SAFETY: takes only a number, and cannot fail.
     let before = unsafe { libc::umask(0o077) };
@@ -71,7 +66,6 @@ pub fn keep_files_private() {
 ///
 /// # Errors
 /// An error of the operating system.
-#[doc(hidden)]
 pub fn no_new_privileges() -> io::Result<()> {
     let (on, unused): (libc::c_ulong, libc::c_ulong) = (1, 0);
     // SAFETY: takes only numbers.
@@ -130,7 +124,6 @@ pub fn give_way() -> io::Result<()> {
 ///
 /// # Errors
 /// An error of the operating system.
-#[doc(hidden)]
 pub fn leave_real_time() -> io::Result<()> {
     // SAFETY: the structure consists of integers, for which zero is valid.
     let usual: libc::sched_param = unsafe { std::mem::zeroed() };

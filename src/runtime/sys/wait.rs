@@ -19,7 +19,6 @@ pub fn readable(socket: impl AsFd, timeout: Duration) -> io::Result<()> {
 ///
 /// # Errors
 /// As [`readable`].
-#[doc(hidden)]
 pub fn any_readable<const N: usize>(
     sockets: [BorrowedFd<'_>; N],
     timeout: Duration,

@@ -4,11 +4,9 @@
 use std::fmt::Write as _;
 
 /// The most decimals a price or an amount of cash may have.
-#[doc(hidden)]
 pub const DECIMALS_MAX: u8 = 8;
 
 /// Parses `text` into units of 10^-`decimals`.
-#[doc(hidden)]
 pub fn parse(text: &str, decimals: u8) -> Result<u64, String> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
     let digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
@@ -31,7 +29,6 @@ pub fn show(units: u64, decimals: u8) -> String {
 }
 
 /// Like [`show`], for a value that can be negative.
-#[doc(hidden)]
 #[must_use]
 pub fn signed(units: i128, decimals: u8) -> String {
     trimmed(units, decimals, decimals)
@@ -39,7 +36,6 @@ pub fn signed(units: i128, decimals: u8) -> String {
 
 /// Writes `units` of 10^-`decimals` with at least `shown` decimals, and without trailing zeros
 /// after those.
-#[doc(hidden)]
 #[must_use]
 pub fn trimmed(units: i128, decimals: u8, shown: u8) -> String {
     // A book has 80 of these: one allocation, and no division of 128 bits.

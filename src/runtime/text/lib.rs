@@ -1,7 +1,5 @@
 //! Text that users write: one reader for all their files, and decimals, hex and CIDR. It links no
 //! other crate of Rialto, so every program can use it.
-//!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 pub mod cidr;
 pub mod csv;

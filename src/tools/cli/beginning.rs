@@ -25,8 +25,8 @@ use rialto_event_store::is_blank_log;
 use rialto_node::{MakeMarket, founds, has_begun, has_unfinished_market};
 use rialto_protocol::types::{Line, Nanos};
 use rialto_runtime::agent::real_time;
-use tracing::{info, warn};
 use rialto_runtime::sys::file::sync_directory;
+use tracing::{info, warn};
 
 /// Differences that are logged one by one. The log also names the command that lists them all.
 const NAMED_MAX: usize = 10;

@@ -1,6 +1,4 @@
 //! The subcommands of `rialto`: each parses its arguments, calls the library and prints the result.
-//!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 // For `println!` and its like, which do not panic on a closed pipe.
 #[macro_use]
@@ -25,5 +23,4 @@ pub mod sim;
 pub mod stat;
 pub mod views;
 
-#[doc(hidden)]
 pub use rialto_control_plane::supervisor::confined;

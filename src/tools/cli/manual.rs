@@ -6,7 +6,6 @@ use std::process::Command;
 
 use rialto_admin::CliError;
 use rialto_control_plane::programs::{PROGRAMS, VENUE};
-#[doc(hidden)]
 pub use rialto_manual::help::{try_parse, wrapped_error};
 
 /// Arguments of `rialto manual`.

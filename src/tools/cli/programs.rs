@@ -52,7 +52,6 @@ pub fn run_package(program: &'static str, args: &Args) -> Result<Infallible, Cli
 ///
 /// # Errors
 /// The program is missing or cannot be run.
-#[doc(hidden)]
 pub fn run_venue(subcommand: &str, mut args: Args) -> Result<(), CliError> {
     args.arguments.insert(0, subcommand.into());
     run_package(VENUE, &args).map(|never| match never {})

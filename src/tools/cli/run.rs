@@ -72,10 +72,13 @@ fn ports(text: &str) -> Result<RangeInclusive<u16>, String> {
 }
 
 /// The lines of the log without `RUST_LOG`. A person also learns why a start takes long.
-#[doc(hidden)]
 #[must_use]
 pub fn log_levels() -> &'static str {
-    if is_watched() { "warn,rialto_node::startup::progress=info,rialto_node::startup::locks=info" } else { "info" }
+    if is_watched() {
+        "warn,rialto_node::startup::progress=info,rialto_node::startup::locks=info"
+    } else {
+        "info"
+    }
 }
 
 /// Runs the node until it is told to stop.

@@ -4,8 +4,6 @@
 //! whole cluster in one thread from a seed. [`workloads`] are the order flows of the benchmarks.
 //! [`local`] is the venue that `rialto replay` and `rialto sandbox` start on this host.
 //! The harness of the tests is the crate in `harness/`.
-//!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 // For `println!` and its like, which do not panic on a closed pipe.
 #[macro_use]

@@ -4,8 +4,6 @@
 //! `market`, with which a local venue starts. In the second, `player` hands each message to
 //! `convert` at its time, and `session` sends the orders that result. `verify` compares. `lockstep`
 //! takes the place of venue, player and session with an engine in the record's time.
-//!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 // For `println!` and its like, which do not panic on a closed pipe.
 #[macro_use]

@@ -102,14 +102,8 @@ fn rescale(price: u64, from: u8, to: u8) -> Option<u64> {
 impl Session {
     /// Logs in, and checks that the node lists the record's symbols.
     pub(crate) fn open(address: SocketAddr, login: Credentials, survey: &Survey) -> Result<Self> {
-        let client = SessionClient::login_by(
-            Protocol::Soup,
-            address,
-            login,
-            SessionId::BLANK,
-            0,
-            TIMEOUT,
-        )?;
+        let client =
+            SessionClient::login_by(Protocol::Soup, address, login, SessionId::BLANK, 0, TIMEOUT)?;
         let mut session = Self {
             client,
             instruments: survey.symbols.names.iter().map(|&symbol| (symbol, DECIMALS)).collect(),

@@ -2,8 +2,6 @@
 //!
 //! The venue is a real one. Faults are made in front of it, by `proxy` for OUCH and FIX and by
 //! `relay` for the feed, so no program of a real venue has a switch for them.
-//!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 // For `println!` and its like, which do not panic on a closed pipe.
 #[macro_use]

@@ -6,7 +6,7 @@ use std::mem;
 use std::net::SocketAddrV4;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use rialto::net::{Arrival, TimestampSource, ConnectionId, NetEvent, Transport};
+use rialto::net::{Arrival, ConnectionId, NetEvent, TimestampSource, Transport};
 use rialto::types::Nanos;
 
 /// Small, so that a few messages fill it when a client stops reading.

@@ -129,7 +129,13 @@ mod over_tls {
         fn new() -> Self {
             let (transport, address) = kernel(&loopback());
             let config = identity(Path::new(CERTIFICATE), Path::new(KEY)).unwrap();
-            let tls = Tls::new(TlsParts { transport, slots: loopback().connections_max, identity: config, renewals: None, published: CounterBlock::none() });
+            let tls = Tls::new(TlsParts {
+                transport,
+                slots: loopback().connections_max,
+                identity: config,
+                renewals: None,
+                published: CounterBlock::none(),
+            });
             Self { tls, address, user: User::new(), held: 0, most: 0 }
         }
 

@@ -1,7 +1,7 @@
 //! Checks that the views of the market allocate memory only when there are more orders than ever
 //! before, and that their memory is in proportion to what they hold.
 
-use rialto::cli::bench::engine::{Crowd, Log, Workload};
+use rialto::cli::bench::workloads::{Crowd, Log, Workload};
 use rialto::engine::{Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto::event_store::{LogKind, Options, Writer};
 use rialto::market_data::views::{Follower, MarketView, TradeSettings};

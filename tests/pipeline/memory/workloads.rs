@@ -1,7 +1,7 @@
 //! Checks that after warm-up neither the books nor the whole engine allocate memory, with the
 //! workload of `rialto bench engine`, in which orders are entered, traded, canceled and replaced.
 
-use rialto::cli::bench::engine::{
+use rialto::cli::bench::workloads::{
     Appender, Crowd, Log, Matcher, OurBooks, TradeHash, Workload, apply,
 };
 use rialto::sys::alloc_count::counted;

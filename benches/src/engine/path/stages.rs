@@ -6,13 +6,13 @@ use std::fmt::Debug;
 use std::path::Path;
 use std::sync::Arc;
 
-use rialto::agent::{Tracer, Progress, ReadyFlag};
+use rialto::agent::{Progress, ReadyFlag, Tracer};
 use rialto::config::market::Market;
 use rialto::config::secrets::{PortSecrets, load_or_create_cluster_key};
 use rialto::counters::{CounterBlock, CounterFile, CounterSet as _};
 use rialto::engine::{
-    Capacity, Engine, EngineAgent, counter_block, EngineParts, IndexSeed, RecoveredEngine,
-    RecoveryParts,
+    Capacity, Engine, EngineAgent, EngineParts, IndexSeed, RecoveredEngine, RecoveryParts,
+    counter_block,
 };
 use rialto::event_store::{LogKind, Options, Reader, Writer};
 use rialto::gateway::{

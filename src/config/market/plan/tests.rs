@@ -7,7 +7,7 @@ use rialto_engine::{
     Capacity, CommandFrames, Engine, FrameList, IndexSeed, MEMORY_SEGMENT_BYTES, VERSION_MAX,
 };
 use rialto_protocol::types::command::{ActivateVersion, Command, DayEnd, DayStart};
-use rialto_protocol::types::event::{Event};
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{AccountId, SessionId, Suspension, Symbol};
 
 use super::*;

@@ -64,7 +64,6 @@ pub enum DemoError {
 }
 
 impl DemoError {
-    #[doc(hidden)]
     pub fn file(action: &'static str, path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
         let path = path.into();
         move |source| Self::File { action, path, source }
@@ -102,11 +101,8 @@ pub enum BrokerError {
 /// Where two dumps differ first.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Difference {
-    #[doc(hidden)]
     pub line: u64,
-    #[doc(hidden)]
     pub left: Option<String>,
-    #[doc(hidden)]
     pub right: Option<String>,
 }
 

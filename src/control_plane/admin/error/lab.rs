@@ -51,7 +51,6 @@ pub enum LabError {
 }
 
 impl LabError {
-    #[doc(hidden)]
     pub fn start(name: &str) -> impl FnOnce(io::Error) -> Self {
         let name = name.to_owned();
         move |source| Self::Start { name, source }

@@ -267,7 +267,6 @@ pub enum CliError {
     Io(#[from] std::io::Error),
 }
 
-#[doc(hidden)]
 impl From<rialto_control_plane::Error> for CliError {
     fn from(error: rialto_control_plane::Error) -> Self {
         match error {

@@ -204,7 +204,6 @@ fn warn_of_fractions(operator: &Operator, defined: Option<&Defined>, split: &Cor
 }
 
 /// How to keep holders from losing the fractions of a split.
-#[doc(hidden)]
 pub const FRACTIONS_REMEDY: &str =
     "give the instrument an issuer_account with cash, or revoke the split";
 
@@ -226,7 +225,6 @@ fn loss(manager: &OrderManager, row: &Instrument, split: &ActionTerms) -> Option
 }
 
 /// A line for each waiting split by which holders lose fractions.
-#[doc(hidden)]
 pub fn split_warnings(config: &Config) -> Result<Vec<String>, CliError> {
     // The positions cost a replay from the last snapshot.
     if !read_defined(config)?.may_drop_fractions() {
@@ -271,7 +269,6 @@ const fn cause(why: Refusal, kind: ActionKind) -> Option<&'static str> {
 }
 
 /// A corporate action that waits.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Waiting {
     pub symbol: Symbol,
@@ -285,7 +282,6 @@ pub struct Waiting {
 }
 
 /// The waiting actions of this host's log.
-#[doc(hidden)]
 pub fn waiting_actions(config: &Config) -> Result<Vec<Waiting>, CliError> {
     Ok(waiting(current_state(config)?.order_manager()))
 }

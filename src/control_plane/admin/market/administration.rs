@@ -11,7 +11,7 @@ use rialto_config::market::{Defined, Market};
 use rialto_config::{Config, decimal};
 use rialto_control_plane::market::{learn_trades, read_defined};
 use rialto_event_store::Reader;
-use rialto_protocol::types::event::{EventHeader, Event};
+use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{
     BustReason, Line, PortId, PortName, Price, Record, Refusal, SessionId,
 };
@@ -88,7 +88,6 @@ impl Administration {
 
     /// As [`Administration::defined`], but without reading the order flow. Not for a plan, which
     /// must know whether an account has traded.
-    #[doc(hidden)]
     pub fn definitions(&self) -> Result<Defined, CliError> {
         Ok(read_defined(&self.config)?)
     }
@@ -104,7 +103,6 @@ impl Administration {
     }
 
     /// As [`Administration::send`], in a session of the port that the caller has opened.
-    #[doc(hidden)]
     pub fn send_in(
         &self,
         session: &mut SessionClient,
@@ -115,7 +113,6 @@ impl Administration {
     }
 
     /// As [`Administration::send`], in the name of a person, and in `session` if there is one.
-    #[doc(hidden)]
     pub fn send_for(
         &self,
         person: &str,
@@ -138,7 +135,6 @@ impl Administration {
     }
 
     /// Finds the result of a request in the event log; `Overtaken` if the log has none.
-    #[doc(hidden)]
     pub fn result_of(&self, request: u64) -> Result<Outcome, CliError> {
         let mut events = Reader::open(&self.config.logs().events())?;
         let (mut own, mut outcome) = (PortId::NONE, None);

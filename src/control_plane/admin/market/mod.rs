@@ -4,7 +4,6 @@
 mod actions;
 mod administration;
 mod apply;
-#[doc(hidden)]
 pub mod calendar;
 mod day;
 mod import;
@@ -15,19 +14,15 @@ mod show;
 mod trade;
 mod transfer;
 
-#[doc(hidden)]
 pub use actions::{FRACTIONS_REMEDY, Waiting, split_warnings, waiting_actions};
 pub use administration::{Administration, Outcome, Prepared};
-#[doc(hidden)]
 pub use import::import_listing;
 use operator::Operator;
 use phase::{Instruments, PhaseWord};
 use rialto_protocol::types::Date;
 pub use secret::show_secret;
-#[doc(hidden)]
 pub use transfer::use_up_references;
 
-#[doc(hidden)]
 pub use self::phase::{end_recovery, resume_each};
 use super::CliError;
 

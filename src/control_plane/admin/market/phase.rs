@@ -104,7 +104,6 @@ pub(super) fn resume(
 ///
 /// # Errors
 /// The leader cannot be reached, or refuses; the instruments before that have resumed.
-#[doc(hidden)]
 pub fn resume_each<'a>(
     config: &rialto_config::Config,
     symbols: impl Iterator<Item = &'a str>,
@@ -126,7 +125,6 @@ pub fn resume_each<'a>(
 ///
 /// # Errors
 /// The leader cannot be reached, or refuses.
-#[doc(hidden)]
 pub fn end_recovery(
     config: &rialto_config::Config,
     keep: impl Iterator<Item = Symbol>,

@@ -121,7 +121,6 @@ impl Drop for Handover<'_> {
 ///
 /// # Errors
 /// Standard output cannot be written.
-#[doc(hidden)]
 pub fn show_secret(name: PortName, secret: &PortSecret) -> io::Result<()> {
     let mut out = io::stdout().lock();
     writeln!(out, "port {name} secret {}", secret.reveal())?;

@@ -12,7 +12,7 @@ use rialto_config::decimal;
 use rialto_event_store::{Reader, StoreError};
 use rialto_protocol::events;
 use rialto_protocol::types::command::{BustTrade, CommandHeader, TradeCorrection};
-use rialto_protocol::types::event::{CrossTraded, EarlierTrades, Executed, Event, TradeSearch};
+use rialto_protocol::types::event::{CrossTraded, EarlierTrades, Event, Executed, TradeSearch};
 use rialto_protocol::types::{
     BustReason, Date, MatchNumber, Nanos, PortId, PortName, Price, Record, SessionId, Symbol,
     TradeSide, TradeTerms,

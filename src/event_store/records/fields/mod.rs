@@ -10,8 +10,8 @@ use std::fmt::{self, Write as _};
 use std::sync::LazyLock;
 
 pub use json::{event_details, write_value};
-use rialto_protocol::types::command::{CommandKind, Command};
-use rialto_protocol::types::event::{EventKind, Event};
+use rialto_protocol::types::command::{Command, CommandKind};
+use rialto_protocol::types::event::{Event, EventKind};
 pub use rialto_protocol::types::layout::Form;
 use rialto_protocol::types::layout::{Member, Subfield, subfields};
 use rialto_protocol::types::{ClientOrderId, Line};

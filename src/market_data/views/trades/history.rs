@@ -11,9 +11,9 @@ use std::path::{Path, PathBuf};
 
 use rialto_event_store::Reader;
 use rialto_protocol::types::{InstrumentId, Nanos, Position, SessionId, Symbol, chain_hash};
-use tracing::warn;
 use rialto_runtime::sys::file::{DirectoryLock, create_directory, is_full, sync_directory};
 use serde::{Deserialize, Serialize};
+use tracing::warn;
 use zerocopy::{FromBytes, FromZeros as _, Immutable, IntoBytes, KnownLayout};
 
 use super::candle::Candle;

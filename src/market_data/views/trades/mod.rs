@@ -31,9 +31,7 @@ use pages::Pages;
 use rialto_engine::matching::BookSide;
 use rialto_event_store::{Frame, Reader};
 use rialto_protocol::events;
-use rialto_protocol::types::event::{
-    DayStarted, EventHeader, Executed, InstrumentDefined, Event,
-};
+use rialto_protocol::types::event::{DayStarted, Event, EventHeader, Executed, InstrumentDefined};
 use rialto_protocol::types::{
     Cross, InstrumentId, Liquidity, MatchNumber, Nanos, Position, Price, Quantity, Side, Symbol,
     chain_hash,

@@ -7,9 +7,9 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use tracing::warn;
 use rialto_runtime::sys::file::is_full;
 use serde::{Deserialize, Serialize, Serializer, ser};
+use tracing::warn;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 /// Size of a page.

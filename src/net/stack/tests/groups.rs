@@ -99,7 +99,12 @@ fn unchecked(payload: &[u8]) -> Vec<u8> {
 fn only_multicast_addresses_can_be_joined() {
     let (near, _far) = MemoryDevice::pair(8);
     let groups = vec![Ipv4Addr::new(10, 9, 0, 1)];
-    let error = Stack::new(StackConfig { groups, ..config() }, near, CounterBlock::none(), StackOptions::default());
+    let error = Stack::new(
+        StackConfig { groups, ..config() },
+        near,
+        CounterBlock::none(),
+        StackOptions::default(),
+    );
     let error = error.map(drop).unwrap_err().to_string();
     assert!(error.contains("use at most 16 multicast addresses"), "{error}");
 }

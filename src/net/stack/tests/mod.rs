@@ -367,7 +367,12 @@ fn errors_name_the_invalid_setting() {
     for (spoil, names) in spoils {
         let mut config = config();
         spoil(&mut config);
-        let error = Stack::new(config, MemoryDevice::pair(1).0, CounterBlock::none(), StackOptions::default());
+        let error = Stack::new(
+            config,
+            MemoryDevice::pair(1).0,
+            CounterBlock::none(),
+            StackOptions::default(),
+        );
         let error = error.unwrap_err().to_string();
         assert!(error.contains(names), "{error}");
     }

@@ -197,7 +197,9 @@ fn the_stack_verifies_datagrams_if_the_device_does_not() {
 #[test]
 fn a_poll_keeps_the_timestamp_of_its_first_frame() {
     let (near, mut far) = MemoryDevice::pair(256);
-    let mut stack = Stack::new(config(), Nic::new(near, true), CounterBlock::none(), StackOptions::default()).unwrap();
+    let mut stack =
+        Stack::new(config(), Nic::new(near, true), CounterBlock::none(), StackOptions::default())
+            .unwrap();
     let start = stack.device().start;
     for (first, count) in [(0, 3), (3, 1), (4, 20)] {
         for _ in 0..count {

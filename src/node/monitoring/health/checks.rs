@@ -86,7 +86,6 @@ impl Facts {
     }
 
     /// Whether the calendar's next step ends a break.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_break(&self) -> bool {
         self.get("health.calendar_break") == 2

@@ -31,12 +31,12 @@ use rialto_runtime::agent::{real_time, steady_time};
 use rialto_runtime::counters::{CounterBlock, CounterReader, CounterSet as _, counter_set};
 use rialto_runtime::deadlines::REPLICA_LAG;
 use rialto_runtime::deadlines::{FITNESS_LEASE, NODE_STALL};
-use tracing::{info, warn};
 use rialto_runtime::sync::lock;
 use rialto_runtime::sys::interface;
 #[cfg(test)]
 pub(crate) use services::Companions;
 pub(crate) use services::read_status;
+use tracing::{info, warn};
 pub(crate) use upkeep::{RenewedCertificate, UpkeepCounters};
 
 use crate::NodeError;

@@ -12,8 +12,8 @@ use rialto_config::{Backend, Config};
 use rialto_consensus::host_bit;
 use rialto_net::Probes;
 use rialto_net::ipv4::Ipv4Network;
-use tracing::{info, warn};
 use rialto_runtime::sys::interface::links;
+use tracing::{info, warn};
 use twox_hash::XxHash3_64;
 
 use self::sockets::Sockets;

@@ -14,8 +14,8 @@ use rialto_control_plane::lags::{self, READERS};
 use rialto_event_store::freshness::Lag;
 use rialto_runtime::counters::{CounterBlock, CounterFile, Rejects};
 use rialto_runtime::deadlines::{COMPANION_PROGRESS, COMPANION_SILENCE, READER_LAG};
-use tracing::warn;
 use rialto_runtime::sys::clock::since_boot;
+use tracing::warn;
 
 use crate::NodeError;
 use crate::ticker::Ticker;

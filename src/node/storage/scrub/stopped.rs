@@ -15,8 +15,8 @@ use rialto_event_store::scrub::{ScrubRecord, SegmentScrub};
 use rialto_event_store::{LogKind, Snapshots, StoreError, beginning_of, sound_end};
 use rialto_protocol::types::Position;
 use rialto_runtime::agent::real_time;
-use tracing::warn;
 use rialto_runtime::sys::log_positions::committed_in_this_boot;
+use tracing::warn;
 
 use super::blocks::read_stored_block;
 use super::repair::{Repairer, other_hosts, store_before_repair};

@@ -1,7 +1,7 @@
 //! Texts for operators' commands and their refusals, for the node's log and for errors about market
 //! files.
 
-use super::{Command};
+use super::Command;
 use crate::types::{Date, Phase, Refusal, Suspension, Symbol};
 
 impl Command<'_> {

@@ -1,6 +1,6 @@
 //! Which events confirm an operator's request.
 
-use super::{Event};
+use super::Event;
 
 impl Event<'_> {
     /// The number of the request that this event confirms: 0 if no operator asked for the change,

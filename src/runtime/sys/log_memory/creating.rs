@@ -20,7 +20,6 @@ const STEP_PAUSE: Duration = Duration::from_micros(100);
 
 /// How the pages of a segment in memory are made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub enum Pace {
     /// In one burst, for a writer that waits.
@@ -45,7 +44,6 @@ impl LogMemory {
     ///
     /// # Errors
     /// As there.
-    #[doc(hidden)]
     pub fn create_segment_at(
         self: &Arc<Self>,
         number: u64,
@@ -141,7 +139,6 @@ impl LogMemory {
 
 impl Segment {
     /// Unmaps a segment that is no longer used, with pauses: at once it takes milliseconds.
-    #[doc(hidden)]
     pub fn unmap_in_steps(self: Arc<Self>) {
         const BYTES: usize = 16 * STEP_BYTES;
         let end = self.start + self.log.segment_bytes;

@@ -17,7 +17,7 @@ use rialto_market_data::views::{
     Candle, CandleError, Follower, Instrument, MarketView, Resolution, TradeSettings, Trades,
     ViewError,
 };
-use rialto_protocol::types::event::{EventHeader, Event};
+use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{InstrumentId, Nanos, Position, Symbol};
 
 use crate::error::ApiError;

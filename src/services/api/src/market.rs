@@ -18,7 +18,7 @@ use rialto_event_store::checkpoint::Checkpoint;
 use rialto_event_store::freshness::{Freshness, Stale};
 use rialto_event_store::{LogRecord, LogTail, Reader, TailState};
 use rialto_market_data::views::{Follower, Instrument, MarketView, OrderSide, ViewError};
-use rialto_protocol::types::event::{EventHeader, Event};
+use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{Nanos, OrderRef, PortName, Position};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sync::lock;
@@ -126,8 +126,7 @@ impl OrderSide for Step<'_> {
         }
         ledger.apply(event, header, record.sequence, time);
         self.limits.apply(event);
-        batch.barriers +=
-            usize::from(ledger.is_own_port(header.port) && is_barrier(event));
+        batch.barriers += usize::from(ledger.is_own_port(header.port) && is_barrier(event));
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::{HashMap, VecDeque, vec_deque};
 
 use rialto_market_data::views::{Amended, Trade};
 use rialto_protocol::events;
-use rialto_protocol::types::event::{EventHeader, Event};
+use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, TradeTerms};
 use serde::{Deserialize, Serialize};
 

@@ -12,7 +12,7 @@ use std::{fs, thread};
 use rialto_event_store::checkpoint::Checkpoint;
 use rialto_event_store::trades::Origin;
 use rialto_event_store::{Causes, LogWalk, WalkStart};
-use rialto_protocol::types::event::{DayEnded, EventHeader, Event};
+use rialto_protocol::types::event::{DayEnded, Event, EventHeader};
 use rialto_protocol::types::{Date, Position, Record as _, SessionId};
 use rialto_runtime::sys::file::sync_directory;
 use rialto_runtime::sys::page_cache::PAGE_CACHE_FILE;

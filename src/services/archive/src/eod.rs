@@ -12,7 +12,6 @@ use rialto_protocol::types::event::Event;
 use rialto_runtime::sys::file::{DirectoryLock, create_directory, sync_directory};
 
 use crate::day::Day;
-#[doc(hidden)]
 pub use crate::day::PART_EVENTS;
 use crate::file::Cut;
 use crate::verify::{Verified, verify};
@@ -47,7 +46,6 @@ pub fn archive(
 ///
 /// # Errors
 /// Those of [`archive`].
-#[doc(hidden)]
 pub fn archive_days(
     logs: &Path,
     directory: &Path,
@@ -99,7 +97,6 @@ pub fn archive_days(
 ///
 /// # Errors
 /// Errors of the logs, the existing archives or the disk.
-#[doc(hidden)]
 pub fn archive_next(
     logs: &Path,
     directory: &Path,
@@ -144,7 +141,6 @@ pub fn archive_next(
 }
 
 /// The session that [`archive_next`] would write, if the logs have its beginning.
-#[doc(hidden)]
 #[must_use]
 pub fn next_session(logs: &Path, directory: &Path) -> Option<String> {
     let logs = Logs::open(logs, directory).ok()?;

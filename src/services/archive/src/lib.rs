@@ -29,5 +29,4 @@ pub use file::Cut;
 pub use manifest::{FileEntry, LogPart, Manifest};
 pub use rialto_event_store::manifest::MANIFEST;
 pub use verify::{Verified, archives, read_rows, verify};
-#[doc(hidden)]
 pub use verify::{verify_all, verify_closing};

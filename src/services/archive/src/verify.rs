@@ -49,7 +49,6 @@ pub fn verify(directory: &Path) -> Result<Verified, ArchiveError> {
 ///
 /// # Errors
 /// As [`verify`].
-#[doc(hidden)]
 pub fn verify_closing(directory: &Path) -> Result<(), ArchiveError> {
     let path = directory.join(CLOSING);
     match File::open(&path) {
@@ -241,7 +240,6 @@ pub fn archives(directory: &Path) -> Result<Vec<PathBuf>, ArchiveError> {
 ///
 /// # Errors
 /// Those of [`verify`], and [`ArchiveError::Gap`].
-#[doc(hidden)]
 pub fn verify_all(directory: &Path, mut say: impl FnMut(&Verified)) -> Result<(), ArchiveError> {
     let is_open_day = |path: &PathBuf| path.ends_with(crate::eod::OPEN);
     let has_files =

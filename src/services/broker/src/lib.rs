@@ -5,19 +5,15 @@
 //! from the event log, which has them even if the session is lost: [`ledger`] folds the log into
 //! orders and balances.
 
-#[doc(hidden)]
 pub mod breaks;
 pub mod failure;
 pub mod ledger;
 pub mod levels;
 pub mod network;
 pub mod number;
-#[doc(hidden)]
 pub mod priority;
 pub mod refusal;
 pub mod session;
-#[doc(hidden)]
 pub mod terms;
 pub mod tls;
-#[doc(hidden)]
 pub mod trail;

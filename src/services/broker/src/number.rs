@@ -47,7 +47,6 @@ impl Scale {
     }
 
     /// Formats the volume-weighted average price of a candle, as [`Scale::average`] does.
-    #[doc(hidden)]
     #[must_use]
     pub fn vwap(self, candle: &Candle) -> Option<String> {
         self.mean(candle.value, candle.volume)

@@ -189,13 +189,11 @@ impl<T: SessionHandler> ReconnectingSession<T> {
     }
 
     /// Gives back the queue of jobs, for a session with other credentials.
-    #[doc(hidden)]
     pub fn into_jobs(self) -> mpsc::Receiver<T::Job> {
         self.jobs
     }
 
     /// Like [`ReconnectingSession::run`], and passes the outcome of each login to `on_login`.
-    #[doc(hidden)]
     pub async fn run_observed(&mut self, mut on_login: impl FnMut(Result<(), &ClientError>)) {
         let port = self.credentials.name;
         let (started, mut last_error) = (Instant::now(), String::new());

@@ -26,7 +26,6 @@ pub fn acceptor(
 }
 
 /// A certificate chain and its private key, which can be read again while a server runs.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Certificate {
     chain: PathBuf,

@@ -12,7 +12,7 @@ use std::time::Duration;
 use rialto_event_store::freshness::Freshness;
 use rialto_event_store::{LogRecord, Reader};
 use rialto_market_data::views::{Follower, ViewError};
-use rialto_protocol::types::event::{EventHeader, Event};
+use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{Nanos, Position};
 use rialto_runtime::sync::lock;
 use tokio::sync::Notify;

@@ -16,7 +16,7 @@ use rialto_runtime::sync::lock;
 use crate::action::Action;
 use crate::blocklist;
 use crate::case::{Case, Event, Step};
-use crate::desk::{Credential, Desk, };
+use crate::desk::{Credential, Desk};
 use crate::error::DeskError;
 use crate::venue::gaps::BEFORE_GAP;
 

@@ -12,7 +12,7 @@ use rialto_event_store::{Cursor, Place, Reader, StoreError};
 use rialto_protocol::types::Position;
 
 use crate::client::timestamp;
-use crate::desk::{Desk, };
+use crate::desk::Desk;
 use crate::error::DeskError;
 
 /// The newest frame of a command log.

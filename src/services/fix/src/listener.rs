@@ -25,7 +25,6 @@ use crate::protocol::Identity;
 use crate::session::{Logon, Session};
 use crate::wire::{Framed, Inbound, next_frame};
 
-
 /// Limit on connections whose Logon has not been accepted yet.
 const PENDING_LOGONS_MAX: usize = 256;
 /// Limit on pending logons from one address.

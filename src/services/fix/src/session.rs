@@ -34,7 +34,6 @@ use crate::takeover::{Point, Seat};
 use crate::throttle::Throttle;
 use crate::wire::Inbound;
 
-
 /// How long a logon waits for the previous connection, whose end may not have been noticed yet.
 const PREVIOUS_WAIT: Duration = Duration::from_secs(1);
 /// With `cancel_on_disconnect`, how long the port stays logged in for the requests under way.

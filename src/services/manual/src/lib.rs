@@ -6,15 +6,10 @@
 //! It also has what the programs' output for people has in common: help that fits the terminal,
 //! and the numbers, colours and graphs of the demo and of `rialto top`.
 
-#[doc(hidden)]
 pub mod format;
-#[doc(hidden)]
 pub mod graph;
-#[doc(hidden)]
 pub mod help;
-#[doc(hidden)]
 pub mod terminal;
-#[doc(hidden)]
 pub mod version;
 
 use std::env;

@@ -346,7 +346,6 @@ impl ReportError {
     }
 
     /// The same error for a user who may have named an `archive`, and is not to be asked for it.
-    #[doc(hidden)]
     #[must_use]
     pub fn given(self, archive: Option<&Path>) -> Self {
         match (self, archive) {

@@ -57,5 +57,4 @@ pub use reconcile::{
 pub use regulators::{Exported, export_day, export_day_with_archive};
 pub use reporter::{Progress, Reporter};
 pub use reports::{Past, Reports, Supervision};
-#[doc(hidden)]
 pub use {keeper::Keeper, load::Load, reconcile::Check, reports::DateSums};

@@ -70,7 +70,6 @@ impl TypedValueParser for QuietParser {
     }
 }
 
-#[doc(hidden)]
 impl ValueParserFactory for Location {
     type Parser = ValueParser;
 

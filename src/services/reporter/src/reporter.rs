@@ -134,7 +134,6 @@ impl Reporter {
     ///
     /// # Errors
     /// Errors of the database.
-    #[doc(hidden)]
     pub fn choose_firms(&mut self, codes: &[String]) -> Result<(), ReportError> {
         self.intake.extractor.omission.choose(codes, &self.database.rows("")?);
         Ok(())
@@ -142,7 +141,6 @@ impl Reporter {
 
     /// # Errors
     /// [`ReportError::NoFirm`], and errors of the database.
-    #[doc(hidden)]
     pub fn check_firms(&mut self, codes: &[String]) -> Result<(), ReportError> {
         let known: Vec<FirmRow> = self.database.rows("")?;
         let unknown = codes.iter().find(|code| known.iter().all(|it| it.code.text() != **code));
@@ -152,14 +150,12 @@ impl Reporter {
     }
 
     /// Whether a day has begun or ended since the last call, and the database has its indexes.
-    #[doc(hidden)]
     pub fn has_new_day(&mut self) -> bool {
         self.has_caught_up && std::mem::take(&mut self.has_new_day)
     }
 
     /// Writes the file `reported` into `directory`, for a reporter that may not write beside the
     /// logs.
-    #[doc(hidden)]
     pub fn tell_node_in(&mut self, directory: &Path) {
         directory.clone_into(&mut self.told_in);
     }

@@ -6,7 +6,7 @@ use rialto_event_store::trades::Origin;
 use rialto_event_store::{
     Causes, Cursor, Frame, Frames, LogWalk, Place, Reader, StoreError, WalkError, WalkStart,
 };
-use rialto_protocol::types::event::{EventHeader, Event};
+use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{AccountId, Nanos, Position};
 
 use crate::archive::{self, Day};

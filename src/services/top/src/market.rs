@@ -12,7 +12,7 @@ use rialto_event_store::TailState;
 use rialto_event_store::freshness::Freshness;
 use rialto_market_data::views::{Follower, ViewError};
 use rialto_protocol::events;
-use rialto_protocol::types::event::{EventHeader, Event};
+use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{
     DownReason, FirmCode, InstrumentId, Nanos, PortId, PortKind, PortName, Price,
 };

@@ -14,9 +14,9 @@ use rialto_client::{ClientError, SessionClient};
 use rialto_protocol::types::{
     ClientOrderId, Conditions, DisconnectPolicy, Price, Side, Symbol, UserRefNum,
 };
-use rialto_protocol::wire::ouch::{ENTER_BYTES_MAX, PRICE_DECIMALS_BYTES, emit_enter_of, 
-    AccountQuery, Cancel, Enter, EntrySwitch, MassCancel, Modify, Options, Outbound,
-    REQUEST_BYTES_MAX,
+use rialto_protocol::wire::ouch::{
+    AccountQuery, Cancel, ENTER_BYTES_MAX, Enter, EntrySwitch, MassCancel, Modify, Options,
+    Outbound, PRICE_DECIMALS_BYTES, REQUEST_BYTES_MAX, emit_enter_of,
 };
 use rialto_runtime::agent::StopFlag;
 

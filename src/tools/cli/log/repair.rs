@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use rialto_admin::CliError;
 use rialto_event_store as event_store;
-use rialto_event_store::{LogKind, RepairedRange, Reader, Repair};
+use rialto_event_store::{LogKind, Reader, Repair, RepairedRange};
 use rialto_node::Progress;
 use rialto_runtime::sys::owner::become_owner;
 

@@ -20,11 +20,11 @@ use rialto_event_store::{LogKind, Reader, SnapshotMark, Snapshots, WriterState};
 use rialto_node::{Progress, StartCompanion, known_limits, resume_shadow};
 use rialto_protocol::types::{FrameHeader, FrameSink, LINE_BYTES, Line, Position};
 use rialto_runtime::agent::StopFlag;
-use tracing::warn;
 use rialto_runtime::logging::pass_on;
 use rialto_runtime::sys::memory;
 use rialto_runtime::sys::owner::become_owner;
 use rialto_runtime::sys::process::{die_with, give_way, leave_real_time};
+use tracing::warn;
 
 use self::durable::DurableSnapshots;
 use super::{LogError, walk};

@@ -28,7 +28,6 @@ use std::os::fd::RawFd;
 use std::path::PathBuf;
 
 pub use broker::{Args as BrokerArgs, run as run_broker};
-#[doc(hidden)]
 pub use clients::{Args as ClientsArgs, run as run_clients};
 pub use diff::{Args as DiffArgs, run as run_diff};
 pub use rialto_admin::error::{BrokerError, DemoError, Difference};
@@ -127,7 +126,6 @@ const BACKEND: Backend = if cfg!(feature = "dpdk") { Backend::Dpdk } else { Back
 
 /// For `rialto sandbox`: the market in which this many of the demo's brokers trade, its symbols,
 /// and the orders that the brokers may have open.
-#[doc(hidden)]
 #[must_use]
 pub fn brokers_market(symbols: u64, brokers: u64) -> (MarketFile, Vec<String>, u64) {
     let demo = market::DemoMarket { symbols, brokers };

@@ -39,7 +39,6 @@ use rialto_consensus::PayloadMode;
 use rialto_event_store::Durability;
 use rialto_protocol::types::Nanos;
 
-#[doc(hidden)]
 pub use self::disk::ControlFile;
 use self::world::World;
 use crate::rng::Rng;

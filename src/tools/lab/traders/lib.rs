@@ -3,8 +3,6 @@
 //!
 //! They are a crate of their own so that the trial build optimises them, unlike the rest of the
 //! lab: their work is part of the round trip that the demo shows.
-//!
-//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 #![expect(
     clippy::missing_panics_doc,
     clippy::must_use_candidate,

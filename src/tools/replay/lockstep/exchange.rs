@@ -13,7 +13,7 @@ use rialto_market_data::Messages;
 use rialto_protocol::types::command::{
     ActivateVersion, CommandHeader, DayStart, PortUp, TermStart, Tick,
 };
-use rialto_protocol::types::event::{EventHeader, Event};
+use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{
     Cause, ClusterKey, Date, Epoch, FrameChain, FrameHeader, FrameKind, FrameSink, Line, Nanos,
     PortId, Price, Quantity, RECORD_LINES_MAX, Record as _, Rules, UserRefNum, split_record,

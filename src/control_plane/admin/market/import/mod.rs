@@ -105,7 +105,6 @@ pub(super) fn import(args: &Args) -> Result<(), CliError> {
 ///
 /// # Errors
 /// The problems, each with its line.
-#[doc(hidden)]
 pub fn import_listing(bytes: &[u8]) -> Result<String, Vec<String>> {
     let price = Some("10".to_owned());
     let options = Options { rules: Some(Country::Us), price, ..Options::default() };

@@ -47,7 +47,6 @@ impl Account {
     }
 
     /// The number of open orders.
-    #[doc(hidden)]
     #[must_use]
     pub fn open_count(&self) -> usize {
         self.open.len()

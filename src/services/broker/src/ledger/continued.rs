@@ -49,14 +49,12 @@ impl Carried {
 
 impl Ledger {
     /// The carried orders whose predecessors are unknown, because the ledger began after them.
-    #[doc(hidden)]
     pub fn untraced(&self) -> impl Iterator<Item = (AccountId, OrderRef)> {
         let orders = self.all_open_orders().map(|order| (order.account, order.reference));
         orders.filter(|(_, order)| !self.is_traced(*order))
     }
 
     /// Names the order that a carried one has replaced, or none.
-    #[doc(hidden)]
     pub fn trace(&mut self, order: OrderRef, predecessor: OrderRef) {
         self.carried.predecessors.insert(order, predecessor);
         self.orders.entry(order).and_modify(|entry| entry.details.predecessor = predecessor);
@@ -105,14 +103,12 @@ impl Ledger {
     }
 
     /// The carried order that replaced an order of an earlier session.
-    #[doc(hidden)]
     #[must_use]
     pub fn heir(&self, former: OrderRef) -> Option<Order> {
         self.find_last(*self.carried.heirs.get(&former)?)
     }
 
     /// As [`Ledger::heir`], by the arguments of [`Ledger::find_by_id`].
-    #[doc(hidden)]
     #[must_use]
     pub fn heir_by_id(&self, owner: u32, id: ClientOrderId) -> Option<Order> {
         self.find_last(*self.carried.heirs_by_id.get(&(owner, id))?)
@@ -135,7 +131,6 @@ impl Ledger {
     }
 
     /// The rules in force.
-    #[doc(hidden)]
     #[must_use]
     pub const fn rules(&self) -> Rules {
         self.rules

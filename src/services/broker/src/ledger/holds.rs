@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use foldhash::HashMap;
 use rialto_protocol::events;
-use rialto_protocol::types::event::{EventHeader, Event};
+use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{
     AccountId, Conditions, CurrencyId, FirmCode, FirmId, InstrumentId, OrderRef, Price, RiskKey,
     RiskScope,
@@ -175,7 +175,6 @@ impl Ledger {
 
     /// The basis points from the stop price to the limit that a stop-market order would get now.
     /// `None` before version 6 of the rules.
-    #[doc(hidden)]
     #[must_use]
     pub fn protection_bps(&self, account: AccountId, instrument: InstrumentId) -> Option<u64> {
         let firm = *self.tariff.firms.get(&self.account(account)?.firm)?;

@@ -43,7 +43,6 @@ impl Selection {
     }
 }
 
-#[doc(hidden)]
 impl Ledger {
     fn entry(&self, order: OrderRef) -> Option<Entry> {
         self.orders.get(&order).map(|it| Entry::clone(it)).or_else(|| self.spill.order(order))

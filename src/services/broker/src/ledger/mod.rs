@@ -25,7 +25,9 @@ pub use order::{Details, Order, Status};
 use rialto_event_store::LogRecord;
 use rialto_market_data::views::OrderSide;
 use rialto_protocol::events;
-use rialto_protocol::types::event::{Accepted, BalanceChanged, Event, EventHeader, Executed, Replaced};
+use rialto_protocol::types::event::{
+    Accepted, BalanceChanged, Event, EventHeader, Executed, Replaced,
+};
 use rialto_protocol::types::{
     AccountId, AccountStatus, AssetKind, CancelReason, ClientOrderId, CurrencyCode, CurrencyId,
     FirmId, InstrumentId, Lapse, Liquidity, Nanos, OrderRef, PortId, PortName, Price, Quantity,
@@ -33,7 +35,6 @@ use rialto_protocol::types::{
 };
 use serde::{Deserialize, Serialize};
 use spill::Spill;
-#[doc(hidden)]
 pub use {lookups::Selection, spill::Scope};
 
 /// The accounts and orders of the tracked firms on one trading day.
@@ -185,13 +186,7 @@ impl Ledger {
     }
 
     /// Applies the next event of the log.
-    pub fn apply(
-        &mut self,
-        event: &Event<'_>,
-        header: &EventHeader,
-        sequence: u64,
-        time: Nanos,
-    ) {
+    pub fn apply(&mut self, event: &Event<'_>, header: &EventHeader, sequence: u64, time: Nanos) {
         self.tariff.learn(event, header, &self.currencies);
         match event {
             Event::DayStarted(e) => self.begin_day(e.date, sequence, time),
@@ -590,7 +585,6 @@ impl Ledger {
 
     /// A port's open orders with a higher reference than `after`, oldest first. Only a ledger with
     /// [`Scope::Port`] lists them.
-    #[doc(hidden)]
     pub fn open_orders_of_port(
         &self,
         port: PortId,
@@ -612,7 +606,6 @@ impl Ledger {
     }
 }
 
-#[doc(hidden)]
 impl Ledger {
     /// Ends an event, or passes one that is not applied: it may be the last of its command.
     #[inline]
@@ -625,7 +618,6 @@ impl Ledger {
 }
 
 /// Skips the orders of the firms that the ledger does not track. Its totals then lack them.
-#[doc(hidden)]
 impl OrderSide for Ledger {
     #[inline]
     fn skips(&mut self, header: &EventHeader, _: &LogRecord<'_>) -> bool {

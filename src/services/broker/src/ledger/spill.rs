@@ -135,7 +135,6 @@ fn is_link(order: &Order) -> bool {
     order.end == Some(Status::Replaced) && order.executed > 0
 }
 
-#[doc(hidden)]
 impl Ledger {
     /// Lets [`Ledger::spill`] write to a file in `directory`.
     #[must_use]

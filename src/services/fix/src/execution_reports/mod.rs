@@ -24,7 +24,7 @@ use rialto_event_store::{LogRecord, Reader};
 use rialto_market_data::views::OrderSide;
 use rialto_protocol::events;
 use rialto_protocol::types::event::{
-    CancelRejected, Canceled, EventHeader, Executed, Event, MassCanceled, OrderIdentified,
+    CancelRejected, Canceled, Event, EventHeader, Executed, MassCanceled, OrderIdentified,
     PortDefined, Replaced,
 };
 use rialto_protocol::types::{
@@ -51,7 +51,6 @@ use crate::requests::{Closed, Request, RequestKey, Target};
 use crate::session::Session;
 use crate::session_state::Entry;
 use crate::takeover::{Rows, Seat};
-
 
 /// The resend of an order of an earlier day is ignored if it is among this many most recent orders,
 /// and otherwise rejected as stale.

@@ -33,7 +33,6 @@ use crate::recovery::{CursorFile, RETIRED};
 use crate::session::Session;
 use crate::{Failure, checkpoint};
 
-
 /// Polling interval while no request is pending.
 const POLL_IDLE: Duration = Duration::from_millis(10);
 /// Polling interval while all sessions stand by.
@@ -368,9 +367,9 @@ impl LogFollower {
             }
             _ if self.ahead.is_some() => {}
             None => tracing::info!("the event log is current again"),
-            Some(why) => tracing::warn!(
-                "{why}; orders and replaces are rejected, cancels are forwarded"
-            ),
+            Some(why) => {
+                tracing::warn!("{why}; orders and replaces are rejected, cancels are forwarded")
+            }
         }
     }
 }

@@ -9,7 +9,7 @@ use rialto_broker::priority::Priority;
 use rialto_event_store::{LogRecord, LogTail, Reader};
 use rialto_market_data::views::{Follower, OrderSide, ViewError};
 use rialto_protocol::types::Nanos;
-use rialto_protocol::types::event::{EventHeader, Event};
+use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_runtime::deadlines::READER_LAG;
 
 use super::{LogFollower, State, cursor_of, day_since, time_of_event};

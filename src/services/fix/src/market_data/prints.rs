@@ -4,7 +4,7 @@
 use std::collections::{HashMap, VecDeque};
 
 use rialto_protocol::events;
-use rialto_protocol::types::event::{EventHeader, Event};
+use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, Price, Quantity, Symbol};
 
 /// Prints that are kept, in 10 MiB. One order makes at most 10,000 trades.

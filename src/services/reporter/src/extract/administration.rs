@@ -6,8 +6,8 @@
 use rialto_event_store::fields::event_details;
 use rialto_protocol::types::command::Command;
 use rialto_protocol::types::event::{
-    AccountDefined, CurrencyDefined, DayStarted, FirmDefined, InstrumentDefined, InstrumentNamed,
-    IssueDefined, Event, PortDefined, RowPut, TickTableDefined,
+    AccountDefined, CurrencyDefined, DayStarted, Event, FirmDefined, InstrumentDefined,
+    InstrumentNamed, IssueDefined, PortDefined, RowPut, TickTableDefined,
 };
 use rialto_protocol::types::{DayPrices, Safeguards};
 use serde_json::json;

@@ -8,7 +8,7 @@ mod orders;
 
 use rialto_event_store::trades::{Origin, Trades};
 use rialto_protocol::events;
-use rialto_protocol::types::event::{EventHeader, Event};
+use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{AccountId, ActionState};
 
 pub(crate) use self::administration::as_released;

@@ -15,7 +15,6 @@ const SUBJECTS: &str = "CREATE TABLE IF NOT EXISTS applicant_reason_subjects \
 
 impl People {
     /// Stores reasons under their numbers. A number that has a reason keeps it.
-    #[doc(hidden)]
     pub fn keep_reasons(&mut self, reasons: &[(u64, String)]) -> Result<(), ReportError> {
         self.number(TABLE, Vec::new())?;
         for (key, reason) in reasons {
@@ -28,7 +27,6 @@ impl People {
     }
 
     /// As [`People::keep_reasons`], each with the applicant with whom it is erased.
-    #[doc(hidden)]
     pub fn keep_reasons_about(
         &mut self,
         reasons: &[(u64, (Option<u64>, String))],
@@ -61,7 +59,6 @@ impl People {
     }
 
     /// The reasons that are stored under these numbers.
-    #[doc(hidden)]
     pub fn reasons(&mut self, numbers: &[u64]) -> Result<Vec<(u64, String)>, ReportError> {
         self.number(TABLE, Vec::new())?;
         let mut reasons = Vec::new();

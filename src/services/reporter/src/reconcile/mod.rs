@@ -99,7 +99,6 @@ impl DueDay {
     }
 
     /// The last event before the day, and its own last.
-    #[doc(hidden)]
     #[must_use]
     pub const fn events(&self) -> (u64, u64) {
         (self.0.before.0, self.0.end.0)
@@ -109,7 +108,6 @@ impl DueDay {
     ///
     /// # Errors
     /// As [`reconcile_due`].
-    #[doc(hidden)]
     pub fn compare(
         &self,
         begun: &mut Option<Check>,
@@ -131,7 +129,6 @@ impl DueDay {
     ///
     /// # Errors
     /// Errors of the database.
-    #[doc(hidden)]
     pub fn record(
         &self,
         database: &Location,

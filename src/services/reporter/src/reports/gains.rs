@@ -88,7 +88,6 @@ impl Reports {
     ///
     /// # Errors
     /// Errors of the database.
-    #[doc(hidden)]
     pub fn cost_basis(&mut self, account: u32) -> Result<BTreeMap<i64, [i64; 3]>, ReportError> {
         let closed = Days::read(&mut self.database)?.closed_before(i64::MAX);
         self.require_lots(Some(account), closed.number)?;

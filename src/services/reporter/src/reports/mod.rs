@@ -42,7 +42,6 @@ impl Reports {
     ///
     /// # Errors
     /// Errors of the database.
-    #[doc(hidden)]
     pub fn shortfall(
         &mut self,
         filter: &Filter,

@@ -187,7 +187,6 @@ impl Reports {
     ///
     /// # Errors
     /// Errors of the database and of `see`.
-    #[doc(hidden)]
     pub fn kept_orders(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
         let wanted = past.order.filter(|order| past.events.contains(order));
         self.ask_kept(past, see, |reports, first, see| {
@@ -208,7 +207,6 @@ impl Reports {
     ///
     /// # Errors
     /// Errors of the database and of `see`.
-    #[doc(hidden)]
     pub fn kept_executions(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
         self.ask_kept(past, see, |reports, first, see| {
             let start = first.map_or(0, |(carried, _)| carried);

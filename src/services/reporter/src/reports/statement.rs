@@ -117,7 +117,6 @@ impl Reports {
     }
 
     /// The last 200 movements of an account that dividends and splits have caused, newest first.
-    #[doc(hidden)]
     pub fn corporate_movements(
         &mut self,
         account: u32,

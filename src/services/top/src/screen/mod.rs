@@ -14,7 +14,6 @@ use rialto_runtime::counters::connections::ConnectionRow;
 use rialto_runtime::counters::{LoggedError, logged_errors};
 pub use theme::Theme;
 
-#[doc(hidden)]
 use crate::health::{Findings, Watcher};
 use crate::market::Market;
 use crate::reading::Span;

@@ -9,7 +9,7 @@ use rialto::config::venue::Program;
 use rialto_site::{Venue, VenuePlan, eventually};
 use rialto_top::health::Watcher;
 use rialto_top::market::Market;
-use rialto_top::screen::{ViewState, Model, Theme, draw};
+use rialto_top::screen::{Model, Theme, ViewState, draw};
 
 use crate::{start, trade};
 

@@ -11,9 +11,9 @@ use std::{io, thread};
 
 use rialto_archive::eod::{PART_EVENTS, archive_next};
 use rialto_runtime::agent::real_time;
-use tracing::{info, warn};
 use rialto_runtime::sync::lock;
 use rialto_runtime::sys::process::give_way;
+use tracing::{info, warn};
 
 /// The first and the longest wait before another attempt.
 const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_mins(1));

@@ -15,9 +15,9 @@ use rialto_control_plane::files::about;
 use rialto_control_plane::registry::Table;
 use rialto_control_plane::{ControlPlane, Events};
 use rialto_event_store::manifest::{CLOSING, Summary, sessions};
-use tracing::{info, warn};
 use rialto_runtime::sys::file::{create_directory, sync_directory};
 use rialto_runtime::sys::process::give_way;
+use tracing::{info, warn};
 
 use super::scrub::DayScrub;
 use super::storage::{Findings, Storage, Task};

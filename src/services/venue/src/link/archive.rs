@@ -19,12 +19,12 @@ use rialto_control_plane::programs::ARCHIVE;
 use rialto_event_store::manifest::{CLOSING, MANIFEST, Part, Sealed, Summary, newest_first};
 use rialto_event_store::{Cursor, Identity, Place, Reader};
 use rialto_protocol::types::Position;
-use tracing::{info, warn};
 use rialto_runtime::sys::file::{DirectoryLock, create_directory, free_bytes, sync_directory};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::task::block_in_place;
 use tokio::time::sleep;
+use tracing::{info, warn};
 
 use super::message::{Service, Stream, answer, receive, send};
 use super::outbound::dial;

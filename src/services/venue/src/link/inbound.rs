@@ -9,10 +9,10 @@ use rialto_control_plane::membership::hosts::Hosts;
 use rialto_control_plane::membership::joining::{Application, GREETING};
 use rialto_control_plane::requests::socket::{Answer, MESSAGE_BYTES_MAX};
 use rialto_control_plane::requests::{Call, socket, socket_path};
-use tracing::debug;
 use tokio::io::{AsyncReadExt as _, copy, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream, UnixStream};
 use tokio::sync::Semaphore;
+use tracing::debug;
 
 use super::admission::{Admission, Place};
 use super::message::{Relay, Service, Stream, answer, receive, send, tune};

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rialto_control_plane::membership::hosts::Hosts;
-use tracing::debug;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy, copy_bidirectional, sink};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, UnixListener};
 use tokio::sync::Semaphore;
+use tracing::debug;
 
 use super::leader::ELECTION_WAIT;
 use super::message::{Relay, Service, Stream, answer, answered, receive, send, tune};

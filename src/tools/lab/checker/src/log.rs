@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rialto_protocol::events;
-use rialto_protocol::types::event::{EventHeader, Event};
+use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{AccountStatus, ActionState, Line, OrderState, Phase, Price};
 
 use crate::records::{Time, Wire};

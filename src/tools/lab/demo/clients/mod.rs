@@ -23,7 +23,6 @@ use std::net::SocketAddrV4;
 use std::path::PathBuf;
 
 /// Arguments of `rialto demo-clients`.
-#[doc(hidden)]
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
     /// The DPDK device that leads to the node.
@@ -56,7 +55,6 @@ pub(super) const FEED_PREFIX: &str = "feed ";
 ///
 /// # Errors
 /// The port, a session or a file has failed.
-#[doc(hidden)]
 pub fn run(args: &Args) -> io::Result<()> {
     #[cfg(feature = "dpdk")]
     return process::run(args).map_err(io::Error::other);

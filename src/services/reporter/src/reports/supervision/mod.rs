@@ -120,7 +120,6 @@ impl Reports {
     ///
     /// # Errors
     /// Errors of the database.
-    #[doc(hidden)]
     pub fn sum_up(&mut self, begun: Option<DateSums>, day: u64) -> Result<DateSums, ReportError> {
         let all = Days::read(&mut self.database)?;
         let day = all.get(day.cast_signed());
@@ -133,7 +132,6 @@ impl Reports {
     ///
     /// # Errors
     /// Errors of the database.
-    #[doc(hidden)]
     pub fn supervise_all(
         &mut self,
         mut sums: DateSums,

@@ -5,9 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rialto_event_store::Reader;
 use rialto_protocol::events;
-use rialto_protocol::types::event::{
-    DayStarted, EventHeader, Executed, InstrumentDefined, Event,
-};
+use rialto_protocol::types::event::{DayStarted, Event, EventHeader, Executed, InstrumentDefined};
 use rialto_protocol::types::{AccountId, Conditions, Date, Line, OrderRef, PortId, Quantity};
 
 /// Everything that a log says. A `day` is an index of `sessions`; a night belongs to the next one.
@@ -279,9 +277,7 @@ impl Facts {
 
     /// All events, with sequence and day.
     pub fn events(&self) -> impl Iterator<Item = (u64, usize, Event<'_>)> {
-        (1..)
-            .zip(&self.events)
-            .map(|(at, (day, lines))| (at, *day, Event::parse(lines).unwrap()))
+        (1..).zip(&self.events).map(|(at, (day, lines))| (at, *day, Event::parse(lines).unwrap()))
     }
 
     /// All trades, each as the buyer's and the seller's side.

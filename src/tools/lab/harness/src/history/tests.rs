@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use rialto_engine::matching::BookSide;
 use rialto_event_store::Reader;
 use rialto_market_data::views::{Follower, Resolution, TradeSettings};
-use rialto_protocol::types::command::{CommandKind, Command};
-use rialto_protocol::types::event::{EventKind, Event};
+use rialto_protocol::types::command::{Command, CommandKind};
+use rialto_protocol::types::event::{Event, EventKind};
 use rialto_protocol::types::{
     ActionKind, ActionState, Cross, InstrumentId, Lapse, Liquidity, Nanos, OrderState, Phase,
     Price, Side, TimeInForce,
@@ -27,8 +27,7 @@ fn the_history_has_every_kind_of_command_event_and_order() {
             for lines in frame.records().map(|it| it.unwrap().lines) {
                 seen.insert((kind, lines[0].0[0]));
                 // From the commands, because the rules reject some of them.
-                if let ("CommandKind", Ok(Command::NewOrder(it))) = (kind, Command::parse(lines))
-                {
+                if let ("CommandKind", Ok(Command::NewOrder(it))) = (kind, Command::parse(lines)) {
                     seen.insert(("TimeInForce", it.time_in_force));
                 }
             }
