@@ -12,6 +12,7 @@
 //! The items that the manual or the examples use stay from release to release. The exchange itself
 //! is in the inner crates, which `docs/internals/architecture.md` describes. They are re-exported
 //! here, hidden, for the project's own programs and tests, and may change in any release.
+#![warn(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc)]
 
 #[doc(inline)]
 pub use {rialto_client as client, rialto_protocol::types, rialto_protocol::wire};

@@ -5,7 +5,6 @@
 //! Run `cargo bench --package rialto-bench`. On a shared machine, compare figures only between
 //! commits.
 #![allow(clippy::unwrap_used, reason = "a bench is a test")]
-#![allow(missing_docs, reason = "criterion's macros document nothing")]
 
 #[allow(dead_code, reason = "the tests use more of it")]
 #[path = "../../tests/pipeline/agents.rs"]

@@ -2,6 +2,7 @@
 //! and demo brokers.
 //!
 //! No stage of the exchange imports this module, and it uses only what participants can know.
+#![warn(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc)]
 
 #[cfg(feature = "aeron")]
 mod aeron;

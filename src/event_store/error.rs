@@ -2,6 +2,7 @@
 //!
 //! Each message says what is wrong, where, and how to repair it. Participants never get these
 //! messages.
+#![warn(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc)]
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -6,6 +6,7 @@
 //!
 //! An order passes [`Reader::next_frame`] and [`Frame::records`]. Seeks and lookups serve replays,
 //! recovery and tools.
+#![warn(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc)]
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -182,7 +182,6 @@ pub struct Certificate {
 /// Settings of the API server. The flags of `rialto api serve` explain them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[expect(missing_docs, reason = "each field is a flag")]
 pub struct Api {
     /// The order-entry port through which it trades; its secret is derived from the cluster key.
     pub port: Option<PortName>,
@@ -202,7 +201,6 @@ pub struct Api {
 /// Settings of the FIX gateway. The flags of `rialto fix serve` explain them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[expect(missing_docs, reason = "each field is a flag")]
 pub struct Fix {
     pub comp_id: String,
     pub journal_mib: u64,

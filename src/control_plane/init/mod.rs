@@ -1,6 +1,5 @@
 //! Founds a venue on its first host, for `rialto init`, the sandbox and the replay. It only writes
 //! files; the first start of the node puts the market and the staff into the log.
-#![expect(clippy::missing_errors_doc, reason = "each error names a file or a setting")]
 
 mod place;
 

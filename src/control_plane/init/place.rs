@@ -138,7 +138,6 @@ impl Place {
     }
 
     /// Checks the files of host `id` against this machine. Writes nothing.
-    #[expect(clippy::missing_panics_doc, reason = "the parser refuses a host without a venue")]
     pub fn plan(&self, id: u32, node_toml: &str, hosts_toml: Option<&str>) -> io::Result<Plan> {
         let parse = |host: &Host| {
             Config::parse_with_host(&self.config(), node_toml, host, hosts_toml)

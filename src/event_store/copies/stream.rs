@@ -1,5 +1,6 @@
 //! Frames that are read in order: from a log, or from a copy of it, which is the same frames one
 //! after the other, without the unused ends of segments.
+#![warn(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc)]
 
 use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};

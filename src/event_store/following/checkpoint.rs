@@ -131,7 +131,6 @@ impl FileId {
 pub struct Raw<T>(#[serde(with = "raw")] pub T);
 
 /// As [`Raw`], for `#[serde(with = "raw")]`.
-#[expect(missing_docs, reason = "serde prescribes the functions")]
 pub mod raw {
     use serde::de::Error as _;
     use serde::{Deserialize, Deserializer, Serializer};

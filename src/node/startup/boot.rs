@@ -17,7 +17,7 @@ use rialto_protocol::types::{
 };
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
 use rialto_restart::{Restart, index_seed, lacks_beginning};
-use rialto_runtime::counters::CounterFile;
+use rialto_runtime::counters::{CounterBlock, CounterFile};
 use rialto_runtime::sys::file::{boot_id, sync_name};
 use rialto_runtime::sys::log_memory::segment_path;
 use tracing::{error, info, warn};

@@ -9,7 +9,7 @@ use rialto_event_store::{
 use rialto_protocol::types::command::VenueLimits;
 use rialto_protocol::types::{Nanos, Position, ResumePoint};
 use rialto_restart::{Restart, Resumed, lacks_beginning};
-use rialto_runtime::counters::CounterFile;
+use rialto_runtime::counters::{CounterBlock, CounterFile};
 use tracing::{info, warn};
 
 use crate::NodeError;

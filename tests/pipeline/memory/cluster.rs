@@ -64,8 +64,7 @@ fn cluster_messages_over_aeron_allocate_nothing() {
             payload,
             mtu: 1_500,
         };
-        AeronTransport::new(&config, Duration::from_millis(100), rialto::net::aeron::Driver::start)
-            .unwrap()
+        AeronTransport::new(&config, Duration::from_millis(100), Driver::start).unwrap()
     };
     let (mut one, mut other) = (host(1, 2), host(2, 1));
     let message = vec![7; MESSAGE_BYTES_MAX];

@@ -11,7 +11,6 @@ use rialto_runtime::logging::UnknownFormat;
 
 /// An error that stops a gateway.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the error messages document the variants")]
 pub enum Failure {
     #[error(transparent)]
     Config(#[from] ConfigError),

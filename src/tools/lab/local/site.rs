@@ -85,7 +85,6 @@ impl PortBase {
 
 /// The sockets of the node and its API server.
 #[derive(Clone, Copy, Debug)]
-#[expect(missing_docs, reason = "named after the keys of node.toml")]
 pub struct Addresses {
     pub order_entry: SocketAddrV4,
     pub admin: SocketAddrV4,

@@ -57,7 +57,6 @@ impl Children {
 
     /// Starts a process in a process group of its own, so that an interrupt from the keyboard
     /// reaches only this program.
-    #[expect(clippy::missing_panics_doc, reason = "the output is piped here")]
     pub fn start(&mut self, name: &str, mut command: Command) -> Result<ProcessId, LabError> {
         let log = self.logs.join(format!("{name}.log"));
         let failed = |source: io::Error| LabError::Start { name: name.to_owned(), source };

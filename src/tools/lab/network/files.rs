@@ -8,7 +8,6 @@ use super::site::{BackendArg, FEED};
 
 /// The settings that every node of the lab has. A field `more_` has further lines of its table.
 #[derive(Debug)]
-#[expect(missing_docs, reason = "named after the keys of node.toml")]
 pub struct NodeFile<'a> {
     pub id: u32,
     pub name: &'a str,

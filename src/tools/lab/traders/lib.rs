@@ -12,7 +12,6 @@
 mod companies;
 mod desk;
 #[cfg(feature = "dpdk")]
-#[expect(clippy::missing_errors_doc, reason = "these functions are public for the lab alone")]
 pub mod poll_loop;
 mod schedule;
 mod tally;

@@ -2,7 +2,6 @@
 //! simple baseline and an oracle. All must make the same trades.
 //!
 //! `rialto bench engine` measures them; tests use them for correctness and for memory.
-#![expect(clippy::missing_panics_doc, reason = "public for the benchmarks alone")]
 
 mod flow;
 mod naive;

@@ -122,7 +122,6 @@ pub struct Currency {
 
 /// The exchange's response to a request of this program's port. `number` is a `UserRefNum`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the variants document their fields")]
 pub enum Answer {
     /// An order or a replace was accepted.
     Accepted { number: u32, order: OrderRef },
