@@ -1,5 +1,6 @@
-//! The fields that later versions have put into the reserved bytes of released records. A released
-//! struct cannot gain a field, so each has accessors instead. Zero always has the old meaning.
+//! The fields that later versions have put into the reserved bytes of records. They have accessors,
+//! because many are not aligned, and exports show `reserved` as a column. Zero always has the old
+//! meaning.
 
 use super::command::{
     AccountOpen, AccountUpdate, BustTrade, DayEnd, DayStart, Identity, InstrumentDefine,
