@@ -1,13 +1,13 @@
 //! Reads and writes the files of secrets: the cluster key and the login secrets of ports. Only
 //! their owner can read them, and nothing here logs their contents.
 
-use std::fs::{self, File, OpenOptions, Permissions};
-use std::io::{self, Read, Write};
+use std::fs::{self, File};
+use std::io::{self, Read};
 use std::mem::ManuallyDrop;
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::{ClusterKey, PortName, PortSecret};
+use rialto_runtime::sys::atomic_file::{OWNER_ONLY, replace};
 use rialto_runtime::sys::file;
 pub use rialto_text::hex::{decode_array as from_hex, encode as to_hex};
 
@@ -17,7 +17,6 @@ use super::error::{ConfigError, Source, read};
 mod key_file;
 
 const RANDOM: &str = "/dev/urandom";
-const OWNER_ONLY: u32 = 0o600;
 const ALPHABET: &[u8; 36] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
 /// The largest multiple of the alphabet's size that fits into a byte. Bytes from this value on are
 /// skipped, because they would make the first letters more likely.
@@ -222,27 +221,7 @@ pub fn random(bytes: &mut [u8]) -> Result<(), ConfigError> {
 /// # Errors
 /// If the file cannot be written.
 pub fn write_private(path: &Path, text: &str) -> Result<(), ConfigError> {
-    let mut unfinished = path.as_os_str().to_owned();
-    unfinished.push(".new");
-    let unfinished = Path::new(&unfinished);
-    let is_new = !path.exists();
-    let mut options = OpenOptions::new();
-    options.write(true).create(true).truncate(true).mode(OWNER_ONLY);
-    let written = options.open(unfinished).and_then(|mut file| {
-        // The mode above applies only to a new file.
-        file.set_permissions(Permissions::from_mode(OWNER_ONLY))?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(unfinished, path)?;
-        // The directory entry may not survive a crash: remove a new file, so that nobody relies on
-        // it.
-        file::sync_name(path).inspect_err(|_| {
-            if is_new {
-                let _ = fs::remove_file(path);
-            }
-        })
-    });
-    written.map_err(|source| unwritable(path, source))
+    replace(path, OWNER_ONLY, text.as_bytes()).map_err(|source| unwritable(path, source))
 }
 
 fn unreadable(path: &Path, source: io::Error) -> ConfigError {
@@ -255,6 +234,9 @@ fn unwritable(path: &Path, source: io::Error) -> ConfigError {
 
 #[cfg(test)]
 mod tests {
+    use std::fs::Permissions;
+    use std::os::unix::fs::PermissionsExt as _;
+
     use super::*;
 
     fn names() -> [PortName; 2] {

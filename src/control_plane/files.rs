@@ -1,13 +1,14 @@
 //! Writes the private files of a host.
 
-use std::fs::{self, OpenOptions, Permissions};
+use std::fs::{self, Permissions};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use rialto_config::Config;
 use rialto_config::venue::Program;
-use rialto_runtime::sys::file::{create_directory, sync_directory};
+use rialto_runtime::sys::atomic_file::{OWNER_ONLY, replace_with, unfinished_of_process};
+use rialto_runtime::sys::file::create_directory;
 use rialto_runtime::sys::owner::become_owner;
 use rialto_runtime::sys::process::keep_files_private;
 use tracing::warn;
@@ -18,25 +19,11 @@ use tracing::warn;
 /// # Errors
 /// Errors of the operating system, with the path.
 pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-    let directory = directory.unwrap_or(Path::new("."));
-    let mut unfinished = path.as_os_str().to_owned();
-    unfinished.push(format!(".{}.new", std::process::id()));
-    let unfinished = PathBuf::from(unfinished);
     let write = || {
-        create_directory(directory)?;
-        let _ = fs::remove_file(&unfinished);
-        let mut options = OpenOptions::new();
-        let mut file = options.write(true).create_new(true).mode(0o600).open(&unfinished)?;
-        file.write_all(bytes)?;
-        file.sync_all()?;
-        fs::rename(&unfinished, path)?;
-        sync_directory(directory)
+        create_directory(path.parent().unwrap_or(Path::new(".")))?;
+        replace_with(path, &unfinished_of_process(path), OWNER_ONLY, |file| file.write_all(bytes))
     };
-    write().map_err(|error| {
-        let _ = fs::remove_file(&unfinished);
-        about(path, &error)
-    })
+    write().map_err(|error| about(path, &error))
 }
 
 /// `error` with the path that it is about.

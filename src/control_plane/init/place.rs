@@ -11,6 +11,7 @@ use rialto_config::market::Market;
 use rialto_config::venue::{HOST_FILE, Host};
 use rialto_config::{CONFIG_VARIABLE, Config, PACKAGE_CONFIG};
 use rialto_net::ipv4::Ipv4Network;
+use rialto_runtime::sys::atomic_file::replace;
 use rialto_runtime::sys::file::{create_directory_with, sync_name};
 use rialto_runtime::sys::interface::{Link, links};
 use rialto_runtime::sys::owner::{become_owner, is_root};
@@ -247,11 +248,7 @@ impl Plan {
         let (file, hosts) = (self.place.config(), self.config.control().hosts_file());
         let host = (file.with_file_name(HOST_FILE), self.host.text());
         for (path, text) in [host, (file, self.node_toml)] {
-            let unfinished = path.with_added_extension("new");
-            drop(fs::remove_file(&unfinished));
-            write_new(&unfinished, &text, 0o640)?;
-            fs::rename(&unfinished, &path).map_err(named(&path))?;
-            sync_name(&path)?;
+            replace(&path, 0o640, text.as_bytes()).map_err(named(&path))?;
         }
         if self.hosts_toml.is_none() && hosts.exists() {
             fs::remove_file(&hosts).and_then(|()| sync_name(&hosts)).map_err(named(&hosts))?;

@@ -4,12 +4,13 @@
 //! bytes that are written through a mapping.
 
 use std::collections::VecDeque;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::Position;
+use rialto_runtime::sys::atomic_file::{UNRESTRICTED, replace_with};
 use rialto_runtime::sys::file;
 use rialto_runtime::sys::uncached::open_for_durable_writes;
 use zerocopy::{FromZeros as _, IntoBytes as _};
@@ -175,19 +176,14 @@ fn is_reusable(path: &Path, file_bytes: u64) -> bool {
 /// Publishes a file of sound, empty sectors. All its blocks are written, so that a later write
 /// changes nothing that the file system would have to commit.
 fn create(path: &Path, file_blocks: usize) -> io::Result<()> {
-    let unfinished = path.with_extension("new");
-    let fill = || {
-        let mut file = BufWriter::with_capacity(1 << 20, File::create(&unfinished)?);
-        file::allocate(file.get_ref(), (file_blocks * BLOCK_BYTES) as u64)?;
+    replace_with(path, &path.with_extension("new"), UNRESTRICTED, |file| {
+        file::allocate(file, (file_blocks * BLOCK_BYTES) as u64)?;
+        let mut file = BufWriter::with_capacity(1 << 20, file);
         let mut block = Block::new_zeroed();
         for number in 0..file_blocks {
             block.seal(number);
             file.write_all(block.as_bytes())?;
         }
-        file.into_inner()?.sync_all()?;
-        fs::rename(&unfinished, path)?;
-        file::sync_name(path)
-    };
-    // A full disk needs the room.
-    fill().inspect_err(|_| drop(fs::remove_file(&unfinished)))
+        file.flush()
+    })
 }

@@ -3,12 +3,12 @@
 //! Before a segment is retired, the new beginning is durably recorded in a file. If a log lacks its
 //! first segments without such a record, they were lost.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::Path;
 
 use rialto_protocol::types::{FrameChain, Nanos, Position};
-use rialto_runtime::sys::file;
+use rialto_runtime::sys::atomic_file::{UNRESTRICTED, replace};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 use crate::StoreError;
@@ -16,7 +16,6 @@ use crate::StoreError;
 /// The name of the file in a log's directory.
 const BEGINNING_FILE: &str = "beginning";
 /// The name of the file while it is being written.
-const UNFINISHED_FILE: &str = "beginning.new";
 
 /// The contents of the file, as described in `docs/reference/formats/log.md`.
 #[derive(Clone, Copy, FromBytes, IntoBytes, KnownLayout, Immutable)]
@@ -109,13 +108,6 @@ pub(crate) fn store(directory: &Path, chain: &FrameChain) -> Result<(), StoreErr
         crc: 0,
     };
     beginning.crc = beginning.crc();
-    let unfinished = directory.join(UNFINISHED_FILE);
     let path = directory.join(BEGINNING_FILE);
-    let written = || {
-        fs::write(&unfinished, beginning.as_bytes())?;
-        File::open(&unfinished)?.sync_all()?;
-        fs::rename(&unfinished, &path)?;
-        file::sync_directory(directory)
-    };
-    written().map_err(StoreError::io("write", &path))
+    replace(&path, UNRESTRICTED, beginning.as_bytes()).map_err(StoreError::io("write", &path))
 }

@@ -5,13 +5,14 @@
 //! [`ControlFile::store`] returns. It is written at starts, elections and stops, and occasionally
 //! in between, but never on the order path.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::num::NonZeroU32;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::{Position, SessionId};
+use rialto_runtime::sys::atomic_file::{UNRESTRICTED, replace_with};
 use rialto_runtime::sys::file;
 use rialto_runtime::sys::file::{BootId, DirectoryLock};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, transmute};
@@ -438,21 +439,12 @@ fn newest(file: &File, path: &Path) -> Result<Slot, ControlError> {
 /// Creates the file with its first state in both slots, so that it never exists without a valid
 /// slot.
 fn create(path: &Path, page: &[u8]) -> Result<File, ControlError> {
-    let unfinished = path.with_extension("new");
-    let file = File::options()
-        .read(true)
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .open(&unfinished)
-        .map_err(io_error("create", &unfinished))?;
-    file.write_all_at(page, 0)
-        .and_then(|()| file.write_all_at(page, SLOT_BYTES as u64))
-        .and_then(|()| file.sync_all())
-        .and_then(|()| fs::rename(&unfinished, path))
-        .and_then(|()| file::sync_directory(directory_of(path)))
-        .map_err(io_error("create", path))?;
-    Ok(file)
+    let written = replace_with(path, &path.with_extension("new"), UNRESTRICTED, |file| {
+        file.write_all_at(page, 0)?;
+        file.write_all_at(page, SLOT_BYTES as u64)
+    });
+    written.map_err(io_error("create", path))?;
+    File::options().read(true).write(true).open(path).map_err(io_error("open", path))
 }
 
 fn directory_of(path: &Path) -> &Path {
@@ -466,6 +458,8 @@ fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Cont
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     /// A directory on a disk, removed when dropped.

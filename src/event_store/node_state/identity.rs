@@ -3,13 +3,14 @@
 //! The log has it as a row of the registry. A node keeps a copy in its control directory, which
 //! outlives the log, and one in its logs' directory for readers.
 
+use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
 use std::path::Path;
 use std::str::FromStr;
-use std::{fmt, process};
 
 use rialto_protocol::types::Nanos;
+use rialto_runtime::sys::atomic_file::{UNRESTRICTED, replace_with, unfinished_of_process};
 use rialto_runtime::sys::file::{create_directory, sync_directory};
 use serde::{Deserialize, Serialize};
 
@@ -103,14 +104,11 @@ impl Identity {
 
     fn write(&self, directory: &Path, name: &str) -> io::Result<()> {
         let path = directory.join(name);
-        let unfinished = path.with_extension(format!("new-{}", process::id()));
+        let text = format!("{}\n", serde_json::to_string(self)?);
         let written = || {
             create_directory(directory)?;
-            let mut file = File::create(&unfinished)?;
-            file.write_all(format!("{}\n", serde_json::to_string(self)?).as_bytes())?;
-            file.sync_all()?;
-            fs::rename(&unfinished, &path)?;
-            sync_directory(directory)
+            let unfinished = unfinished_of_process(&path);
+            replace_with(&path, &unfinished, UNRESTRICTED, |file| file.write_all(text.as_bytes()))
         };
         written().map_err(|error| {
             io::Error::new(error.kind(), format!("cannot write {}: {error}", path.display()))

@@ -24,6 +24,7 @@ use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::{FrameChain, LINE_BYTES, Nanos, Position};
+use rialto_runtime::sys::atomic_file::{UNRESTRICTED, replace_with};
 use rialto_runtime::sys::file::{create_directory, sync_directory};
 use twox_hash::XxHash3_64;
 use zerocopy::{FromBytes, FromZeros as _, Immutable, IntoBytes, KnownLayout};
@@ -165,22 +166,11 @@ impl Snapshots {
         let name = format!("{:020}.{EXTENSION}", mark.commands.next_sequence - 1);
         let path = self.directory.join(name);
         let unfinished = path.with_extension(UNFINISHED);
-        let written = File::create(&unfinished).and_then(|mut file| {
+        let written = replace_with(&path, &unfinished, UNRESTRICTED, |file| {
             file.write_all(Header::of(mark, content).as_bytes())?;
-            file.write_all(content)?;
-            file.sync_all()?;
-            fs::rename(&unfinished, &path)
+            file.write_all(content)
         });
-        if let Err(error) = written {
-            // The unfinished file is useless, and may be what fills the disk.
-            let _ = fs::remove_file(&unfinished);
-            return Err(io_error("write", &path)(error));
-        }
-        if let Err(error) = self.sync_names() {
-            // After a failure of the machine, the name could be missing without notice.
-            let _ = fs::remove_file(&path);
-            return Err(error);
-        }
+        written.map_err(io_error("write", &path))?;
         Ok(path)
     }
 

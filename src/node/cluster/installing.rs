@@ -9,6 +9,7 @@ use std::path::Path;
 use rialto_config::Config;
 use rialto_event_store::{Reader, Snapshots};
 use rialto_restart::{index_seed, resume};
+use rialto_runtime::sys::atomic_file::replace_by_copy;
 use rialto_runtime::sys::file::{create_directory, sync_directory};
 use tracing::{info, warn};
 
@@ -120,12 +121,8 @@ fn put_in_place(config: &Config, installed: &Path) -> std::io::Result<()> {
     for entry in fs::read_dir(installed.join(SNAPSHOTS))? {
         let from = entry?.path();
         let Some(name) = from.file_name() else { continue };
-        let unfinished = snapshots.join("image.new");
-        fs::copy(&from, &unfinished)?;
-        fs::File::open(&unfinished)?.sync_all()?;
-        fs::rename(&unfinished, snapshots.join(name))?;
+        replace_by_copy(&snapshots.join(name), &snapshots.join("image.new"), &from)?;
     }
-    sync_directory(snapshots)?;
     for log in LOGS {
         let from = installed.join(log);
         let to = directory.join(log);

@@ -6,6 +6,7 @@
 
 pub(crate) mod access_times;
 pub mod alloc_count;
+pub mod atomic_file;
 pub mod bare_writes;
 pub(crate) mod bus_error;
 mod cache_mark;

@@ -2,16 +2,15 @@
 //! marker in the file's place, so that the keys have one owner.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, ErrorKind, Write as _};
-use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 use rialto_broker::failure::Failure;
 use rialto_config::Config;
 use rialto_control_plane::registry::api_keys::ApiKey;
 use rialto_control_plane::registry::{KEY_BYTES_MAX, Registry};
-use tempfile::NamedTempFile;
+use rialto_runtime::sys::atomic_file::rewrite;
 
 use crate::key_store::{self, KeyStore};
 use crate::keys;
@@ -120,14 +119,10 @@ fn plan(
 /// name is never missing, and whoever could read the file can read the marker.
 fn set_aside(path: &Path, config: &Path) -> io::Result<PathBuf> {
     let path = fs::canonicalize(path)?;
-    let (directory, old) = (path.parent().expect("a file has a directory"), fs::metadata(&path)?);
     let config = serde_json::to_string(config)?;
-    let mut marker = NamedTempFile::new_in(directory)?;
-    writeln!(marker, "# The API keys are in the venue's log: see rialto api key --help.")?;
-    writeln!(marker, "migrated_to = {config}")?;
-    fchown(marker.as_file(), Some(old.uid()), Some(old.gid()))?;
-    marker.as_file().set_permissions(old.permissions())?;
-    marker.as_file().sync_all()?;
+    let marker = format!(
+        "# The API keys are in the venue's log: see rialto api key --help.\nmigrated_to = {config}\n"
+    );
     let mut aside = path.with_added_extension("migrated");
     for number in 2.. {
         match fs::hard_link(&path, &aside) {
@@ -140,7 +135,6 @@ fn set_aside(path: &Path, config: &Path) -> io::Result<PathBuf> {
             }
         }
     }
-    marker.persist(&path)?;
-    File::open(directory)?.sync_all()?;
+    rewrite(&path, marker.as_bytes())?;
     Ok(aside)
 }

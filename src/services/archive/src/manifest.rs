@@ -1,14 +1,14 @@
 //! The manifest: the parts of the logs that an archive contains, and the hash of every file,
 //! including its own. It is written last; a directory without it is not an archive.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::Write;
 use std::path::Path;
 
 use rialto_event_store::manifest::{MANIFEST, Sealed, WRONG_HASH, seal};
 use rialto_event_store::{LogWalk, WalkStart};
 use rialto_protocol::types::Position;
-use rialto_runtime::sys::file::sync_directory;
+use rialto_runtime::sys::atomic_file::{UNRESTRICTED, replace_with};
 use serde::{Deserialize, Serialize};
 
 use crate::ArchiveError;
@@ -143,13 +143,9 @@ impl Manifest {
     /// # Errors
     /// Errors of the operating system.
     pub(crate) fn write(&self, directory: &Path) -> Result<(), ArchiveError> {
-        let (path, temporary) = (directory.join(MANIFEST), directory.join("manifest.part"));
-        let written = File::create(&temporary).and_then(|mut file| {
-            file.write_all(&seal(self))?;
-            file.sync_all()
-        });
-        written.map_err(ArchiveError::io("write", &temporary))?;
-        fs::rename(&temporary, &path).map_err(ArchiveError::io("rename", &temporary))?;
-        sync_directory(directory).map_err(ArchiveError::io("sync", directory))
+        let path = directory.join(MANIFEST);
+        let unfinished = directory.join("manifest.part");
+        replace_with(&path, &unfinished, UNRESTRICTED, |file| file.write_all(&seal(self)))
+            .map_err(ArchiveError::io("write", &path))
     }
 }

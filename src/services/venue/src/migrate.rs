@@ -2,12 +2,10 @@
 //! changes the node's file; a run after its restart imports the services' files into the log.
 
 use std::collections::BTreeSet;
+use std::env;
 use std::ffi::OsStr;
-use std::io::Write as _;
-use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::{env, fs, io};
 
 use rialto_admin::market::use_up_references;
 use rialto_archive::rows::{CashMovementRow, PositionMovementRow};
@@ -19,7 +17,7 @@ use rialto_control_plane::files::about;
 use rialto_control_plane::programs::{API, DESK};
 use rialto_event_store::Reader;
 use rialto_protocol::types::event::Event;
-use tempfile::NamedTempFile;
+use rialto_runtime::sys::atomic_file::rewrite;
 
 use crate::Failure;
 
@@ -113,7 +111,7 @@ fn add_venue(path: &Path, config: &Config, is_dry: bool) -> Result<(), Failure> 
         println!("would add to {name}:\n{table}");
         return Ok(());
     }
-    replace(path, &new).map_err(|error| about(path, &error))?;
+    rewrite(path, new.as_bytes()).map_err(|error| about(path, &error))?;
     println!(
         "added to {name}:\n{table}\nRestart this node, and do the same on the other hosts. Then run \
          `rialto migrate` again with the files of API and desk; none has been imported yet."
@@ -145,19 +143,6 @@ fn check_confinement(path: &Path, config: &Config) -> Result<(), Failure> {
         }
     }
     Ok(())
-}
-
-/// Replaces a file at once, and keeps its owner and mode.
-fn replace(path: &Path, text: &str) -> io::Result<()> {
-    let path = fs::canonicalize(path)?;
-    let (old, directory) = (fs::metadata(&path)?, path.parent().expect("it is a file"));
-    let mut file = NamedTempFile::new_in(directory)?;
-    fchown(&file, Some(old.uid()), Some(old.gid()))?;
-    file.as_file().set_permissions(old.permissions())?;
-    file.write_all(text.as_bytes())?;
-    file.as_file().sync_all()?;
-    file.persist(&path)?;
-    rialto_runtime::sys::file::sync_directory(directory)
 }
 
 /// Runs `migrate` of the program that owns the files.

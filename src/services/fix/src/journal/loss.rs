@@ -3,11 +3,11 @@
 //! It is kept in a file beside the journal, because the broker may log on only after further
 //! restarts. The first line is a number, and the rest is the notice.
 
-use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write as _};
+use std::fs;
+use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use rialto_runtime::sys::file::sync_name;
+use rialto_runtime::sys::atomic_file::{UNRESTRICTED, replace};
 
 use crate::Failure;
 
@@ -41,11 +41,7 @@ impl Loss {
 
     /// Replaces the file atomically and durably.
     pub(super) fn write(&self, journal: &Path) -> io::Result<()> {
-        let new = journal.with_extension("loss.new");
-        let mut file = File::create(&new)?;
-        write!(file, "{}\n{}", self.marked_event, self.notice)?;
-        file.sync_all()?;
-        fs::rename(new, journal.with_extension(EXTENSION))?;
-        sync_name(journal)
+        let text = format!("{}\n{}", self.marked_event, self.notice);
+        replace(&journal.with_extension(EXTENSION), UNRESTRICTED, text.as_bytes())
     }
 }

@@ -3,11 +3,12 @@
 //!
 //! It is compressed by zstd, with a checksum. Each line is a JSON array: a table's name and a row.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::path::Path;
 
 use rialto_event_store::manifest::CLOSING;
+use rialto_runtime::sys::atomic_file::{UNRESTRICTED, replace_with};
 use serde_json::Value as Json;
 
 use crate::ReportError;
@@ -27,10 +28,8 @@ const IS_LAST_USE: &str = "(instrument, day) IN (
     SELECT instrument, MAX(day) FROM symbols WHERE day <= {day} GROUP BY instrument, symbol)";
 
 pub(super) fn write(store: &mut Store, day: i64, path: &Path) -> Result<(), ReportError> {
-    let unfinished = path.with_extension("part");
-    let failed = || ReportError::io("write", &unfinished);
-    let file = File::create(&unfinished).and_then(|file| zstd::Encoder::new(file, 1));
-    let mut out = BufWriter::new(file.map_err(failed())?);
+    let failed = || ReportError::io("write", path);
+    let mut out = BufWriter::new(zstd::Encoder::new(Vec::new(), 1).map_err(failed())?);
     out.get_mut().include_checksum(true).map_err(failed())?;
     let rows = |which: &str| {
         format!("WHERE day <= {day} AND {which} ORDER BY 1, 2, 3")
@@ -52,8 +51,11 @@ pub(super) fn write(store: &mut Store, day: i64, path: &Path) -> Result<(), Repo
             writeln!(out, "{line}").map_err(failed())
         })?;
     }
-    let finish = || out.into_inner()?.finish()?.sync_all();
-    finish().and_then(|()| fs::rename(&unfinished, path)).map_err(failed())
+    let unfinished = path.with_extension("part");
+    replace_with(path, &unfinished, UNRESTRICTED, |file| {
+        file.write_all(&out.into_inner()?.finish()?)
+    })
+    .map_err(failed())
 }
 
 /// The rows of the file in the directory of a day.

@@ -1,12 +1,11 @@
 //! Adds the reporter's closing files to their days, and removes the old days whose copies the log
 //! records as verified. It never touches the storage of the copies.
 
-use std::fs::{self, File};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
-use std::{io, thread};
+use std::{fs, io, thread};
 
 use rialto_config::Config;
 use rialto_config::venue::Venue;
@@ -15,6 +14,7 @@ use rialto_control_plane::files::about;
 use rialto_control_plane::registry::Table;
 use rialto_control_plane::{ControlPlane, Events};
 use rialto_event_store::manifest::{CLOSING, Summary, sessions};
+use rialto_runtime::sys::atomic_file::replace_by_copy;
 use rialto_runtime::sys::file::{create_directory, sync_directory};
 use rialto_runtime::sys::process::give_way;
 use tracing::{info, warn};
@@ -136,10 +136,7 @@ fn add_closings(from: &Path, archive: &Path) -> io::Result<()> {
         if day.exists() && !day.join(CLOSING).exists() && !file.is_symlink() {
             let unfinished = archive.join(PASSING).join(CLOSING);
             create_directory(&archive.join(PASSING))?;
-            fs::copy(&file, &unfinished)?;
-            File::open(&unfinished)?.sync_all()?;
-            fs::rename(unfinished, day.join(CLOSING))?;
-            sync_directory(&day)?;
+            replace_by_copy(&day.join(CLOSING), &unfinished, &file)?;
         }
     }
     Ok(())
