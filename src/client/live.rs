@@ -74,7 +74,7 @@ impl Live {
     pub(super) fn open(file: &Path, items: &mut Vec<u8>) -> Result<(Self, u32), ClientError> {
         let bytes =
             fs::read(file).map_err(|why| unreadable(&format!("{}: {why}", file.display())))?;
-        let text = rialto_text::file::decode(bytes).map_err(|why| unreadable(&why))?;
+        let text = rialto_text::file::decode(&bytes).map_err(|why| unreadable(&why))?;
         let all = &serde_json::from_str(&text).map_err(|why| unreadable(&why))?;
         let user: String = setting(all, "ouch", "user")?;
         let login = Credentials::new(&user, &setting::<String>(all, "secrets", &user)?);

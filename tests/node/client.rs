@@ -252,7 +252,7 @@ fn a_script_is_entered_whole_or_fails_with_the_cause() {
         assert_eq!((succeeded, entered), (true, vec![1, 2]), "{said}");
     }
     for (line, cause) in [
-        (&b"buy 2\xA0ACME 20.02"[..], "line 3 holds the byte 0xA0"),
+        (&b"buy 2\xA0ACME 20.02"[..], "line 3 is not valid UTF-8"),
         (b"by 2 ACME 20.02", "line 3: `by 2 ACME 20.02` is not one of"),
         (b"buy 2 ACME 20.00001", "line 3: ACME: 20.00001 is not a price with 4 decimals"),
     ] {

@@ -140,7 +140,7 @@ enum Command {
     /// Make a market file from Nasdaq's symbol directory, or from CSV with named columns.
     #[command(after_help = "Examples:\n  \
         rialto market import nasdaqlisted.txt --price 10.00 --output us.toml\n  \
-        rialto market import krx.csv --rules kr --output kr.toml --new-config node.toml\n\n\
+        rialto market import krx.csv --encoding cp949 --rules kr --output kr.toml\n\n\
         Needs no node. Besides the instruments, the market has two firms with funded accounts and \
         an operator. If a listing has problems, all are named and nothing is written.")]
     Import(import::Args),

@@ -1,18 +1,16 @@
 //! Appends a new key to a keys file.
 
-use std::fs::OpenOptions;
-use std::io;
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use rialto_broker::failure::Failure;
 use rialto_control_plane::registry::api_keys::ApiKey;
+use rialto_runtime::sys::atomic_file::{OWNER_ONLY, rewrite};
 use rialto_text::file;
 
 use crate::keys;
-
-/// Mode of a new keys file.
-const OWNER_ONLY: u32 = 0o600;
 
 /// Adds a generated key to the file, which is created if necessary.
 pub(crate) fn add(path: &Path, key: &ApiKey) -> Result<(), Failure> {
@@ -38,17 +36,22 @@ pub(crate) fn add(path: &Path, key: &ApiKey) -> Result<(), Failure> {
 
 /// Appends the whole entry or nothing: half an entry would make the file invalid.
 fn append(path: &Path, entry: &str) -> io::Result<()> {
-    let file =
-        OpenOptions::new().create(true).read(true).append(true).mode(OWNER_ONLY).open(path)?;
+    let mut file = OpenOptions::new().create(true).append(true).mode(OWNER_ONLY).open(path)?;
+    let bytes = fs::read(path)?;
+    let old = file::decode(&bytes).map_err(io::Error::other)?;
+    let line_break = if old.is_empty() || old.ends_with('\n') { "" } else { "\n" };
+    let added = format!("{line_break}{entry}");
+    if str::from_utf8(&bytes).is_err() {
+        // The entry is UTF-8, so a file in UTF-16 is converted.
+        return rewrite(path, format!("{old}{added}").as_bytes());
+    }
     let length = file.metadata()?.len();
-    file::append(&file, entry).or_else(|error| file.set_len(length).and(Err(error)))?;
+    file.write_all(added.as_bytes()).or_else(|error| file.set_len(length).and(Err(error)))?;
     file.sync_all()
 }
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-
     use super::*;
 
     const OLD: &str = "[[key]]\nid = \"a\"\nsecret = \"5bdcc146bf60754e6a042426089575c7\"\n\
@@ -62,7 +65,7 @@ mod tests {
             assert_eq!(fs::read(&file).unwrap(), bytes);
             return Err(error.to_string());
         }
-        assert!(fs::read(&file).unwrap().starts_with(bytes));
+        assert!(file::read(file.path()).unwrap().starts_with(&file::decode(bytes).unwrap()));
         Ok(keys::parse(&keys::read(file.path()).unwrap()).unwrap().len())
     }
 
@@ -71,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_appended_in_the_encoding_of_the_file_also_without_a_last_line_break() {
+    fn a_key_is_added_to_a_file_in_any_encoding_also_without_a_last_line_break() {
         let windows = format!("\u{feff}{}", OLD.replace('\n', "\r\n"));
         for bytes in [
             OLD.into(),

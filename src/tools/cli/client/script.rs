@@ -5,7 +5,7 @@
 //! bad line. Only a person at a terminal, who sees each number, may go on.
 
 use std::fs::File;
-use std::io::{self, BufRead, IsTerminal as _};
+use std::io::{self, IsTerminal as _};
 use std::os::fd::AsFd as _;
 use std::sync::mpsc::{self, Receiver};
 use std::thread;
@@ -51,7 +51,7 @@ impl Input {
             return Ok(Self::Pipe);
         }
         let mut script = Vec::new();
-        for line in requests(stdin.lock(), decimals) {
+        for line in requests(Lines::new(stdin), decimals) {
             let line = line?;
             if line.action == Action::Quit {
                 break;
@@ -66,7 +66,11 @@ impl Input {
 pub(super) fn arriving(decimals: Option<u8>) -> Receiver<Result<Line, String>> {
     let (sender, receiver) = mpsc::sync_channel(READ_AHEAD);
     thread::spawn(move || {
-        for line in requests(io::stdin().lock(), decimals) {
+        let stdin = io::stdin();
+        // A terminal sends no byte-order mark, and waiting for one would delay a short first line.
+        let lines: Box<dyn Iterator<Item = io::Result<String>>> =
+            if stdin.is_terminal() { Box::new(stdin.lines()) } else { Box::new(Lines::new(stdin)) };
+        for line in requests(lines, decimals) {
             if sender.send(line).is_err() {
                 return;
             }
@@ -84,12 +88,12 @@ pub(super) fn queued(script: &[Line]) -> Receiver<Result<Line, String>> {
     receiver
 }
 
-/// The lines of a stream that are neither blank nor a comment. Each error names its line.
+/// The lines that are neither blank nor a comment. Each error names its line.
 fn requests(
-    stream: impl BufRead,
+    lines: impl Iterator<Item = io::Result<String>>,
     decimals: Option<u8>,
 ) -> impl Iterator<Item = Result<Line, String>> {
-    (1..).zip(Lines::new(stream)).filter_map(move |(number, text)| match text {
+    (1..).zip(lines).filter_map(move |(number, text)| match text {
         Err(error) => Some(Err(error.to_string())),
         Ok(text) if text.trim().is_empty() || text.trim_start().starts_with('#') => None,
         Ok(text) => Some(match read_action(&text, decimals) {

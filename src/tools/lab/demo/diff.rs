@@ -2,7 +2,7 @@
 //! or the feed, so it cannot share their faults.
 
 use std::fs::File;
-use std::io::{self, BufReader};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use rialto_admin::CliError;
@@ -47,7 +47,7 @@ fn open(path: &Path) -> io::Result<impl Iterator<Item = io::Result<String>>> {
     let named = move |error: io::Error| {
         io::Error::new(error.kind(), format!("{}: {error}", path.display()))
     };
-    let lines = Lines::new(BufReader::new(File::open(path).map_err(named)?));
+    let lines = Lines::new(File::open(path).map_err(named)?);
     Ok(lines.map(move |line| line.map_err(named)))
 }
 

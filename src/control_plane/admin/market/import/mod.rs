@@ -55,7 +55,8 @@ struct Options {
     /// name, price, currency, lot-size, round-lot, category and test.
     #[arg(long, value_name = "KIND=HEADER", value_parser = Column::parse_option)]
     column: Vec<(Column, String)>,
-    /// The encoding of a listing that is neither UTF-8 nor UTF-16, such as cp949 or windows-1252.
+    /// The encoding of a listing that is not UTF-8 and has no byte-order mark, such as cp949 or
+    /// windows-1252.
     #[arg(long, value_name = "NAME", value_parser = table::encoding)]
     encoding: Option<&'static Encoding>,
     /// The decimal mark, `.` or `,`, for a listing whose numbers do not show which it is.
@@ -119,7 +120,7 @@ fn convert(
 ) -> Result<Import, Vec<String>> {
     let (mut tables, mut problems) = (Vec::new(), Vec::new());
     for (name, bytes) in listings {
-        match bytes.and_then(unpack).and_then(|bytes| Table::read(&name, bytes, options)) {
+        match bytes.and_then(unpack).and_then(|bytes| Table::read(&name, &bytes, options)) {
             Ok(table) => tables.push(table),
             Err(problem) => problems.push(format!("{name}: {problem}")),
         }

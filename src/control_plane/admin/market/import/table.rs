@@ -1,9 +1,9 @@
-//! Reads a listing as people save it: finds its encoding, delimiter, header and columns.
+//! Reads a listing as people save it: finds its delimiter, header and columns.
 
 use std::collections::BTreeMap;
 
 use clap::ValueEnum as _;
-use encoding_rs::{DecoderResult, EUC_KR, Encoding};
+use encoding_rs::{Encoding, UTF_8};
 use rialto_text::csv::{DELIMITERS, bare, reader};
 
 use super::Options;
@@ -113,8 +113,8 @@ impl Row {
 
 impl Table {
     /// Reads the bytes of a file, or says why they are no listing.
-    pub(super) fn read(name: &str, bytes: Vec<u8>, options: &Options) -> Result<Self, String> {
-        let text = decode(bytes, options)?.replace("\r\n", "\n").replace('\r', "\n");
+    pub(super) fn read(name: &str, bytes: &[u8], options: &Options) -> Result<Self, String> {
+        let text = decode(bytes, options)?.replace("\r\n", "\n");
         let Header { line, start, delimiter, cells: header, columns } =
             Header::find(&text, options)?;
         let has = |wanted: &str| header.iter().any(|cell| key(cell) == wanted);
@@ -240,7 +240,7 @@ fn clean(cell: &str) -> String {
     bare(&words.join(" ")).to_owned()
 }
 
-/// The encoding with this name.
+/// The encoding with this name. The Encoding Standard has no labels for these code pages.
 pub(super) fn encoding(name: &str) -> Result<&'static Encoding, String> {
     let label = match name.to_lowercase().as_str() {
         "cp949" | "uhc" => "windows-949".to_owned(),
@@ -253,30 +253,8 @@ pub(super) fn encoding(name: &str) -> Result<&'static Encoding, String> {
     known.ok_or_else(|| "is no known encoding, such as cp949, shift_jis or windows-1252".into())
 }
 
-fn decode(bytes: Vec<u8>, options: &Options) -> Result<String, String> {
-    if let Some(encoding) = options.encoding {
-        return decode_as(&bytes, encoding);
-    }
-    let korean = decode_as(&bytes, EUC_KR);
-    rialto_text::file::decode(bytes).or_else(|why| {
-        // Many bytes are valid in several encodings, but the Korea Exchange's header only in one.
-        let is_korean = |text: &String| {
-            let header = Header::find(text, &Options::default());
-            header.is_ok_and(|header| !header.cells[header.columns[&Column::Symbol]].is_ascii())
-        };
-        let remedy = "or name its encoding, as in --encoding cp949 or --encoding windows-1252";
-        korean.ok().filter(is_korean).ok_or_else(|| format!("{why}, {remedy}"))
+fn decode(bytes: &[u8], options: &Options) -> Result<String, String> {
+    rialto_text::file::decode_as(bytes, options.encoding.unwrap_or(UTF_8)).map_err(|why| {
+        format!("{why}, or name its encoding, as in --encoding cp949 or --encoding windows-1252")
     })
-}
-
-fn decode_as(bytes: &[u8], encoding: &'static Encoding) -> Result<String, String> {
-    let mut decoder = encoding.new_decoder();
-    let room = decoder.max_utf8_buffer_length_without_replacement(bytes.len());
-    let mut text = String::with_capacity(room.unwrap_or_default());
-    let (result, _) = decoder.decode_to_string_without_replacement(bytes, &mut text, true);
-    let text = rialto_text::file::without_bare_cr(&text);
-    match result {
-        DecoderResult::InputEmpty => Ok(text),
-        _ => Err(format!("line {} is not {}", text.matches('\n').count() + 1, encoding.name())),
-    }
 }

@@ -84,7 +84,9 @@ fn a_korean_listing_is_read_in_utf_16_cp949_and_gzip() {
     let named = Options { encoding: table::encoding("CP949").ok(), ..rules(Country::Kr) };
     assert_eq!(rows(cp949(&listing), &named), expected);
     let own_header = listing.replace("Code", "\u{c885}\u{baa9}\u{cf54}\u{b4dc}");
-    assert_eq!(rows(cp949(&own_header), &rules(Country::Kr)), expected);
+    assert_eq!(rows(cp949(&own_header), &named), expected);
+    let problems = imported(cp949(&own_header), &rules(Country::Kr)).unwrap_err();
+    assert!(problems[0].contains("--encoding cp949"), "{problems:?}");
 
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     gzip.write_all(listing.as_bytes()).unwrap();

@@ -52,7 +52,7 @@ impl Backup<'_> {
         let read = || {
             let mut bytes = Vec::new();
             std::io::copy(&mut open(&self.directory.join(name))?, &mut bytes)?;
-            Ok(rialto_text::file::decode(bytes).map_err(|why| format!("{name}: {why}"))?)
+            Ok(rialto_text::file::decode(&bytes).map_err(|why| format!("{name}: {why}"))?)
         };
         self.manifest.has(name).then(read).transpose()
     }
