@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use rialto_protocol::types::{ClusterKey, PortName, PortSecret};
 use rialto_runtime::sys::atomic_file::{OWNER_ONLY, replace};
 use rialto_runtime::sys::file;
-pub use rialto_text::hex::{decode_array as from_hex, encode as to_hex};
+use rialto_text::hex;
 
 pub use self::key_file::KeyFile;
 use super::error::{ConfigError, Source, read};
@@ -44,7 +44,7 @@ pub fn load_or_create_cluster_key(path: &Path) -> Result<ClusterKey, ConfigError
     }
     let mut bytes = [0; ClusterKey::BYTES];
     random(&mut bytes)?;
-    write_private(path, &format!("{}\n", to_hex(&bytes)))?;
+    write_private(path, &format!("{}\n", hex::encode(&bytes)))?;
     Ok(ClusterKey::ring(bytes, &[]))
 }
 

@@ -12,8 +12,9 @@ use std::path::Path;
 use std::{fmt, fs, io};
 
 use rialto_protocol::types::{ClusterKey, KeyId};
+use rialto_text::hex;
 
-use super::{from_hex, to_hex, unreadable, write_private};
+use super::{unreadable, write_private};
 use crate::error::{ConfigError, Source, read};
 
 type Bytes = [u8; ClusterKey::BYTES];
@@ -53,16 +54,20 @@ impl KeyFile {
     }
 
     fn parse(text: &str) -> Option<Self> {
-        if let Some(only) = from_hex(text.trim()) {
+        if let Some(only) = hex::decode_array(text.trim()) {
             return Some(Self { keys: vec![only], in_use: only, retired: Vec::new() });
         }
         let (mut keys, mut in_use, mut retired) = (Vec::new(), None, Vec::new());
         for line in text.lines() {
             match line.split_whitespace().collect::<Vec<_>>()[..] {
                 [] => {}
-                ["key", key] => keys.push(from_hex(key)?),
-                ["use", key] if in_use.is_none() => keys.push(*in_use.insert(from_hex(key)?)),
-                ["retired", id, audit] => retired.push((KeyId(from_hex(id)?), from_hex(audit)?)),
+                ["key", key] => keys.push(hex::decode_array(key)?),
+                ["use", key] if in_use.is_none() => {
+                    keys.push(*in_use.insert(hex::decode_array(key)?))
+                }
+                ["retired", id, audit] => {
+                    retired.push((KeyId(hex::decode_array(id)?), hex::decode_array(audit)?))
+                }
                 _ => return None,
             }
         }
@@ -91,9 +96,9 @@ impl KeyFile {
 
     fn text(&self) -> String {
         let retired = self.retired.iter();
-        let retired = retired.map(|(id, audit)| format!("retired {id} {}\n", to_hex(audit)));
+        let retired = retired.map(|(id, audit)| format!("retired {id} {}\n", hex::encode(audit)));
         let word = |key| if key == &self.in_use { "use" } else { "key" };
-        let keys = self.keys.iter().map(|key| format!("{} {}\n", word(key), to_hex(key)));
+        let keys = self.keys.iter().map(|key| format!("{} {}\n", word(key), hex::encode(key)));
         retired.chain(keys).collect()
     }
 
@@ -166,7 +171,7 @@ mod tests {
 
     #[test]
     fn a_ring_is_read_back_and_no_cut_of_it_gives_other_keys() {
-        let mut file = KeyFile::parse(&to_hex(&[1; 32])).unwrap();
+        let mut file = KeyFile::parse(&hex::encode(&[1; 32])).unwrap();
         for key in [[2; 32], [3; 32], [2; 32]] {
             file.add(key);
         }
@@ -178,7 +183,7 @@ mod tests {
         assert_eq!(file.retired(), [(id(&[1; 32]), ClusterKey::new([1; 32]).derive(b"audit"))]);
 
         let text = file.text();
-        assert!(!text.contains(&to_hex(&[1; 32])));
+        assert!(!text.contains(&hex::encode(&[1; 32])));
         assert_eq!(KeyFile::parse(&text), Some(file));
         for end in 0..text.len() - 1 {
             assert_eq!(KeyFile::parse(&text[..end]), None, "{end}");

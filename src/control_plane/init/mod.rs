@@ -10,10 +10,11 @@ use std::path::{Path, PathBuf};
 
 use rialto_config::Config;
 use rialto_config::market::{Defined, Market};
-use rialto_config::secrets::{PortSecrets, load_or_create_cluster_key, random, to_hex};
+use rialto_config::secrets::{PortSecrets, load_or_create_cluster_key, random};
 use rialto_config::venue::Venue;
 use rialto_event_store::Identity;
 use rialto_runtime::agent::real_time;
+use rialto_text::hex;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
@@ -83,14 +84,14 @@ fn write_secrets(
     for name in staff {
         let mut bytes = [0; 32];
         random(&mut bytes)?;
-        let secret = to_hex(&bytes);
+        let secret = hex::encode(&bytes);
         write_new(
             &data.join(format!("staff/{name}.secret")),
             &format!("secret {secret}\n"),
             0o600,
         )?;
         let row =
-            json!({"name": name, "scopes": SCOPES, "sha256": to_hex(&Sha256::digest(secret))});
+            json!({"name": name, "scopes": SCOPES, "sha256": hex::encode(&Sha256::digest(secret))});
         rows.insert(name.to_lowercase(), row);
     }
     write_new(&founding.join("staff.json"), &json!(rows).to_string(), 0o600)?;

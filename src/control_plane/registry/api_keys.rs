@@ -6,7 +6,8 @@
 use std::collections::BTreeSet;
 use std::{fmt, io};
 
-use rialto_config::secrets::{random, to_hex};
+use rialto_config::secrets::random;
+use rialto_text::hex;
 use serde::{Deserialize, Serialize};
 
 use super::{Expect, Registry, RegistryError, Row, Table, Write, Writer};
@@ -51,7 +52,7 @@ impl ApiKey {
     pub fn generate(account: u32, may_trade: bool) -> io::Result<Self> {
         let mut bytes = [0; 40];
         random(&mut bytes).map_err(io::Error::other)?;
-        Ok(Self::new(to_hex(&bytes[..8]), to_hex(&bytes[8..]), account, may_trade))
+        Ok(Self::new(hex::encode(&bytes[..8]), hex::encode(&bytes[8..]), account, may_trade))
     }
 
     /// The write that adds this key. It is a conflict if the id has a row.

@@ -229,8 +229,9 @@ impl FromStr for Ipv4Network {
     /// Parses `10.9.0.0/24`, or a single address.
     fn from_str(text: &str) -> Result<Self, NetworkError> {
         let parsed = cidr::parse(text).filter(|_| !text.ends_with('/'));
-        let Some((IpAddr::V4(address), prefix)) = parsed else { return Err(NetworkError::Form) };
-        let network = Self { address, prefix };
+        let parsed = parsed.ok_or(NetworkError::Form)?;
+        let IpAddr::V4(address) = parsed.addr() else { return Err(NetworkError::Form) };
+        let network = Self { address, prefix: parsed.prefix_len() };
         if network != network.network() {
             return Err(NetworkError::HostBits);
         }

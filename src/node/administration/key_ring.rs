@@ -6,7 +6,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
-use rialto_config::secrets::{KeyFile, from_hex};
+use rialto_config::secrets::KeyFile;
 use rialto_config::venue::{Endpoint, Venue};
 use rialto_config::{Config, ConfigError};
 use rialto_control_plane::registry::rotation::{self, Holding};
@@ -18,7 +18,7 @@ use rialto_event_store::sync_committed;
 use rialto_protocol::types::event::{PortDefined, VersionActivated};
 use rialto_protocol::types::{ClusterKey, Line, Record as _, Rules, Table};
 use rialto_runtime::ring::Producer;
-use tracing::{debug, info, warn};
+use rialto_text::hex;
 
 use crate::administration::own_ports::OwnPorts;
 
@@ -123,7 +123,7 @@ impl KeyRing {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             text => Some(text.map_err(unusable)?),
         };
-        if let Some(key) = left.as_ref().and_then(|text| from_hex(text.trim())) {
+        if let Some(key) = left.as_ref().and_then(|text| hex::decode_array(text.trim())) {
             file.add(key);
         }
         rotation::follow(&mut file, &self.registry);

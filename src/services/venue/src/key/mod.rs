@@ -10,11 +10,12 @@ mod needs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rialto_config::secrets::{from_hex, random, to_hex, write_private};
+use rialto_config::secrets::{random, write_private};
 use rialto_control_plane::operator;
 use rialto_control_plane::registry::rotation::{Plan, inbox};
 use rialto_control_plane::registry::{Expect, RegistryError, Table, Write};
 use rialto_protocol::types::{ClusterKey, KeyId};
+use rialto_text::hex;
 
 use self::hosts::{Hosts, Required, listed};
 use self::needs::Needs;
@@ -81,7 +82,9 @@ enum Command {
 }
 
 fn key_id(text: &str) -> Result<KeyId, &'static str> {
-    from_hex(text).map(KeyId).ok_or("a key's id has 8 hexadecimal digits; see `rialto key list`")
+    hex::decode_array(text)
+        .map(KeyId)
+        .ok_or("a key's id has 8 hexadecimal digits; see `rialto key list`")
 }
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
@@ -100,7 +103,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
 /// Offers a new key in the log, sealed under the one in use; or goes on with an earlier offer.
 fn add(hosts: &mut Hosts<'_>) -> Result<(), Failure> {
     hosts.catch_up()?;
-    let offered = hosts.registry().keys(Table::NEW_KEYS).find_map(from_hex).map(KeyId);
+    let offered = hosts.registry().keys(Table::NEW_KEYS).find_map(hex::decode_array).map(KeyId);
     let id = if let Some(id) = offered {
         id
     } else {
@@ -135,9 +138,9 @@ fn add_from_file(hosts: &mut Hosts<'_>, path: &Path, is_new: bool) -> Result<(),
         let text = rialto_text::file::read(path)
             .map_err(|error| format!("cannot read {name}: {error}"))?;
         let invalid = format!("{name} is not a file that `rialto key add --new-file` wrote");
-        from_hex(text.trim()).ok_or(invalid)?
+        hex::decode_array(text.trim()).ok_or(invalid)?
     };
-    let (id, text) = (ClusterKey::new(key).id(), format!("{}\n", to_hex(&key)));
+    let (id, text) = (ClusterKey::new(key).id(), format!("{}\n", hex::encode(&key)));
     if hosts.key_file()?.retired().iter().any(|(retired, _)| *retired == id) {
         return Err(format!("the key {id} was retired; make a new one with --new-file").into());
     }

@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, SystemTime};
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
-use rialto_config::secrets::to_hex;
+use rialto_text::hex;
 use serde_json::Value;
 use sha2::Sha256;
 
@@ -106,7 +106,7 @@ impl Caller {
             let mut mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).unwrap();
             mac.update(format!("{time}{method}{path}{body}").as_bytes());
             headers.extend([("X-API-KEY", id.clone()), ("X-TIMESTAMP", time.to_string())]);
-            headers.push(("X-SIGNATURE", to_hex(&mac.finalize().into_bytes())));
+            headers.push(("X-SIGNATURE", hex::encode(&mac.finalize().into_bytes())));
         }
         headers
     }
