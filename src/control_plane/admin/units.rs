@@ -1,5 +1,6 @@
 //! Times and prices as text. Conversions never use floating point.
 
+use jiff::civil::Time;
 use rialto_config::decimal::DECIMALS_MAX;
 pub use rialto_config::decimal::show as show_price;
 use rialto_protocol::types::{Date, DateError, Nanos};
@@ -36,22 +37,12 @@ pub fn parse_moment(text: &str) -> Result<Nanos, String> {
 }
 
 fn parse_time(text: &str) -> Option<Nanos> {
-    let mut parts = text.split(':');
-    let mut below = |bound: u64| {
-        let part = parts.next()?;
-        let (whole, fraction) = part.split_once('.').unwrap_or((part, ""));
-        let number = whole.parse().ok().filter(|&number| number < bound && whole.len() == 2)?;
-        Some((number, fraction))
-    };
-    let (hours, no_part) = below(24)?;
-    let (minutes, nor_here) = below(60)?;
-    let (seconds, fraction) = if text.len() > 5 { below(60)? } else { (0, "") };
-    let is_whole = no_part.is_empty() && nor_here.is_empty() && parts.next().is_none();
-    if !is_whole || fraction.len() > 9 || !fraction.bytes().all(|digit| digit.is_ascii_digit()) {
+    // The parser of `Time` would ignore an offset or a time zone.
+    if text.contains(['+', '-', '[']) {
         return None;
     }
-    let nanos: u64 = format!("{fraction:0<9}").parse().ok()?;
-    Some(Nanos(Nanos::from_secs(hours * 3_600 + minutes * 60 + seconds).0 + nanos))
+    let since_midnight = text.parse::<Time>().ok()?.duration_since(Time::midnight());
+    u64::try_from(since_midnight.as_nanos()).ok().map(Nanos)
 }
 
 /// Parser of an argument that gives the number of decimals of prices.
@@ -89,6 +80,7 @@ mod tests {
             "2026-11-22 9:30",
             "2026-11-22 24:00",
             "2026-11-22 09:30:",
+            "2026-11-22 09:30+02:00",
             "2026-11-22 09.1:30",
         ] {
             assert!(parse_moment(text).is_err(), "{text}");

@@ -1,18 +1,22 @@
 //! Calendar dates for trading days: session ids and midnights, in UTC only.
+//!
+//! Only the calendar of `jiff` is used here, never its clock or its time zones.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::str::FromStr;
+
+use jiff::{SignedDuration, civil};
 
 use super::{Nanos, SessionId};
 
 /// A day of the Gregorian calendar.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Date {
-    year: u32,
-    month: u32,
-    day: u32,
-}
+pub struct Date(civil::Date);
 
+const EPOCH: civil::Date = civil::Date::constant(1970, 1, 1);
+/// The whole years that [`Nanos`] can express.
+const YEARS: RangeInclusive<i16> = 1970..=2553;
 const SECONDS_PER_DAY: u64 = 86_400;
 
 impl Date {
@@ -25,19 +29,8 @@ impl Date {
     /// Never: the latest representable time lies in 2554.
     #[must_use]
     pub fn of(moment: Nanos) -> Self {
-        let mut days = moment.second() / SECONDS_PER_DAY;
-        let mut year = 1970;
-        while days >= days_in_year(year) {
-            days -= days_in_year(year);
-            year += 1;
-        }
-        let mut month = 1;
-        while days >= days_in_month(year, month) {
-            days -= days_in_month(year, month);
-            month += 1;
-        }
-        let day = u32::try_from(days).expect("less than a month") + 1;
-        Self { year: u32::try_from(year).expect("nanoseconds end in 2554"), month, day }
+        let elapsed = SignedDuration::from_secs(moment.second().cast_signed());
+        Self(EPOCH.checked_add(elapsed).expect("nanoseconds end in 2554"))
     }
 
     /// The date that the decimal number YYYYMMDD denotes, `None` if the calendar has no such date.
@@ -47,25 +40,21 @@ impl Date {
     }
 
     fn new(year: u32, month: u32, day: u32) -> Option<Self> {
-        let known = (1970..=2553).contains(&year)
-            && (1..=12).contains(&month)
-            && (1..=days_in_month(u64::from(year), month)).contains(&u64::from(day));
-        known.then_some(Self { year, month, day })
+        let year = i16::try_from(year).ok().filter(|year| YEARS.contains(year))?;
+        civil::Date::new(year, month.try_into().ok()?, day.try_into().ok()?).ok().map(Self)
     }
 
     /// The time at which the date begins.
     #[must_use]
     pub fn midnight(self) -> Nanos {
-        let year = u64::from(self.year);
-        let years: u64 = (1970..year).map(days_in_year).sum();
-        let months: u64 = (1..self.month).map(|month| days_in_month(year, month)).sum();
-        Nanos::from_secs((years + months + u64::from(self.day) - 1) * SECONDS_PER_DAY)
+        Nanos::from_secs(self.0.duration_since(EPOCH).as_secs().cast_unsigned())
     }
 
     /// The date as the decimal number YYYYMMDD.
     #[must_use]
-    pub const fn number(self) -> u32 {
-        self.year * 10_000 + self.month * 100 + self.day
+    pub fn number(self) -> u32 {
+        let year = i32::from(self.0.year());
+        (year * 10_000 + i32::from(self.0.month()) * 100 + i32::from(self.0.day())).cast_unsigned()
     }
 
     /// The id of the date's session with this generation: YYMMDD and four digits.
@@ -132,7 +121,7 @@ impl Date {
 
 impl fmt::Display for Date {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:04}-{:02}-{:02}", self.year, self.month, self.day)
+        write!(f, "{}", self.0)
     }
 }
 
@@ -155,22 +144,6 @@ impl FromStr for Date {
     }
 }
 
-fn days_in_year(year: u64) -> u64 {
-    365 + u64::from(is_leap(year))
-}
-
-fn days_in_month(year: u64, month: u32) -> u64 {
-    match month {
-        2 => 28 + u64::from(is_leap(year)),
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
-}
-
-fn is_leap(year: u64) -> bool {
-    year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -183,6 +156,7 @@ mod tests {
             ("2024-02-29", 1_709_164_800),
             ("2024-12-31", 1_735_603_200),
             ("2026-11-22", 1_795_305_600),
+            ("2100-03-01", 4_107_542_400),
         ] {
             let date: Date = text.parse().unwrap();
             assert_eq!(date.midnight(), Nanos::from_secs(seconds), "{text}");
@@ -190,6 +164,11 @@ mod tests {
             assert_eq!(Date::of(Nanos::from_secs(seconds + 86_399)), date);
             assert_eq!(date.to_string(), text);
         }
+    }
+
+    #[test]
+    fn the_latest_moment_has_a_date() {
+        assert_eq!(Date::of(Nanos(u64::MAX)).to_string(), "2554-07-21");
     }
 
     #[test]

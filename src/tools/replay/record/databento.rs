@@ -12,11 +12,13 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 
 use dbn::FlagSet;
+use jiff::fmt::temporal::Pieces;
+use jiff::tz::Offset;
 use rialto_protocol::types::{Date, Nanos};
 
 use super::table::Table;
 use super::{Action, Message, Parser, Removal, Side, Symbols, Terms};
-use crate::units::{DECIMALS, fixed, parse_clock};
+use crate::units::{DECIMALS, fixed};
 
 /// Raw prices have nine decimals: this many of their units make one of ours.
 const RAW_UNITS: u64 = 100_000;
@@ -97,27 +99,43 @@ pub(super) fn price(row: &Table, column: usize) -> Result<(u32, bool), String> {
     Ok((u32::try_from(units).unwrap_or(u32::MAX), is_exact))
 }
 
-/// Nanoseconds since 1970, from that number or from ISO 8601. An offset is dropped, so that times
-/// of day are those that the file shows.
-pub(super) fn moment(text: &str) -> Option<u64> {
-    /// The year 2100.
-    const END: u64 = 4_102_444_800 * Nanos::SECOND.0;
-    let moment = if let Some((date, time)) = text.split_once(['T', ' ']) {
-        let time = parse_clock(time.split(['Z', '+', '-']).next()?.trim())?;
-        date.parse::<Date>().ok()?.midnight().0.checked_add(time)?
-    } else {
-        // Fewer digits are seconds or milliseconds.
-        text.parse().ok().filter(|_| text.len() >= 18)?
-    };
-    (moment < END).then_some(moment)
+/// A time as the file shows it.
+pub(super) struct Moment {
+    /// Nanoseconds since 1970 without the offset applied, so that times of day are the file's.
+    pub(super) local: u64,
+    /// The offset from UTC in nanoseconds; 0 if the file has none.
+    offset: i64,
 }
 
-/// The nanoseconds of an offset such as `-05:00`, `+0530` or `+09` at the end of a time.
-fn utc_offset(text: &str) -> Option<i64> {
-    let time = text.split_once(['T', ' ']).map_or("", |it| it.1);
-    let Some(sign) = time.find(['+', '-']) else { return Some(0) };
-    let digits = i64::from(format!("{:0<5}", time[sign..].replace(':', "")).parse::<i16>().ok()?);
-    Some((digits / 100 * 60 + digits % 100) * 60 * Nanos::SECOND.0.cast_signed())
+impl Moment {
+    /// The year 2100.
+    const END: u64 = 4_102_444_800 * Nanos::SECOND.0;
+
+    /// Parses nanoseconds since 1970, or ISO 8601.
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        let moment = match text.parse() {
+            // Fewer digits are seconds or milliseconds.
+            Ok(_) if text.len() < 18 => return None,
+            Ok(local) => Self { local, offset: 0 },
+            Err(_) => Self::parse_iso(text)?,
+        };
+        (moment.local < Self::END).then_some(moment)
+    }
+
+    fn parse_iso(text: &str) -> Option<Self> {
+        // Some databases export a space before the offset.
+        let text = match text.rsplit_once(' ') {
+            Some((time, offset)) if offset.starts_with(['+', '-', 'Z']) => &[time, offset].concat(),
+            _ => text,
+        };
+        let pieces = Pieces::parse(text).ok()?;
+        let local = Offset::UTC.to_timestamp(pieces.date().to_datetime(pieces.time()?)).ok()?;
+        let offset = pieces.to_numeric_offset().unwrap_or(Offset::UTC);
+        Some(Self {
+            local: local.as_nanosecond().try_into().ok()?,
+            offset: i64::from(offset.seconds()) * Nanos::SECOND.0.cast_signed(),
+        })
+    }
 }
 
 impl Databento {
@@ -163,9 +181,9 @@ impl Databento {
             return Ok(None);
         }
         let (row, at) = (&self.table, &self.columns);
-        let moment = moment(row.cell(at.time)).and_then(|moment| {
-            let offset = utc_offset(row.cell(at.time))?;
-            moment.checked_add_signed(*self.offset.get_or_insert(offset) - offset)
+        // All rows are shown with the offset of the first.
+        let moment = Moment::parse(row.cell(at.time)).and_then(|Moment { local, offset }| {
+            local.checked_add_signed(*self.offset.get_or_insert(offset) - offset)
         });
         let expected = "ISO 8601 or nanoseconds since 1970";
         let moment = moment.ok_or_else(|| row.wrong(at.time, "time", expected))?;
@@ -214,7 +232,7 @@ impl Databento {
         }
         let time = moment.saturating_sub(midnight.0);
         let event = at.event.filter(|_| action == b'T' || !self.ahead.is_empty());
-        let event = event.and_then(|column| self::moment(row.cell(column)));
+        let event = event.and_then(|column| Moment::parse(row.cell(column))).map(|it| it.local);
         let (number, is_sorted) = (row.number, false);
         Ok(Some(Row {
             number,

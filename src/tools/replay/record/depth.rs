@@ -51,8 +51,9 @@ impl DepthFile {
             return Err("has no books with the price and size of both sides".to_owned());
         }
         table.read_again();
-        let date =
-            time.and_then(|at| databento::moment(table.cell(at))).map(|it| Date::of(Nanos(it)));
+        let date = time
+            .and_then(|at| databento::Moment::parse(table.cell(at)))
+            .map(|it| Date::of(Nanos(it.local)));
         let symbol = symbol_column.map_or("", |column| table.cell(column)).to_uppercase();
         let (path, last) = (path.to_owned(), Depth::default());
         Ok(Self { path, symbol, date, table, levels, is_lobster: false, symbol_column, last })

@@ -168,6 +168,7 @@ fn databento_has_an_execution_in_three_rows_and_readable_or_raw_numbers() {
         T,2,T,N,13.400000000,5,0,ARL\nT,2,C,A,13.400000000,23,7,ARL\n";
     let at = |time: &str| format!("{MBO_HEADER}{}", rows.replace("T,2", &format!("{time},2")));
     let readable = at("2025-07-17T13:39:08.000000001Z");
+    assert_eq!(read(at("2025-07-17 13:39:08.000000001 +0000")).unwrap(), read(&readable).unwrap());
     let was = Some((Side::Sell, 134_000));
     let expected = [
         add(7, Side::Sell, 24, 134_000),
