@@ -1,6 +1,8 @@
 //! Times, prices and counts as text.
 
-use rialto_text::decimal;
+use std::borrow::Cow;
+
+use rust_decimal::{Decimal, RoundingStrategy};
 
 /// Nanoseconds.
 pub(crate) const SECOND: u64 = 1_000_000_000;
@@ -13,17 +15,13 @@ pub(crate) const FLOAT_DIGITS: u32 = 15;
 /// Parses a decimal number into units of 10^-`decimals`, dropping further digits. The flag says
 /// whether those were all zeros.
 pub(crate) fn fixed(text: &str, decimals: u8) -> Option<(u64, bool)> {
-    let (whole, fraction) = text.split_once(['.', ',']).unwrap_or((text, ""));
-    let is_digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
-    if text.is_empty() || !is_digits(whole) || !is_digits(fraction) {
+    // `Decimal` would also accept a sign and underscores.
+    if !text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'.' | b',')) {
         return None;
     }
-    let (kept, dropped) = fraction.split_at(fraction.len().min(decimals.into()));
-    let padded = kept.bytes().chain(std::iter::repeat(b'0')).take(decimals.into());
-    let mut digits = whole.bytes().chain(padded);
-    let units = digits
-        .try_fold(0_u64, |sum, digit| sum.checked_mul(10)?.checked_add((digit - b'0').into()))?;
-    Some((units, dropped.bytes().all(|digit| digit == b'0')))
+    let number: Decimal = with_point(text).parse().ok()?;
+    let kept = number.trunc_with_scale(decimals.into());
+    Some((kept.mantissa().try_into().ok()?, kept == number))
 }
 
 /// Writes a number such as `5.8533e+06` without its exponent; `None` if the text is no such number.
@@ -31,25 +29,19 @@ pub(crate) fn fixed(text: &str, decimals: u8) -> Option<(u64, bool)> {
 /// Programs write exponents when they print floating point, whose further digits are noise, as in
 /// `5.509999999999999787e+00`. The number is therefore rounded to [`FLOAT_DIGITS`].
 pub(crate) fn without_exponent(text: &str) -> Option<String> {
-    let (mantissa, exponent) = text.split_once(['e', 'E'])?;
-    let (whole, fraction) = mantissa.split_once(['.', ',']).unwrap_or((mantissa, ""));
-    if !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
+    // Most cells have no exponent, and an error of `Decimal` allocates.
+    if !text.contains(['e', 'E']) {
         return None;
     }
-    // The number is `digits` times ten to the `power`.
-    let mut digits: i128 = format!("{whole}{fraction}").parse().ok()?;
-    let mut power = i64::from(exponent.parse::<i8>().ok()?) - i64::try_from(fraction.len()).ok()?;
+    let number = Decimal::from_scientific_lossy(&with_point(text)).ok()?;
+    let rounded =
+        number.round_sf_with_strategy(FLOAT_DIGITS, RoundingStrategy::MidpointAwayFromZero)?;
+    Some(rounded.normalize().to_string())
+}
 
-    let count = digits.unsigned_abs().checked_ilog10().map_or(0, |log| log + 1);
-    let noise = count.saturating_sub(FLOAT_DIGITS);
-    let unit = 10_i128.pow(noise);
-    digits = digits.checked_add(digits.signum() * (unit / 2))? / unit;
-    power += i64::from(noise);
-
-    if let Ok(zeros) = usize::try_from(power) {
-        return Some(format!("{digits}{}", "0".repeat(zeros)));
-    }
-    Some(decimal::trimmed(digits, u8::try_from(-power).ok()?, 0))
+/// The number with a decimal point in place of a decimal comma.
+fn with_point(text: &str) -> Cow<'_, str> {
+    if text.contains(',') { text.replace(',', ".").into() } else { text.into() }
 }
 
 /// Parses `HH:MM` or `HH:MM:SS.FRACTION` into nanoseconds since midnight.

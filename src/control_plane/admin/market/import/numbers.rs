@@ -1,6 +1,7 @@
 //! Numbers as spreadsheets write them: with a currency, separators, an exponent or a decimal comma.
 
-use rialto_text::decimal::{self, DECIMALS_MAX};
+use rialto_text::decimal::DECIMALS_MAX;
+use rust_decimal::Decimal;
 
 /// Parses the option that names a decimal mark.
 pub(super) fn parse_mark(text: &str) -> Result<char, String> {
@@ -58,10 +59,31 @@ pub(super) fn parse(text: &str, mark: char) -> Result<u64, String> {
     if !is_grouped || digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(format!("is no number such as 1234{mark}50"));
     }
-    let shift = usize::from(power.unsigned_abs());
-    let digits = if power < 0 { "0".repeat(shift) + &digits } else { digits + &"0".repeat(shift) };
-    let (whole, fraction) = digits.split_at(whole.len() + if power < 0 { 0 } else { shift });
-    let (kept, dropped) = fraction.split_at(fraction.len().min(DECIMALS_MAX.into()));
-    let units = decimal::parse(&format!("0{whole}.{kept}0"), DECIMALS_MAX)?;
-    Ok(units.saturating_add(u64::from(dropped >= "5")))
+    let out_of_range = || "is too large or too small a number".to_owned();
+    let number = Decimal::from_scientific_lossy(&format!("0{whole}.{fraction}0e{power}"));
+    let mut number = number.map_err(|_| out_of_range())?;
+    number.rescale(DECIMALS_MAX.into());
+    number.mantissa().try_into().map_err(|_| out_of_range())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_are_rounded_to_units_and_those_out_of_range_are_refused() {
+        for (text, units) in [
+            ("1,234.5", 123_450_000_000),
+            (".5", 50_000_000),
+            ("1.2345E+03", 123_450_000_000),
+            ("2.5e-1", 25_000_000),
+            ("0.000000005", 1),
+            ("5.509999999999999786837179271969944238662719726562", 551_000_000),
+        ] {
+            assert_eq!(parse(text, '.'), Ok(units), "{text}");
+        }
+        for text in ["1e12", "1e27", "1e99", "1e-99", "1_000", "-1"] {
+            assert!(parse(text, '.').is_err(), "{text}");
+        }
+    }
 }
