@@ -13,6 +13,7 @@ use rialto_client::Credentials;
 use rialto_lab::local::market::{Market, Participant, USER, WEB};
 use rialto_lab::local::operate;
 use rialto_lab::local::{Local, Plan, SiteArgs, TURN, credentials, stop_flag};
+use rialto_manual::format;
 use serde_json::json;
 
 use crate::cursor::Cursor;
@@ -24,7 +25,7 @@ use crate::record::{Record, Symbols, check_compressed};
 use crate::session::Session;
 use crate::summary::Summary;
 use crate::survey::Survey;
-use crate::units::{clock, grouped, parse_clock};
+use crate::units::{clock, parse_clock};
 use crate::users::Users;
 use crate::verify::Verifier;
 
@@ -186,9 +187,9 @@ impl Selection {
         Verifier::new(&survey, record.open_books()?)?;
         let symbols = match &listed[..] {
             [symbol] => symbol.clone(),
-            all => format!("{} symbols", grouped(all.len() as u64)),
+            all => format!("{} symbols", format::count(all.len() as u64)),
         };
-        let (messages, format) = (grouped(survey.messages), record.format.name());
+        let (messages, format) = (format::count(survey.messages), record.format.name());
         println!(
             "{symbols}: {messages} messages of {format}, {} to {}",
             record.moment(first, clock),

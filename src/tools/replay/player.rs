@@ -6,13 +6,14 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto_lab::local::Local;
+use rialto_manual::format;
 
 use crate::cursor::Cursor;
 use crate::error::Result;
 use crate::progress::Progress;
 use crate::record::{Action, Event, Message};
 use crate::session::Session;
-use crate::units::{SECOND, clock, fixed, grouped};
+use crate::units::{SECOND, clock, fixed};
 use crate::verify::Check;
 
 /// A longer silence before the first order is skipped.
@@ -125,7 +126,10 @@ impl<'a> Player<'a> {
                 } else {
                     by_time
                 };
-                (done, format!("{}  {} messages", record.moment(time, clock), grouped(*played)))
+                (
+                    done,
+                    format!("{}  {} messages", record.moment(time, clock), format::count(*played)),
+                )
             });
         }
         let end = self.cursor.survey.end;

@@ -2,13 +2,14 @@
 
 use std::fmt::Write as _;
 
+use rialto_manual::format;
 use serde_json::{Map, Value, json};
 
 use crate::cursor::Cursor;
 use crate::record::Format;
 use crate::repairs::Repair;
 use crate::session::{Answers, SELF_MATCH};
-use crate::units::{clock, grouped};
+use crate::units::clock;
 use crate::verify::{Tally, Verifier};
 
 /// Both forms, made together.
@@ -41,12 +42,14 @@ impl Summary {
         });
         let end = if cursor.is_complete() { "" } else { ", then stopped" };
         let (messages, from, to) =
-            (grouped(cursor.played), cursor.record.moment(from, clock), clock(to));
+            (format::count(cursor.played), cursor.record.moment(from, clock), clock(to));
         let text = format!("played {messages} messages, {from} to {to}{end}\n");
         let mut summary = Self { text, json, has_failed: false };
         summary.line(answers.trades, "trades between recorded orders");
-        summary
-            .line(trades, &format!("trades with other participants, {} shares", grouped(shares)));
+        summary.line(
+            trades,
+            &format!("trades with other participants, {} shares", format::count(shares)),
+        );
         for (&code, &count) in &answers.rejected {
             let (key, words) = match code {
                 SELF_MATCH => {
@@ -94,13 +97,16 @@ impl Summary {
     }
 
     pub(crate) fn line(&mut self, count: u64, words: &str) {
-        let _infallible = writeln!(self.text, "{:>11}  {words}", grouped(count));
+        let _infallible = writeln!(self.text, "{:>11}  {words}", format::count(count));
     }
 
     fn tally(&mut self, Tally { equal, all }: Tally, words: &str) -> Value {
         let share = (equal * 10_000).checked_div(all);
         let share = share.map(|share| format!(" ({}.{:02} %)", share / 100, share % 100));
-        self.line(equal, &format!("of {} {words}{}", grouped(all), share.unwrap_or_default()));
+        self.line(
+            equal,
+            &format!("of {} {words}{}", format::count(all), share.unwrap_or_default()),
+        );
         json!({"equal": equal, "all": all})
     }
 

@@ -1,4 +1,4 @@
-//! Times, prices and counts as text.
+//! Times and prices as text.
 
 use std::borrow::Cow;
 
@@ -64,14 +64,6 @@ pub(crate) fn exact_clock(time: u64) -> String {
     format!("{}.{:09}", clock(time), time % SECOND)
 }
 
-/// A count with commas between the thousands.
-pub(crate) fn grouped(count: u64) -> String {
-    match count {
-        ..1_000 => count.to_string(),
-        _ => format!("{},{:03}", grouped(count / 1_000), count % 1_000),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -106,6 +98,5 @@ mod tests {
         assert_eq!(parse_clock("9:30"), Some(34_200 * SECOND));
         assert_eq!(parse_clock("25:00:01.5").map(clock).as_deref(), Some("25:00:01"));
         assert_eq!([parse_clock("9"), parse_clock("9:60"), parse_clock("9:30:60")], [None; 3]);
-        assert_eq!([grouped(999), grouped(1_004_067)], ["999", "1,004,067"]);
     }
 }

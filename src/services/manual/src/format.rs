@@ -26,3 +26,13 @@ pub fn time(nanos: u64) -> String {
     let (whole, tenth) = (nanos / unit, nanos % unit * 10 / unit);
     if whole < 100 { format!("{whole}.{tenth} {name}") } else { format!("{} {name}", count(whole)) }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn thousands_are_separated_by_commas() {
+        assert_eq!([count(0), count(999), count(1_004_067)], ["0", "999", "1,004,067"]);
+    }
+}

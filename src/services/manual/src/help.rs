@@ -9,6 +9,7 @@ use std::io::{IsTerminal as _, stderr, stdout};
 
 use clap::builder::StyledStr;
 use clap::{Command, Error, FromArgMatches, Parser};
+use textwrap::{Options, WordSplitter};
 
 use crate::terminal::{size, width};
 use crate::version::with_build_kind;
@@ -17,6 +18,10 @@ use crate::version::with_build_kind;
 const COLUMNS_MAX: usize = 100;
 /// A table's last column wraps within itself if it is at least so wide.
 const CELL_MIN: usize = 20;
+/// Ends a line that a shell command continues.
+const CONTINUATION: &str = " \\";
+/// Stands in for a space at which a command must not break.
+const NO_BREAK_SPACE: &str = "\u{a0}";
 
 /// The arguments of this process. Ends it after help or an error.
 #[must_use]
@@ -47,7 +52,7 @@ pub fn try_parse<T: FromArgMatches>(command: impl Fn() -> Command) -> Result<T, 
 /// after `margin` spaces.
 #[must_use]
 pub fn wrapped(text: &str, margin: usize) -> String {
-    on_terminal(text, |columns| fill(text.split([' ', '\n']), columns, "", &" ".repeat(margin)))
+    on_terminal(text, |columns| fill(&text.replace('\n', " "), columns, &" ".repeat(margin)))
 }
 
 /// A line that ends in a shell command, broken on a terminal so that it can be pasted.
@@ -74,8 +79,9 @@ fn wrapped_for_stderr(text: String) -> String {
     }
     let (columns, _) = size(stderr());
     // An indented line is a quotation or a command, which must stay as it is.
-    let columns = |line: &str| if line.starts_with(' ') { usize::MAX } else { columns };
-    let lines = text.lines().map(|line| fill(line.split(' '), columns(line), "", ""));
+    let lines = text
+        .lines()
+        .map(|line| if line.starts_with(' ') { line.to_owned() } else { fill(line, columns, "") });
     lines.collect::<Vec<_>>().join("\n")
 }
 
@@ -99,7 +105,7 @@ fn fitted(mut command: Command, built: &mut Command, columns: usize) -> Command 
     }
     let usage = built.render_usage().ansi().to_string();
     if usage.lines().any(|line| width(line) > columns) {
-        let lines = usage.lines().map(|line| fill(line.split(' '), columns, "", "           "));
+        let lines = usage.lines().map(|line| fill(line, columns, "           "));
         let usage = lines.collect::<Vec<_>>().join("\n");
         // Clap adds the heading.
         command = command.override_usage(usage.split_once(' ').unwrap_or_default().1.to_owned());
@@ -132,7 +138,7 @@ fn fit(text: &str, columns: usize) -> String {
                 words.extend(more.split_whitespace());
             }
             let margin = if cell + CELL_MIN <= columns { cell } else { 6 };
-            fill(words, columns, "", &" ".repeat(margin))
+            fill(&words.join(" "), columns, &" ".repeat(margin))
         });
     }
     wrapped.join("\n")
@@ -145,7 +151,11 @@ fn example(line: &str, columns: usize) -> String {
     if remark.is_empty() {
         return command;
     }
-    let remark = fill(["  #"].into_iter().chain(remark.split_whitespace()), columns, "", "  # ");
+    let remark = fill(
+        &format!("  # {}", remark.split_whitespace().collect::<Vec<_>>().join(" ")),
+        columns,
+        "  # ",
+    );
     format!("{remark}\n{command}")
 }
 
@@ -163,29 +173,39 @@ fn continued(command: &str, columns: usize, margin: &str) -> String {
             _ => parts.push(word.to_owned()),
         }
     }
-    fill(parts.iter().map(String::as_str), columns, " \\", margin)
+    let parts: Vec<_> = parts.iter().map(|part| part.replace(' ', NO_BREAK_SPACE)).collect();
+    let lines = fill(&parts.join(" "), columns.saturating_sub(CONTINUATION.len()), margin);
+    lines.replace(NO_BREAK_SPACE, " ").replace('\n', &format!("{CONTINUATION}\n"))
 }
 
-/// Joins words to lines. A line that is continued ends with `end`, and the next begins with
-/// `margin`.
-fn fill<'a>(
-    words: impl IntoIterator<Item = &'a str>,
-    columns: usize,
-    end: &str,
-    margin: &str,
-) -> String {
-    let mut words = words.into_iter();
-    let mut text = words.next().unwrap_or_default().to_owned();
-    for word in words {
-        let used = text.lines().next_back().map_or(0, width);
-        if used + 1 + width(word) + end.len() <= columns {
-            text.extend([" ", word]);
-        } else if !word.is_empty() {
-            // A long path or link gives up its margin to stay whole.
-            let is_long = margin.trim().is_empty() && margin.len() + width(word) > columns;
-            let margin = if is_long { "" } else { margin };
-            text.extend([end, "\n", margin, word]);
-        }
+/// Breaks a line at spaces. Each further line begins with `margin`.
+fn fill(line: &str, columns: usize, margin: &str) -> String {
+    let options = Options::new(columns)
+        .subsequent_indent(margin)
+        .break_words(false)
+        .word_splitter(WordSplitter::NoHyphenation);
+    let mut lines = textwrap::wrap(line, options);
+    // A long path or link gives up its margin to stay whole.
+    for line in lines.iter_mut().skip(1).filter(|line| width(line) > columns) {
+        *line = line.trim_start().to_owned().into();
     }
-    text
+    lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_break_only_at_spaces_and_a_long_word_gives_up_its_margin() {
+        let text = "see the well-known /a/very/long/path here";
+        assert_eq!(fill(text, 14, "  "), "see the\n  well-known\n/a/very/long/path\n  here");
+    }
+
+    #[test]
+    fn a_command_keeps_quotations_whole_and_options_with_their_values() {
+        let command = "rialto halt --config node.toml 'bad news today'";
+        let expected = "rialto halt \\\n  --config node.toml \\\n  'bad news today'";
+        assert_eq!(continued(command, 26, "  "), expected);
+    }
 }

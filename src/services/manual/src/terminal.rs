@@ -43,28 +43,34 @@ pub fn is_unicode() -> bool {
     locale.is_some_and(|name| name.to_lowercase().replace('-', "").contains("utf8"))
 }
 
-/// The columns that a text takes. Its escape sequences may only set styles.
+/// The columns that a text takes. Escape sequences take none.
 #[must_use]
 pub fn width(text: &str) -> usize {
-    visible(text).count()
+    textwrap::core::display_width(text)
 }
 
 /// The beginning of a text that fits into this many columns.
 #[must_use]
 pub fn cut(text: &str, columns: usize) -> &str {
-    visible(text).nth(columns).map_or(text, |end| &text[..end])
-}
-
-/// The offsets of the characters outside of escape sequences.
-fn visible(text: &str) -> impl Iterator<Item = usize> {
-    let mut is_open = false;
-    text.char_indices().filter_map(move |(offset, character)| {
-        let is_escape = is_open || character == '\x1b';
-        is_open = is_escape && character != 'm';
-        (!is_escape).then_some(offset)
-    })
+    let ends: Vec<_> = text.char_indices().map(|(at, letter)| at + letter.len_utf8()).collect();
+    let fitting = &ends[..ends.partition_point(|&end| width(&text[..end]) <= columns)];
+    &text[..fitting.last().copied().unwrap_or(0)]
 }
 
 fn variable(name: &str) -> Option<String> {
     env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn styles_take_no_columns_and_wide_characters_take_two() {
+        let text = "\x1b[1mab\x1b[0m\u{d55c}\u{2500}";
+        assert_eq!(width(text), 5);
+        assert_eq!(cut(text, 0), "\x1b[1m");
+        assert_eq!(cut(text, 3), "\x1b[1mab\x1b[0m");
+        assert_eq!(cut(text, 5), text);
+    }
 }

@@ -9,12 +9,13 @@ use std::time::Duration;
 use rialto_admin::{CliError, quiet_end};
 use rialto_engine::matching::{BookSide, LevelView};
 use rialto_event_store::WriterState;
+use rialto_manual::format;
 use rialto_market_data::views::{Day, Follower, Instrument, Trades};
 use rialto_protocol::types::event::Indication;
 use rialto_protocol::types::{Nanos, Symbol};
 use serde_json::{Value, json};
 
-use super::show::{average, grouped, iso, moment, price, state};
+use super::show::{average, iso, moment, price, state};
 use super::{NodeArgs, find, follow, only, symbol};
 
 /// Arguments of `rialto book`.
@@ -159,7 +160,7 @@ impl<'a> Book<'a> {
         }
         let [open, high, low] = [day.open, day.high, day.low].map(shown);
         writeln!(f, "open {open}   high {high}   low {low}")?;
-        let (volume, count) = (grouped(day.volume), grouped(day.trades));
+        let (volume, count) = (format::count(day.volume), format::count(day.trades));
         writeln!(f, "volume {volume}   trades {count}   average {}", shown(average(&day)))
     }
 }
@@ -184,8 +185,8 @@ impl fmt::Display for Book<'_> {
         for place in 0..bids.len().max(asks.len()) {
             let cells = |levels: &[LevelView]| {
                 levels.get(place).map_or([const { String::new() }; 3], |level| {
-                    let orders = grouped(level.orders.into());
-                    [orders, grouped(level.quantity), price(level.price, decimals)]
+                    let orders = format::count(level.orders.into());
+                    [orders, format::count(level.quantity), price(level.price, decimals)]
                 })
             };
             let ([orders, shares, bid], [others, offered, ask]) = (cells(bids), cells(asks));
@@ -202,9 +203,9 @@ fn auction(event: &Indication, decimals: u8) -> String {
     if event.near.0 == 0 {
         return "auction: nothing would trade now".to_owned();
     }
-    let (shares, at) = (grouped(event.paired), price(event.near, decimals));
+    let (shares, at) = (format::count(event.paired), price(event.near, decimals));
     let left = match side_of(event) {
-        Some(side) => format!(", {} left over to {side}", grouped(event.imbalance)),
+        Some(side) => format!(", {} left over to {side}", format::count(event.imbalance)),
         None => String::new(),
     };
     format!("auction: {shares} would trade at {at} now{left}")

@@ -3,11 +3,12 @@
 use std::io::{self, BufWriter, Write};
 
 use rialto_admin::{CliError, quiet_end, units};
+use rialto_manual::format;
 use rialto_market_data::views::{Candle, Resolution};
 use rialto_protocol::types::{Date, Nanos, Symbol};
 use serde_json::json;
 
-use super::show::{average, grouped, iso, moment, price, value};
+use super::show::{average, iso, moment, price, value};
 use super::{NodeArgs, ViewsError, find, follow, only, symbol};
 
 /// Arguments of `rialto candles`.
@@ -118,7 +119,7 @@ pub(super) fn write(
         let text = |moment: String| date.map_or(moment, |date| date.to_string());
         match form {
             Form::Text => {
-                let (time, volume) = (text(moment(time)), grouped(volume));
+                let (time, volume) = (text(moment(time)), format::count(volume));
                 writeln!(
                     out,
                     "{time:<19} {open:>11} {high:>11} {low:>11} {close:>11} {volume:>12}"

@@ -4,19 +4,6 @@ use rialto_admin::units::{show_moment, show_price};
 use rialto_market_data::views::{Candle, Instrument};
 use rialto_protocol::types::{Nanos, Phase, Price};
 
-/// An integer with a comma between groups of three digits.
-pub(super) fn grouped(number: u64) -> String {
-    let digits = number.to_string();
-    let mut grouped = String::with_capacity(digits.len() * 4 / 3);
-    for (place, digit) in digits.chars().enumerate() {
-        if place > 0 && (digits.len() - place).is_multiple_of(3) {
-            grouped.push(',');
-        }
-        grouped.push(digit);
-    }
-    grouped
-}
-
 /// The instrument's trading state, with its reason if there is one.
 pub(super) fn state(instrument: &Instrument) -> String {
     let Some(action) = instrument.action.map(|told| told.event) else {

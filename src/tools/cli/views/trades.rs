@@ -6,12 +6,13 @@ use std::io::{self, BufWriter, Write};
 use rialto_admin::units::show_time;
 use rialto_admin::{CliError, quiet_end};
 use rialto_engine::matching::BookSide;
+use rialto_manual::format;
 use rialto_market_data::views::{Amended, Follower, Trade};
 use rialto_protocol::types::{Cross, Date, InstrumentId, Nanos, Symbol};
 use serde_json::json;
 
 use super::candles::Form;
-use super::show::{grouped, iso, price};
+use super::show::{iso, price};
 use super::{NodeArgs, begin, catch_up, find, only, symbol};
 
 /// Arguments of `rialto trades`.
@@ -128,7 +129,7 @@ pub(super) fn write(
         match form {
             Form::Text => {
                 let time = show_time(time.since(Date::of(time).midnight()).0);
-                let shares = grouped(quantity.0.into());
+                let shares = format::count(quantity.0.into());
                 let how = taker.or(auction).unwrap_or_default();
                 let line = format!("{match_number:>12} {time:<18} {at:>13} {shares:>8} {how}");
                 match amended {

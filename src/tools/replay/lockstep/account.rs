@@ -6,6 +6,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
+use rialto_manual::format;
 use rialto_protocol::types::event::Event;
 use rialto_text::csv::as_text;
 use rialto_text::decimal::trimmed;
@@ -15,7 +16,7 @@ use super::plot::{self, Sample};
 use crate::cursor::Cursor;
 use crate::error::{Error, Result};
 use crate::summary::Summary;
-use crate::units::{DECIMALS, exact_clock, grouped};
+use crate::units::{DECIMALS, exact_clock};
 
 const COLUMNS: [&str; 10] =
     ["time", "symbol", "side", "shares", "price", "fee", "liquidity", "order", "match", "position"];
@@ -152,7 +153,7 @@ impl Account {
             summary
                 .line(*count, &format!("rejected with {code}: see docs/connecting/order-entry.md"));
         }
-        summary.line(self.fills, &format!("fills, {} shares", grouped(self.shares)));
+        summary.line(self.fills, &format!("fills, {} shares", format::count(self.shares)));
         for (book, position @ Position { shares, cash, .. }) in &self.positions {
             let (symbol, mark) =
                 (cursor.survey.symbols.names[*book].text(), position.mark(*book, cursor));
