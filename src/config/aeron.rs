@@ -65,7 +65,7 @@ impl AeronTable {
         1
     }
 
-    fn prove(self, source: &Source, node: &Node) -> Result<Aeron, ConfigError> {
+    fn validate(self, source: &Source, node: &Node) -> Result<Aeron, ConfigError> {
         let Self { directory, group, interface, ttl, control_port } = self;
         let directory =
             directory.unwrap_or_else(|| format!("/dev/shm/rialto-aeron-{}", node.name).into());
@@ -88,9 +88,9 @@ pub(super) fn stream(
             let rule = "must be a multicast address whose last number is odd, and a port, such as \
                         239.9.8.1:9300: Aeron also uses the next address";
             let group: SocketAddrV4 = parsed(source, &key, &text, rule)?;
-            let is_one =
+            let is_valid =
                 group.ip().is_multicast() && group.ip().octets()[3] % 2 == 1 && group.port() != 0;
-            source.rule(is_one, key, group, rule)?;
+            source.rule(is_valid, key, group, rule)?;
             source.rule(ttl > 0, format!("{table}.ttl"), ttl, "must be at least 1")?;
             Ok(PayloadStream::Multicast { group, interface, ttl })
         }
@@ -100,11 +100,11 @@ pub(super) fn stream(
             Ok(PayloadStream::Destinations { control_port })
         }
         (group, _) => {
-            let said = if group.is_some() { "both are set" } else { "neither is set" };
+            let value = if group.is_some() { "both are set" } else { "neither is set" };
             let rule = "set exactly one: group sends by multicast, control_port sends to each \
                         receiver that subscribes at this port";
             let keys = format!("{table}.group or control_port");
-            Err(source.broken(keys, format_args!("({said})"), rule))
+            Err(source.broken(keys, format_args!("({value})"), rule))
         }
     }
 }
@@ -128,7 +128,7 @@ pub(super) fn transport(
                         the network has no multicast";
             Err(source.broken(key, quoted(name), rule))
         }
-        ("aeron", Some(table)) => Ok(ClusterTransport::Aeron(table.prove(source, node)?)),
+        ("aeron", Some(table)) => Ok(ClusterTransport::Aeron(table.validate(source, node)?)),
         _ => Err(source.broken(key, quoted(name), "must be \"udp\" or \"aeron\"")),
     }
 }

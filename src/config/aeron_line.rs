@@ -37,7 +37,7 @@ impl AeronLine {
     }
 
     /// Checks that the line's thread takes no core from a stage.
-    pub(super) fn has_own_core(
+    pub(super) fn check_own_core(
         &self,
         source: &Source,
         others: &Placement,
@@ -69,7 +69,7 @@ impl Default for AeronLineTable {
 
 impl AeronLineTable {
     /// `others` are the groups of the feed's other lines.
-    pub(super) fn prove(
+    pub(super) fn validate(
         self,
         source: &Source,
         others: [Option<SocketAddrV4>; 2],

@@ -190,7 +190,7 @@ impl ClusterTable {
         peers.find(|peer| peer.host == host)?.address.parse().ok()
     }
 
-    pub(super) fn prove(self, source: &Source, node: &Node) -> Result<Cluster, ConfigError> {
+    pub(super) fn validate(self, source: &Source, node: &Node) -> Result<Cluster, ConfigError> {
         let Self { number, members, learners, failover, .. } = self;
         let Self { mtu, tick_ms, heartbeat_ms, election_ms, .. } = self;
         let voters = members.len();
@@ -201,8 +201,8 @@ impl ClusterTable {
         let peers = peers(source, members, learners)?;
         in_range(source, "cluster.members and learners", peers.len(), &PEERS)?;
         let rule = "must be the host of one of cluster.members or cluster.learners";
-        let is_one = peers.iter().any(|peer| peer.host == node.id);
-        source.rule(is_one, "node.id", node.id, rule)?;
+        let is_member = peers.iter().any(|peer| peer.host == node.id);
+        source.rule(is_member, "node.id", node.id, rule)?;
         let failover = match failover.as_str() {
             "automatic" => Failover::Automatic,
             "manual" => Failover::Manual,
@@ -257,13 +257,13 @@ fn peers(
         let rule = "must be an IPv4 address and a port, such as 10.9.1.1:9200";
         let address: SocketAddrV4 = parsed(source, &key, &address, rule)?;
         let ip = address.ip();
-        let is_one = address.port() != 0
+        let is_valid = address.port() != 0
             && !ip.is_unspecified()
             && !ip.is_multicast()
             && !ip.is_broadcast()
             && peers.iter().all(|peer| peer.address != address);
         let rule = "must be a specific unicast address and port that no other node uses";
-        source.rule(is_one, key, address, rule)?;
+        source.rule(is_valid, key, address, rule)?;
         peers.push(Peer { host, address, votes: list == "members" });
     }
     peers.sort_by_key(|peer| peer.host);

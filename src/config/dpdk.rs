@@ -83,7 +83,7 @@ pub(super) struct PortTable {
 
 impl PortTable {
     /// Checks the keys of `table` for a port with `queues` pairs of queues.
-    pub(super) fn prove(
+    pub(super) fn validate(
         self,
         source: &Source,
         table: &str,
@@ -94,11 +94,11 @@ impl PortTable {
         let device = checked_device(source, &key("device"), device, queues)?;
         let eal_args = self.eal_args.unwrap_or_else(|| default_eal_args(&device));
         let named = eal_args.iter().find(|arg| arg.contains('\0') || arg.is_empty());
-        let said = format!("{eal_args:?}");
+        let value = format!("{eal_args:?}");
         let rule = "must not be empty or hold a zero byte";
-        source.rule(named.is_none(), key("eal_args"), &said, rule)?;
+        source.rule(named.is_none(), key("eal_args"), &value, rule)?;
         if let Some(rule) = conflict(&device, &eal_args) {
-            return Err(source.broken(key("eal_args"), said, rule));
+            return Err(source.broken(key("eal_args"), value, rule));
         }
         let [rx_descriptors, tx_descriptors] = [self.rx_descriptors, self.tx_descriptors]
             .map(|descriptors| descriptors.unwrap_or(DESCRIPTORS_DEFAULT));
@@ -127,7 +127,7 @@ pub(super) fn checked_device(
 ) -> Result<String, ConfigError> {
     let rule = "must be a virtual device, such as net_af_packet0,iface=rialto0, or a PCI address, \
                 such as 0000:03:00.0";
-    let whole = whole_device(device).ok_or_else(|| source.broken(key, quoted(device), rule))?;
+    let whole = canonical_device(device).ok_or_else(|| source.broken(key, quoted(device), rule))?;
     Ok(with_queues(whole, queues))
 }
 
@@ -145,7 +145,7 @@ fn default_eal_args(device: &str) -> Vec<String> {
 
 /// The device with its PCI address completed and in lower case. `None` if it is neither a virtual
 /// device nor a PCI address.
-fn whole_device(device: &str) -> Option<String> {
+fn canonical_device(device: &str) -> Option<String> {
     if device.contains(char::is_whitespace) {
         return None;
     }
@@ -162,10 +162,10 @@ fn whole_device(device: &str) -> Option<String> {
     let hex = |part: &str, digits: usize| {
         part.len() == digits && part.bytes().all(|digit| digit.is_ascii_hexdigit())
     };
-    let sound = hex(domain, 4) && hex(rest[0], 2) && hex(rest[1], 2) && hex(rest[2], 1);
+    let is_valid = hex(domain, 4) && hex(rest[0], 2) && hex(rest[1], 2) && hex(rest[2], 1);
     let whole = format!("{domain}:{}:{}.{}", rest[0], rest[1], rest[2]).to_ascii_lowercase();
     // Also checks the separators: digits of the right number with other separators are no address.
-    (sound && whole.ends_with(&address.to_ascii_lowercase())).then(|| whole + arguments)
+    (is_valid && whole.ends_with(&address.to_ascii_lowercase())).then(|| whole + arguments)
 }
 
 /// Appends the number of queue pairs to the arguments of drivers that need it, unless the file
@@ -176,8 +176,8 @@ fn with_queues(device: String, queues: u8) -> String {
         Some("net_af_xdp") => "queue_count",
         _ => return device,
     };
-    let is_said = device.split(',').any(|said| said.starts_with(argument));
-    if queues == 1 || is_said { device } else { format!("{device},{argument}={queues}") }
+    let is_given = device.split(',').any(|value| value.starts_with(argument));
+    if queues == 1 || is_given { device } else { format!("{device},{argument}={queues}") }
 }
 
 /// The rule that `eal_args` break by themselves or together with this device.
@@ -199,7 +199,7 @@ mod tests {
     use super::*;
 
     fn dpdk(device: &str) -> Dpdk {
-        let device = whole_device(device).unwrap();
+        let device = canonical_device(device).unwrap();
         let eal_args = default_eal_args(&device);
         let (rx_descriptors, tx_descriptors) = (1_024, 1_024);
         Dpdk { eal_args, device, queues: 1, mbufs: 8_191, rx_descriptors, tx_descriptors }
@@ -236,7 +236,7 @@ mod tests {
 
     #[test]
     fn only_valid_pci_addresses_are_accepted() {
-        let whole = |device| whole_device(device);
+        let whole = |device| canonical_device(device);
         assert_eq!(whole("0000:3A:00.0").unwrap(), "0000:3a:00.0");
         assert_eq!(whole("3a:00.0").unwrap(), "0000:3a:00.0");
         for wrong in ["", "eth0", "0000:03:00", "03.00:0", "0000:03:00.0 ", "g3:00.0", "3:0.0"] {

@@ -1,4 +1,4 @@
-//! Reads and checks configuration files. `node.toml` becomes a [`Config`], the market file a
+//! Reads and validates configuration files. `node.toml` becomes a [`Config`], the market file a
 //! [`Market`](market::Market). Code that uses them does not check a setting again.
 //!
 //! The names of keys contain their units, because a TOML number has none. An unknown key is an

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::Deserialize;
 
 use super::error::{ConfigError, Source};
-use super::table::{in_range, quoted, whole};
+use super::table::{in_range, non_empty_path, quoted};
 use super::{Durability, Logs};
 
 /// Size of a segment in MiB. The lower limit holds many frames; the upper one is what a file system
@@ -75,7 +75,7 @@ impl LogsTable {
         })
     }
 
-    pub(super) fn prove(self, source: &Source) -> Result<Logs, ConfigError> {
+    pub(super) fn validate(self, source: &Source) -> Result<Logs, ConfigError> {
         let Self { directory, command_segment_mib, event_segment_mib, durability, .. } = self;
         let Self { refuse_orders_percent, hand_over_percent, .. } = self;
         in_range(source, "logs.scrub_pause_s", self.scrub_pause_s, &(1..=86_400))?;
@@ -84,9 +84,9 @@ impl LogsTable {
             ("logs.event_segment_mib", event_segment_mib),
         ];
         for (key, mib) in segments {
-            let sound = mib.is_power_of_two() && SEGMENT_MIB.contains(&mib);
+            let is_valid = mib.is_power_of_two() && SEGMENT_MIB.contains(&mib);
             source.rule(
-                sound,
+                is_valid,
                 key,
                 mib,
                 format_args!("must be a power of two in {SEGMENT_MIB:?}"),
@@ -105,7 +105,7 @@ impl LogsTable {
         let key = "logs.hand_over_percent";
         in_range(source, key, hand_over_percent, &(refuse_orders_percent..=*PERCENT.end()))?;
         Ok(Logs {
-            directory: whole(source, "logs.directory", directory)?,
+            directory: non_empty_path(source, "logs.directory", directory)?,
             command_segment_bytes: command_segment_mib << 20,
             event_segment_bytes: event_segment_mib << 20,
             durability,

@@ -11,7 +11,7 @@ use serde::Deserialize;
 
 use super::dpdk::{PortTable, checked_device, is_virtual};
 use super::error::{ConfigError, Source};
-use super::table::{in_range, quoted, whole};
+use super::table::{in_range, non_empty_path, quoted};
 use super::{Backend, Dpdk, OrderEntry};
 
 const VLANS: RangeInclusive<u16> = 1..=4_094;
@@ -118,7 +118,7 @@ struct CaptureTable {
 }
 
 impl DpdkTable {
-    pub(super) fn prove(
+    pub(super) fn validate(
         self,
         source: &Source,
         entry: &OrderEntry,
@@ -127,7 +127,7 @@ impl DpdkTable {
         let is_used = entry.backend == Backend::Dpdk;
         let hides_cards = eal_args.iter().flatten().any(|argument| argument == "--no-pci");
         let table = PortTable { eal_args, device, mbufs, rx_descriptors, tx_descriptors };
-        let dpdk = table.prove(source, "dpdk", if is_used { entry.shards } else { 1 })?;
+        let dpdk = table.validate(source, "dpdk", if is_used { entry.shards } else { 1 })?;
         let marks = (self.vlan, self.priority, self.dscp);
         let marking = marking(source, "dpdk", marks, Marking::default())?;
         if let Some(mtu) = mtu {
@@ -145,10 +145,11 @@ impl DpdkTable {
                 return Err(source.broken("dpdk.flow_control", quoted(other), rule));
             }
         };
-        let port = wired(source, "dpdk", &dpdk, self.standby.as_deref(), marking)?;
+        let port = port_settings(source, "dpdk", &dpdk, self.standby.as_deref(), marking)?;
         let mut port = PortSettings { mtu, flow_control, ..port };
-        let feed = self.feed.map(|feed| feed.prove(source, *entry.listen.ip(), marking, &mut port));
-        let capture = self.capture.map(|table| table.prove(source)).transpose()?;
+        let feed =
+            self.feed.map(|feed| feed.validate(source, *entry.listen.ip(), marking, &mut port));
+        let capture = self.capture.map(|table| table.validate(source)).transpose()?;
         let (port, feed) = (Some(port), feed.transpose()?);
         let network = Network { port, marking, mss, feed, capture, local: None };
         check_devices(source, &network, hides_cards)?;
@@ -194,7 +195,7 @@ pub(super) fn marking(
 }
 
 /// The port `dpdk` with the `standby` of `table`, receiving the frames of `marking`.
-pub(super) fn wired(
+pub(super) fn port_settings(
     source: &Source,
     table: &str,
     dpdk: &Dpdk,
@@ -221,7 +222,7 @@ fn receive(port: &mut PortSettings, marking: Marking) {
 
 impl FeedTable {
     /// The other arguments are the address, the marks and the port of order entry.
-    fn prove(
+    fn validate(
         self,
         source: &Source,
         address: Ipv4Addr,
@@ -230,30 +231,30 @@ impl FeedTable {
     ) -> Result<FeedNetwork, ConfigError> {
         let Self { device, standby, vlan, priority, dscp, .. } = self;
         let address = self.address.unwrap_or(address);
-        let is_sound = self.address.is_none_or(is_host);
-        source.rule(is_sound, "dpdk.feed.address", address, "must be the address of a host")?;
+        let is_valid = self.address.is_none_or(is_host);
+        source.rule(is_valid, "dpdk.feed.address", address, "must be the address of a host")?;
         let usual = if device.is_some() { Marking::default() } else { usual };
         let marking = marking(source, "dpdk.feed", (vlan, priority, dscp), usual)?;
         if device.is_none() {
             let rule = "needs dpdk.feed.device; the port of order entry has dpdk.standby";
-            let said = quoted(standby.as_deref().unwrap_or_default());
-            source.rule(standby.is_none(), "dpdk.feed.standby", said, rule)?;
+            let value = quoted(standby.as_deref().unwrap_or_default());
+            source.rule(standby.is_none(), "dpdk.feed.standby", value, rule)?;
             receive(shared, marking);
             return Ok(FeedNetwork { port: None, address, marking });
         }
-        let dpdk = PortTable { device, ..PortTable::default() }.prove(source, "dpdk.feed", 1)?;
-        let port = wired(source, "dpdk.feed", &dpdk, standby.as_deref(), marking)?;
+        let dpdk = PortTable { device, ..PortTable::default() }.validate(source, "dpdk.feed", 1)?;
+        let port = port_settings(source, "dpdk.feed", &dpdk, standby.as_deref(), marking)?;
         let port = PortSettings { flow_control: shared.flow_control, ..port };
         Ok(FeedNetwork { port: Some(port), address, marking })
     }
 }
 
 impl CaptureTable {
-    fn prove(self, source: &Source) -> Result<Capture, ConfigError> {
+    fn validate(self, source: &Source) -> Result<Capture, ConfigError> {
         let (mib, snap_bytes) = (self.mib.unwrap_or(64), self.snap_bytes.unwrap_or(SNAP_BYTES_MAX));
         in_range(source, "dpdk.capture.mib", mib, &CAPTURE_MIB)?;
         in_range(source, "dpdk.capture.snap_bytes", snap_bytes, &SNAP_BYTES)?;
-        let file = whole(source, "dpdk.capture.file", self.file)?;
+        let file = non_empty_path(source, "dpdk.capture.file", self.file)?;
         let peer = self.peer.map(|text| {
             let peer = text.parse().or_else(|_| text.parse().map(|ip| SocketAddrV4::new(ip, 0)));
             let rule = "must be an IPv4 address, with or without its port";

@@ -12,7 +12,7 @@ use serde::Deserialize;
 
 use super::access::networks;
 use super::error::{ConfigError, Source};
-use super::table::{in_range, parsed, quoted, whole};
+use super::table::{in_range, non_empty_path, parsed, quoted};
 use super::{Backend, OrderEntry, Tls};
 
 const SHARDS: RangeInclusive<u8> = 1..=SHARDS_MAX;
@@ -98,7 +98,7 @@ impl OrderEntryTable {
         Ok(Some(local))
     }
 
-    pub(super) fn prove(
+    pub(super) fn validate(
         self,
         source: &Source,
         in_cluster: bool,
@@ -166,7 +166,7 @@ impl OrderEntryTable {
         source.rule(!allow.is_empty(), "order_entry.allow", "[]", rule)?;
         let allow = networks(source, "order_entry.allow", &allow)?;
         let access_file =
-            self.access_file.map(|path| whole(source, "order_entry.access_file", path));
+            self.access_file.map(|path| non_empty_path(source, "order_entry.access_file", path));
         let rule = "is only for DPDK; with kernel sockets use `ip neighbour replace`";
         let own = backend == Backend::Dpdk || neighbours.is_empty();
         source.rule(own, "order_entry.neighbours", format_args!("{neighbours:?}"), rule)?;
@@ -192,7 +192,7 @@ impl OrderEntryTable {
                     it over one by one";
         source.rule(shards == 1 || self.interface.is_none(), key, &named, rule)?;
         let taken = (backend == Backend::Kernel).then_some(listen);
-        let tls = self.tls.map(|table| table.prove(source, taken)).transpose()?;
+        let tls = self.tls.map(|table| table.validate(source, taken)).transpose()?;
         Ok(OrderEntry {
             backend,
             listen,
@@ -215,7 +215,7 @@ impl OrderEntryTable {
 
 impl TlsTable {
     /// `taken` is an address on which a kernel socket already listens.
-    fn prove(self, source: &Source, taken: Option<SocketAddrV4>) -> Result<Tls, ConfigError> {
+    fn validate(self, source: &Source, taken: Option<SocketAddrV4>) -> Result<Tls, ConfigError> {
         let Self { listen, certificate, key, connections_max, .. } = self;
         let at = "order_entry.tls.listen";
         let rule = "must be an IPv4 address of the kernel and a port, such as 0.0.0.0:9443";
@@ -231,8 +231,8 @@ impl TlsTable {
         in_range(source, share, connections_per_source_max, &(1..=connections_max))?;
         Ok(Tls {
             listen,
-            certificate: whole(source, "order_entry.tls.certificate", certificate)?,
-            key: whole(source, "order_entry.tls.key", key)?,
+            certificate: non_empty_path(source, "order_entry.tls.certificate", certificate)?,
+            key: non_empty_path(source, "order_entry.tls.key", key)?,
             connections_max,
             connections_per_source_max,
         })

@@ -154,7 +154,7 @@ pub(super) fn default(stages: &[Stage]) -> Vec<ThreadPlacement> {
 }
 
 /// Checks that `threads` run all of `stages`, each thread in pipeline order and on its own core.
-pub(super) fn prove(
+pub(super) fn validate(
     source: &Source,
     threads: &[ThreadPlacement],
     stages: &[Stage],
@@ -165,8 +165,8 @@ pub(super) fn prove(
     for (index, thread) in threads.iter().enumerate() {
         let key = format!("placement.threads[{index}]");
         let agents = format!("{key}.agents");
-        let said = format!("[{}]", names(&thread.stages));
-        source.rule(!thread.stages.is_empty(), &agents, &said, "must name at least one agent")?;
+        let value = format!("[{}]", names(&thread.stages));
+        source.rule(!thread.stages.is_empty(), &agents, &value, "must name at least one agent")?;
         for stage in &thread.stages {
             let place = left.iter().position(|wanted| wanted == stage);
             let (name, count) = (stage.name(), stages.iter().filter(|&of| of == stage).count());
@@ -175,17 +175,17 @@ pub(super) fn prove(
                 1 => format!("{name} is placed a second time"),
                 _ => format!("{name} is placed more than {count} times, once for each shard"),
             };
-            let place = place.ok_or_else(|| source.broken(&agents, &said, rule))?;
+            let place = place.ok_or_else(|| source.broken(&agents, &value, rule))?;
             left.swap_remove(place);
             placed.push(*stage);
         }
         let rule = format!("must be in pipeline order: {}", names(stages));
-        source.rule(thread.stages.is_sorted(), &agents, &said, rule)?;
+        source.rule(thread.stages.is_sorted(), &agents, &value, rule)?;
         let rule = "order_entry_tls must not share a thread with order_entry, sequencer or engine, \
                     because TLS handshakes would delay orders";
         let has = |stage| thread.stages.contains(&stage);
         let waits = has(Stage::OrderEntry) || has(Stage::Sequencer) || has(Stage::Engine);
-        source.rule(!(has(Stage::OrderEntryTls) && waits), &agents, &said, rule)?;
+        source.rule(!(has(Stage::OrderEntryTls) && waits), &agents, &value, rule)?;
         if let Some(core) = thread.core {
             let rule = "another thread is pinned to this core";
             source.rule(!cores.contains(&core), format!("{key}.core"), core, rule)?;

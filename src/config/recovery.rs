@@ -80,7 +80,7 @@ impl Default for RecoveryTable {
 impl RecoveryTable {
     /// `feed` is this node's feed. Its settings are the defaults of those that the table leaves
     /// out.
-    pub(super) fn prove(
+    pub(super) fn validate(
         self,
         source: &Source,
         feed: Option<&Feed>,
@@ -121,10 +121,10 @@ impl RecoveryTable {
              [feed]"
         );
         let is_same = feed.is_none_or(|feed| feed.price_decimals == price_decimals);
-        let is_sound = price_decimals <= DECIMALS_MAX && is_same;
-        source.rule(is_sound, "recovery.price_decimals", price_decimals, rule)?;
+        let is_valid = price_decimals <= DECIMALS_MAX && is_same;
+        source.rule(is_valid, "recovery.price_decimals", price_decimals, rule)?;
         let groups = [feed.map(|feed| feed.group), second_line];
-        let aeron = self.aeron.map(|table| table.prove(source, groups)).transpose()?;
+        let aeron = self.aeron.map(|table| table.validate(source, groups)).transpose()?;
         if let Some(AeronLine { group: None, port, .. }) = aeron {
             let is_free = requests.is_none_or(|requests| requests.port() != port);
             let rule = "is the port of recovery.requests: choose another";

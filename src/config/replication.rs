@@ -83,7 +83,7 @@ pub(super) struct ClusterPortTable {
 
 /// The other settings with which these keys must agree.
 #[derive(Clone, Copy)]
-pub(super) struct Surroundings<'a> {
+pub(super) struct Context<'a> {
     pub(super) host: u32,
     pub(super) cluster: &'a Cluster,
     pub(super) service: Option<&'a Service>,
@@ -92,15 +92,15 @@ pub(super) struct Surroundings<'a> {
 }
 
 impl ReplicationKeys {
-    pub(super) fn prove(
+    pub(super) fn validate(
         self,
         source: &Source,
-        around: Surroundings<'_>,
+        context: Context<'_>,
     ) -> Result<Replication, ConfigError> {
-        let cluster = around.cluster;
+        let cluster = context.cluster;
         let group = self.group.map(|text| group(source, &text, cluster)).transpose()?;
         if let Some(group) = group {
-            around.check_apart(source, group, false)?;
+            context.check_apart(source, group, false)?;
         }
         if let Some(ttl) = self.ttl {
             source.rule(group.is_some(), "cluster.ttl", ttl, "is only for cluster.group")?;
@@ -109,7 +109,7 @@ impl ReplicationKeys {
         let ttl = match &cluster.transport {
             ClusterTransport::Aeron(aeron) => match aeron.payload {
                 PayloadStream::Multicast { group, ttl, .. } => {
-                    around.check_apart(source, group, true)?;
+                    context.check_apart(source, group, true)?;
                     ttl
                 }
                 PayloadStream::Destinations { .. } => 1,
@@ -130,12 +130,12 @@ impl ReplicationKeys {
         if let Some(network) = path.network {
             check_network(source, network, &path, cluster)?;
         }
-        let port = self.dpdk.map(|table| table.prove(source, &path, around)).transpose()?;
+        let port = self.dpdk.map(|table| table.validate(source, &path, context)).transpose()?;
         Ok(Replication { port, ..path })
     }
 }
 
-impl Surroundings<'_> {
+impl Context<'_> {
     /// Refuses a group of replication that subscribers of the feed receive. Aeron also uses the
     /// address after its group.
     fn check_apart(
@@ -173,8 +173,8 @@ fn group(source: &Source, text: &str, cluster: &Cluster) -> Result<SocketAddrV4,
     let rule = "must be a multicast address outside of 224.0.0.0/24, and a port, such as \
                 239.9.8.1:9300";
     let group: SocketAddrV4 = parsed(source, key, text, rule)?;
-    let is_one = group.ip().is_multicast() && group.ip().octets()[..3] != [224, 0, 0];
-    source.rule(is_one && group.port() != 0, key, group, rule)?;
+    let is_valid = group.ip().is_multicast() && group.ip().octets()[..3] != [224, 0, 0];
+    source.rule(is_valid && group.port() != 0, key, group, rule)?;
     Ok(group)
 }
 
@@ -206,16 +206,16 @@ fn check_network(
 }
 
 impl ClusterPortTable {
-    fn prove(
+    fn validate(
         self,
         source: &Source,
         path: &Replication,
-        around: Surroundings<'_>,
+        context: Context<'_>,
     ) -> Result<ClusterPort, ConfigError> {
         let Self { device, prefix, gateway, eal_args, mbufs, rx_descriptors, tx_descriptors } =
             self;
-        let (key, said) = ("cluster.dpdk.device", quoted(&device));
-        let first = around.service.filter(|service| service.order_entry.backend == Backend::Dpdk);
+        let (key, value) = ("cluster.dpdk.device", quoted(&device));
+        let first = context.service.filter(|service| service.order_entry.backend == Backend::Dpdk);
         if let (Some(_), Some(arguments)) = (first, &eal_args) {
             let rule = "both ports share one EAL: put its arguments into dpdk.eal_args";
             return Err(source.broken(
@@ -226,19 +226,24 @@ impl ClusterPortTable {
         }
         let device = Some(device);
         let table = PortTable { eal_args, device, mbufs, rx_descriptors, tx_descriptors };
-        let dpdk = table.prove(source, "cluster.dpdk", 1)?;
+        let dpdk = table.validate(source, "cluster.dpdk", 1)?;
         let name = |port: &Dpdk| port.device.split(',').next().map(str::to_owned);
         let rule = "must be another device than dpdk.device, so that a flood from brokers cannot \
                     delay elections: use a second port or a virtual function";
         source.rule(
             first.is_none_or(|first| name(&first.dpdk) != name(&dpdk)),
             key,
-            &said,
+            &value,
             rule,
         )?;
         let rule = format_args!("must be at most {PORT_MTU_MAX} with [cluster.dpdk]");
-        source.rule(around.cluster.mtu <= PORT_MTU_MAX, "cluster.mtu", around.cluster.mtu, rule)?;
-        if let ClusterTransport::Aeron(aeron) = &around.cluster.transport
+        source.rule(
+            context.cluster.mtu <= PORT_MTU_MAX,
+            "cluster.mtu",
+            context.cluster.mtu,
+            rule,
+        )?;
+        if let ClusterTransport::Aeron(aeron) = &context.cluster.transport
             && let PayloadStream::Multicast { interface: Some(interface), .. } = aeron.payload
         {
             let rule = "is only for kernel sockets: with [cluster.dpdk] that port sends the group";
@@ -247,7 +252,7 @@ impl ClusterPortTable {
         let prefix = prefix.or(path.network.map(Ipv4Network::prefix)).unwrap_or(PREFIX_DEFAULT);
         in_range(source, "cluster.dpdk.prefix", prefix, &(1..=31))?;
         let port = ClusterPort { dpdk, prefix, gateway };
-        port.check_addresses(source, path, around)?;
+        port.check_addresses(source, path, context)?;
         Ok(port)
     }
 }
@@ -258,15 +263,16 @@ impl ClusterPort {
         &self,
         source: &Source,
         path: &Replication,
-        Surroundings { host, cluster, is_venue, .. }: Surroundings<'_>,
+        Context { host, cluster, is_venue, .. }: Context<'_>,
     ) -> Result<(), ConfigError> {
-        let member = cluster.peers.iter().find(|peer| peer.host == host).expect("proven").address;
+        let member =
+            cluster.peers.iter().find(|peer| peer.host == host).expect("it is validated").address;
         let own = *path.address_of(member).ip();
         let rule = "a venue with [cluster.dpdk] needs a network for that port, because the kernel \
                     keeps the hosts' own addresses for the link";
-        let said = path.network.map_or_else(|| "(missing)".to_owned(), |it| it.to_string());
-        source.rule(!is_venue || own != *member.ip(), "cluster.network", said, rule)?;
-        let local = Ipv4Network::new(own, self.prefix).expect("proven").network();
+        let value = path.network.map_or_else(|| "(missing)".to_owned(), |it| it.to_string());
+        source.rule(!is_venue || own != *member.ip(), "cluster.network", value, rule)?;
+        let local = Ipv4Network::new(own, self.prefix).expect("it is validated").network();
         if let Some(gateway) = self.gateway {
             let rule = format_args!("must lie in {local}, the network of the port");
             source.rule(local.contains(gateway), "cluster.dpdk.gateway", gateway, rule)?;

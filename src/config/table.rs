@@ -21,7 +21,7 @@ use super::network::{DpdkTable, Network};
 use super::order_entry::OrderEntryTable;
 use super::placement::{self, Placement, ThreadPlacement};
 use super::recovery::RecoveryTable;
-use super::replication::Surroundings;
+use super::replication::Context;
 use super::venue::tables::{
     ApiTable, ArchiveTable, DeskTable, FixTable, MetricsTable, ReporterTable, Tables, VenueTable,
 };
@@ -229,27 +229,27 @@ impl Default for CapacityTable {
 }
 
 impl File {
-    pub(super) fn prove(mut self, source: &Source) -> Result<Config, ConfigError> {
-        let (scrub, logs) = (self.logs.scrub(), self.logs.prove(source)?);
-        let snapshots = self.snapshots.prove(source, &logs)?;
+    pub(super) fn validate(mut self, source: &Source) -> Result<Config, ConfigError> {
+        let (scrub, logs) = (self.logs.scrub(), self.logs.validate(source)?);
+        let snapshots = self.snapshots.validate(source, &logs)?;
         let (host_checks, outage) = (self.node.host_checks(source)?, self.node.outage(source)?);
-        let node = self.node.prove(source)?;
+        let node = self.node.validate(source)?;
         let is_load_test = self.retention.load_test == Some(true);
-        let retention = self.retention.prove(source, &snapshots)?;
+        let retention = self.retention.validate(source, &snapshots)?;
         let keys = self.cluster.as_mut().map(ClusterTable::take_replication);
-        let cluster = self.cluster.map(|table| table.prove(source, &node)).transpose()?;
+        let cluster = self.cluster.map(|table| table.validate(source, &node)).transpose()?;
         let tables = (self.order_entry, self.dpdk, self.feed, self.admin);
         let (service, network) = service(source, tables, (&node, cluster.as_ref()))?.unzip();
         let feed = service.as_ref().map(|service| &service.feed);
-        let recovery = self.recovery.map(|table| table.prove(source, feed)).transpose()?;
-        let placement = self.placement.prove(source, service.as_ref())?;
+        let recovery = self.recovery.map(|table| table.validate(source, feed)).transpose()?;
+        let placement = self.placement.validate(source, service.as_ref())?;
         if let Some(line) = recovery.as_ref().and_then(|recovery| recovery.aeron.as_ref()) {
-            line.has_own_core(source, &placement)?;
+            line.check_own_core(source, &placement)?;
         }
         let replication = keys.zip(cluster.as_ref()).map(|(keys, cluster)| {
             let (service, is_venue) = (service.as_ref(), self.venue.is_some());
             let (host, recovery) = (node.id, recovery.as_ref());
-            keys.prove(source, Surroundings { host, cluster, service, recovery, is_venue })
+            keys.validate(source, Context { host, cluster, service, recovery, is_venue })
         });
         let config = Config {
             replication: replication.transpose()?.unwrap_or_default(),
@@ -264,16 +264,16 @@ impl File {
             snapshots,
             logs,
             scrub,
-            control: self.control.prove(source)?,
+            control: self.control.validate(source)?,
             companions: Companions::default(),
             venue: None,
             placement,
             service,
             network: network.unwrap_or_default(),
-            capacity: self.capacity.prove(source)?,
+            capacity: self.capacity.validate(source)?,
         };
         let Self { reporter, api, fix, desk, archive, metrics, .. } = self;
-        Tables { reporter, api, fix, desk, archive, metrics }.prove(source, self.venue, config)
+        Tables { reporter, api, fix, desk, archive, metrics }.validate(source, self.venue, config)
     }
 }
 
@@ -293,9 +293,10 @@ fn service(
     match (order_entry, feed) {
         (Some(order_entry), Some(feed)) => {
             let local = order_entry.local(source)?;
-            let order_entry = order_entry.prove(source, cluster.is_some())?;
-            let (dpdk, network) = dpdk.unwrap_or_default().prove(source, &order_entry)?;
-            let (feed, admin) = (feed.prove(source)?, admin.unwrap_or_default().prove(source)?);
+            let order_entry = order_entry.validate(source, cluster.is_some())?;
+            let (dpdk, network) = dpdk.unwrap_or_default().validate(source, &order_entry)?;
+            let (feed, admin) =
+                (feed.validate(source)?, admin.unwrap_or_default().validate(source)?);
             let is_free = local.is_none_or(|local| local.port() == 0 || local != admin.listen);
             source.rule(is_free, "order_entry.local", admin.listen, "must not be admin.listen")?;
             Ok(Some((Service { order_entry, dpdk, feed, admin }, Network { local, ..network })))
@@ -311,7 +312,7 @@ fn service(
 }
 
 impl NodeTable {
-    fn prove(self, source: &Source) -> Result<Node, ConfigError> {
+    fn validate(self, source: &Source) -> Result<Node, ConfigError> {
         let Self { id, name, .. } = self;
         source.rule(id > 0, "node.id", id, "must be at least 1")?;
         let named = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_graphic());
@@ -342,15 +343,15 @@ impl NodeTable {
 }
 
 impl SnapshotsTable {
-    fn prove(self, source: &Source, logs: &Logs) -> Result<Snapshots, ConfigError> {
+    fn validate(self, source: &Source, logs: &Logs) -> Result<Snapshots, ConfigError> {
         let directory = self.directory.unwrap_or_else(|| logs.directory.join("snapshots"));
-        let directory = whole(source, "snapshots.directory", directory)?;
+        let directory = non_empty_path(source, "snapshots.directory", directory)?;
         Ok(Snapshots { directory, every_commands: self.every_commands })
     }
 }
 
 impl RetentionTable {
-    fn prove(self, source: &Source, snapshots: &Snapshots) -> Result<Retention, ConfigError> {
+    fn validate(self, source: &Source, snapshots: &Snapshots) -> Result<Retention, ConfigError> {
         let Self { keep, hours, gib, disk_percent, archive, reporter, load_test } = self;
         let is_all = match keep.as_str() {
             "all" => true,
@@ -380,7 +381,8 @@ impl RetentionTable {
         source.rule(snapshots.every_commands > 0, "retention.keep", quoted(&keep), rule)?;
         let disk_percent = disk_percent.unwrap_or(0);
         in_range(source, "retention.disk_percent", disk_percent, &(0..=DISK_PERCENT_MAX))?;
-        let archive = archive.map(|path| whole(source, "retention.archive", path)).transpose()?;
+        let archive =
+            archive.map(|path| non_empty_path(source, "retention.archive", path)).transpose()?;
         Ok(Retention::Needed(Kept {
             time: Nanos::from_secs(u64::from(hours.unwrap_or(0)) * 3_600),
             bytes: u64::from(gib.unwrap_or(0)) << 30,
@@ -392,19 +394,19 @@ impl RetentionTable {
 }
 
 impl ControlTable {
-    fn prove(self, source: &Source) -> Result<Control, ConfigError> {
-        let directory = whole(source, "control.directory", self.directory)?;
+    fn validate(self, source: &Source) -> Result<Control, ConfigError> {
+        let directory = non_empty_path(source, "control.directory", self.directory)?;
         let volatile = VOLATILE.iter().any(|place| directory.starts_with(place));
         let rule = "must be on a persistent file system, because a term must never be used twice";
         source.rule(!volatile, "control.directory", directory.display(), rule)?;
         let key_file = self.cluster_key_file.unwrap_or_else(|| directory.join("cluster.key"));
-        let cluster_key_file = whole(source, "control.cluster_key_file", key_file)?;
+        let cluster_key_file = non_empty_path(source, "control.cluster_key_file", key_file)?;
         Ok(Control { directory, cluster_key_file })
     }
 }
 
 impl FeedTable {
-    fn prove(self, source: &Source) -> Result<Feed, ConfigError> {
+    fn validate(self, source: &Source) -> Result<Feed, ConfigError> {
         let rule = "must be a multicast address and a port, such as 239.9.9.9:9100";
         let group: SocketAddrV4 = parsed(source, "feed.group", &self.group, rule)?;
         let multicast = group.ip().is_multicast() && group.port() != 0;
@@ -412,14 +414,14 @@ impl FeedTable {
         source.rule(self.ttl > 0, "feed.ttl", self.ttl, "must be at least 1")?;
         let Self { source: interface, ttl, price_decimals, .. } = self;
         let rule = format_args!("must be at most {DECIMALS_MAX}");
-        let is_sound = price_decimals <= DECIMALS_MAX;
-        source.rule(is_sound, "feed.price_decimals", price_decimals, rule)?;
+        let is_valid = price_decimals <= DECIMALS_MAX;
+        source.rule(is_valid, "feed.price_decimals", price_decimals, rule)?;
         Ok(Feed { group, source: interface, ttl, price_decimals })
     }
 }
 
 impl AdminTable {
-    fn prove(self, source: &Source) -> Result<Admin, ConfigError> {
+    fn validate(self, source: &Source) -> Result<Admin, ConfigError> {
         let rule = "must be a loopback address and a port, because administration never leaves the \
                     machine";
         let listen: SocketAddrV4 = parsed(source, "admin.listen", &self.listen, rule)?;
@@ -430,7 +432,11 @@ impl AdminTable {
 }
 
 impl PlacementTable {
-    fn prove(self, source: &Source, service: Option<&Service>) -> Result<Placement, ConfigError> {
+    fn validate(
+        self,
+        source: &Source,
+        service: Option<&Service>,
+    ) -> Result<Placement, ConfigError> {
         let Self { threads, idle, idle_sleep_us, journal_core } = self;
         let stages = placement::stages(service);
         in_range(source, "placement.idle_sleep_us", idle_sleep_us, &IDLE_SLEEP_US)?;
@@ -443,7 +449,7 @@ impl PlacementTable {
             }
         };
         let threads = threads.unwrap_or_else(|| placement::default(&stages));
-        placement::prove(source, &threads, &stages)?;
+        placement::validate(source, &threads, &stages)?;
         if let Some(core) = journal_core {
             let is_free = threads.iter().all(|thread| thread.core != journal_core);
             let rule = "a thread of placement.threads is pinned to this core";
@@ -464,7 +470,7 @@ impl Capacity {
 }
 
 impl CapacityTable {
-    fn prove(self, source: &Source) -> Result<Capacity, ConfigError> {
+    fn validate(self, source: &Source) -> Result<Capacity, ConfigError> {
         let Self { orders, ports, accounts, instruments, prefault: _ } = self;
         in_range(source, "capacity.orders", orders, &ORDERS)?;
         in_range(source, "capacity.ports", ports, &PORTS)?;
@@ -478,7 +484,11 @@ pub(super) fn quoted(text: &str) -> String {
     format!("{text:?}")
 }
 
-pub(super) fn whole(source: &Source, key: &str, path: PathBuf) -> Result<PathBuf, ConfigError> {
+pub(super) fn non_empty_path(
+    source: &Source,
+    key: &str,
+    path: PathBuf,
+) -> Result<PathBuf, ConfigError> {
     source.rule(!path.as_os_str().is_empty(), key, "\"\"", "must be a path")?;
     Ok(path)
 }

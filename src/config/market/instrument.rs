@@ -279,8 +279,8 @@ pub fn parse_symbol(text: &str) -> Result<Symbol, String> {
     let words = text.split(' ').all(|word| !word.is_empty());
     let begins = text.bytes().next().is_some_and(is_plain);
     let marked = |byte| is_plain(byte) || byte == b' ' || SYMBOL_MARKS.contains(&byte);
-    let sound = words && begins && text.bytes().all(marked);
-    let symbol = Symbol::new(text).filter(|_| sound);
+    let is_valid = words && begins && text.bytes().all(marked);
+    let symbol = Symbol::new(text).filter(|_| is_valid);
     symbol.ok_or_else(|| {
         let marks = str::from_utf8(SYMBOL_MARKS).expect("ASCII");
         format!(

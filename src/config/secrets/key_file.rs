@@ -63,10 +63,10 @@ impl KeyFile {
                 [] => {}
                 ["key", key] => keys.push(hex::decode_array(key)?),
                 ["use", key] if in_use.is_none() => {
-                    keys.push(*in_use.insert(hex::decode_array(key)?))
+                    keys.push(*in_use.insert(hex::decode_array(key)?));
                 }
                 ["retired", id, audit] => {
-                    retired.push((KeyId(hex::decode_array(id)?), hex::decode_array(audit)?))
+                    retired.push((KeyId(hex::decode_array(id)?), hex::decode_array(audit)?));
                 }
                 _ => return None,
             }

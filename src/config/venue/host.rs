@@ -134,7 +134,7 @@ pub(crate) fn parse(
         source.rule(given.is_none(), "venue", "(missing)", "is needed by a host of a venue")?;
         source.parse::<Required>(text)?;
         source.parse::<RequiredWithoutVenue>(text)?;
-        return file.prove(&source);
+        return file.validate(&source);
     }
     let host_file = path.with_file_name(HOST_FILE);
     let host = match given {
@@ -146,9 +146,9 @@ pub(crate) fn parse(
     let written: Table = source.parse(text)?;
     let mut control = file.control.directory.clone();
     if let Some(Host { directory, .. }) = &host {
-        let is_sound = directory.is_absolute() && directory.to_str().is_some();
+        let is_valid = directory.is_absolute() && directory.to_str().is_some();
         let rule = "must be an absolute path in UTF-8";
-        Source::new(&host_file).rule(is_sound, "directory", directory.display(), rule)?;
+        Source::new(&host_file).rule(is_valid, "directory", directory.display(), rule)?;
         if control.as_os_str().is_empty() {
             control = directory.join("control");
         }
@@ -186,5 +186,5 @@ pub(crate) fn parse(
         file = source.parse(&whole.to_string())?;
         replace_hosts(&mut file);
     }
-    file.prove(&source)
+    file.validate(&source)
 }

@@ -15,7 +15,7 @@ use super::{
 };
 use crate::access::networks;
 use crate::error::{ConfigError, Source};
-use crate::table::{in_range, parsed, quoted, whole};
+use crate::table::{in_range, non_empty_path, parsed, quoted};
 use crate::{Backend, Companions, Config, Reporter, Retention};
 
 const JOURNAL_MIB_MAX: u64 = 65_536;
@@ -104,7 +104,7 @@ impl ArchiveTable {
         source.rule(days >= 2, "archive.keep_days", days, rule)?;
         let rule = "needs archive.copies, because a day is removed only if that has a copy";
         let copies = self.copies.ok_or_else(|| source.broken("archive.keep_days", days, rule))?;
-        let copies = whole(source, "archive.copies", copies)?;
+        let copies = non_empty_path(source, "archive.copies", copies)?;
         let rule = "must be outside this host's archive";
         source.rule(!copies.starts_with(own), "archive.copies", copies.display(), rule)?;
         Ok(Some((days, copies)))
@@ -131,7 +131,7 @@ pub(crate) struct Tables {
 
 impl Tables {
     /// Adds the companions and the venue to `config`.
-    pub(crate) fn prove(
+    pub(crate) fn validate(
         self,
         source: &Source,
         venue: Option<VenueTable>,
@@ -187,7 +187,8 @@ impl Tables {
                         and `rialto migrate`";
             source.rule(!is_there, key, "{...}", rule)?;
         }
-        let reporter = self.reporter.map(|table| table.prove(source, String::new())).transpose()?;
+        let reporter =
+            self.reporter.map(|table| table.validate(source, String::new())).transpose()?;
         Ok(Companions { reporter, api: arguments })
     }
 
@@ -211,7 +212,7 @@ impl Tables {
         let lease = table.lease(source, config, leased)?;
 
         let directory = table.directory.unwrap_or_else(|| config.control().directory.clone());
-        let directory = whole(source, "venue.directory", directory)?;
+        let directory = non_empty_path(source, "venue.directory", directory)?;
         let retained = match config.retention() {
             Retention::Needed(kept) => kept.archive.clone(),
             Retention::All => None,
@@ -226,7 +227,7 @@ impl Tables {
             archive.display(),
             "must be retention.archive",
         )?;
-        let archive = whole(source, "archive.directory", archive)?;
+        let archive = non_empty_path(source, "archive.directory", archive)?;
         // Every companion reads these two directories.
         for open in [&config.logs().directory, &archive] {
             for (key, private) in [
@@ -264,8 +265,8 @@ impl Tables {
             kept_days: days.kept_days(source, &archive)?,
             reported_firms: self.reporter.as_ref().and_then(|table| table.firms.clone()),
             archive,
-            api: api.prove(source)?,
-            fix: fix.prove(source, &allow.collect::<Vec<_>>())?,
+            api: api.validate(source)?,
+            fix: fix.validate(source, &allow.collect::<Vec<_>>())?,
             desk: Desk {
                 four_eyes_keys: desk.four_eyes_keys,
                 applications_key: desk.applications_key,
@@ -277,7 +278,7 @@ impl Tables {
             reporter: self
                 .reporter
                 .unwrap_or_default()
-                .prove(source, file("reporter/report.db"))?,
+                .validate(source, file("reporter/report.db"))?,
             directory,
             without: table.without,
             port_base: table.port_base,
@@ -338,9 +339,9 @@ impl VenueTable {
     ) -> Result<Option<(String, Ipv4Network)>, ConfigError> {
         let Some(address) = self.address else { return Ok(None) };
         let key = "venue.address";
-        let is_one =
+        let is_valid =
             !(address.is_unspecified() || address.is_multicast() || address.is_broadcast());
-        source.rule(is_one, key, address, "must be a specific unicast address")?;
+        source.rule(is_valid, key, address, "must be a specific unicast address")?;
         let entry = config.service().map(|service| &service.order_entry);
         let owned = entry.filter(|entry| entry.backend == Backend::Dpdk);
         let rule = "must differ from the address of order_entry.listen, which DPDK keeps from the \
@@ -371,7 +372,7 @@ fn is_database(text: &str) -> bool {
 }
 
 impl ReporterTable {
-    fn prove(self, source: &Source, default: String) -> Result<Reporter, ConfigError> {
+    fn validate(self, source: &Source, default: String) -> Result<Reporter, ConfigError> {
         let database = self.database.unwrap_or(default);
         source.rule(is_database(&database), "reporter.database", "\"\"", DATABASE)?;
         Ok(Reporter { database, reconciles: self.reconcile.unwrap_or(true) })
@@ -407,17 +408,17 @@ fn port_name(source: &Source, key: &str, text: &str) -> Result<PortName, ConfigE
 
 impl ApiTable {
     fn check_arguments(&self, source: &Source) -> Result<(), ConfigError> {
-        let said = format!("{:?}", self.arguments);
-        let is_sound = self.arguments.iter().all(|argument| !argument.contains('\0'));
-        source.rule(is_sound, "api.arguments", &said, "must not hold a zero byte")?;
+        let value = format!("{:?}", self.arguments);
+        let is_valid = self.arguments.iter().all(|argument| !argument.contains('\0'));
+        source.rule(is_valid, "api.arguments", &value, "must not hold a zero byte")?;
         let mut arguments = self.arguments.iter();
         let names_config =
             arguments.any(|argument| argument == "--config" || argument.starts_with("--config="));
         let rule = "must not have --config: the node adds its own configuration";
-        source.rule(!names_config, "api.arguments", &said, rule)
+        source.rule(!names_config, "api.arguments", &value, rule)
     }
 
-    fn prove(self, source: &Source) -> Result<Api, ConfigError> {
+    fn validate(self, source: &Source) -> Result<Api, ConfigError> {
         check_networks(source, "api.trusted_proxies", &self.trusted_proxies)?;
         let proxy_header = self.proxy_header.unwrap_or_else(|| "x-forwarded-for".to_owned());
         let is_known = ["x-forwarded-for", "forwarded"].contains(&proxy_header.as_str());
@@ -441,7 +442,7 @@ impl ApiTable {
 
 impl FixTable {
     /// `allow` are the networks of a session that names none.
-    fn prove(self, source: &Source, allow: &[String]) -> Result<Fix, ConfigError> {
+    fn validate(self, source: &Source, allow: &[String]) -> Result<Fix, ConfigError> {
         let Self { message_log_mib, spin, session: mut sessions, .. } = self;
         let journal_mib = self.journal_mib.unwrap_or(64);
         in_range(source, "fix.journal_mib", journal_mib, &(1..=JOURNAL_MIB_MAX))?;
@@ -454,8 +455,8 @@ impl FixTable {
             let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
             let is_name = comp_id.bytes().next().is_some_and(|first| first != b'.');
             let rule = "must be letters, digits, _, - and dots, without a leading dot";
-            let is_sound = is_name && comp_id.bytes().all(is_allowed);
-            source.rule(is_sound, key("comp_id"), quoted(comp_id), rule)?;
+            let is_valid = is_name && comp_id.bytes().all(is_allowed);
+            source.rule(is_valid, key("comp_id"), quoted(comp_id), rule)?;
             let rule = "another session has it";
             source.rule(comp_ids.insert(comp_id.clone()), key("comp_id"), quoted(comp_id), rule)?;
             let name = port_name(source, &key("port"), port)?.to_string();

@@ -246,7 +246,7 @@ pub(crate) fn open(
     let path = config.replication();
     let (own, peers): (Vec<&Peer>, Vec<&Peer>) =
         cluster.peers.iter().partition(|peer| peer.host == host);
-    let bind = path.address_of(own.first().expect("the configuration is proven").address);
+    let bind = path.address_of(own.first().expect("the configuration is validated").address);
     let peers = peers.iter().map(|peer| (peer.host, path.address_of(peer.address))).collect();
     let hosts = UdpConfig { host, bind, peers, mtu: cluster.mtu };
     let published =

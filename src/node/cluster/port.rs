@@ -29,7 +29,7 @@ pub(super) struct OpenPort(Option<DatagramPort<DpdkDevice>>);
 pub(super) fn open(config: &Config, own: Ipv4Addr) -> Result<Option<OpenPort>, NodeError> {
     let Some(port) = &config.replication().port else { return Ok(None) };
     let device = open_cluster_port(config, &port.dpdk).map_err(failed)?;
-    let network = Ipv4Network::new(own, port.prefix).expect("the configuration is proven");
+    let network = Ipv4Network::new(own, port.prefix).expect("the configuration is validated");
     let ttl = config.replication().ttl;
     let port = DatagramPort::new(device, network, port.gateway, ttl).map_err(failed)?;
     Ok(Some(OpenPort(Some(port))))

@@ -148,8 +148,8 @@ impl Planner<'_> {
                 "the log has a split of {done} that the file lacks: add it, and give the prices, \
                  ticks and lots that apply after it"
             );
-            let said = life.splits.last().map_or("(none)".to_owned(), ToString::to_string);
-            self.differences.push(self.source.broken(key, said, rule));
+            let value = life.splits.last().map_or("(none)".to_owned(), ToString::to_string);
+            self.differences.push(self.source.broken(key, value, rule));
             return false;
         }
         let news: Vec<&SplitOf> =
