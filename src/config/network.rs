@@ -37,7 +37,7 @@ pub struct Network {
     pub marking: Marking,
     /// The longest TCP segment, if it is shorter than the MTU allows.
     pub mss: Option<u16>,
-    /// The way of the feed, if it is not that of order entry.
+    /// The feed's network settings, if they differ from those of order entry.
     pub feed: Option<FeedNetwork>,
     /// The capture of these ports.
     pub capture: Option<Capture>,
@@ -45,7 +45,7 @@ pub struct Network {
     pub local: Option<SocketAddrV4>,
 }
 
-/// The way of the feed.
+/// The feed's port, source address and marking.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct FeedNetwork {
@@ -128,8 +128,8 @@ impl DpdkTable {
         let hides_cards = eal_args.iter().flatten().any(|argument| argument == "--no-pci");
         let table = PortTable { eal_args, device, mbufs, rx_descriptors, tx_descriptors };
         let dpdk = table.validate(source, "dpdk", if is_used { entry.shards } else { 1 })?;
-        let marks = (self.vlan, self.priority, self.dscp);
-        let marking = marking(source, "dpdk", marks, Marking::default())?;
+        let keys = MarkingKeys { vlan: self.vlan, priority: self.priority, dscp: self.dscp };
+        let marking = keys.validate(source, "dpdk", Marking::default())?;
         if let Some(mtu) = mtu {
             in_range(source, "dpdk.mtu", mtu, &(MTU_MIN..=MTU_MAX))?;
         }
@@ -150,7 +150,8 @@ impl DpdkTable {
         let feed =
             self.feed.map(|feed| feed.validate(source, *entry.listen.ip(), marking, &mut port));
         let capture = self.capture.map(|table| table.validate(source)).transpose()?;
-        let (port, feed) = (Some(port), feed.transpose()?);
+        let port = Some(port);
+        let feed = feed.transpose()?;
         let network = Network { port, marking, mss, feed, capture, local: None };
         check_devices(source, &network, hides_cards)?;
         Ok((dpdk, if is_used { network } else { Network::default() }))
@@ -162,7 +163,8 @@ fn check_devices(source: &Source, network: &Network, hides_cards: bool) -> Resul
     let mut named: Vec<(String, &str)> = Vec::new();
     for (table, port) in ["dpdk", "dpdk.feed"].into_iter().zip(network.ports()) {
         for (key, device) in ["device", "standby"].into_iter().zip(port.devices()) {
-            let (key, name) = (format!("{table}.{key}"), device_name(device));
+            let key = format!("{table}.{key}");
+            let name = device_name(device);
             if let Some((other, _)) = named.iter().find(|(_, known)| *known == name) {
                 let rule = format_args!("must have another name or address than {other}");
                 return Err(source.broken(key, quoted(device), rule));
@@ -175,23 +177,36 @@ fn check_devices(source: &Source, network: &Network, hides_cards: bool) -> Resul
     Ok(())
 }
 
-/// Checks the keys `vlan`, `priority` and `dscp` of `table`. Those left out are as in `usual`.
-pub(super) fn marking(
-    source: &Source,
-    table: &str,
-    (vlan, priority, dscp): (Option<u16>, Option<u8>, Option<u8>),
-    usual: Marking,
-) -> Result<Marking, ConfigError> {
-    let key = |key: &str| format!("{table}.{key}");
-    vlan.map_or(Ok(()), |vlan| in_range(source, &key("vlan"), vlan, &VLANS))?;
-    priority
-        .map_or(Ok(()), |priority| in_range(source, &key("priority"), priority, &PRIORITIES))?;
-    dscp.map_or(Ok(()), |dscp| in_range(source, &key("dscp"), dscp, &DSCPS))?;
-    Ok(Marking {
-        vlan: vlan.unwrap_or(usual.vlan),
-        priority: priority.or(usual.priority),
-        dscp: dscp.unwrap_or(usual.dscp),
-    })
+/// The keys that mark the frames of order entry or of the feed.
+struct MarkingKeys {
+    vlan: Option<u16>,
+    priority: Option<u8>,
+    dscp: Option<u8>,
+}
+
+impl MarkingKeys {
+    /// The keys that `table` leaves out are as in `default`.
+    fn validate(
+        self,
+        source: &Source,
+        table: &str,
+        default: Marking,
+    ) -> Result<Marking, ConfigError> {
+        if let Some(vlan) = self.vlan {
+            in_range(source, &format!("{table}.vlan"), vlan, &VLANS)?;
+        }
+        if let Some(priority) = self.priority {
+            in_range(source, &format!("{table}.priority"), priority, &PRIORITIES)?;
+        }
+        if let Some(dscp) = self.dscp {
+            in_range(source, &format!("{table}.dscp"), dscp, &DSCPS)?;
+        }
+        Ok(Marking {
+            vlan: self.vlan.unwrap_or(default.vlan),
+            priority: self.priority.or(default.priority),
+            dscp: self.dscp.unwrap_or(default.dscp),
+        })
+    }
 }
 
 /// The port `dpdk` with the `standby` of `table`, receiving the frames of `marking`.
@@ -202,7 +217,8 @@ pub(super) fn port_settings(
     standby: Option<&str>,
     marking: Marking,
 ) -> Result<PortSettings, ConfigError> {
-    let (key, queues) = (format!("{table}.standby"), u8::try_from(dpdk.queues).unwrap_or(u8::MAX));
+    let key = format!("{table}.standby");
+    let queues = u8::try_from(dpdk.queues).unwrap_or(u8::MAX);
     let standby = standby.map(|device| checked_device(source, &key, device, queues)).transpose()?;
     let mut port = PortSettings { standby, flow_control: Some(false), ..dpdk.port() };
     // The standby's queues hold buffers too.
@@ -234,7 +250,7 @@ impl FeedTable {
         let is_valid = self.address.is_none_or(is_host);
         source.rule(is_valid, "dpdk.feed.address", address, "must be the address of a host")?;
         let usual = if device.is_some() { Marking::default() } else { usual };
-        let marking = marking(source, "dpdk.feed", (vlan, priority, dscp), usual)?;
+        let marking = MarkingKeys { vlan, priority, dscp }.validate(source, "dpdk.feed", usual)?;
         if device.is_none() {
             let rule = "needs dpdk.feed.device; the port of order entry has dpdk.standby";
             let value = quoted(standby.as_deref().unwrap_or_default());
@@ -251,7 +267,8 @@ impl FeedTable {
 
 impl CaptureTable {
     fn validate(self, source: &Source) -> Result<Capture, ConfigError> {
-        let (mib, snap_bytes) = (self.mib.unwrap_or(64), self.snap_bytes.unwrap_or(SNAP_BYTES_MAX));
+        let mib = self.mib.unwrap_or(64);
+        let snap_bytes = self.snap_bytes.unwrap_or(SNAP_BYTES_MAX);
         in_range(source, "dpdk.capture.mib", mib, &CAPTURE_MIB)?;
         in_range(source, "dpdk.capture.snap_bytes", snap_bytes, &SNAP_BYTES)?;
         let file = non_empty_path(source, "dpdk.capture.file", self.file)?;

@@ -2,10 +2,11 @@
 //! that turn them into an [`OrderEntry`].
 
 use std::collections::BTreeMap;
-use std::net::SocketAddrV4;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
+use rialto_net::ethernet::MacAddress;
 use rialto_net::ipv4::Ipv4Network;
 use rialto_net::steering::SHARDS_MAX;
 use serde::Deserialize;
@@ -103,140 +104,219 @@ impl OrderEntryTable {
         source: &Source,
         in_cluster: bool,
     ) -> Result<OrderEntry, ConfigError> {
-        let Self { backend, listen, prefix, gateway, connections_max, allow, neighbours, .. } =
-            self;
-        let backend = match backend.as_str() {
-            "kernel" => Backend::Kernel,
-            "dpdk" => Backend::Dpdk,
-            other => {
-                let rule = "must be \"dpdk\" or \"kernel\"";
-                return Err(source.broken("order_entry.backend", quoted(other), rule));
-            }
-        };
-        let listen: SocketAddrV4 = parsed(
+        let backend = self.backend(source)?;
+        let listen = self.listen(source, backend)?;
+        self.check_ports(source, listen)?;
+        let network = self.network(source, listen)?;
+        let gateway = self.gateway(source, network)?;
+        let connections_per_source_max = connections_per_source_max(
             source,
-            "order_entry.listen",
-            &listen,
-            "must be an IPv4 address and a port, such as 10.9.0.1:9001",
+            "order_entry",
+            self.connections_max,
+            self.connections_per_source_max,
         )?;
-        let unicast = !listen.ip().is_multicast() && !listen.ip().is_broadcast();
-        source.rule(unicast, "order_entry.listen", listen, "must be a unicast address")?;
-        if backend == Backend::Dpdk {
-            let whole = !listen.ip().is_unspecified() && listen.port() != 0;
-            let rule = "must be a specific address and port, because with DPDK the node owns them";
-            source.rule(whole, "order_entry.listen", listen, rule)?;
-        }
-        let shards = self.shards;
-        in_range(source, "order_entry.shards", shards, &SHARDS)?;
-        let rule = "must be a specific port, because all shards share it";
-        source.rule(shards == 1 || listen.port() != 0, "order_entry.listen", listen, rule)?;
-        let ufo_port = self.ufo_port;
-        let rule = "must be a UDP port in 1..=65535; remove the key to disable UFO";
-        source.rule(ufo_port != Some(0), "order_entry.ufo_port", 0, rule)?;
-        let network = Ipv4Network::new(*listen.ip(), prefix).map(Ipv4Network::network);
-        let network = network.ok_or_else(|| {
-            source.broken(
-                "order_entry.prefix",
-                prefix,
-                "must be in 0..=32, the length of the network mask",
-            )
-        })?;
-        let gateway = match gateway {
-            None => None,
-            Some(text) => {
-                let key = "order_entry.gateway";
-                let gateway = parsed(source, key, &text, "must be an IPv4 address")?;
-                let rule = format_args!("must lie in {network}, the network of listen and prefix");
-                source.rule(network.contains(gateway), key, gateway, rule)?;
-                Some(gateway)
-            }
-        };
-        in_range(source, "order_entry.connections_max", connections_max, &CONNECTIONS)?;
-        let quarter = connections_max.div_ceil(4);
-        let connections_per_source_max = self.connections_per_source_max.unwrap_or(quarter);
-        let key = "order_entry.connections_per_source_max";
-        in_range(source, key, connections_per_source_max, &(1..=connections_max))?;
-        let messages_per_second_max = self.messages_per_second_max;
-        let key = "order_entry.messages_per_second_max";
-        in_range(source, key, messages_per_second_max, &MESSAGES_PER_SECOND)?;
-        let frames_per_second_per_source_max = self.frames_per_second_per_source_max;
-        let key = "order_entry.frames_per_second_per_source_max";
-        in_range(source, key, frames_per_second_per_source_max, &FRAMES_PER_SECOND)?;
-        let rule = "must list at least one network that may connect; 0.0.0.0/0 allows everyone";
-        source.rule(!allow.is_empty(), "order_entry.allow", "[]", rule)?;
-        let allow = networks(source, "order_entry.allow", &allow)?;
+        self.check_rates(source)?;
+        let allow = self.allow(source)?;
+        let neighbours = self.neighbours(source, backend, network)?;
+        self.check_interface(source, backend, listen, in_cluster)?;
+        let kernel_listen = (backend == Backend::Kernel).then_some(listen);
+        let tls = self.tls.map(|table| table.validate(source, kernel_listen)).transpose()?;
         let access_file =
             self.access_file.map(|path| non_empty_path(source, "order_entry.access_file", path));
-        let rule = "is only for DPDK; with kernel sockets use `ip neighbour replace`";
-        let own = backend == Backend::Dpdk || neighbours.is_empty();
-        source.rule(own, "order_entry.neighbours", format_args!("{neighbours:?}"), rule)?;
-        let neighbours = neighbours.iter().map(|(host, mac)| {
-            let key = format!("order_entry.neighbours.\"{host}\"");
-            let rule = format_args!("must be for an address in {network}");
-            let local = host.parse().ok().filter(|&host| network.contains(host));
-            let host = local.ok_or_else(|| source.broken(&key, quoted(mac), rule))?;
-            let mac = mac.parse().map_err(|rule| source.broken(&key, quoted(mac), rule))?;
-            Ok((host, mac))
-        });
-        let neighbours = neighbours.collect::<Result<_, ConfigError>>()?;
-        let key = "order_entry.interface";
-        let named = format!("{:?}", self.interface.as_deref().unwrap_or_default());
-        let rule = "is only for kernel sockets of a node in a [cluster]: remove it";
-        let moves = backend == Backend::Kernel && in_cluster;
-        source.rule(moves || self.interface.is_none(), key, &named, rule)?;
-        let rule = "needs a specific address in order_entry.listen, because that address moves \
-                    with the leader";
-        let is_definite = !listen.ip().is_unspecified() && !listen.ip().is_loopback();
-        source.rule(is_definite || self.interface.is_none(), key, &named, rule)?;
-        let rule = "needs order_entry.shards = 1, because shards that share an address cannot take \
-                    it over one by one";
-        source.rule(shards == 1 || self.interface.is_none(), key, &named, rule)?;
-        let taken = (backend == Backend::Kernel).then_some(listen);
-        let tls = self.tls.map(|table| table.validate(source, taken)).transpose()?;
         Ok(OrderEntry {
             backend,
             listen,
-            ufo_port,
-            shards,
-            prefix,
+            ufo_port: self.ufo_port,
+            shards: self.shards,
+            prefix: self.prefix,
             interface: self.interface,
             gateway,
-            connections_max,
+            connections_max: self.connections_max,
             connections_per_source_max,
-            messages_per_second_max,
-            frames_per_second_per_source_max,
+            messages_per_second_max: self.messages_per_second_max,
+            frames_per_second_per_source_max: self.frames_per_second_per_source_max,
             access_file: access_file.transpose()?,
             allow,
             neighbours,
             tls,
         })
     }
+
+    fn backend(&self, source: &Source) -> Result<Backend, ConfigError> {
+        match self.backend.as_str() {
+            "kernel" => Ok(Backend::Kernel),
+            "dpdk" => Ok(Backend::Dpdk),
+            other => {
+                let rule = "must be \"dpdk\" or \"kernel\"";
+                Err(source.broken("order_entry.backend", quoted(other), rule))
+            }
+        }
+    }
+
+    fn listen(&self, source: &Source, backend: Backend) -> Result<SocketAddrV4, ConfigError> {
+        let key = "order_entry.listen";
+        let form = "must be an IPv4 address and a port, such as 10.9.0.1:9001";
+        let listen = unicast(source, key, &self.listen, form)?;
+        if backend == Backend::Dpdk && (listen.ip().is_unspecified() || listen.port() == 0) {
+            let rule = "must be a specific address and port, because with DPDK the node owns them";
+            return Err(source.broken(key, listen, rule));
+        }
+        Ok(listen)
+    }
+
+    /// Checks the number of shards, their TCP port and their UDP port.
+    fn check_ports(&self, source: &Source, listen: SocketAddrV4) -> Result<(), ConfigError> {
+        in_range(source, "order_entry.shards", self.shards, &SHARDS)?;
+        if self.shards > 1 && listen.port() == 0 {
+            let rule = "must be a specific port, because all shards share it";
+            return Err(source.broken("order_entry.listen", listen, rule));
+        }
+        if self.ufo_port == Some(0) {
+            let rule = "must be a UDP port in 1..=65535; remove the key to disable UFO";
+            return Err(source.broken("order_entry.ufo_port", 0, rule));
+        }
+        Ok(())
+    }
+
+    /// The local network, which `listen` and `prefix` define.
+    fn network(&self, source: &Source, listen: SocketAddrV4) -> Result<Ipv4Network, ConfigError> {
+        let Some(address) = Ipv4Network::new(*listen.ip(), self.prefix) else {
+            let rule = "must be in 0..=32, the length of the network mask";
+            return Err(source.broken("order_entry.prefix", self.prefix, rule));
+        };
+        Ok(address.network())
+    }
+
+    fn gateway(
+        &self,
+        source: &Source,
+        network: Ipv4Network,
+    ) -> Result<Option<Ipv4Addr>, ConfigError> {
+        let Some(text) = &self.gateway else { return Ok(None) };
+        let key = "order_entry.gateway";
+        let gateway = parsed(source, key, text, "must be an IPv4 address")?;
+        let rule = format_args!("must lie in {network}, the network of listen and prefix");
+        source.rule(network.contains(gateway), key, gateway, rule)?;
+        Ok(Some(gateway))
+    }
+
+    fn check_rates(&self, source: &Source) -> Result<(), ConfigError> {
+        let messages = self.messages_per_second_max;
+        in_range(source, "order_entry.messages_per_second_max", messages, &MESSAGES_PER_SECOND)?;
+        let frames = self.frames_per_second_per_source_max;
+        in_range(source, "order_entry.frames_per_second_per_source_max", frames, &FRAMES_PER_SECOND)
+    }
+
+    fn allow(&self, source: &Source) -> Result<Vec<Ipv4Network>, ConfigError> {
+        let key = "order_entry.allow";
+        let rule = "must list at least one network that may connect; 0.0.0.0/0 allows everyone";
+        source.rule(!self.allow.is_empty(), key, "[]", rule)?;
+        networks(source, key, &self.allow)
+    }
+
+    /// The static ARP entries.
+    fn neighbours(
+        &self,
+        source: &Source,
+        backend: Backend,
+        network: Ipv4Network,
+    ) -> Result<Vec<(Ipv4Addr, MacAddress)>, ConfigError> {
+        if backend == Backend::Kernel && !self.neighbours.is_empty() {
+            let rule = "is only for DPDK; with kernel sockets use `ip neighbour replace`";
+            let value = format!("{:?}", self.neighbours);
+            return Err(source.broken("order_entry.neighbours", value, rule));
+        }
+        let mut neighbours = Vec::new();
+        for (host, mac) in &self.neighbours {
+            let key = format!("order_entry.neighbours.\"{host}\"");
+            let Some(host) = host.parse().ok().filter(|&host| network.contains(host)) else {
+                let rule = format_args!("must be for an address in {network}");
+                return Err(source.broken(key, quoted(mac), rule));
+            };
+            let mac = mac.parse().map_err(|rule| source.broken(key, quoted(mac), rule))?;
+            neighbours.push((host, mac));
+        }
+        Ok(neighbours)
+    }
+
+    /// With `interface`, the address of `listen` moves to whichever host leads.
+    fn check_interface(
+        &self,
+        source: &Source,
+        backend: Backend,
+        listen: SocketAddrV4,
+        in_cluster: bool,
+    ) -> Result<(), ConfigError> {
+        let Some(interface) = &self.interface else { return Ok(()) };
+        let rule = if backend != Backend::Kernel || !in_cluster {
+            "is only for kernel sockets of a node in a [cluster]: remove it"
+        } else if listen.ip().is_unspecified() || listen.ip().is_loopback() {
+            "needs a specific address in order_entry.listen, because that address moves with the \
+             leader"
+        } else if self.shards > 1 {
+            "needs order_entry.shards = 1, because shards that share an address cannot take it \
+             over one by one"
+        } else {
+            return Ok(());
+        };
+        Err(source.broken("order_entry.interface", quoted(interface), rule))
+    }
 }
 
 impl TlsTable {
-    /// `taken` is an address on which a kernel socket already listens.
-    fn validate(self, source: &Source, taken: Option<SocketAddrV4>) -> Result<Tls, ConfigError> {
-        let Self { listen, certificate, key, connections_max, .. } = self;
-        let at = "order_entry.tls.listen";
-        let rule = "must be an IPv4 address of the kernel and a port, such as 0.0.0.0:9443";
-        let listen: SocketAddrV4 = parsed(source, at, &listen, rule)?;
-        let unicast = !listen.ip().is_multicast() && !listen.ip().is_broadcast();
-        source.rule(unicast, at, listen, "must be a unicast address")?;
-        let is_free = taken.is_none_or(|taken| taken.port() == 0 || taken.port() != listen.port());
-        source.rule(is_free, at, listen, "must not use the port of order_entry.listen")?;
-        in_range(source, "order_entry.tls.connections_max", connections_max, &CONNECTIONS)?;
-        let quarter = connections_max.div_ceil(4);
-        let connections_per_source_max = self.connections_per_source_max.unwrap_or(quarter);
-        let share = "order_entry.tls.connections_per_source_max";
-        in_range(source, share, connections_per_source_max, &(1..=connections_max))?;
+    /// `kernel_listen` is the address of order entry without TLS, if that is a kernel socket too.
+    fn validate(
+        self,
+        source: &Source,
+        kernel_listen: Option<SocketAddrV4>,
+    ) -> Result<Tls, ConfigError> {
+        let key = "order_entry.tls.listen";
+        let form = "must be an IPv4 address of the kernel and a port, such as 0.0.0.0:9443";
+        let listen = unicast(source, key, &self.listen, form)?;
+        let is_free =
+            kernel_listen.is_none_or(|taken| taken.port() == 0 || taken.port() != listen.port());
+        source.rule(is_free, key, listen, "must not use the port of order_entry.listen")?;
+        let connections_per_source_max = connections_per_source_max(
+            source,
+            "order_entry.tls",
+            self.connections_max,
+            self.connections_per_source_max,
+        )?;
         Ok(Tls {
             listen,
-            certificate: non_empty_path(source, "order_entry.tls.certificate", certificate)?,
-            key: non_empty_path(source, "order_entry.tls.key", key)?,
-            connections_max,
+            certificate: non_empty_path(source, "order_entry.tls.certificate", self.certificate)?,
+            key: non_empty_path(source, "order_entry.tls.key", self.key)?,
+            connections_max: self.connections_max,
             connections_per_source_max,
         })
     }
+}
+
+/// Parses a unicast address and a port. `form` is the rule for a text that does not parse.
+fn unicast(
+    source: &Source,
+    key: &str,
+    text: &str,
+    form: &str,
+) -> Result<SocketAddrV4, ConfigError> {
+    let address: SocketAddrV4 = parsed(source, key, text, form)?;
+    let is_unicast = !address.ip().is_multicast() && !address.ip().is_broadcast();
+    source.rule(is_unicast, key, address, "must be a unicast address")?;
+    Ok(address)
+}
+
+/// Checks both connection limits of `table`, and returns that of one source address. By default it
+/// is a quarter of the total.
+fn connections_per_source_max(
+    source: &Source,
+    table: &str,
+    total: u32,
+    per_source: Option<u32>,
+) -> Result<u32, ConfigError> {
+    in_range(source, &format!("{table}.connections_max"), total, &CONNECTIONS)?;
+    let per_source = per_source.unwrap_or(total.div_ceil(4));
+    in_range(source, &format!("{table}.connections_per_source_max"), per_source, &(1..=total))?;
+    Ok(per_source)
 }
 
 #[cfg(test)]

@@ -169,7 +169,8 @@ pub(super) fn validate(
         source.rule(!thread.stages.is_empty(), &agents, &value, "must name at least one agent")?;
         for stage in &thread.stages {
             let place = left.iter().position(|wanted| wanted == stage);
-            let (name, count) = (stage.name(), stages.iter().filter(|&of| of == stage).count());
+            let name = stage.name();
+            let count = stages.iter().filter(|&of| of == stage).count();
             let rule = match count {
                 0 => format!("this node has no {name}"),
                 1 => format!("{name} is placed a second time"),

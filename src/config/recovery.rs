@@ -106,7 +106,8 @@ impl RecoveryTable {
         source.rule(!self.allow.is_empty(), "recovery.allow", "[]", rule)?;
         let allow = networks(source, "recovery.allow", &self.allow)?;
         let rates = 1..=10_000_000;
-        let (total, each) = (self.requests_per_second_max, self.requests_per_second_per_source_max);
+        let total = self.requests_per_second_max;
+        let each = self.requests_per_second_per_source_max;
         in_range(source, "recovery.requests_per_second_max", total, &rates)?;
         in_range(source, "recovery.requests_per_second_per_source_max", each, &rates)?;
         in_range(source, "recovery.readers_max", self.readers_max, &(1..=1_024))?;

@@ -187,7 +187,8 @@ fn check_network(
 ) -> Result<(), ConfigError> {
     let (key, (first, last)) = ("cluster.network", network.range());
     for (at, peer) in cluster.peers.iter().enumerate() {
-        let (host, address) = (peer.host, path.address_of(peer.address));
+        let host = peer.host;
+        let address = path.address_of(peer.address);
         let ip = address.ip();
         let is_usable =
             ![first, last].contains(&ip.to_bits()) && (is_host(*ip) || ip.is_loopback());
@@ -214,7 +215,8 @@ impl ClusterPortTable {
     ) -> Result<ClusterPort, ConfigError> {
         let Self { device, prefix, gateway, eal_args, mbufs, rx_descriptors, tx_descriptors } =
             self;
-        let (key, value) = ("cluster.dpdk.device", quoted(&device));
+        let key = "cluster.dpdk.device";
+        let value = quoted(&device);
         let first = context.service.filter(|service| service.order_entry.backend == Backend::Dpdk);
         if let (Some(_), Some(arguments)) = (first, &eal_args) {
             let rule = "both ports share one EAL: put its arguments into dpdk.eal_args";
@@ -278,7 +280,8 @@ impl ClusterPort {
             source.rule(local.contains(gateway), "cluster.dpdk.gateway", gateway, rule)?;
         }
         for peer in &cluster.peers {
-            let (other, ip) = (peer.host, *path.address_of(peer.address).ip());
+            let other = peer.host;
+            let ip = *path.address_of(peer.address).ip();
             let rule = "with [cluster.dpdk] the port owns its address, so hosts can neither share \
                         one nor use loopback";
             let is_apart = is_host(ip) && (other == host || ip != own);

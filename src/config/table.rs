@@ -229,28 +229,43 @@ impl Default for CapacityTable {
 }
 
 impl File {
+    /// Validates each table after those that it refers to.
     pub(super) fn validate(mut self, source: &Source) -> Result<Config, ConfigError> {
-        let (scrub, logs) = (self.logs.scrub(), self.logs.validate(source)?);
+        let scrub = self.logs.scrub();
+        let logs = self.logs.validate(source)?;
         let snapshots = self.snapshots.validate(source, &logs)?;
-        let (host_checks, outage) = (self.node.host_checks(source)?, self.node.outage(source)?);
+        let host_checks = self.node.host_checks(source)?;
+        let outage = self.node.outage(source)?;
         let node = self.node.validate(source)?;
         let is_load_test = self.retention.load_test == Some(true);
         let retention = self.retention.validate(source, &snapshots)?;
-        let keys = self.cluster.as_mut().map(ClusterTable::take_replication);
+        let replication_keys = self.cluster.as_mut().map(ClusterTable::take_replication);
         let cluster = self.cluster.map(|table| table.validate(source, &node)).transpose()?;
-        let tables = (self.order_entry, self.dpdk, self.feed, self.admin);
-        let (service, network) = service(source, tables, (&node, cluster.as_ref()))?.unzip();
+
+        let service_tables = ServiceTables {
+            order_entry: self.order_entry,
+            dpdk: self.dpdk,
+            feed: self.feed,
+            admin: self.admin,
+        };
+        let (service, network) = service_tables.validate(source, &node, cluster.as_ref())?.unzip();
         let feed = service.as_ref().map(|service| &service.feed);
         let recovery = self.recovery.map(|table| table.validate(source, feed)).transpose()?;
         let placement = self.placement.validate(source, service.as_ref())?;
         if let Some(line) = recovery.as_ref().and_then(|recovery| recovery.aeron.as_ref()) {
             line.check_own_core(source, &placement)?;
         }
-        let replication = keys.zip(cluster.as_ref()).map(|(keys, cluster)| {
-            let (service, is_venue) = (service.as_ref(), self.venue.is_some());
-            let (host, recovery) = (node.id, recovery.as_ref());
-            keys.validate(source, Context { host, cluster, service, recovery, is_venue })
+        let replication = replication_keys.zip(cluster.as_ref()).map(|(keys, cluster)| {
+            let context = Context {
+                host: node.id,
+                cluster,
+                service: service.as_ref(),
+                recovery: recovery.as_ref(),
+                is_venue: self.venue.is_some(),
+            };
+            keys.validate(source, context)
         });
+
         let config = Config {
             replication: replication.transpose()?.unwrap_or_default(),
             prefaults: self.capacity.prefault.unwrap_or(placement.idle == Idle::Spin),
@@ -277,37 +292,44 @@ impl File {
     }
 }
 
-/// Checks the sections that only a node with services has. Without all of them the node is an
-/// observer, which must be a learner of a cluster.
-fn service(
-    source: &Source,
-    (order_entry, dpdk, feed, admin): (
-        Option<OrderEntryTable>,
-        Option<DpdkTable>,
-        Option<FeedTable>,
-        Option<AdminTable>,
-    ),
-    (node, cluster): (&Node, Option<&Cluster>),
-) -> Result<Option<(Service, Network)>, ConfigError> {
-    let learns = cluster.is_some_and(|cluster| !cluster.votes(node.id));
-    match (order_entry, feed) {
-        (Some(order_entry), Some(feed)) => {
-            let local = order_entry.local(source)?;
-            let order_entry = order_entry.validate(source, cluster.is_some())?;
-            let (dpdk, network) = dpdk.unwrap_or_default().validate(source, &order_entry)?;
-            let (feed, admin) =
-                (feed.validate(source)?, admin.unwrap_or_default().validate(source)?);
-            let is_free = local.is_none_or(|local| local.port() == 0 || local != admin.listen);
-            source.rule(is_free, "order_entry.local", admin.listen, "must not be admin.listen")?;
-            Ok(Some((Service { order_entry, dpdk, feed, admin }, Network { local, ..network })))
+/// The tables that only a node with services has.
+struct ServiceTables {
+    order_entry: Option<OrderEntryTable>,
+    dpdk: Option<DpdkTable>,
+    feed: Option<FeedTable>,
+    admin: Option<AdminTable>,
+}
+
+impl ServiceTables {
+    /// Returns `None` for an observer: a learner of a cluster that has none of these tables.
+    fn validate(
+        self,
+        source: &Source,
+        node: &Node,
+        cluster: Option<&Cluster>,
+    ) -> Result<Option<(Service, Network)>, ConfigError> {
+        let Self { order_entry, dpdk, feed, admin } = self;
+        let is_learner = cluster.is_some_and(|cluster| !cluster.votes(node.id));
+        let has_none = order_entry.is_none() && dpdk.is_none() && feed.is_none() && admin.is_none();
+        if is_learner && has_none {
+            return Ok(None);
         }
-        (None, None) if learns && dpdk.is_none() && admin.is_none() => Ok(None),
-        (order_entry, _) => {
-            let key = if order_entry.is_none() { "order_entry" } else { "feed" };
+        let missing = |key: &str| {
             let rule = "is needed with [order_entry], [feed], [dpdk] or [admin], and by every host \
                         that is not in cluster.learners; a learner without it only observes";
-            Err(source.broken(key, "(missing)", rule))
-        }
+            source.broken(key, "(missing)", rule)
+        };
+        let order_entry = order_entry.ok_or_else(|| missing("order_entry"))?;
+        let feed = feed.ok_or_else(|| missing("feed"))?;
+
+        let local = order_entry.local(source)?;
+        let order_entry = order_entry.validate(source, cluster.is_some())?;
+        let (dpdk, network) = dpdk.unwrap_or_default().validate(source, &order_entry)?;
+        let feed = feed.validate(source)?;
+        let admin = admin.unwrap_or_default().validate(source)?;
+        let is_free = local.is_none_or(|local| local.port() == 0 || local != admin.listen);
+        source.rule(is_free, "order_entry.local", admin.listen, "must not be admin.listen")?;
+        Ok(Some((Service { order_entry, dpdk, feed, admin }, Network { local, ..network })))
     }
 }
 
@@ -321,7 +343,8 @@ impl NodeTable {
     }
 
     fn outage(&self, source: &Source) -> Result<crate::Outage, ConfigError> {
-        let (gap, auction) = (self.outage_s.unwrap_or(60), self.reopening_s.unwrap_or(60));
+        let gap = self.outage_s.unwrap_or(60);
+        let auction = self.reopening_s.unwrap_or(60);
         source.rule(gap >= 2, "node.outage_s", gap, "must be at least 2")?;
         let rule = "must be in 1..=3600";
         source.rule((1..=3_600).contains(&auction), "node.reopening_s", auction, rule)?;

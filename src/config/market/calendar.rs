@@ -150,7 +150,8 @@ impl TradingCalendar {
         open: &str,
     ) -> Result<(), ConfigError> {
         let day = date(source, "calendar.late_openings", day)?;
-        let (key, value) = (format!("calendar.late_openings.{day}"), quoted(open));
+        let key = format!("calendar.late_openings.{day}");
+        let value = quoted(open);
         let rule = |holds, rule: &str| source.rule(holds, &key, &value, rule);
         rule(self.trades_on(day), "the date is a holiday, or not in calendar.weekdays")?;
         let open = parse_time(open).map_or(0, Nanos::second);
@@ -177,7 +178,8 @@ impl TradingCalendar {
         close: &str,
     ) -> Result<(), ConfigError> {
         let day = date(source, "calendar.half_days", day)?;
-        let (key, value) = (format!("calendar.half_days.{day}"), quoted(close));
+        let key = format!("calendar.half_days.{day}");
+        let value = quoted(close);
         let rule = |holds, rule: &str| source.rule(holds, &key, &value, rule);
         rule(!self.holidays.contains(&day.number()), "the date is also in calendar.holidays")?;
         let name = WEEKDAYS[weekday(day)];
@@ -205,14 +207,16 @@ impl TradingCalendar {
 
     /// The trading days of `date`, in order.
     pub fn days_of(&self, date: Date, zone: &Zone) -> impl Iterator<Item = TradingDay> + '_ {
-        let (trades, zone) = (self.trades_on(date), zone.clone());
+        let trades = self.trades_on(date);
+        let zone = zone.clone();
         let early = self.half_days.get(&date.number()).copied().unwrap_or(u64::MAX);
         // A half day ends as long after its close as other days do.
         let usual = self.usual_close();
         let after = self.hours.iter().find_map(|day| day.1.checked_sub(usual)).unwrap_or(0);
         // With schedules the day starts as usual, and collects orders.
         let late = self.late_openings.get(&date.number()).filter(|_| self.schedules.is_empty());
-        let (late, last) = (late.copied().unwrap_or(0), early.saturating_add(after));
+        let late = late.copied().unwrap_or(0);
+        let last = early.saturating_add(after);
         let hours = self.hours.iter().filter(move |day| trades && day.0 < early);
         let days = hours.map(move |day| {
             let [start, end] = [day.0.max(late), day.1.min(last)].map(|it| zone.moment(date, it));
@@ -344,7 +348,8 @@ impl TradingCalendar {
             ] {
                 for (date, time) in one.iter().filter(|(date, time)| other.get(date) != Some(time))
                 {
-                    let (date, time) = (named(date).unwrap_or_default(), clock(*time));
+                    let date = named(date).unwrap_or_default();
+                    let time = clock(*time);
                     lines.push(format!("{sign} {what} {date}, {event} at {time}"));
                 }
             }

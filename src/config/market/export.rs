@@ -88,7 +88,8 @@ impl Market {
     }
 
     fn add_defined(&mut self, there: &InstrumentDefined, defined: &Defined) {
-        let (id, rules) = (&there.header.instrument, there.rules());
+        let id = &there.header.instrument;
+        let rules = there.rules();
         let define = copy!(InstrumentDefine of there; symbol display_symbol currency lot_size
             tick_size reference_price price_decimals market_category product short_allowed);
         self.add_instrument(define.with_rules(rules).cutting_limit_width(there.cuts_limit_width()));
@@ -186,7 +187,9 @@ impl Market {
     }
 
     fn outline_instrument(&self, place: usize, all: &mut Outline) {
-        let (it, life, band) = (&self.instruments[place], &self.lives[place], &self.bands[place]);
+        let it = &self.instruments[place];
+        let life = &self.lives[place];
+        let band = &self.bands[place];
         let (Listing { ticks, long_name }, guards) = (&self.listings[place], band.safeguards());
         let price = |units: u64| decimal::trimmed(units.into(), it.price_decimals, 0);
         // The log knows a tick table only by its steps.

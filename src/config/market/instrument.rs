@@ -216,8 +216,8 @@ impl Market {
         let source = Source::new(&self.path);
         for row in manager.instruments.rows() {
             let Some(&index) = self.places.get(&row.symbol) else { continue };
-            let (shares, held) =
-                (self.lives[index].issue.shares, manager.wallet.supply(Asset::Shares(row.id)));
+            let shares = self.lives[index].issue.shares;
+            let held = manager.wallet.supply(Asset::Shares(row.id));
             let fits = shares == 0 || i128::from(held) <= shares.into();
             let rule = format_args!("is less than the {held} shares that the accounts hold");
             Keys::new(&source, "instrument", index).rule(fits, "issued_shares", shares, rule)?;
@@ -233,7 +233,8 @@ impl Market {
         now: Nanos,
         late: bool,
     ) -> Result<(), ConfigError> {
-        let (source, today) = (Source::new(&self.path), self.zone.date_of(now));
+        let source = Source::new(&self.path);
+        let today = self.zone.date_of(now);
         for (index, (wanted, life)) in self.instruments.iter().zip(&self.lives).enumerate() {
             let there = defined
                 .instrument(wanted.symbol)

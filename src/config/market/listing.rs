@@ -65,7 +65,8 @@ impl Market {
             let price = |key, text| {
                 decimal::parse(text, DECIMALS_MAX).map_err(|rule| broken(key, text, &rule))
             };
-            let (from, tick) = (price("from", &step.from)?, price("tick", &step.tick)?);
+            let from = price("from", &step.from)?;
+            let tick = price("tick", &step.tick)?;
             let shown = |units: u64| decimal::trimmed(units.into(), DECIMALS_MAX, 0);
             let before = steps.last();
             let fault = match end {

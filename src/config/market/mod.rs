@@ -229,7 +229,8 @@ impl Market {
             order_manager::Capacity::open_orders_default(most)
         );
         source.rule(open <= most.into(), "firm", format_args!("[{open} open orders]"), rule)?;
-        let (balances, most) = (self.transfers.len(), tables.balances);
+        let balances = self.transfers.len();
+        let most = tables.balances;
         let rule = format_args!(
             "must be at most {most}, for the node's capacity.accounts and capacity.instruments"
         );

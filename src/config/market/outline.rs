@@ -70,7 +70,9 @@ impl Outline {
     /// This base after a part of `file` was applied, which has turned the log `before` into `log`.
     #[must_use]
     pub fn advanced(self, file: Self, before: &Self, log: &Self) -> Self {
-        let (base, file, mut next) = (self.settled(log), file.settled(log), Self::default());
+        let base = self.settled(log);
+        let file = file.settled(log);
+        let mut next = Self::default();
         for (name, key) in file.keys_with(&base) {
             let [was, ours, earlier, now] = [&base, &file, before, log].map(|it| it.get(name, key));
             next.set(name, key, if ours == now || earlier != now { now } else { was });
@@ -153,8 +155,11 @@ impl Market {
         base: Outline,
         log: &Outline,
     ) -> Result<(Self, Vec<String>), Vec<ConfigError>> {
-        let (file, base) = (self.outline().settled(log), base.settled(log));
-        let (mut merged, mut kept, mut conflicts) = (Outline::default(), Vec::new(), Vec::new());
+        let file = self.outline().settled(log);
+        let base = base.settled(log);
+        let mut merged = Outline::default();
+        let mut kept = Vec::new();
+        let mut conflicts = Vec::new();
         for (name, key) in file.keys_with(log) {
             let [ours, was, theirs] = [&file, &base, log].map(|it| it.get(name, key));
             if list_of(name) == "tick_table" {

@@ -188,7 +188,8 @@ struct Planner<'a> {
 
 impl Planner<'_> {
     fn time_zone(&mut self, market: &Market, defined: &Defined) {
-        let (name, there) = (market.zone.record(), &defined.time_zone);
+        let name = market.zone.record();
+        let there = &defined.time_zone;
         if name == *there || TimeZone::is_utc(&name) && TimeZone::is_utc(there) {
             return;
         }
@@ -204,7 +205,8 @@ impl Planner<'_> {
     fn currencies(&mut self, market: &Market, defined: &Defined) {
         for (index, wanted) in market.currencies.iter().enumerate() {
             let Some(there) = defined.currencies.get(&wanted.code) else {
-                let (code, decimals) = (wanted.code, wanted.cash_decimals);
+                let code = wanted.code;
+                let decimals = wanted.cash_decimals;
                 self.add(format!("+ currency {code}, {decimals} decimals"), wanted);
                 continue;
             };
@@ -270,7 +272,8 @@ impl Planner<'_> {
     fn accounts(&mut self, market: &Market, defined: &Defined) {
         for (index, wanted) in market.accounts.iter().enumerate() {
             let Some(there) = defined.accounts.get(&wanted.account) else {
-                let (number, firm) = (wanted.account, wanted.firm);
+                let number = wanted.account;
+                let firm = wanted.firm;
                 let status = status_word(wanted.status);
                 self.add(
                     format!("+ account {number} of {firm}, {status}"),
@@ -309,7 +312,9 @@ impl Planner<'_> {
     fn ports(&mut self, market: &Market, defined: &Defined) {
         for (index, wanted) in market.ports.iter().enumerate() {
             let Some(there) = defined.ports.get(&wanted.name) else {
-                let (name, firm, kind) = (wanted.name, wanted.firm, kind_word(wanted.kind));
+                let name = wanted.name;
+                let firm = wanted.firm;
+                let kind = kind_word(wanted.kind);
                 let description = format!("+ port {name} of {firm}, {kind}");
                 let command = Definition::Port(*wanted);
                 self.changes.push(Change { description, command, waits: false });
@@ -339,7 +344,8 @@ impl Planner<'_> {
             let there = defined.fees.get(&key);
             if there != Some(&terms) {
                 let payer = fees::payer(wanted);
-                let (was, will_be) = (fees::shown(there), fees::shown(Some(&terms)));
+                let was = fees::shown(there);
+                let will_be = fees::shown(Some(&terms));
                 self.add(format!("~ fees of {payer}: {was} -> {will_be}"), wanted);
             }
         }

@@ -81,7 +81,8 @@ impl Market {
         table: &InstrumentTable,
     ) -> Result<PriceBand, ConfigError> {
         let &InstrumentTable { band_bps, auction_ms, .. } = table;
-        let (near, far) = (table.dynamic_corridor_bps, table.static_corridor_bps);
+        let near = table.dynamic_corridor_bps;
+        let far = table.static_corridor_bps;
         for (key, bps) in
             [("band_bps", band_bps), ("dynamic_corridor_bps", near), ("static_corridor_bps", far)]
         {
@@ -156,7 +157,8 @@ impl fmt::Display for Times {
         let mut separator = "";
         for time in self.0.iter().filter(|&&time| time > Nanos::ZERO) {
             let seconds = time.second();
-            let (hours, minutes) = (seconds / 3_600, seconds / 60 % 60);
+            let hours = seconds / 3_600;
+            let minutes = seconds / 60 % 60;
             write!(f, "{separator}{hours:02}:{minutes:02}:{:02}", seconds % 60)?;
             separator = ", ";
         }

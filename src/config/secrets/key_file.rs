@@ -41,7 +41,8 @@ impl KeyFile {
             error => error,
         })?;
         let file = fs::metadata(path).map_err(|source| unreadable(path, source))?;
-        let (mode, source) = (file.permissions().mode(), Source::new(path));
+        let mode = file.permissions().mode();
+        let source = Source::new(path);
         let rule = "other users can read the cluster key; run chmod 600 on this file";
         let others = mode & 0o077;
         source.rule(others == 0, "mode", format_args!("{:o}", mode & 0o777), rule)?;
@@ -57,7 +58,9 @@ impl KeyFile {
         if let Some(only) = hex::decode_array(text.trim()) {
             return Some(Self { keys: vec![only], in_use: only, retired: Vec::new() });
         }
-        let (mut keys, mut in_use, mut retired) = (Vec::new(), None, Vec::new());
+        let mut keys = Vec::new();
+        let mut in_use = None;
+        let mut retired = Vec::new();
         for line in text.lines() {
             match line.split_whitespace().collect::<Vec<_>>()[..] {
                 [] => {}

@@ -51,7 +51,8 @@ impl ServerUrl {
         if ports.any(|port| !port.is_empty() && port.parse::<u16>().is_err()) {
             return Err("a port must be a number up to 65535");
         }
-        let (mut kept, mut root_certificate) = (Vec::new(), None);
+        let mut kept = Vec::new();
+        let mut root_certificate = None;
         for pair in query.split_terminator('&') {
             match pair.split_once('=').unwrap_or_default() {
                 ("sslmode", "disable" | "prefer" | "require") => kept.push(pair),

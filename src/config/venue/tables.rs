@@ -198,8 +198,10 @@ impl Tables {
         table: VenueTable,
         config: &Config,
     ) -> Result<Venue, ConfigError> {
-        let (api, fix) = (self.api.unwrap_or_default(), self.fix.unwrap_or_default());
-        let (desk, metrics) = (self.desk.unwrap_or_default(), self.metrics.unwrap_or_default());
+        let api = self.api.unwrap_or_default();
+        let fix = self.fix.unwrap_or_default();
+        let desk = self.desk.unwrap_or_default();
+        let metrics = self.metrics.unwrap_or_default();
         let entry = config.service().map(|service| &service.order_entry);
         let leased =
             entry.filter(|entry| entry.interface.is_some()).map(|entry| *entry.listen.ip());
@@ -207,50 +209,24 @@ impl Tables {
         let mut peers = config.cluster().into_iter().flat_map(|cluster| &cluster.peers);
         let peer = peers.find(|peer| peer.host == config.node().id).map(|peer| peer.address);
         let host_address = peer.map(|at| *at.ip()).or(address).unwrap_or(Ipv4Addr::LOCALHOST);
-        let written = [&fix.listen, &api.listen, &desk.listen, &metrics.listen];
-        let listeners = listeners(source, config, (host_address, peer, table.port_base), written)?;
+        let keys = ListenKeys {
+            port_base: table.port_base,
+            fix: fix.listen.as_deref(),
+            api: api.listen.as_deref(),
+            desk: desk.listen.as_deref(),
+            metrics: metrics.listen.as_deref(),
+        };
+        let listeners = listeners(source, config, host_address, peer, keys)?;
         let lease = table.lease(source, config, leased)?;
 
         let directory = table.directory.unwrap_or_else(|| config.control().directory.clone());
         let directory = non_empty_path(source, "venue.directory", directory)?;
-        let retained = match config.retention() {
-            Retention::Needed(kept) => kept.archive.clone(),
-            Retention::All => None,
-        };
         let days = self.archive.unwrap_or_default();
-        let archive = days.directory.clone().or(retained.clone());
-        let archive = archive.unwrap_or_else(|| directory.join("archive"));
-        let is_same = retained.is_none_or(|retained| retained == archive);
-        source.rule(
-            is_same,
-            "archive.directory",
-            archive.display(),
-            "must be retention.archive",
-        )?;
-        let archive = non_empty_path(source, "archive.directory", archive)?;
-        // Every companion reads these two directories.
-        for open in [&config.logs().directory, &archive] {
-            for (key, private) in [
-                ("control.directory", &config.control().directory),
-                ("control.cluster_key_file", &config.control().cluster_key_file),
-                ("venue.directory", &directory),
-            ]
-            .into_iter()
-            .chain(config.network().capture.iter().map(|it| ("dpdk.capture.file", &it.file)))
-            {
-                let rule =
-                    format_args!("must not be in {}, which all companions read", open.display());
-                source.rule(!private.starts_with(open), key, private.display(), rule)?;
-            }
-        }
+        let archive = archive_directory(source, config, days.directory.clone(), &directory)?;
+        check_private_paths(source, config, &directory, &archive)?;
         let file = |name: &str| directory.join(name).display().to_string();
         if let Some(database) = &table.applications {
-            source.rule(is_database(database), "venue.applications", "\"\"", DATABASE)?;
-            let is_shared =
-                ["postgres://", "postgresql://"].iter().any(|s| database.starts_with(s));
-            let rule = "must be postgres://USER@HOST/DATABASE in a cluster, because a file would be \
-                        lost with its host";
-            source.rule(is_shared || peer.is_none(), "venue.applications", "(not shown)", rule)?;
+            check_applications(source, database, peer.is_some())?;
         }
         let own_file = peer.is_none().then(|| file("applications/applications.db"));
         let allow = entry.iter().flat_map(|entry| &entry.allow).map(ToString::to_string);
@@ -292,13 +268,80 @@ impl Tables {
     }
 }
 
-/// The address of each [`Endpoint`]. `written` are the `listen` keys of FIX, API, desk and metrics.
+/// The directory of the archived days. `written` is the key `archive.directory`.
+fn archive_directory(
+    source: &Source,
+    config: &Config,
+    written: Option<PathBuf>,
+    venue_directory: &Path,
+) -> Result<PathBuf, ConfigError> {
+    let retained = match config.retention() {
+        Retention::Needed(kept) => kept.archive.clone(),
+        Retention::All => None,
+    };
+    let archive = written.or(retained.clone()).unwrap_or_else(|| venue_directory.join("archive"));
+    let is_same = retained.is_none_or(|retained| retained == archive);
+    source.rule(is_same, "archive.directory", archive.display(), "must be retention.archive")?;
+    non_empty_path(source, "archive.directory", archive)
+}
+
+/// Every companion reads the logs and the archive, so no private file may lie in them.
+fn check_private_paths(
+    source: &Source,
+    config: &Config,
+    venue_directory: &Path,
+    archive: &Path,
+) -> Result<(), ConfigError> {
+    let mut private = vec![
+        ("control.directory", config.control().directory.as_path()),
+        ("control.cluster_key_file", config.control().cluster_key_file.as_path()),
+        ("venue.directory", venue_directory),
+    ];
+    if let Some(capture) = &config.network().capture {
+        private.push(("dpdk.capture.file", capture.file.as_path()));
+    }
+    for shared in [config.logs().directory.as_path(), archive] {
+        for (key, path) in &private {
+            let rule =
+                format_args!("must not be in {}, which all companions read", shared.display());
+            source.rule(!path.starts_with(shared), key, path.display(), rule)?;
+        }
+    }
+    Ok(())
+}
+
+fn check_applications(
+    source: &Source,
+    database: &str,
+    in_cluster: bool,
+) -> Result<(), ConfigError> {
+    let key = "venue.applications";
+    source.rule(is_database(database), key, "\"\"", DATABASE)?;
+    let is_server = ["postgres://", "postgresql://"].iter().any(|it| database.starts_with(it));
+    let rule = "must be postgres://USER@HOST/DATABASE in a cluster, because a file would be lost \
+                with its host";
+    source.rule(is_server || !in_cluster, key, "(not shown)", rule)
+}
+
+/// The keys `venue.port_base`, and `listen` of each companion.
+#[derive(Clone, Copy)]
+struct ListenKeys<'a> {
+    port_base: Option<u16>,
+    fix: Option<&'a str>,
+    api: Option<&'a str>,
+    desk: Option<&'a str>,
+    metrics: Option<&'a str>,
+}
+
+/// The address of each [`Endpoint`] on `host`. `peer` is the host's address in its cluster.
 fn listeners(
     source: &Source,
     config: &Config,
-    (host, peer, base): (Ipv4Addr, Option<SocketAddrV4>, Option<u16>),
-    [fix, api, desk, metrics]: [&Option<String>; 4],
+    host: Ipv4Addr,
+    peer: Option<SocketAddrV4>,
+    keys: ListenKeys<'_>,
 ) -> Result<[SocketAddrV4; Endpoint::COUNT], ConfigError> {
+    let ListenKeys { port_base: base, fix, api, desk, metrics } = keys;
     if let Some(base) = base {
         in_range(source, "venue.port_base", base, &(1_024..=u16::MAX - Endpoint::PORTS))?;
     }
@@ -306,7 +349,7 @@ fn listeners(
     // A cluster's servers answer at the service address too, which comes and goes.
     let public = if peer.is_some() && !host.is_loopback() { Ipv4Addr::UNSPECIFIED } else { host };
     let at = |ip, endpoint: Endpoint| SocketAddrV4::new(ip, endpoint.port(base));
-    let chosen = |key: &str, written: &Option<String>, default| match written {
+    let chosen = |key: &str, written: Option<&str>, default| match written {
         None => Ok(default),
         Some(text) => parsed(source, key, text, "must be an IPv4 address and a port"),
     };
@@ -447,7 +490,8 @@ impl FixTable {
         let journal_mib = self.journal_mib.unwrap_or(64);
         in_range(source, "fix.journal_mib", journal_mib, &(1..=JOURNAL_MIB_MAX))?;
         in_range(source, "fix.message_log_mib", message_log_mib, &(0..=JOURNAL_MIB_MAX))?;
-        let (mut comp_ids, mut ports) = (BTreeSet::new(), BTreeSet::new());
+        let mut comp_ids = BTreeSet::new();
+        let mut ports = BTreeSet::new();
         for (index, session) in sessions.iter_mut().enumerate() {
             let key = |key: &str| format!("fix.session[{index}].{key}");
             let FixSession { comp_id, port, version, networks, .. } = session;

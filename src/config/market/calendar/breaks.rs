@@ -21,7 +21,8 @@ impl TradingCalendar {
         source: &Source<'_>,
         texts: &[String],
     ) -> Result<(), ConfigError> {
-        let (key, count) = ("calendar.breaks", texts.len());
+        let key = "calendar.breaks";
+        let count = texts.len();
         if count == 0 {
             return Ok(());
         }
@@ -37,13 +38,13 @@ impl TradingCalendar {
                 "must lie inside one entry of calendar.hours",
             )?;
             let rule = "must not touch the opening or the close of a schedule, or their auctions";
-            source.rule(self.spares_auctions((start, end), None), key, quoted(text), rule)?;
+            source.rule(self.spares_auctions(start, end, None), key, quoted(text), rule)?;
         }
         Ok(())
     }
 
     /// A halted instrument would miss its auction.
-    fn spares_auctions(&self, (start, end): (u64, u64), date: Option<Date>) -> bool {
+    fn spares_auctions(&self, start: u64, end: u64, date: Option<Date>) -> bool {
         let spares = |from, to| to < start || end < if from == 0 { to } else { from };
         self.schedules.iter().all(|schedule| {
             let [opening, open, closing, close] = self.times(schedule, date);
@@ -69,7 +70,7 @@ impl TradingCalendar {
             self.trades_on(date)
                 && self.late_openings.get(&date.number()).is_none_or(|open| *open < start)
                 && self.half_days.get(&date.number()).is_none_or(|close| end < *close)
-                && self.spares_auctions((start, end), Some(date))
+                && self.spares_auctions(start, end, Some(date))
         });
         held.map(move |&(start, end)| zone.moment(date, start)..zone.moment(date, end))
     }

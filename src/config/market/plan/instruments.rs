@@ -51,7 +51,8 @@ impl Planner<'_> {
             let Some(there) = of(market, wanted.symbol, defined) else {
                 let ticks =
                     Self::ticks(wanted.rules().unwrap_or_default(), wanted.tick_size, wanted);
-                let (symbol, currency) = (wanted.symbol, wanted.currency);
+                let symbol = wanted.symbol;
+                let currency = wanted.currency;
                 let text = format!("+ instrument {symbol} in {currency}, ticks of {ticks}");
                 self.add(text, wanted);
                 self.long_name(symbol, None, listing);
@@ -73,13 +74,12 @@ impl Planner<'_> {
                 &quoted(&there.currency.text()),
             );
             keys.same("price_decimals", &wanted.price_decimals, &there.price_decimals);
-            if self.differences.len() > fixed || !self.splits(index, (wanted, life), there, defined)
-            {
+            if self.differences.len() > fixed || !self.splits(index, wanted, life, there, defined) {
                 continue;
             }
             let was = defined.long_names.get(&there.header.instrument);
             self.long_name(there.symbol, was, listing);
-            self.update_instrument((wanted, life), there, defined);
+            self.update_instrument(wanted, life, there, defined);
         }
     }
 
@@ -136,7 +136,8 @@ impl Planner<'_> {
     fn splits(
         &mut self,
         index: usize,
-        (wanted, life): (&InstrumentDefine, &Life),
+        wanted: &InstrumentDefine,
+        life: &Life,
         there: &InstrumentDefined,
         defined: &Defined,
     ) -> bool {
@@ -154,7 +155,8 @@ impl Planner<'_> {
         }
         let news: Vec<&SplitOf> =
             life.splits.iter().filter(|split| split.date.number() > done).collect();
-        let (symbol, after) = (there.symbol, defined.after_splits(there));
+        let symbol = there.symbol;
+        let after = defined.after_splits(there);
         let has_table = there.rules().tick_table != 0;
         // Today's price would be stale on the ex-date, so the engine divides the close of its eve.
         let follows = there.rules().follows_close && defined.rules().has_corporate_actions();
@@ -220,8 +222,8 @@ impl Planner<'_> {
                 (there.copied().unwrap_or_default(), life.issue);
             if was != life.issue {
                 let text = format!("~ issue of {symbol}: {was} -> {}", life.issue);
-                let (header, account) =
-                    (CommandHeader::internal::<IssueDefine>(Nanos::ZERO), AccountId(account));
+                let header = CommandHeader::internal::<IssueDefine>(Nanos::ZERO);
+                let account = AccountId(account);
                 let command = IssueDefine { header, symbol, shares, account, isin, request: 0 };
                 self.add_waiting(text, &command, self.waiting.contains(&symbol));
             }
@@ -230,7 +232,8 @@ impl Planner<'_> {
 
     fn update_instrument(
         &mut self,
-        (wanted, life): (&InstrumentDefine, &Life),
+        wanted: &InstrumentDefine,
+        life: &Life,
         there: &InstrumentDefined,
         defined: &Defined,
     ) {
@@ -266,7 +269,8 @@ impl Planner<'_> {
             ),
             ("retired", there.is_retired().to_string(), life.retired.to_string()),
         ];
-        let (was, will_be) = (there.rules(), wanted.rules().unwrap_or_default());
+        let was = there.rules();
+        let will_be = wanted.rules().unwrap_or_default();
         fixed.extend(
             words(was)
                 .into_iter()

@@ -44,8 +44,8 @@ impl Planner<'_> {
             let command = key.lift();
             let limit = limits::describe(&command);
             if key.is_within(market) {
-                let (was, will_be) =
-                    (limits::shown(market, &command, value), limits::shown(market, &command, 0));
+                let was = limits::shown(market, &command, value);
+                let will_be = limits::shown(market, &command, 0);
                 self.add(format!("- {limit}: {was} -> {will_be}"), &command);
             } else {
                 self.passed_over.push(limit);
