@@ -19,6 +19,7 @@ use rialto_protocol::types::event::{PortDefined, VersionActivated};
 use rialto_protocol::types::{ClusterKey, Line, Record as _, Rules, Table};
 use rialto_runtime::ring::Producer;
 use rialto_text::hex;
+use tracing::{debug, info, warn};
 
 use crate::administration::own_ports::OwnPorts;
 

@@ -1,10 +1,11 @@
 //! Reads files with secrets, and atomically replaces files that other programs read.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs;
 use std::io::{self, Write as _};
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use rialto_runtime::sys::atomic_file::{OWNER_ONLY, replace_with};
 use serde::de::IgnoredAny;
 use toml_edit::DocumentMut;
 
@@ -12,8 +13,6 @@ use crate::error::DeskError;
 
 /// The only key of a marker.
 const MIGRATED_TO: &str = "migrated_to";
-/// Only the owner may read a new file.
-const OWNER_ONLY: u32 = 0o600;
 /// Forbidden mode bits of a file that only its owner may use.
 pub(crate) const DENY_ALL_BUT_OWNER: u32 = 0o077;
 /// Forbidden mode bits of a file that its group may also read.
@@ -92,22 +91,14 @@ pub(crate) fn replace_or_create(
 ) -> Result<(), DeskError> {
     let mode =
         fs::metadata(path).map_or(new_mode, |metadata| metadata.permissions().mode() & 0o777);
-    let mut temporary = path.as_os_str().to_owned();
-    temporary.push(".new");
-    let temporary = Path::new(&temporary);
-    let failed = |source| DeskError::File { path: path.to_owned(), source };
-    let write = || {
-        let mut options = OpenOptions::new();
-        let mut file =
-            options.write(true).create(true).truncate(true).mode(OWNER_ONLY).open(temporary)?;
+    let unfinished = path.with_added_extension("new");
+    let replaced = replace_with(path, &unfinished, OWNER_ONLY, |file| {
         file.write_all(text.as_bytes())?;
         file.set_permissions(fs::Permissions::from_mode(mode))?;
-        file.sync_all()
-    };
-    write().map_err(failed)?;
-    check(temporary).inspect_err(|_| {
-        let _best_effort = fs::remove_file(temporary);
-    })?;
-    fs::rename(temporary, path).map_err(failed)?;
-    File::open(directory_of(path)).and_then(|file| file.sync_all()).map_err(failed)
+        check(&unfinished).map_err(io::Error::other)
+    });
+    replaced.map_err(|error| match error.downcast::<DeskError>() {
+        Ok(refusal) => refusal,
+        Err(source) => DeskError::File { path: path.to_owned(), source },
+    })
 }
