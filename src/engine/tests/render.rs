@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use rialto_protocol::types::command::CommandKind;
-use rialto_protocol::types::event::{Event, EventHeader, Rejected, RiskLimitSet, RowPut};
+use rialto_protocol::types::event::{Event, EventHeader, Rejected, RiskLimitSet};
 use rialto_protocol::types::{
     AccountStatus, AssetKind, CurrencyId, DownReason, FirmId, InstrumentId, Line, OrderRef, PortId,
     Price, Refusal, RejectReason, RiskKey, RiskScope, Symbol, SystemCode, UserRefNum,
@@ -30,11 +30,12 @@ pub(super) fn render(
         Event::TermStarted(e) => format!("term {} started by node {}", e.term, e.node),
         Event::DayStarted(e) => format!("day {} started, session {}", e.date, e.session),
         Event::DayEnded(_) => "day ended".to_owned(),
-        Event::TimePassed(e) => {
-            let later =
-                RowPut::of(record).map(registry::render).or_else(|| listing::render(record));
-            later.unwrap_or_else(|| format!("second {}", e.second))
-        }
+        Event::TimePassed(e) => format!("second {}", e.second),
+        Event::RowPut(row) => registry::render(row),
+        Event::TickTableDefined(_)
+        | Event::InstrumentNamed(_)
+        | Event::IssueDefined(_)
+        | Event::ActionNoted(_) => listing::render(record).unwrap(),
         Event::StateConfirmed(e) => format!("state behind {} confirmed", e.at_sequence),
         Event::VersionActivated(e) => format!("version {} active", e.version),
         Event::SystemMessage(e) => {
