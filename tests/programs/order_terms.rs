@@ -60,7 +60,7 @@ const PLACES: &[(&str, &str, &[&str])] = &[
     ("the reporter", "services/reporter/src/extract/orders.rs", &[]),
     (
         "the broker's ledger",
-        "services/broker/src/ledger",
+        "libraries/broker/src/ledger",
         &[
             OUCH_5_ONLY,
             "bbo_weight capacity cl_ord_id customer_type display expire_time_s group_id",
@@ -69,12 +69,12 @@ const PLACES: &[(&str, &str, &[&str])] = &[
     ),
     (
         "FIX",
-        "services/fix/src services/broker/src/terms.rs",
+        "services/fix/src libraries/broker/src/terms.rs",
         &[OUCH_5_ONLY, "bbo_weight customer_type group_id intermarket_sweep orig_user_ref_num"],
     ),
     (
         "REST",
-        "services/api/src/rest services/broker/src/terms.rs",
+        "services/api/src/rest libraries/broker/src/terms.rs",
         &[
             OUCH_5_ONLY,
             "bbo_weight capacity cross_type customer_type display expire_time_s group_id",
