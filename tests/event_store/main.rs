@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod background;
-#[path = "../../src/services/reporter/src/bench/commands.rs"]
+#[path = "../../src/libraries/reports/src/bench/commands.rs"]
 mod commands;
 mod crash;
 mod cutting;

@@ -5,7 +5,7 @@
 #[cfg(all(feature = "aeron", feature = "dpdk"))]
 mod aeron_port;
 mod agents;
-#[path = "../../src/services/reporter/src/bench/commands.rs"]
+#[path = "../../src/libraries/reports/src/bench/commands.rs"]
 mod commands;
 mod datagrams;
 mod fairness;

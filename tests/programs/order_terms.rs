@@ -56,8 +56,8 @@ const PLACES: &[(&str, &str, &[&str])] = &[
             "min_quantity orig_user_ref_num post_only symbol time_in_force",
         ],
     ),
-    ("the archive", "services/archive/src/extract/orders.rs", &[]),
-    ("the reporter", "services/reporter/src/extract/orders.rs", &[]),
+    ("the archive", "libraries/day_archive/src/extract/orders.rs", &[]),
+    ("the reporter", "libraries/reports/src/extract/orders.rs", &[]),
     (
         "the broker's ledger",
         "libraries/broker/src/ledger",

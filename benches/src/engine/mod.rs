@@ -6,7 +6,7 @@
 //! a request takes through all agents of a node.
 
 mod bulk;
-#[path = "../../../src/services/reporter/src/bench/commands.rs"]
+#[path = "../../../src/libraries/reports/src/bench/commands.rs"]
 mod commands;
 mod crowded;
 mod flows;

@@ -10,7 +10,7 @@ use axum::http::StatusCode;
 use rialto_broker::ledger::Selection;
 use rialto_event_store::{Cursor, Place, Reader};
 use rialto_protocol::types::{AccountId, InstrumentId, Nanos, OrderRef};
-use rialto_reporter::{Location, Past, Record, ReportError, Reports};
+use rialto_reports::{Location, Past, Record, ReportError, Reports};
 use rialto_runtime::sync::lock;
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};

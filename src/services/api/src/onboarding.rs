@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use axum::http::StatusCode;
 use rialto_broker::failure::Failure;
-use rialto_reporter::{Location, People, ReportError, SealKey};
+use rialto_reports::{Location, People, ReportError, SealKey};
 use rialto_runtime::sync::lock;
 use tokio::time::timeout;
 

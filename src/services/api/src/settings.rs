@@ -14,7 +14,7 @@ use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_control_plane::ControlPlane;
 use rialto_control_plane::registry::Grant;
 use rialto_protocol::types::{AccountId, PortName, PortSecret};
-use rialto_reporter::{Location, SealKey};
+use rialto_reports::{Location, SealKey};
 
 use crate::keys;
 use crate::proxies::Proxies;

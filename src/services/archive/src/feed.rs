@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, BufReader};
 use std::path::Path;
 
-use rialto_archive::{ArchiveError, Verified, verify};
+use rialto_day_archive::{ArchiveError, Verified, verify};
 use rialto_event_store::{FrameStream, LogWalk, WalkStart};
 use rialto_market_data::DayExport;
 use rialto_protocol::types::SessionId;

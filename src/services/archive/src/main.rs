@@ -10,8 +10,8 @@ use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::{Parser, Subcommand};
-use rialto_archive::eod::{Outcome, archive_days};
-use rialto_archive::{ArchiveError, Cut, Verified, verify_all};
+use rialto_day_archive::eod::{Outcome, archive_days};
+use rialto_day_archive::{ArchiveError, Cut, Verified, verify_all};
 use rialto_runtime::sys::owner::become_owner;
 
 /// Archives trading days as Parquet files, and verifies archives.

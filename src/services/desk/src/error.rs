@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use axum::http::StatusCode;
 use rialto_admin::CliError;
 use rialto_control_plane::registry::RegistryError;
-use rialto_reporter::ReportError;
+use rialto_reports::ReportError;
 
 /// Why a request or a command of the desk failed.
 #[derive(Debug, thiserror::Error)]

@@ -9,7 +9,7 @@ use rialto_config::venue::Endpoint;
 use rialto_control_plane::registry::Grant;
 use rialto_event_store::Reader;
 use rialto_protocol::types::{Line, Refusal, SessionId};
-use rialto_reporter::Decision;
+use rialto_reports::Decision;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sync::lock;
 

@@ -7,7 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use rialto_protocol::types::Date;
-use rialto_reporter::{Location, OpenKey, People, ReportError, SealError, Value as Cell};
+use rialto_reports::{Location, OpenKey, People, ReportError, SealError, Value as Cell};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sync::lock;
 use serde::{Deserialize, Serialize};

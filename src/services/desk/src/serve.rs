@@ -17,7 +17,7 @@ use rialto_admin::market::split_warnings;
 use rialto_config::venue::Endpoint;
 use rialto_control_plane::signals;
 use rialto_protocol::types::PortName;
-use rialto_reporter::Location;
+use rialto_reports::Location;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 

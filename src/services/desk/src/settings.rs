@@ -5,7 +5,7 @@ use std::path::Path;
 use rialto_admin::market::Administration;
 use rialto_config::Config;
 use rialto_control_plane::registry::Grant;
-use rialto_reporter::{Location, OpenKey};
+use rialto_reports::{Location, OpenKey};
 
 use crate::error::DeskError;
 use crate::serve::Args;

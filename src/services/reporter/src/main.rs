@@ -6,7 +6,7 @@ use std::io::ErrorKind;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use rialto_reporter::{Question, ReportError, Supervision};
+use rialto_reports::{Question, ReportError, Supervision};
 use rialto_runtime::logging::{LogArgs, fail};
 
 use self::commands::{ask, bench, load, people, run, status};

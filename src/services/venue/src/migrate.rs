@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rialto_admin::market::use_up_references;
-use rialto_archive::rows::{CashMovementRow, PositionMovementRow};
-use rialto_archive::{ArchiveError, archives, read_rows, verify};
 use rialto_config::Config;
 use rialto_config::venue::Program;
 use rialto_control_plane::ControlPlane;
 use rialto_control_plane::files::about;
 use rialto_control_plane::programs::{API, DESK};
+use rialto_day_archive::rows::{CashMovementRow, PositionMovementRow};
+use rialto_day_archive::{ArchiveError, archives, read_rows, verify};
 use rialto_event_store::Reader;
 use rialto_protocol::types::event::Event;
 use rialto_runtime::sys::atomic_file::rewrite;

@@ -13,7 +13,7 @@ use axum::Json;
 use axum::extract::{ConnectInfo, State};
 use axum::http::header::{HeaderName, LOCATION};
 use axum::http::{HeaderMap, StatusCode};
-use rialto_reporter::{People, Standing};
+use rialto_reports::{People, Standing};
 use rialto_runtime::agent::real_time;
 use rialto_text::hex;
 use serde::{Deserialize, Serialize};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use rialto_protocol::types::Nanos;
-use rialto_reporter::{Record, Reports};
+use rialto_reports::{Record, Reports};
 use serde::Serialize;
 use utoipa::ToSchema;
 

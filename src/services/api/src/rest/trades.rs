@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use rialto_protocol::types::{MatchNumber, Nanos};
-use rialto_reporter::Past;
+use rialto_reports::Past;
 use serde::Deserialize;
 use utoipa::IntoParams;
 

@@ -4,7 +4,7 @@ use rialto_broker::ledger::{self, Status};
 use rialto_protocol::types::{
     CancelReason, Conditions, Cross, Date, Lapse, Nanos, Price, Side, TimeInForce,
 };
-use rialto_reporter::Record;
+use rialto_reports::Record;
 use serde::Serialize;
 use utoipa::ToSchema;
 

@@ -2,7 +2,7 @@
 
 use rialto_market_data::views::{self, Amended};
 use rialto_protocol::types::InstrumentId;
-use rialto_reporter::Record;
+use rialto_reports::Record;
 use serde::Serialize;
 use utoipa::ToSchema;
 

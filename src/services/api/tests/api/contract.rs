@@ -8,7 +8,7 @@ use crate::site::Site;
 
 #[test]
 fn schemathesis_finds_no_answer_that_the_document_does_not_allow() {
-    let seal = rialto_reporter::OpenKey::generate().seal_key();
+    let seal = rialto_reports::OpenKey::generate().seal_key();
     let site = Site::with(&format!("api.applications_key = '{seal}'"));
     let (key, secret) = site.trader.key.clone().unwrap();
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/schemathesis/run.sh");

@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 
-use rialto_reporter::{Location, Reporter};
+use rialto_reports::{Location, Reporter};
 use rialto_site::{Scratch, eventually, wait_for};
 use serde_json::{Value, json};
 

@@ -8,7 +8,7 @@ use rialto_event_store::Reader;
 use rialto_market_data::views::Resolution;
 use rialto_protocol::types::Price;
 use rialto_protocol::types::event::InstrumentDefined;
-use rialto_reporter::{Location, Reports};
+use rialto_reports::{Location, Reports};
 use rialto_site::history::{self, Facts, Fill, Order, same_rows};
 use rialto_site::{Caller, Random, eventually};
 use rialto_text::decimal::trimmed;

@@ -5,7 +5,7 @@ use std::fs;
 use std::process::Command;
 
 use rialto_config::venue::{Endpoint, Program};
-use rialto_reporter::{Filter, Location, OpenKey, Reporter, Reports};
+use rialto_reports::{Filter, Location, OpenKey, Reporter, Reports};
 use rialto_site::http::{Answer, Caller};
 use rialto_site::{Scratch, VenuePlan, prints, wait_for};
 use serde_json::{Value, json};
@@ -134,7 +134,7 @@ fn statement(site: &Site, scratch: &Scratch) -> Vec<Value> {
     while !reporter.step().unwrap().is_current() {}
     let mut rows = Vec::new();
     let filter = Filter { account: Some(1017), ..Filter::default() };
-    let see = &mut |row: &rialto_reporter::Record<'_>| {
+    let see = &mut |row: &rialto_reports::Record<'_>| {
         rows.push(row.json());
         Ok(())
     };

@@ -141,7 +141,7 @@ fn without_postgresql_the_server_starts_and_refuses_only_applications() {
     let away = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("postgres://rialto@{}/people", away.local_addr().unwrap());
     thread::spawn(move || away.incoming().for_each(drop));
-    let key = rialto_reporter::OpenKey::generate().seal_key().to_string();
+    let key = rialto_reports::OpenKey::generate().seal_key().to_string();
     let site = Site::with(&format!("venue.applications = '{url}'\napi.applications_key = '{key}'"));
     let application = json!({
         "name": "Ada Lovelace", "birthDate": "1985-12-10", "nationality": "GB",

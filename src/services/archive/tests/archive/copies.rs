@@ -5,7 +5,7 @@ use std::path::Path;
 
 use rialto::event_store::{FrameStream, Frames as _, Reader};
 use rialto::types::{Line, Position};
-use rialto_archive::{LogPart, Manifest, verify};
+use rialto_day_archive::{LogPart, Manifest, verify};
 use rialto_site::history::{day_end, eventful_day};
 use zerocopy::IntoBytes as _;
 
@@ -69,8 +69,8 @@ fn from_version_5_on_a_day_has_the_same_frames_in_columns() {
         exchange.cancel(rialto_site::history::ALFA, number);
     }
     exchange.end_day();
-    scratch.eod(rialto_archive::Cut::USUAL).unwrap();
-    let days = rialto_archive::archives(&scratch.archives()).unwrap();
+    scratch.eod(rialto_day_archive::Cut::USUAL).unwrap();
+    let days = rialto_day_archive::archives(&scratch.archives()).unwrap();
     let manifests: Vec<_> = days.iter().map(|day| Manifest::read(day).unwrap().unwrap()).collect();
     assert!(manifests.iter().map(|it| it.format).eq([1, 2, 2]));
     let path = days[2].join("events-0000.frames.zst");
@@ -105,7 +105,7 @@ fn archived_days_can_go_from_the_logs() {
     let before = second();
     std::fs::remove_dir_all(scratch.archives()).unwrap();
     assert!(scratch.eod(SMALL_FILES).unwrap_err().to_string().contains("--anew"));
-    rialto_archive::eod::archive_days(
+    rialto_day_archive::eod::archive_days(
         &scratch.logs(),
         &scratch.archives(),
         SMALL_FILES,
@@ -117,4 +117,5 @@ fn archived_days_can_go_from_the_logs() {
 }
 
 /// Some thousand records in a file.
-const SMALL_FILES: rialto_archive::Cut = rialto_archive::Cut { group_rows: 1_000, file_groups: 5 };
+const SMALL_FILES: rialto_day_archive::Cut =
+    rialto_day_archive::Cut { group_rows: 1_000, file_groups: 5 };

@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use rialto_archive::{ArchiveError, Cut, verify};
+use rialto_day_archive::{ArchiveError, Cut, verify};
 
 use crate::scratch::ended_day;
 use crate::{Scratch, names_in};

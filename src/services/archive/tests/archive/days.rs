@@ -3,9 +3,9 @@
 use rialto::event_store::Reader;
 use rialto::node::{Below, archived};
 use rialto::types::Position;
-use rialto_archive::eod::{PART_EVENTS, archive_next};
-use rialto_archive::rows::{CashMovementRow, ExecutionRow, OrderRow, TradeRow};
-use rialto_archive::{ArchiveError, Cut, Manifest, verify};
+use rialto_day_archive::eod::{PART_EVENTS, archive_next};
+use rialto_day_archive::rows::{CashMovementRow, ExecutionRow, OrderRow, TradeRow};
+use rialto_day_archive::{ArchiveError, Cut, Manifest, verify};
 use rialto_site::history::{ALFA, Exchange, day_end, eventful_day};
 
 use crate::scratch::{ended_day, new_exchange, open_day};

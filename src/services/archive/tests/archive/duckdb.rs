@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::process::Command;
 
-use rialto_archive::Cut;
-use rialto_archive::rows::TradeRow;
+use rialto_day_archive::Cut;
+use rialto_day_archive::rows::TradeRow;
 
 use crate::scratch::ended_day;
 use crate::{rows_of, said};

@@ -6,10 +6,10 @@ use std::path::Path;
 
 use rialto::client::BookBuilder;
 use rialto::types::Conditions;
-use rialto_archive::rows::{
+use rialto_day_archive::rows::{
     BalanceRow, CashMovementRow, OrderConditionsRow, PayoutRow, PositionMovementRow, TradeRow,
 };
-use rialto_archive::{Cut, verify};
+use rialto_day_archive::{Cut, verify};
 use rialto_site::history::{Facts, Fill, Order, live, same_rows};
 use rialto_site::{Random, succeeds};
 use serde_json::json;
@@ -59,7 +59,8 @@ fn every_table_and_the_feed_agree_with_the_history() {
                     payouts position_movements trade_amendments trades";
     assert_eq!(Vec::from_iter(filled).join(" "), compared, "compare a new table here");
     // A table without rows may have no file.
-    let declared = include_str!("../../src/rows.rs").split("Row in \"").skip(1);
+    let declared =
+        include_str!("../../../../libraries/day_archive/src/rows.rs").split("Row in \"").skip(1);
     for table in declared.map(|rest| rest.split_once('"').unwrap().0) {
         assert!(compared.split(' ').any(|it| it == table), "the history has no row of {table}");
     }

@@ -17,9 +17,9 @@ mod scratch;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use rialto_archive::eod::{Outcome, archive};
-use rialto_archive::table::Row;
-use rialto_archive::{ArchiveError, Cut, Manifest, read_rows};
+use rialto_day_archive::eod::{Outcome, archive};
+use rialto_day_archive::table::Row;
+use rialto_day_archive::{ArchiveError, Cut, Manifest, read_rows};
 use rialto_site::eventually as until;
 
 use self::scratch::{Scratch, said};

@@ -4,7 +4,7 @@ use std::process::{Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use rialto_archive::verify;
+use rialto_day_archive::verify;
 
 use crate::scratch::{ended_day, must_end, open_day};
 use crate::{Scratch, said, until};

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use rialto::client::BookBuilder;
-use rialto_archive::{archives, verify};
+use rialto_day_archive::{archives, verify};
 
 #[test]
 fn archives_of_all_releases_are_valid() {

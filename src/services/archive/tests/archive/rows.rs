@@ -6,12 +6,12 @@ use std::path::Path;
 
 use rialto::types::event::{Event, EventHeader};
 use rialto::types::{FrameHeader, Line, Quantity, Side};
-use rialto_archive::Manifest;
-use rialto_archive::rows::{
+use rialto_day_archive::Manifest;
+use rialto_day_archive::rows::{
     BalanceRow, CashMovementRow, ExecutionRow, OrderRow, PositionMovementRow, TradeAmendmentRow,
     TradeRow,
 };
-use rialto_archive::table::{Row, Text, Values};
+use rialto_day_archive::table::{Row, Text, Values};
 use rialto_site::history::{
     ALFA, Exchange, REFUSED_REQUEST, SLOW, day_of_busts, day_of_order_types,
 };

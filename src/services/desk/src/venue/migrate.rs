@@ -17,7 +17,7 @@ use rialto_control_plane::registry::Expect;
 use rialto_event_store::Reader;
 use rialto_protocol::types::event::Event as Logged;
 use rialto_protocol::types::{AccountId, FirmCode, PortName, Refusal};
-use rialto_reporter::People;
+use rialto_reports::People;
 use rusqlite::{Connection, OpenFlags};
 
 use super::reasons::reference;

@@ -2,7 +2,7 @@
 
 use rialto_control_plane::registry::{Expect, RegistryError, Table, Write};
 use rialto_protocol::types::TRANSFERS_BLOCKED;
-use rialto_reporter::OpenKey;
+use rialto_reports::OpenKey;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

@@ -3,7 +3,7 @@
 use std::fs;
 
 use rialto::types::{AccountId, AccountStatus};
-use rialto_reporter::Question;
+use rialto_reports::Question;
 use rialto_site::{eventually, wait_for};
 use serde_json::json;
 

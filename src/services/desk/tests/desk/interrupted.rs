@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use rialto::cli::market::{Outcome, Prepared};
 use rialto::types::command::AccountUpdate;
 use rialto::types::{AccountId, AccountStatus, Suspension};
-use rialto_reporter::Question;
+use rialto_reports::Question;
 use rialto_site::{eventually, must_say, succeeds};
 
 use crate::site::{Site, outcome};

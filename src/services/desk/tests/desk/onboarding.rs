@@ -5,7 +5,7 @@ use std::fs;
 use rialto_control_plane::registry::{Registry, Table, api_keys};
 use rialto_event_store::Reader;
 use rialto_protocol::types::Line;
-use rialto_reporter::{OpenKey, People};
+use rialto_reports::{OpenKey, People};
 use rialto_site::{eventually, must_say};
 use serde_json::Value;
 

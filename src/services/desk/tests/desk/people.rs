@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use rialto::types::Nanos;
 use rialto_control_plane::registry::Table;
-use rialto_reporter::{OpenKey, People};
+use rialto_reports::{OpenKey, People};
 use rialto_site::wait_for;
 use rusqlite::Connection;
 use serde_json::{Map, json};

@@ -4,7 +4,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 
 use rialto_control_plane::registry::api_keys;
-use rialto_reporter::OpenKey;
+use rialto_reports::OpenKey;
 use rialto_site::{eventually, must_say, prints, signal};
 use serde_json::json;
 

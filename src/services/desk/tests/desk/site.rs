@@ -12,7 +12,7 @@ use rialto_config::venue::{Endpoint, Program};
 use rialto_control_plane::registry::{Grant, Registry, Writer};
 use rialto_event_store::{Cursor, Reader};
 use rialto_protocol::types::event::Event;
-use rialto_reporter::{Filter, Location, OpenKey, Question, Reporter, Reports};
+use rialto_reports::{Filter, Location, OpenKey, Question, Reporter, Reports};
 use rialto_site::{Running, Venue, VenuePlan, must_say, wait_for};
 use serde_json::Value;
 
@@ -274,7 +274,7 @@ impl Site {
         while !reporter.step().unwrap().is_current() {}
         let mut rows = Vec::new();
         let filter = Filter { account, ..Filter::default() };
-        let see = &mut |row: &rialto_reporter::Record<'_>| {
+        let see = &mut |row: &rialto_reports::Record<'_>| {
             rows.push(row.json());
             Ok(())
         };

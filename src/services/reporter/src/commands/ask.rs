@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use rialto_protocol::types::Date;
-use rialto_reporter::{
+use rialto_reports::{
     Exported, Filter, Location, Question, Reconciled, Record, ReportError, Reports, Supervision,
     reconcile_with_archive,
 };
@@ -222,7 +222,7 @@ pub(crate) fn reconcile(args: &ReconcileArgs) -> Result<ExitCode, ReportError> {
 pub(crate) fn regulators(args: &RegulatorsArgs) -> Result<ExitCode, ReportError> {
     let RegulatorsArgs { database, archive, date, out } = args;
     become_owner_of(database);
-    match rialto_reporter::export_day_with_archive(database, archive.as_deref(), *date, out) {
+    match rialto_reports::export_day_with_archive(database, archive.as_deref(), *date, out) {
         Ok(files) => {
             for Exported { path, events } in files {
                 write_value(&format_args!("{}: {events} events", path.display()), false)?;

@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto_config::venue::{Program, Venue};
-use rialto_reporter::{
+use rialto_reports::{
     Check, DateSums, DueDay, Location, Progress, Reconciled, ReportError, Reports, due_days,
 };
 use rialto_runtime::sys::process::give_way;

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use rialto_reporter::{Bench, Location, ReportError};
+use rialto_reports::{Bench, Location, ReportError};
 
 use super::output::write_value;
 use super::say;

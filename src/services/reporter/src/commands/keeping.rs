@@ -9,7 +9,7 @@ use std::time::Duration;
 use rialto_config::venue::Venue;
 use rialto_control_plane::ControlPlane;
 use rialto_control_plane::copies::Verified;
-use rialto_reporter::{Keeper, Location, ReportError, due_days};
+use rialto_reports::{Keeper, Location, ReportError, due_days};
 
 use super::say;
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use rialto_control_plane::copies::is_url;
 use rialto_protocol::types::Date;
-use rialto_reporter::{Load, Location, ReportError};
+use rialto_reports::{Load, Location, ReportError};
 
 use super::{DATABASE, become_owner_of, say};
 

@@ -13,7 +13,7 @@ pub(crate) mod status;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use rialto_protocol::types::Nanos;
-use rialto_reporter::Location;
+use rialto_reports::Location;
 use rialto_runtime::logging::tell;
 use rialto_runtime::sys::owner::become_owner;
 

@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::io::{self, BufWriter, Stdout, Write};
 
 use clap::ValueEnum;
-use rialto_reporter::{Columns, Record, ReportError};
+use rialto_reports::{Columns, Record, ReportError};
 use rialto_text::csv::as_text;
 
 /// The format of an answer.

@@ -6,7 +6,7 @@ use std::io::Write as _;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-use rialto_reporter::{Decision, Location, OpenKey, People, ReportError};
+use rialto_reports::{Decision, Location, OpenKey, People, ReportError};
 use serde_json::Value as Json;
 
 use super::output::{Format, Output, write_value};

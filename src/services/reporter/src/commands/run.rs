@@ -11,7 +11,7 @@ use rialto_control_plane::lags::Lags;
 use rialto_control_plane::{ControlPlane, signals};
 use rialto_event_store::freshness::Freshness;
 use rialto_event_store::{LogTail, Stall, TailState};
-use rialto_reporter::{Keeper, Load, Location, Progress, ReportError, Reporter};
+use rialto_reports::{Keeper, Load, Location, Progress, ReportError, Reporter};
 use rialto_runtime::sys::owner::become_owner;
 use rialto_runtime::sys::process::execute_again;
 

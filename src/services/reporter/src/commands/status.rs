@@ -9,7 +9,7 @@ use rialto_config::Config;
 use rialto_config::venue::Program;
 use rialto_control_plane::{ControlPlane, lags};
 use rialto_event_store::{Cursor, LogTail, Place, Stall, TailState};
-use rialto_reporter::{Location, ReportError, Reports};
+use rialto_reports::{Location, ReportError, Reports};
 use rialto_runtime::counters::Verdict;
 use rialto_runtime::sys::clock::since_boot;
 use serde_json::json;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rialto::types::{Date, Side};
-use rialto_reporter::{Filter, Keeper, Location, Question, Reports, reconcile};
+use rialto_reports::{Filter, Keeper, Location, Question, Reports, reconcile};
 use rialto_site::history::{ALFA, BETA, Exchange, day_of_busts};
 use serde_json::Value as Json;
 

@@ -5,9 +5,9 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use rialto_archive::eod::archive;
-use rialto_archive::{Cut, Manifest};
-use rialto_reporter::{Location, Record, Reporter, reconcile, reconcile_with_archive};
+use rialto_day_archive::eod::archive;
+use rialto_day_archive::{Cut, Manifest};
+use rialto_reports::{Location, Record, Reporter, reconcile, reconcile_with_archive};
 use rialto_site::history::{Exchange, day_end, eventful_day};
 use rusqlite::Connection;
 

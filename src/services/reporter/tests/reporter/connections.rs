@@ -1,7 +1,7 @@
 //! Tests that two connections to a PostgreSQL server store every event once.
 
 use postgres::Client;
-use rialto_reporter::{Filter, Location, Question, Reporter};
+use rialto_reports::{Filter, Location, Question, Reporter};
 use rialto_site::history::{amend_some, eventful_day};
 
 use crate::scratch::{ended_day, open_day};

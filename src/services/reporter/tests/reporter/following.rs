@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Instant;
 
-use rialto_reporter::Reports;
+use rialto_reports::Reports;
 use rialto_site::history::Exchange;
 use rialto_site::{Running, signal};
 

@@ -5,7 +5,7 @@ use std::fs;
 
 use rialto::types::command::NewOrder;
 use rialto::types::{Side, TimeInForce};
-use rialto_reporter::{Filter, Location, Past, Question, Reports, export_day};
+use rialto_reports::{Filter, Location, Past, Question, Reports, export_day};
 use rialto_site::history::{ALFA, BETA, Exchange, day_end};
 use serde_json::Value as Json;
 

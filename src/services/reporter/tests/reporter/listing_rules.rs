@@ -2,7 +2,7 @@
 
 use rialto::types::command::{CommandHeader, InstrumentName, InstrumentUpdate, TickTableDefine};
 use rialto::types::{ListingRules, Nanos, Price, Symbol, TickStep, TickTable, pad_name};
-use rialto_reporter::Location;
+use rialto_reports::Location;
 use zerocopy::FromZeros as _;
 
 use crate::answers::in_both;

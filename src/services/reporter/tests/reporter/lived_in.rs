@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rialto::types::event::Event;
-use rialto_reporter::{Keeper, Location, Reports};
+use rialto_reports::{Keeper, Location, Reports};
 use rialto_site::history::{Exchange, Facts, Fill, Order, candles, live, same_rows};
 use rialto_site::{Random, prints};
 use serde_json::{Value as Json, json};

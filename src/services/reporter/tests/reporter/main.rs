@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-#[path = "../../src/bench/commands.rs"]
+#[path = "../../../../libraries/reports/src/bench/commands.rs"]
 mod commands;
 #[path = "../../../archive/tests/archive/scratch.rs"]
 mod scratch;
@@ -28,7 +28,7 @@ mod shortfall;
 mod supervision;
 mod year;
 
-use rialto_reporter::{
+use rialto_reports::{
     Filter, Location, Question, Reconciled, Record, ReportError, Reporter, Reports, reconcile,
 };
 use rialto_site::eventually as until;

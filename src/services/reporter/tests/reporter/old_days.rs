@@ -1,7 +1,7 @@
 //! Old days cost a report nothing, and one that was removed falsifies none.
 
 use rialto::types::Nanos;
-use rialto_reporter::{Filter, Past, Question, Record, Reports, Supervision, export_day};
+use rialto_reports::{Filter, Past, Question, Record, Reports, Supervision, export_day};
 use rialto_site::history::eventful_day;
 
 use crate::reconciling::execute;

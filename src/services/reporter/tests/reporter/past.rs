@@ -2,7 +2,7 @@
 
 use rialto::types::Nanos;
 use rialto_event_store::{Place, Reader};
-use rialto_reporter::{Location, Past, Record, Reports};
+use rialto_reports::{Location, Past, Record, Reports};
 use rialto_site::history::{Facts, same_rows};
 use rialto_text::decimal::show;
 use serde_json::json;

@@ -3,7 +3,7 @@
 use postgres::NoTls;
 use postgres::config::Host;
 use rialto::types::Nanos;
-use rialto_reporter::{Decision, Location, OpenKey, People};
+use rialto_reports::{Decision, Location, OpenKey, People};
 use serde_json::{Map, json};
 
 use crate::answers::told;

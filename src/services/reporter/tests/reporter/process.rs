@@ -6,7 +6,7 @@ use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
-use rialto_reporter::{Filter, Location, Question, Reports};
+use rialto_reports::{Filter, Location, Question, Reports};
 use rialto_site::Running;
 use rialto_site::history::{Exchange, eventful_day};
 

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::{fs, thread};
 
 use rialto::types::{Date, Nanos};
-use rialto_archive::Cut;
+use rialto_day_archive::Cut;
 use rialto_event_store::manifest::{CLOSING, Summary, sessions};
-use rialto_reporter::{
+use rialto_reports::{
     Filter, Keeper, Load, Location, Past, Question, Record, ReportError, Reporter, Reports,
     Supervision, due_days, export_day_with_archive, reconcile_due,
 };
@@ -52,7 +52,7 @@ struct History {
 
 impl History {
     fn of(scratch: Scratch) -> Self {
-        rialto_archive::eod::archive(&scratch.logs(), &scratch.archives(), Cut::USUAL, |_| ())
+        rialto_day_archive::eod::archive(&scratch.logs(), &scratch.archives(), Cut::USUAL, |_| ())
             .unwrap();
         catch_up(&scratch, &scratch.file());
         let days = sessions(&scratch.archives()).unwrap();
@@ -405,7 +405,7 @@ fn a_database_begins_with_the_nearest_closing_file_that_is_sound() {
         fs::write(oldest, wrong).unwrap();
         must_say(&begins().unwrap_err().to_string(), &[CLOSING]);
         if wrong != files[1].0 {
-            let error = rialto_archive::verify(&history.days[1].1).unwrap_err();
+            let error = rialto_day_archive::verify(&history.days[1].1).unwrap_err();
             must_say(&error.to_string(), &[CLOSING]);
         }
     }

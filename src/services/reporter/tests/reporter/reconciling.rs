@@ -1,6 +1,6 @@
 //! Tests that reconciliation notices wrong history, in the tables and in the views.
 
-use rialto_reporter::{Location, reconcile};
+use rialto_reports::{Location, reconcile};
 
 use crate::answers::{in_both, told};
 use crate::history::story;

@@ -6,7 +6,7 @@ use std::fs;
 
 use rialto::types::Date;
 use rialto::types::event::Event;
-use rialto_reporter::{Location, export_day};
+use rialto_reports::{Location, export_day};
 use rialto_site::history::{Facts, Order, live, same_rows};
 use rialto_site::{Random, must_say};
 use rusqlite::Connection;

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use rialto_reporter::{Keeper, Location, People, Reports};
+use rialto_reports::{Keeper, Location, People, Reports};
 
 use crate::answers::told;
 use crate::process::{address, run};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use rialto_reporter::{Filter, Location, Question, Reports};
+use rialto_reports::{Filter, Location, Question, Reports};
 use rialto_site::history::{Exchange, eventful_day};
 
 use crate::scratch::open_day;
@@ -218,12 +218,12 @@ fn a_database_of_the_first_version_is_brought_to_this_one() {
     exchange.transfer(1, "USD", 1);
     catch_up(&scratch, &database);
     assert_eq!(ask(&database, Question::Trades, &Filter::default()), trades);
-    let mut people = rialto_reporter::People::open(&database).unwrap();
+    let mut people = rialto_reports::People::open(&database).unwrap();
     people.list(&mut |row| panic!("{}", row.json())).unwrap();
 }
 
 mod long {
-    use rialto_reporter::Reporter;
+    use rialto_reports::Reporter;
 
     #[test]
     fn a_database_that_is_still_filled_finds_the_events_of_an_order_by_an_index() {

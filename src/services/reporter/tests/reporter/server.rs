@@ -5,7 +5,7 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
-use rialto_reporter::Location;
+use rialto_reports::Location;
 use rialto_site::{Scratch, succeeds};
 
 use crate::until;

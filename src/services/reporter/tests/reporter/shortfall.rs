@@ -1,6 +1,6 @@
 //! A report says when its database has not reached the time that was asked for.
 
-use rialto_reporter::{Filter, Reports};
+use rialto_reports::{Filter, Reports};
 
 use crate::{Scratch, catch_up};
 

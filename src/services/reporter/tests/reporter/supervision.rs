@@ -2,7 +2,7 @@
 
 use rialto::types::command::{CommandHeader, Halt, IssueDefine, PortDefine, PortUp, Put};
 use rialto::types::{Epoch, FirmCode, Isin, Lei, Nanos, Phase, PortId, PortKind, Symbol};
-use rialto_reporter::{Filter, Question, Reports, Supervision};
+use rialto_reports::{Filter, Question, Reports, Supervision};
 use rialto_site::Random;
 use rialto_site::history::{ALFA, BETA, day_end};
 use zerocopy::FromZeros as _;

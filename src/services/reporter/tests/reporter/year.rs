@@ -6,7 +6,7 @@ use rialto::types::command::{CommandHeader, CorporateAction, DayStart, IssueDefi
 use rialto::types::{AccountId, ActionKind, ActionTerms, Date, Isin, Nanos, Symbol};
 use rialto_config::Zone;
 use rialto_config::market::Market;
-use rialto_reporter::{Filter, Question, Reports};
+use rialto_reports::{Filter, Question, Reports};
 use rialto_site::history::{ALFA, BETA, day_end};
 use zerocopy::FromZeros as _;
 

@@ -41,7 +41,7 @@ fn store(day: &Path, summary: &Summary, days: &Path, stored: &Path) -> Result<()
     if !is_new && !lacks(&CLOSING) {
         return Ok(());
     }
-    rialto_archive::verify_closing(day)?;
+    rialto_day_archive::verify_closing(day)?;
     // Two levels down, no reader takes what a killed backup has left for a day.
     let staging = tempfile::Builder::new().prefix(".copying").tempdir_in(days)?;
     let (staged, owner) = (staging.path().join("day"), day.metadata()?);
@@ -84,7 +84,7 @@ impl Filling<'_> {
         let stored = days.join(day.file_name().unwrap_or_default());
         let mut add = || {
             store(day, summary, days, &stored)?;
-            rialto_archive::verify_closing(&stored)
+            rialto_day_archive::verify_closing(&stored)
                 .map_err(|why| format!("{why}. Move this copy of the day away, and repeat"))?;
             let folder = self.backup.join(name);
             fs::create_dir_all(&folder)?;

@@ -302,8 +302,8 @@ pub(crate) fn check_archive(backup: &Path, manifest: &Manifest) -> Result<(), Fa
         );
     }
     for (day, _) in days_of(&backup.join(name::ARCHIVE))? {
-        rialto_archive::verify_closing(&day)?;
-        for file in rialto_archive::Manifest::read(&day)?.into_iter().flat_map(|it| it.files) {
+        rialto_day_archive::verify_closing(&day)?;
+        for file in rialto_day_archive::Manifest::read(&day)?.into_iter().flat_map(|it| it.files) {
             let name = day.strip_prefix(backup)?.join(file.name);
             if manifest.files.get(&name).is_none_or(|sum| sum.sha256 != file.sha256) {
                 let what = "was damaged or missing on the host; the rest of the backup is sound. \

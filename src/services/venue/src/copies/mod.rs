@@ -227,7 +227,7 @@ impl Copies<'_> {
         }
         let copy = self.directory.join(name);
         self.size(name, CLOSING)?;
-        rialto_archive::verify_closing(&copy)
+        rialto_day_archive::verify_closing(&copy)
             .map_err(|why| Trouble { state: State::Damaged, place: why.to_string() })?;
         sync_copy(&copy).map(|()| true).map_err(|error| Trouble::of_file(&copy, &error))
     }

@@ -16,7 +16,8 @@ pub(crate) fn archived(scratch: &Scratch, name: &str, orders: u32) -> PathBuf {
         eventful_day(&mut exchange, orders);
         exchange.end_day();
     }
-    rialto_archive::eod::archive(&logs, &archive, rialto_archive::Cut::USUAL, |_| ()).unwrap();
+    rialto_day_archive::eod::archive(&logs, &archive, rialto_day_archive::Cut::USUAL, |_| ())
+        .unwrap();
     archive
 }
 

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-use rialto_archive::eod::{PART_EVENTS, archive_next};
+use rialto_day_archive::eod::{PART_EVENTS, archive_next};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sync::lock;
 use rialto_runtime::sys::process::give_way;

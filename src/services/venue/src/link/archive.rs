@@ -11,11 +11,11 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use rialto_archive::eod::next_session;
 use rialto_config::venue::Program;
 use rialto_control_plane::files::write_private;
 use rialto_control_plane::membership::hosts::Hosts;
 use rialto_control_plane::programs::ARCHIVE;
+use rialto_day_archive::eod::next_session;
 use rialto_event_store::manifest::{CLOSING, MANIFEST, Part, Sealed, Summary, newest_first};
 use rialto_event_store::{Cursor, Identity, Place, Reader};
 use rialto_protocol::types::Position;
@@ -239,7 +239,7 @@ async fn fetch(link: &Link, host: u32, day: &Name) -> io::Result<Fetched> {
         let _lock = lock(archive)?;
         let (own, replaces) = (archive.join(&day.0), is_damaged(link, day));
         if replaces && own.exists() {
-            if rialto_archive::verify_closing(&own).is_ok() {
+            if rialto_day_archive::verify_closing(&own).is_ok() {
                 let _one_has_none = fs::hard_link(own.join(CLOSING), staged.join(CLOSING));
             }
             exchange(&staged, &own)?;

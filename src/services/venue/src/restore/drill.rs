@@ -53,7 +53,7 @@ pub(super) fn run(backup: &Backup<'_>) -> Result<(), Failure> {
         config.archive().filter(|_| backup.manifest.within(name::ARCHIVE).next().is_some())
     {
         let mut days = 0;
-        rialto_archive::verify_all(archive, |_| days += 1)?;
+        rialto_day_archive::verify_all(archive, |_| days += 1)?;
         println!("ok: archived days, verified and without a gap: {days}");
     }
     for (name, file) in backup.databases(&config) {

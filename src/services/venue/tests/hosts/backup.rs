@@ -490,7 +490,7 @@ fn a_changed_file_and_a_missing_day_of_the_archive_fail_every_check() {
         commands.map(|command| venue.run(1, command).0)
     };
     assert_eq!(checks("whole"), [true; 4]);
-    let file = &rialto_archive::Manifest::read(second).unwrap().unwrap().files[0];
+    let file = &rialto_day_archive::Manifest::read(second).unwrap().unwrap().files[0];
     fs::write(second.join(&file.name), "changed").unwrap();
     assert_eq!(checks("changed"), [false; 4]);
     fs::remove_dir_all(second).unwrap();

@@ -11,7 +11,7 @@ macro_rules! internal {
     }};
 }
 
-#[path = "../../../../../services/reporter/src/bench/commands.rs"]
+#[path = "../../../../../libraries/reports/src/bench/commands.rs"]
 mod commands;
 mod dates;
 mod days;

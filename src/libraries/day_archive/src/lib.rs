@@ -1,9 +1,8 @@
 //! The end-of-day archive of Rialto: a trading day as Parquet files, with a manifest of SHA-256
 //! hashes. The archive alone accounts for the day after the segments of the logs are gone.
 //!
-//! `rialto archive` runs this package's program, `rialto-archive`, which must be in the same
-//! directory. It is a separate program so that the exchange neither links nor compiles a Parquet
-//! library.
+//! The program `rialto-archive` writes and verifies archives with this library. So does
+//! `rialto-venue`, for a venue's nights, backups and restores.
 //!
 //! An archive is written under another name, read back completely, and then renamed. A directory
 //! with the final name and a manifest is therefore complete. `docs/reference/formats/parquet.md`

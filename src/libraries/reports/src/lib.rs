@@ -1,13 +1,12 @@
-//! The reporter of Rialto: every order, state change, execution, trade, movement of cash and
-//! shares, fee, reject and administrative action of an exchange in a database, each exactly once,
-//! and answers from it.
+//! The database of Rialto's reporter: every order, state change, execution, trade, movement of cash
+//! and shares, fee, reject and administrative action of an exchange, each exactly once.
 //!
-//! `rialto report` runs this package's program, `rialto-reporter`. Programs that need the past of
-//! an exchange use this library: [`Reporter`] fills a database, [`Reports`] answers queries,
-//! [`reconcile`] compares it with the log, and [`People`] keeps applicants.
+//! The program `rialto-reporter` fills a database with [`Reporter`], and compares it with the log
+//! with [`reconcile`]. It, the API server and the desk answer queries with [`Reports`], and keep
+//! applicants with [`People`].
 //!
 //! ```no_run
-//! use rialto_reporter::{Filter, Location, Question, ReportError, Reports};
+//! use rialto_reports::{Filter, Location, Question, ReportError, Reports};
 //!
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! let database: Location = "/srv/report.db".parse()?;
