@@ -4,7 +4,7 @@
 source "$(dirname "$0")/steps.sh"
 
 # `make test` has run these. The crates that Aeron changes run again with it.
-DONE='kind(lib) & package(/^rialto-(protocol|runtime|event-store|engine|gateway|sequencer|lab)$/)'
+DONE='kind(lib) & package(/^rialto-(protocol|runtime|event-store|engine|gateway|sequencer|lab|local|workloads)$/)'
 DONE+=' | binary(=event_store)'
 
 # Otherwise the set-up in the background would fail only after the build.

@@ -91,7 +91,7 @@ pub mod sys {
 /// The commands of `rialto`: each parses its arguments, calls the library and prints the result.
 #[doc(hidden)]
 pub mod cli {
-    pub use rialto_admin::{CliError, market, written};
+    pub use rialto_admin::{market, written};
     pub use rialto_cli::*;
     pub use rialto_lab::demo;
     pub use rialto_runtime::logging;
@@ -100,11 +100,11 @@ pub mod cli {
     pub mod replay {
         pub use rialto_replay::{Args, count_messages, dry_run, flow, run};
         pub use rialto_sandbox as sandbox;
+        pub use rialto_workloads;
     }
 
     /// What only `rialto-bench` uses.
     pub mod bench {
-        pub use rialto_lab::workloads;
 
         /// The commit of this build, and the version of DPDK.
         pub const BUILD: &str = env!("RIALTO_BUILD");

@@ -127,7 +127,7 @@ fn main() -> ExitCode {
         fail("rialto", error);
         return ExitCode::FAILURE;
     }
-    let done = run(arguments.command).and_then(|status| cli::written().map(|()| status));
+    let done = run(arguments.command).and_then(|status| Ok(cli::written().map(|()| status)?));
     done.unwrap_or_else(|error| {
         fail("rialto", cli::manual::wrapped_error(error));
         ExitCode::FAILURE
@@ -166,14 +166,14 @@ fn run(command: Command) -> Result<ExitCode, CliError> {
         Command::Stat(args) => cli::stat::run(&args),
         Command::Log(args) => return cli::log::run(&args),
         Command::Demo(args) => Ok(cli::demo::run(&args)?),
-        Command::Sandbox(args) => cli::replay::sandbox::run(&args),
-        Command::Replay(args) => return cli::replay::run(&args),
+        Command::Sandbox(args) => Ok(cli::replay::sandbox::run(&args)?),
+        Command::Replay(args) => return Ok(cli::replay::run(&args)?),
         Command::Bench(args) => run_package(BENCH, &args).map(|never| match never {}),
         Command::DemoBroker(args) => Ok(cli::demo::run_broker(&args)?),
         Command::DemoClients(args) => Ok(cli::demo::run_clients(&args)?),
-        Command::BooksDiff(args) => cli::demo::run_diff(&args),
+        Command::BooksDiff(args) => Ok(cli::demo::run_diff(&args)?),
         Command::Sim(args) => cli::sim::run(&args),
-        Command::Market(args) => cli::market::run(&args),
+        Command::Market(args) => Ok(cli::market::run(&args)?),
         Command::Archive(args) => cli::programs::run(&args).map(|never| match never {}),
         Command::Report(args) => run_package(REPORTER, &args).map(|never| match never {}),
         Command::Api(args) => run_package(API, &args).map(|never| match never {}),

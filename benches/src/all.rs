@@ -58,7 +58,7 @@ const WITH_NODES: [&str; 7] = ["commit", "wire", "sessions", "rate", "flood", "a
 /// Runs the benches, and prints their results.
 pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
     let Args { options, only, durability, recorded } = args;
-    let scratch = scratch(rialto_lab::scratch::temp_dir_on_disk(), "all")?;
+    let scratch = scratch(rialto_local::scratch::temp_dir_on_disk(), "all")?;
     let host = Host::probe(&[0])?;
     let (mut json, mut seconds) = (Map::new(), Map::new());
     let (mut text, mut failed) = (Vec::new(), Vec::new());

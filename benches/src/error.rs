@@ -4,23 +4,40 @@ use std::io;
 use std::path::PathBuf;
 
 use rialto::agent::AgentError;
-use rialto::cli::CliError;
 use rialto::client::ClientError;
 use rialto::config::ConfigError;
 use rialto::consensus::udp::UdpError;
 use rialto::consensus::{NodeFailure, NotProposed};
 use rialto::counters::CountersError;
 use rialto::engine::{ApplyError, CommandError};
-use rialto::event_store::StoreError;
+use rialto::event_store::{SnapshotFileError, StoreError};
 use rialto::market_data::views::ViewError;
 #[cfg(feature = "dpdk")]
 use rialto::sys::dpdk::DpdkError;
-use rialto_lab::network::LabError;
+use rialto_admin::OutputError;
+use rialto_lab::LabError;
+use rialto_local::children::ProcessError;
+use rialto_restart::RestartError;
 
 /// Errors of the benches.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BenchError {
-    /// The lab's network, or a process in it, failed.
+    /// A process could not be started, or failed.
+    #[error(transparent)]
+    Process(#[from] ProcessError),
+    /// A recorded day cannot be read.
+    #[error(transparent)]
+    Record(#[from] rialto_local::error::Error),
+    /// An engine cannot be restored.
+    #[error(transparent)]
+    Restart(#[from] RestartError),
+    /// A snapshot cannot be stored.
+    #[error(transparent)]
+    Snapshot(#[from] SnapshotFileError),
+    /// The result cannot be printed.
+    #[error(transparent)]
+    Output(#[from] OutputError),
+    /// The lab's network, or a cluster in it, failed.
     #[error(transparent)]
     Lab(#[from] LabError),
     /// The configuration that the bench made is not valid.
@@ -112,9 +129,6 @@ pub(crate) enum BenchError {
     /// A command of the bench cannot be applied.
     #[error(transparent)]
     Command(CommandError),
-    /// A function of `rialto` failed.
-    #[error(transparent)]
-    Rialto(#[from] Box<CliError>),
     /// The views of the feed bench failed.
     #[error(transparent)]
     View(#[from] ViewError),

@@ -125,7 +125,7 @@ fn main() -> ExitCode {
         fail("rialto", error);
         return ExitCode::FAILURE;
     }
-    match run(&arguments.bench).and_then(|()| Ok(rialto_admin::written().map_err(Box::new)?)) {
+    match run(&arguments.bench).and_then(|()| Ok(rialto_admin::written()?)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             fail("rialto", error);

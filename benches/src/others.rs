@@ -102,7 +102,7 @@ impl Other {
     /// Runs the program, and returns its JSON object. Without arguments of the user, its files are
     /// in a directory that is removed afterwards.
     fn result(&self, mut command: Command, is_alone: bool) -> Result<Value, BenchError> {
-        let scratch = scratch(rialto_lab::scratch::temp_dir_on_disk(), self.program)?;
+        let scratch = scratch(rialto_local::scratch::temp_dir_on_disk(), self.program)?;
         if is_alone {
             command.current_dir(scratch.path());
         }

@@ -72,7 +72,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let (mut reads, mut rounds) = (Vec::new(), Vec::new());
     for _ in 0..args.options.at_most(args.rounds, 1) {
         let start = Instant::now();
-        let count = count_messages(std::slice::from_ref(&short)).map_err(Box::new)?;
+        let count = count_messages(std::slice::from_ref(&short))?;
         reads.push(float(count) / start.elapsed().as_secs_f64());
         rounds.push(play(&short)?);
     }

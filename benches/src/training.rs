@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use rialto::engine::{Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto::event_store::{LogKind, Options, Writer};
-use rialto_lab::workloads::{Appender, Crowd, Log, OurBooks, Workload, apply, run_once};
+use rialto_workloads::{Appender, Crowd, Log, OurBooks, Workload, apply, run_once};
 
 use crate::error::BenchError;
 

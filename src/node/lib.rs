@@ -15,6 +15,7 @@
 mod administration;
 mod cluster;
 mod crash;
+mod error;
 mod monitoring;
 mod network;
 mod periodic;
@@ -42,6 +43,7 @@ pub use cluster::{
     setting_names, start_up,
 };
 pub use cluster::{Link, LinkCounters};
+pub use error::NodeError;
 pub use monitoring::health::{check_file_system, checks};
 pub use monitoring::host::{HostCheck, HostChecks};
 use periodic::PeriodicWork;
@@ -57,8 +59,6 @@ pub use rialto_event_store::manifest::{REPORTED_FILE, reported_text};
 pub use rialto_event_store::venue_limits;
 use rialto_event_store::{Control, FailedSyncs};
 use rialto_protocol::types::{Line, Nanos};
-pub use rialto_restart::current_state;
-pub use rialto_restart::{NodeError, Restart, Resumed, known_limits, resume_shadow};
 use rialto_runtime::agent::StopFlag;
 #[doc(inline)]
 pub use rialto_sequencer as sequencer;

@@ -15,8 +15,8 @@ use rialto::gateway::{Gateway, GatewayConfig};
 use rialto::market_data::MarketData;
 use rialto::net::{PortNetworks, Transport};
 use rialto::types::Nanos;
-use rialto_lab::workloads::OPENING;
 use rialto_site::Scratch;
+use rialto_workloads::OPENING;
 
 pub(crate) use self::stages::Core;
 

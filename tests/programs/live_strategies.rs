@@ -95,7 +95,7 @@ fn a_seeded_rust_strategy_agrees_with_the_reporter_after_faults_and_signals() {
             "a_seeded_rust_strategy",
         ]);
     };
-    let stop = rialto_lab::local::stop_flag().unwrap();
+    let stop = rialto_local::stop_flag().unwrap();
     let (mut venue, mut random) = (Venue::connect().unwrap(), Random(seed.parse().unwrap()));
     let mut position = 0;
     venue.wake_after(Duration::ZERO);

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use rialto::client::SessionClient;
 use rialto::config::venue::{Endpoint, Program};
-use rialto_lab::scratch::Scratch;
+use rialto_local::scratch::Scratch;
 use rialto_site::process::cpu_ns;
 use rialto_site::{Caller, Venue};
 

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use rialto_lab::network::{Children, ProcessId};
+use rialto_local::children::{Children, ProcessId};
 
 use crate::error::BenchError;
 use crate::harness::programs::said;

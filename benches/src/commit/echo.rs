@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 
 use rialto::agent::{Agent, AgentThread, Composite, Idle, StopFlag, WorkResult};
 use rialto::types::Nanos;
-use rialto_lab::network::Children;
 use rialto_lab::network::nodes::{back_address, front_address, program_on};
+use rialto_local::children::Children;
 
 use super::setup::ECHO_PORT;
 use crate::error::BenchError;

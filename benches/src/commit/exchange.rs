@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
-use rialto_lab::network;
+use rialto_local::program;
 use rialto_runtime::quantile::median;
 
 use super::cost::lacks_counting;
@@ -97,7 +97,7 @@ impl Plan {
         (rounds, shorten): (u32, u32),
         at: &Directories<'_>,
     ) -> Result<Measured, BenchError> {
-        let this = network::rialto_program()?;
+        let this = program::rialto_path()?;
         let lacks = lacks_counting();
         let Self { rate, in_flight, load_seconds, durability, .. } = *self;
         let effort =

@@ -62,7 +62,7 @@ pub(crate) struct Args {
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     shorten: u32,
     /// A directory on a disk, for the nodes' logs and control files.
-    #[arg(long, default_value_os_t = rialto_lab::scratch::temp_dir_on_disk())]
+    #[arg(long, default_value_os_t = rialto_local::scratch::temp_dir_on_disk())]
     disk: PathBuf,
     #[command(flatten)]
     plan: Plan,

@@ -118,7 +118,7 @@ pub(crate) fn run_nodes(args: &NodesArgs) -> Result<(), BenchError> {
         Task::Round { rialto, setup, effort } => {
             json!(using(setup.start(&rialto, dir, memory)?, |mut exchange| {
                 let measured = round(&exchange, effort, dir)?;
-                exchange.cluster.stop().map_err(Box::new)?;
+                exchange.cluster.stop()?;
                 Ok(measured)
             })?)
         }

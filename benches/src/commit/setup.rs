@@ -5,12 +5,11 @@ use std::net::SocketAddrV4;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use rialto::cli::CliError;
 use rialto::client::Credentials;
 use rialto::config::secrets::PortSecrets;
-use rialto_lab::network;
 use rialto_lab::network::cluster::{Cluster, Program};
 use rialto_lab::network::site::{self, BackendArg, Directories, Site, TransportArg};
+use rialto_lab::{LabError, network};
 use rialto_site::NodeConfig;
 use serde::{Deserialize, Serialize};
 
@@ -166,7 +165,7 @@ impl Exchange {
     /// The login of a broker; they are numbered from 1.
     pub(super) fn login(&self, broker: u32) -> Result<Credentials, BenchError> {
         let login = network::credentials(&PortSecrets::read(&self.secrets)?, &site::port(broker));
-        Ok(login.ok_or_else(|| Box::new(CliError::Credentials))?)
+        Ok(login.ok_or(LabError::Credentials)?)
     }
 
     /// Logs the brokers of the load in.

@@ -9,7 +9,8 @@ use std::time::Duration;
 use rialto::sys::log_memory::segment_path;
 use rialto_lab::network::nodes::INSIDE;
 use rialto_lab::network::site::Site;
-use rialto_lab::network::{self, Children};
+use rialto_local::children::Children;
+use rialto_local::program;
 use serde::{Deserialize, Serialize};
 
 use super::setup::{BATCH, Exchange};
@@ -78,7 +79,7 @@ pub(super) fn step(
     dir: &Path,
 ) -> Result<Held, BenchError> {
     let mut children = Children::new(dir);
-    let mut command = network::rialto()?;
+    let mut command = program::rialto()?;
     command.args(Feed::subscriber(INSIDE));
     let subscriber = children.start("feed", command)?;
     children.await_line(subscriber, Feed::JOINED, TIMEOUT)?;

@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use clap::builder::ArgPredicate;
-use rialto_lab::scratch::temp_dir_on_disk;
+use rialto_local::scratch::temp_dir_on_disk;
 use rialto_runtime::sys::file::{free_bytes, is_volatile};
 use rialto_site::http::Caller;
 use serde_json::json;

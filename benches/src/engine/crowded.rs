@@ -6,7 +6,7 @@ use rialto::engine::{Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto::order_manager::Capacity;
 use rialto::types::command::NewOrder;
 use rialto::types::{Epoch, FRAME_COMMANDS_MAX, PortId, Side};
-use rialto_lab::workloads::{Crowd, MarketWriter, OPENING, TICK, apply, symbol};
+use rialto_workloads::{Crowd, MarketWriter, OPENING, TICK, apply, symbol};
 
 use super::bulk::Nowhere;
 use super::commands::At;

@@ -6,7 +6,7 @@ use std::time::Instant;
 use rialto::cli::replay;
 use rialto::sys::cpu_time::thread_cpu_time;
 use rialto::types::{FRAME_COMMANDS_MAX, Line, Nanos};
-use rialto_lab::workloads::{
+use rialto_workloads::{
     Appender, Crowd, Flow, Kind, Log, Matcher, NaiveBooks, OurBooks, Run, SlabBooks, TradeHash,
     Workload, apply, execute, run_once,
 };
@@ -33,14 +33,14 @@ pub(super) fn measure(args: &Args) -> Result<Report, BenchError> {
     let mut report = Report::new(Host::probe(&[0])?, rounds);
     // A bad file is reported at once; the flow is made after the measurement of memory.
     if !args.recorded.is_empty() {
-        replay::count_messages(&args.recorded).map_err(Box::new)?;
+        replay::count_messages(&args.recorded)?;
     }
     // Measured first, before other measurements leave memory behind.
     eprintln!("bench: memory");
     let orders = CROWDED_ORDERS / shorten;
     report.crowded = (orders, crowded::bytes_of(orders)?);
     let commands = FLOW / shorten as usize;
-    let read = || replay::flow(&args.recorded, commands).map_err(Box::new);
+    let read = || replay::flow(&args.recorded, commands);
     let recorded = (!args.recorded.is_empty()).then(read).transpose()?;
     report.flows.push(flows::measure("ordinary", &Flow::ordinary(100, 3_000, commands), rounds)?);
     if let Some(flow) = recorded {

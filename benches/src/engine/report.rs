@@ -2,8 +2,8 @@
 #![expect(clippy::float_arithmetic, reason = "figures for people: nanoseconds and ratios")]
 
 use rialto::types::Nanos;
-use rialto_lab::workloads::{Crowd, TradeHash};
 use rialto_runtime::quantile::{median, quantiles};
+use rialto_workloads::{Crowd, TradeHash};
 use serde_json::{Map, Value, json};
 
 use super::bulk::Bulk;

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Once;
 use std::time::{Duration, Instant};
 
-use rialto_lab::scratch::{Scratch, remove_on_signal};
+use rialto_local::scratch::{Scratch, remove_on_signal};
 
 use crate::error::BenchError;
 

@@ -6,11 +6,11 @@ use std::process::Command;
 use std::time::Duration;
 use std::{env, io};
 
-use rialto::cli::CliError;
 use rialto::cli::logging::pass_on;
 use rialto::config::venue::Program;
-use rialto_lab::network::{self, Children, ProcessId, Said};
-use rialto_lab::scratch::{Scratch, temp_dir_on_disk};
+use rialto_lab::{LabError, network};
+use rialto_local::children::{Children, ProcessId, Said};
+use rialto_local::scratch::{Scratch, temp_dir_on_disk};
 pub(crate) use rialto_site::tied;
 use rialto_site::{SMALL_MARKET, VenuePlan};
 use serde::de::DeserializeOwned;
@@ -65,7 +65,7 @@ fn logging_alike(mut command: Command) -> Command {
 }
 
 fn missing(path: PathBuf, package: &'static str) -> BenchError {
-    Box::new(CliError::NoProgram { path, package }).into()
+    LabError::NoProgram { path, package }.into()
 }
 
 /// The file of this program.

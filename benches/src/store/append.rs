@@ -5,7 +5,7 @@ use std::path::Path;
 use rialto::event_store::{LogKind, Options, StoreError, Writer};
 use rialto::sys::cpu_time::thread_cpu_time;
 use rialto::types::{Cause, FrameChain, FrameHeader, FrameKind, Line, Nanos};
-use rialto_lab::workloads::{Frames, Log, Workload};
+use rialto_workloads::{Frames, Log, Workload};
 
 use super::{Args, FEW, Timed, on_core};
 use crate::error::BenchError;

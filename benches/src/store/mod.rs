@@ -20,7 +20,7 @@ use rialto::agent::pin;
 use rialto::engine::MEMORY_SEGMENT_BYTES;
 use rialto::event_store::{LogKind, Options, Writer};
 use rialto::types::FRAME_COMMANDS_MAX;
-use rialto_lab::workloads::{Crowd, Log, Workload};
+use rialto_workloads::{Crowd, Log, Workload};
 use serde::Deserialize;
 
 use self::report::Report;
@@ -52,7 +52,7 @@ pub(crate) struct Args {
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     shorten: u32,
     /// A directory on the disk to measure.
-    #[arg(long, default_value_os_t = rialto_lab::scratch::temp_dir_on_disk())]
+    #[arg(long, default_value_os_t = rialto_local::scratch::temp_dir_on_disk())]
     disk: PathBuf,
     /// The cores of the writer and of the reader.
     #[arg(long, value_name = "WRITER,READER", value_parser = cores, default_value = "0,1")]

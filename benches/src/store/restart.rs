@@ -4,12 +4,11 @@
 use std::path::Path;
 use std::time::Instant;
 
-use rialto::cli::CliError;
 use rialto::engine::{ApplyError, Engine, FrameList, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto::event_store::{Frame, LogKind, Options, SnapshotMark, Snapshots, Writer};
-use rialto::node::{Restart, Resumed};
 use rialto::types::FRAME_COMMANDS_MAX;
-use rialto_lab::workloads::{Crowd, Log, Workload};
+use rialto_restart::{Restart, Resumed};
+use rialto_workloads::{Crowd, Log, Workload};
 
 use super::{Args, FEW};
 use crate::error::BenchError;
@@ -65,15 +64,14 @@ pub(super) fn measure(directory: &Path, args: &Args) -> Result<Restarts, BenchEr
     }
     drop(log);
     for _ in 0..args.rounds {
-        let refused = |error| Box::new(CliError::from(error));
         let begun = Instant::now();
-        let restart = Restart::begin(&snapshots, (&limits, SEED)).map_err(refused)?;
+        let restart = Restart::begin(&snapshots, (&limits, SEED))?;
         let (commands, _) = open(&commands, LogKind::Commands)?;
         let (mut events, _) = open(&events, LogKind::Events)?;
         events.commit(events.chain().end);
         restarts.logs_ns.push(nanos_since(begun));
         let resumed = restart.resume(&limits, commands.reader(), events.reader());
-        let Resumed { mut engine, commands: mut since, .. } = resumed.map_err(refused)?;
+        let Resumed { mut engine, commands: mut since, .. } = resumed?;
         restarts.engine_ns.push(nanos_since(begun));
         let begun = Instant::now();
         let mut made = FrameList::default();
@@ -98,8 +96,7 @@ pub(super) fn store(
 ) -> Result<(), BenchError> {
     let state = (engine.chain(), engine.state_hash());
     let mark = SnapshotMark::behind(frame, MEMORY_SEGMENT_BYTES, state);
-    let stored = Snapshots::new(directory).store(&mark, &engine.snapshot());
-    stored.map_err(CliError::from).map_err(Box::new)?;
+    Snapshots::new(directory).store(&mark, &engine.snapshot())?;
     Ok(())
 }
 

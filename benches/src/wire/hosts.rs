@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use rialto_lab::network::Children;
+use rialto_local::children::Children;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

@@ -8,9 +8,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rialto::config::Config;
-use rialto_lab::network::files::{MarketFile, NodeFile};
+use rialto_lab::network;
+use rialto_lab::network::files::NodeFile;
 use rialto_lab::network::site::BackendArg;
-use rialto_lab::network::{self, Children, ProcessId};
+use rialto_local::children::{Children, ProcessId};
+use rialto_local::market_file::MarketFile;
+use rialto_local::program;
 use serde::de::DeserializeOwned;
 
 use super::breakdown;
@@ -205,7 +208,7 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn start_node(&mut self) -> Result<ProcessId, BenchError> {
-        let mut node = tied(&network::rialto_program()?);
+        let mut node = tied(&program::rialto_path()?);
         node.arg("run").arg("--config").arg(self.dir.join("node.toml"));
         node.arg("--market").arg(self.dir.join("market.toml"));
         node.arg("--secrets").arg(self.dir.join("secrets")).args(["--bench-echo", ECHO_PORTS]);

@@ -37,7 +37,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use rialto_lab::network::{self, Lab};
-use rialto_lab::scratch::Scratch;
+use rialto_local::scratch::Scratch;
 
 use self::hosts::Hosts;
 use self::inside::Run;
@@ -203,7 +203,7 @@ pub(crate) fn in_lab() -> Result<Outcome, BenchError> {
 
 /// Makes a directory in memory, for logs that need no disk, and one on a disk for all other files.
 fn directories() -> Result<[Scratch; 2], BenchError> {
-    Ok([scratch("/dev/shm", "wire")?, scratch(rialto_lab::scratch::temp_dir_on_disk(), "wire")?])
+    Ok([scratch("/dev/shm", "wire")?, scratch(rialto_local::scratch::temp_dir_on_disk(), "wire")?])
 }
 
 /// The directory for the logs of a bench with this scratch directory.

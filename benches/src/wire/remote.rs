@@ -13,7 +13,8 @@ use std::time::Duration;
 
 use rialto::cli::bench::BUILD;
 use rialto::sys::process::terminate;
-use rialto_lab::network::{self, Children, ProcessId};
+use rialto_local::children::{Children, ProcessId};
+use rialto_local::program;
 use serde::{Deserialize, Serialize};
 
 use crate::error::BenchError;
@@ -72,9 +73,9 @@ pub(crate) fn serve() -> Result<(), BenchError> {
              install the same on both"
         )));
     }
-    let files = scratch(rialto_lab::scratch::temp_dir_on_disk(), "remote")?;
+    let files = scratch(rialto_local::scratch::temp_dir_on_disk(), "remote")?;
     let job = result(line()?.unwrap_or_default())?;
-    let program = if let Job::Rialto { .. } = job { network::rialto_program()? } else { exe()? };
+    let program = if let Job::Rialto { .. } = job { program::rialto_path()? } else { exe()? };
     let mut command = tied(&program);
     match job {
         Job::Rialto { arguments } | Job::Bench { arguments } => command.args(arguments),

@@ -1,18 +1,19 @@
 //! Administration of a running node, for `rialto market` and `rialto desk`, and what all commands
-//! share: their error, their output, and units as text.
+//! share: their output, and units as text.
 
 // First, because the modules below use its macros.
 #[macro_use]
 pub mod output;
 
-pub mod error;
+mod error;
 pub mod market;
 pub mod units;
 
 use std::path::Path;
 
-pub use error::CliError;
-pub use output::{quiet_end, written};
+pub use error::AdminError;
+use error::quiet_end;
+pub use output::{OutputError, written};
 use rialto_config::secrets::PortSecrets;
 use rialto_protocol::types::{PortName, PortSecret};
 
@@ -20,9 +21,9 @@ use rialto_protocol::types::{PortName, PortSecret};
 ///
 /// # Errors
 /// The file cannot be read, or has no secret for the port.
-pub fn secret_in(path: &Path, port: &str) -> Result<String, CliError> {
+pub fn secret_in(path: &Path, port: &str) -> Result<String, AdminError> {
     let secrets = PortSecrets::read(path)?;
     let secret = PortName::new(port).and_then(|name| secrets.get(name));
-    let no_secret = || CliError::NoSecret { port: port.to_owned(), path: path.to_owned() };
+    let no_secret = || AdminError::NoSecret { port: port.to_owned(), path: path.to_owned() };
     secret.map(PortSecret::reveal).ok_or_else(no_secret)
 }

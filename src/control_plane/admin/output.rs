@@ -8,8 +8,6 @@ use std::fmt::Arguments;
 use std::io::{self, ErrorKind, Write};
 use std::sync::Mutex;
 
-use super::CliError;
-
 /// Prints to standard output.
 #[macro_export]
 macro_rules! print {
@@ -60,24 +58,18 @@ fn write(out: &mut impl Write, words: Arguments<'_>) -> io::Result<()> {
     }
 }
 
+/// The output of a command could not be written.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot write to standard output: {0}; the command was carried out")]
+pub struct OutputError(io::Error);
+
 /// Reports whether the output of the command was written.
 ///
 /// # Errors
 /// The first error of standard output, except that its reader has closed the pipe.
-pub fn written() -> Result<(), CliError> {
+pub fn written() -> Result<(), OutputError> {
     let failed = FAILED.lock().unwrap_or_else(std::sync::PoisonError::into_inner).take();
-    failed.map_or(Ok(()), |error| Err(CliError::Output(error)))
-}
-
-/// Returns `result`, except that a closed pipe is not an error.
-///
-/// # Errors
-/// Every other error of `result`.
-pub fn quiet_end(result: Result<(), CliError>) -> Result<(), CliError> {
-    match result {
-        Err(CliError::Io(error)) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
-        result => result,
-    }
+    failed.map_or(Ok(()), |error| Err(OutputError(error)))
 }
 
 #[cfg(test)]

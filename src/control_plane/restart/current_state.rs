@@ -8,21 +8,21 @@ use rialto_engine::{ApplyError, Engine, IndexSeed};
 use rialto_event_store::{Reader, Snapshots};
 use rialto_protocol::types::{FrameHeader, FrameSink, Line};
 
-use super::error::NodeError;
+use super::error::RestartError;
 use super::limits::known_limits;
 use super::resume::newest_of_use;
 
 /// The engine after the last committed command.
 ///
 /// # Errors
-/// An error of the log, or [`NodeError::CommandsRetired`] if the log lacks its beginning and there
+/// An error of the log, or [`RestartError::CommandsRetired`] if the log lacks its beginning and there
 /// is no usable snapshot.
-pub fn current_state(config: &Config) -> Result<Engine, NodeError> {
+pub fn current_state(config: &Config) -> Result<Engine, RestartError> {
     let commands = Reader::open(&config.logs().commands())?;
     let snapshots = Snapshots::new(&config.snapshots().directory);
     let limits = known_limits(&commands, &snapshots)?;
     let directory = || config.logs().directory.clone();
-    let limits = limits.ok_or_else(|| NodeError::MarketIncomplete { directory: directory() })?;
+    let limits = limits.ok_or_else(|| RestartError::MarketIncomplete { directory: directory() })?;
     let venue = (&limits, index_seed()?);
     let (mut engine, mut commands) = newest_of_use(&snapshots, venue, &commands)?.0;
     while let Some(frame) = commands.next_frame()? {
@@ -39,7 +39,7 @@ pub fn current_state(config: &Config) -> Result<Engine, NodeError> {
 ///
 /// # Errors
 /// The system gives no random bytes.
-pub fn index_seed() -> Result<IndexSeed, NodeError> {
+pub fn index_seed() -> Result<IndexSeed, RestartError> {
     let mut bytes = [0; IndexSeed::BYTES];
     secrets::random(&mut bytes)?;
     Ok(IndexSeed::new(bytes))

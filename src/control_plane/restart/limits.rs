@@ -5,18 +5,18 @@ use rialto_engine::Engine;
 use rialto_event_store::{Reader, Snapshots, StoreError, venue_limits};
 use rialto_protocol::types::command::VenueLimits;
 
-use super::error::{NodeError, Useless};
+use super::error::{RestartError, Useless};
 
 /// Finds the limits that belong to a command log: in the log itself or, if its first segments were
 /// retired or are damaged, in `snapshots`. `None` if the log ends before them.
 ///
 /// # Errors
-/// An error of a reader, or [`NodeError::CommandsRetired`] if a snapshot is needed and none is
+/// An error of a reader, or [`RestartError::CommandsRetired`] if a snapshot is needed and none is
 /// usable.
 pub fn known_limits(
     commands: &Reader,
     snapshots: &Snapshots,
-) -> Result<Option<VenueLimits>, NodeError> {
+) -> Result<Option<VenueLimits>, RestartError> {
     if !lacks_beginning(commands) {
         match venue_limits(&mut commands.clone()) {
             Err(StoreError::Unreadable { .. }) if !snapshots.newest_first()?.is_empty() => {}
@@ -35,7 +35,7 @@ pub fn known_limits(
             Err(why) => passed_over.push((path, why)),
         }
     }
-    Err(NodeError::commands_retired(commands, snapshots, &passed_over))
+    Err(RestartError::commands_retired(commands, snapshots, &passed_over))
 }
 
 /// Whether the first commands of a log were retired.

@@ -13,7 +13,7 @@ use rialto_event_store::{Reader, SnapshotFileError, SnapshotMark, Snapshots};
 use rialto_protocol::types::command::VenueLimits;
 use tracing::{info, warn};
 
-use super::error::{NodeError, Useless};
+use super::error::{RestartError, Useless};
 use super::limits::lacks_beginning;
 
 /// The restored engine, with readers at the position from which the replay continues.
@@ -46,7 +46,7 @@ impl Restart {
     pub fn begin(
         snapshots: &Snapshots,
         (limits, seed): (&VenueLimits, IndexSeed),
-    ) -> Result<Self, NodeError> {
+    ) -> Result<Self, RestartError> {
         let limits = *limits;
         let mut newest = None;
         let path = snapshots.newest_first()?.into_iter().next();
@@ -54,7 +54,7 @@ impl Restart {
             let from = path.clone();
             let thread = thread::Builder::new().name("restoring".to_owned());
             let thread = thread.spawn(move || restore(&from, (&limits, seed)));
-            newest = Some((path, thread.map_err(NodeError::Thread)?));
+            newest = Some((path, thread.map_err(RestartError::Thread)?));
         }
         Ok(Self { snapshots: snapshots.clone(), limits, seed, newest })
     }
@@ -63,13 +63,13 @@ impl Restart {
     /// sets. Both readers must be before the first frame.
     ///
     /// # Errors
-    /// The directory of snapshots cannot be read, or [`NodeError::CommandsRetired`].
+    /// The directory of snapshots cannot be read, or [`RestartError::CommandsRetired`].
     pub fn resume(
         self,
         limits: &VenueLimits,
         commands: Reader,
         events: Reader,
-    ) -> Result<Resumed, NodeError> {
+    ) -> Result<Resumed, RestartError> {
         let newest = self.newest.filter(|_| limits.says_the_same_as(&self.limits));
         resume_with(&self.snapshots, (limits, self.seed), commands, events, newest)
     }
@@ -89,13 +89,13 @@ fn is_of(path: &Path, limits: &VenueLimits) -> bool {
 /// frame.
 ///
 /// # Errors
-/// The directory of snapshots cannot be read, or [`NodeError::CommandsRetired`].
+/// The directory of snapshots cannot be read, or [`RestartError::CommandsRetired`].
 pub fn resume(
     snapshots: &Snapshots,
     venue: (&VenueLimits, IndexSeed),
     commands: Reader,
     events: Reader,
-) -> Result<Resumed, NodeError> {
+) -> Result<Resumed, RestartError> {
     resume_with(snapshots, venue, commands, events, None)
 }
 
@@ -106,7 +106,7 @@ fn resume_with(
     commands: Reader,
     events: Reader,
     mut newest: Option<(PathBuf, JoinHandle<Result<Restored, Useless>>)>,
-) -> Result<Resumed, NodeError> {
+) -> Result<Resumed, RestartError> {
     let mut passed_over = Vec::new();
     for path in snapshots.newest_first()? {
         let restored = match newest.take() {
@@ -128,7 +128,7 @@ fn resume_with(
         }
     }
     if lacks_beginning(&commands) {
-        return Err(NodeError::commands_retired(&commands, snapshots, &passed_over));
+        return Err(RestartError::commands_retired(&commands, snapshots, &passed_over));
     }
     if !passed_over.is_empty() {
         warn!("no snapshot is usable: applying the whole command log");
@@ -143,12 +143,12 @@ fn resume_with(
 ///
 /// # Errors
 /// The directory of snapshots cannot be read, a file in it cannot be renamed, or
-/// [`NodeError::CommandsRetired`].
+/// [`RestartError::CommandsRetired`].
 pub fn resume_shadow(
     snapshots: &Snapshots,
     venue: (&VenueLimits, IndexSeed),
     commands: &Reader,
-) -> Result<(Engine, Reader), NodeError> {
+) -> Result<(Engine, Reader), RestartError> {
     let (found, useless) = newest_of_use(snapshots, venue, commands)?;
     set_aside(&useless)?;
     Ok(found)
@@ -163,7 +163,7 @@ pub(super) fn newest_of_use(
     snapshots: &Snapshots,
     venue: (&VenueLimits, IndexSeed),
     commands: &Reader,
-) -> Result<Found, NodeError> {
+) -> Result<Found, RestartError> {
     let mut useless = Vec::new();
     for path in snapshots.newest_first()? {
         let mut commands = commands.clone();
@@ -174,7 +174,7 @@ pub(super) fn newest_of_use(
     }
     if lacks_beginning(commands) {
         // The snapshots are not renamed, because another version may be able to read them.
-        return Err(NodeError::commands_retired(commands, snapshots, &useless));
+        return Err(RestartError::commands_retired(commands, snapshots, &useless));
     }
     let (limits, seed) = venue;
     Ok(((Engine::new(limits, seed), commands.clone()), useless))

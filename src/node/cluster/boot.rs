@@ -11,7 +11,7 @@ use rialto_control_plane::requests::Queue;
 use rialto_engine::{RecoveredEngine, VERSION_MAX};
 use rialto_event_store::{Control, Journal, Landmark, LogKind, Options, Snapshots, is_blank_log};
 use rialto_protocol::types::{ClusterKey, Line, Nanos, Position};
-use rialto_restart::{Restart, index_seed, lacks_beginning};
+use rialto_restart::{Restart, RestartError, index_seed, known_limits, lacks_beginning};
 use rialto_runtime::agent::{real_time, steady_time};
 use rialto_runtime::counters::{CounterFile, CounterSet as _};
 use rialto_runtime::sys::file::boot_id;
@@ -41,7 +41,7 @@ use crate::startup::time_jump;
 use crate::startup::unsynced::{LastRun, is_cache_lost, open_written_again, remove_positions};
 use crate::storage::durable::SharedControl;
 use crate::storage::scrub::block_channel;
-use crate::{NodeError, Start, known_limits};
+use crate::{NodeError, Start};
 
 /// Recovers everything. Nothing is sent to other nodes yet.
 #[allow(clippy::too_many_lines, reason = "a start is one sequence of steps")]
@@ -118,7 +118,9 @@ pub(crate) fn boot(
             rehearse(&configured, seed, &first, now)?;
             // Outside a venue, the market file may have changed, or the secrets may be lost.
             if config.venue().is_none() && Logged::of(&first, &commands) == Logged::Other {
-                return Err(NodeError::MarketIncomplete { directory: logs.directory.clone() });
+                return Err(
+                    RestartError::MarketIncomplete { directory: logs.directory.clone() }.into()
+                );
             }
             (first, Some(day.session))
         }

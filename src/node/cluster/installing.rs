@@ -8,13 +8,13 @@ use std::path::Path;
 
 use rialto_config::Config;
 use rialto_event_store::{Reader, Snapshots};
-use rialto_restart::{index_seed, resume};
+use rialto_restart::{RestartError, index_seed, known_limits, resume};
 use rialto_runtime::sys::atomic_file::replace_by_copy;
 use rialto_runtime::sys::file::{create_directory, sync_directory};
 use tracing::{info, warn};
 
 use super::images::{Description, remove};
-use crate::{NodeError, known_limits};
+use crate::NodeError;
 
 /// Directories next to the logs: for an image that is arriving, and for one that is complete.
 pub(super) const INCOMING: &str = "incoming";
@@ -102,7 +102,7 @@ fn verify(installed: &Path, description: &Description) -> Result<(), NodeError> 
         while log.next_frame()?.is_some() {}
     }
     let limits = known_limits(&commands, &snapshots)?;
-    let useless = || NodeError::commands_retired(&commands, &snapshots, &[]);
+    let useless = || RestartError::commands_retired(&commands, &snapshots, &[]);
     let limits = limits.ok_or_else(useless)?;
     let commands_end = commands.committed();
     let events_end = events.committed();
@@ -111,7 +111,7 @@ fn verify(installed: &Path, description: &Description) -> Result<(), NodeError> 
         && resumed.events.position() == events_end
         && resumed.engine.next_command() > 1
         && description.index > 0;
-    if is_end { Ok(()) } else { Err(useless()) }
+    if is_end { Ok(()) } else { Err(useless().into()) }
 }
 
 fn put_in_place(config: &Config, installed: &Path) -> std::io::Result<()> {

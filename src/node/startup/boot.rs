@@ -16,7 +16,7 @@ use rialto_protocol::types::{
     ClusterKey, Line, Nanos, Position, Record, ResumePoint, SessionId, split_record,
 };
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
-use rialto_restart::{Restart, index_seed, lacks_beginning};
+use rialto_restart::{Restart, RestartError, index_seed, known_limits, lacks_beginning};
 use rialto_runtime::counters::{CounterBlock, CounterFile};
 use rialto_runtime::sys::file::{boot_id, sync_name};
 use rialto_runtime::sys::log_memory::segment_path;
@@ -38,7 +38,7 @@ use crate::startup::unsynced::{LastRun, is_cache_lost, open_written_again};
 use crate::storage::durable::SharedControl;
 use crate::storage::retention::Held;
 use crate::storage::scrub::BlockClient;
-use crate::{DurabilitySwitch, NodeError, Start, known_limits};
+use crate::{DurabilitySwitch, NodeError, Start};
 
 /// The recovered parts from which the node's stages are made.
 pub(crate) struct Booted {
@@ -140,7 +140,7 @@ pub(crate) fn boot(config: &Config, start: Start, now: Nanos) -> Result<Booted, 
     // Without a cluster, appended commands are committed.
     commands.commit(recovered.chain.end);
     if !is_empty && !holds_a_day(&mut commands.reader())? {
-        return Err(NodeError::MarketIncomplete { directory: directory.clone() });
+        return Err(RestartError::MarketIncomplete { directory: directory.clone() }.into());
     }
     if is_empty {
         exchange::begin_empty(config)?;
@@ -165,7 +165,7 @@ pub(crate) fn boot(config: &Config, start: Start, now: Nanos) -> Result<Booted, 
         None => {
             let limits = known_limits(&commands.reader(), &snapshots)?;
             let limits = limits
-                .ok_or_else(|| NodeError::MarketIncomplete { directory: directory.clone() })?;
+                .ok_or_else(|| RestartError::MarketIncomplete { directory: directory.clone() })?;
             (limits, Vec::new())
         }
     };

@@ -4,7 +4,8 @@
 use rialto_config::Config;
 use rialto_event_store::{Control, Durability, Known};
 use rialto_protocol::types::{FRAME_BYTES_MAX, Position};
-use rialto_restart::NodeError;
+
+use crate::NodeError;
 
 /// Most bytes that a release up to 0.1.7 left unsynced with durability "disk": without a cluster,
 /// and in one. It synced the segments themselves.

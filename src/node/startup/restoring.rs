@@ -22,7 +22,7 @@ use rialto_protocol::types::{
     Cause, FrameChain, FrameHeader, FrameKind, Line, Nanos, Phase, Position, Record as _, Rules,
     SessionId,
 };
-use rialto_restart::{Nowhere, current_state, lacks_beginning};
+use rialto_restart::{Nowhere, RestartError, current_state, lacks_beginning};
 use rialto_runtime::sys::file::{boot_id, is_volatile, sync_name};
 use zerocopy::FromZeros as _;
 
@@ -71,7 +71,7 @@ pub fn begin_generation(
 ) -> Result<Restored, NodeError> {
     let logs = config.logs();
     let mut file = ControlFile::open(&config.control().directory.join("control"))?;
-    let incomplete = || NodeError::MarketIncomplete { directory: logs.directory.clone() };
+    let incomplete = || RestartError::MarketIncomplete { directory: logs.directory.clone() };
     let journaled = copy_journal(config, &mut file, JournalLoss::Accept)?;
     if is_blank_log(&logs.commands())? {
         return Err(incomplete());

@@ -12,7 +12,6 @@ use std::path::Path;
 use std::rc::Rc;
 use std::{fs, io};
 
-use rialto_admin::CliError;
 use rialto_admin::market::show_secret;
 use rialto_config::market::{Defined, Market, Plan};
 use rialto_config::secrets::{
@@ -27,6 +26,8 @@ use rialto_protocol::types::{Line, Nanos};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sys::file::sync_directory;
 use tracing::{info, warn};
+
+use crate::CliError;
 
 /// Differences that are logged one by one. The log also names the command that lists them all.
 const NAMED_MAX: usize = 10;

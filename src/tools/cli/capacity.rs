@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-use rialto_admin::CliError;
 use rialto_config::Config;
 use rialto_control_plane::requests::{self, Task};
 use rialto_control_plane::{ControlPlane, Projection};
@@ -11,6 +10,8 @@ use rialto_engine::Capacity;
 use rialto_protocol::events;
 use rialto_protocol::types::event::{Event, VenueLimitsSet};
 use rialto_protocol::types::{Nanos, Rules};
+
+use crate::CliError;
 
 /// Includes the time in which the engine makes its new tables.
 const TIMEOUT: Duration = Duration::from_mins(1);

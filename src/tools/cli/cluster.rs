@@ -5,7 +5,6 @@ use std::net::SocketAddrV4;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use rialto_admin::CliError;
 use rialto_config::Config;
 use rialto_config::venue::Endpoint;
 use rialto_control_plane::membership::token;
@@ -17,6 +16,8 @@ use rialto_protocol::types::Date;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::CounterReader;
 use serde_json::{Map, Value, json};
+
+use crate::CliError;
 
 /// Arguments of `rialto cluster`.
 #[derive(Debug, clap::Args)]
@@ -193,8 +194,8 @@ impl TokenArgs {
 pub fn run(args: &Args) -> Result<(), CliError> {
     let (node, task) = match &args.command {
         Command::Status { node, json } => return status(&node.load()?, *json),
-        Command::Drill(args) => return drill::run(args),
-        Command::Soak(args) => return soak::run(args),
+        Command::Drill(args) => return Ok(drill::run(args)?),
+        Command::Soak(args) => return Ok(soak::run(args)?),
         Command::Token { host, token, node } => return token.make(&node.load()?, *host),
         Command::Add { host, learner, token, node } => {
             return add(&node.load()?, *host, !learner, token);

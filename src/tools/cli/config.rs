@@ -3,7 +3,6 @@
 
 use std::path::PathBuf;
 
-use rialto_admin::CliError;
 use rialto_config::market::{Market, TradingCalendar};
 use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_config::{
@@ -13,6 +12,8 @@ use rialto_config::{
 use rialto_control_plane::copies::{State, is_url};
 use rialto_net::{Marking, PortSettings};
 use rialto_runtime::agent::cores;
+
+use crate::CliError;
 
 /// Arguments of `rialto config`.
 #[derive(Debug, clap::Args)]

@@ -12,13 +12,14 @@ mod trials;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use rialto_admin::CliError;
 use rialto_control_plane::operator;
 use rialto_manual::version::{IS_TRIAL, TRIAL, TRIAL_REMEDY};
 use rialto_node::checks::{Diagnosis, Facts, Finding, Level, Question};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::{CounterReader, CountersError};
 use serde_json::json;
+
+use crate::CliError;
 
 /// Arguments of `rialto doctor`.
 #[derive(Debug, clap::Args)]

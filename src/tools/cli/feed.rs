@@ -10,8 +10,8 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use rialto_admin::units;
 use rialto_admin::units::{show_price, show_time};
-use rialto_admin::{CliError, quiet_end, units};
 use rialto_client::source::FeedSource;
 use rialto_client::{BookBuilder, FeedItem, FeedOrder};
 use rialto_control_plane::signals;
@@ -23,6 +23,7 @@ use serde_json::json;
 
 use self::line::Line;
 use crate::feed_file::Recorder;
+use crate::{CliError, quiet_end};
 
 /// How long to wait for a datagram before checking the clock and the signals.
 const TURN: Duration = Duration::from_millis(50);

@@ -4,11 +4,12 @@ use std::env;
 use std::path::Path;
 use std::process::Command;
 
-use rialto_admin::CliError;
 use rialto_config::{Config, HostChecks as Wish};
 use rialto_control_plane::programs::HW;
 use rialto_node::HostChecks;
 use tracing::{info, warn};
+
+use crate::CliError;
 
 /// Starts the checks that concern the node with the configuration `config` in the file `path`.
 /// Waits for them only if the node requires that none fails.

@@ -10,6 +10,7 @@ pub mod client;
 pub mod cluster;
 pub mod config;
 pub mod doctor;
+mod error;
 pub mod feed;
 mod feed_file;
 mod host;
@@ -23,4 +24,6 @@ pub mod sim;
 pub mod stat;
 pub mod views;
 
+pub use error::CliError;
+use error::quiet_end;
 pub use rialto_control_plane::supervisor::confined;

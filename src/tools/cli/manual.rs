@@ -4,9 +4,10 @@ use std::env;
 use std::path::PathBuf;
 use std::process::Command;
 
-use rialto_admin::CliError;
 use rialto_control_plane::programs::{PROGRAMS, VENUE};
 pub use rialto_manual::help::{try_parse, wrapped_error};
+
+use crate::CliError;
 
 /// Arguments of `rialto manual`.
 #[derive(Debug, clap::Args)]

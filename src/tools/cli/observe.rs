@@ -3,7 +3,6 @@
 
 use std::path::PathBuf;
 
-use rialto_admin::CliError;
 use rialto_config::Config;
 use rialto_control_plane::files::become_node_user;
 use rialto_node::Start;
@@ -12,6 +11,7 @@ use rialto_runtime::agent::real_time;
 use super::host::check_host;
 use super::log::start_shadow;
 use super::run::run_to_end;
+use crate::CliError;
 
 /// Arguments of `rialto observe`.
 #[derive(Debug, clap::Args)]

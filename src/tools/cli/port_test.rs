@@ -6,7 +6,6 @@ use std::net::{Ipv4Addr, SocketAddrV4, TcpListener, UdpSocket};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use rialto_admin::CliError;
 use rialto_config::{Backend, Config, Service};
 use rialto_runtime::counters::CounterReader;
 use socket2::SockRef;
@@ -94,6 +93,8 @@ fn over_dpdk(_: (&Config, &Service), _: Option<Ipv4Addr>) -> Result<(), CliError
 
 #[cfg(feature = "dpdk")]
 use dpdk::over_dpdk;
+
+use crate::CliError;
 
 #[cfg(feature = "dpdk")]
 mod dpdk {

@@ -9,11 +9,12 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::{env, io};
 
-use rialto_admin::CliError;
 pub use rialto_control_plane::programs::{API, BENCH, DESK, FIX, HW, METRICS, REPORTER, TOP};
 use rialto_control_plane::programs::{ARCHIVE, VENUE};
 use rialto_runtime::logging::pass_on;
 use rialto_runtime::sys::process::{die_with, give_way};
+
+use crate::CliError;
 
 /// Arguments of a subcommand that is a program of its own.
 #[derive(Clone, Debug, clap::Args)]

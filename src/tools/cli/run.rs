@@ -6,7 +6,6 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use rialto_admin::CliError;
 use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_config::{Config, locate};
 use rialto_control_plane::init::typed_name;
@@ -22,6 +21,7 @@ use rialto_runtime::sys::process::{die_with, ignore_hang_ups, leave_no_files};
 use super::beginning::Beginning;
 use super::host::{check_host, warn_of_memory_shortage};
 use super::log::start_shadow;
+use crate::CliError;
 
 /// Arguments of `rialto run`.
 #[derive(Debug, clap::Args)]

@@ -7,10 +7,11 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rialto_admin::{CliError, quiet_end};
 use rialto_lab::sim::{Outcome, Plan, run as simulate};
 use rialto_protocol::types::Nanos;
 use serde_json::json;
+
+use crate::{CliError, quiet_end};
 
 /// Arguments of `rialto sim`.
 #[derive(Debug, clap::Args)]

@@ -6,12 +6,14 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rialto_admin::{CliError, quiet_end, units};
+use rialto_admin::units;
 use rialto_meanings::{Kind, Meaning, Meanings};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::connections::ConnectionRow;
 use rialto_runtime::counters::{CounterReader, LoggedError, logged_errors, sums};
 use serde_json::{Map, Value, json};
+
+use crate::{CliError, quiet_end};
 
 /// Arguments of `rialto stat`.
 #[derive(Debug, clap::Args)]

@@ -7,14 +7,13 @@ use std::process::Stdio;
 use std::sync::atomic::Ordering;
 use std::{env, thread};
 
-use rialto_admin::CliError;
 use rialto_control_plane::programs::{API, ARCHIVE, DESK, FIX, METRICS, REPORTER, TOP, VENUE};
 use rialto_runtime::agent::real_time;
 use serde_json::Value;
 
 use crate::drill::run_in_lab;
-use crate::network;
 use crate::network::site::DurabilityArg;
+use crate::{LabError, network};
 
 const CHECKER: &str = "rialto-checker";
 const SECONDS_MIN: u64 = 10;
@@ -62,13 +61,13 @@ pub struct Args {
 ///
 /// # Errors
 /// The soak has findings, or cannot run.
-pub fn run(args: &Args) -> Result<(), CliError> {
+pub fn run(args: &Args) -> Result<(), LabError> {
     let this = env::current_exe()?;
     for program in [CHECKER, VENUE, API, FIX, DESK, REPORTER, ARCHIVE, METRICS] {
         let path = this.with_file_name(program);
         if !path.exists() {
             let package = if program == METRICS { TOP } else { program };
-            return Err(CliError::NoProgram { path, package });
+            return Err(LabError::NoProgram { path, package });
         }
     }
     let Args { seconds, brokers, rate, .. } = args;
@@ -102,7 +101,7 @@ pub fn run(args: &Args) -> Result<(), CliError> {
 }
 
 /// Runs the checker on a new venue. A report in JSON is added to `total` instead of being printed.
-fn run_round(args: &Args, checker: &Path, words: &str, total: &mut Value) -> Result<(), CliError> {
+fn run_round(args: &Args, checker: &Path, words: &str, total: &mut Value) -> Result<(), LabError> {
     if !args.json {
         return run_in_lab(checker, words, &args.dir, false, Stdio::inherit());
     }

@@ -8,11 +8,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use std::{env, fs};
 
-use rialto_admin::CliError;
 use rialto_client::Credentials;
-use rialto_lab::local::market::{Market, Participant, USER, WEB};
-use rialto_lab::local::operate;
-use rialto_lab::local::{Local, Plan, SiteArgs, TURN, credentials, stop_flag};
+use rialto_local::market::{Market, Participant, USER, WEB};
+use rialto_local::{Local, Plan, SiteArgs, TURN, credentials, operate, stop_flag};
 use rialto_manual::format;
 use serde_json::json;
 
@@ -248,12 +246,12 @@ const fn log_bytes(survey: &Survey) -> u64 {
 ///
 /// # Errors
 /// A fault in a file, or the node's failure to start or to answer.
-pub fn run(args: &Args) -> Result<ExitCode, CliError> {
+pub fn run(args: &Args) -> Result<ExitCode> {
     let started = Instant::now();
     let remote =
         args.connect.map(|address| args.login().map(|login| (address, login))).transpose()?;
     if args.site.listen.is_unspecified() {
-        return Err(Error::from("--listen must be one address of this host".to_owned()).into());
+        return Err("--listen must be one address of this host".to_owned().into());
     }
     let (survey, record) = args.selection.survey(&args.files)?;
     let verifier = args.verifier(&survey, &record)?;
@@ -323,7 +321,7 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
 }
 
 impl Args {
-    fn login(&self) -> Result<Credentials, CliError> {
+    fn login(&self) -> Result<Credentials> {
         let port = self.user.as_deref().unwrap_or_default();
         let missing =
             |_| Error::from("give the port's secret by --secrets or RIALTO_SECRET".to_owned());
@@ -331,7 +329,7 @@ impl Args {
             Some(file) => rialto_admin::secret_in(file, port)?,
             None => env::var("RIALTO_SECRET").map_err(missing)?,
         };
-        Ok(credentials(port, &secret)?)
+        credentials(port, &secret)
     }
 
     fn verifier(&self, survey: &Survey, record: &Record) -> Result<Option<Verifier>> {

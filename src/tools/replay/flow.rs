@@ -2,10 +2,7 @@
 
 use std::path::PathBuf;
 
-use rialto_admin::CliError;
-use rialto_lab::workloads::{
-    BookSide, Flow, Kind as Does, Listing, Operation, Style, Trade, TradeHash,
-};
+use rialto_workloads::{BookSide, Flow, Kind as Does, Listing, Operation, Style, Trade, TradeHash};
 
 use crate::convert::{Converter, Expected, Kind, Request};
 use crate::error::Result;
@@ -16,8 +13,8 @@ use crate::survey::Survey;
 ///
 /// # Errors
 /// A file cannot be read or has a fault, or the record has no order.
-pub fn flow(files: &[PathBuf], most: usize) -> Result<Flow, CliError> {
-    Ok(flow_of(|| Record::whole(files), most)?)
+pub fn flow(files: &[PathBuf], most: usize) -> Result<Flow> {
+    flow_of(|| Record::whole(files), most)
 }
 
 fn flow_of(open: impl Fn() -> Result<Record>, most: usize) -> Result<Flow> {
@@ -129,7 +126,7 @@ mod tests {
     use std::io::Cursor;
     use std::path::Path;
 
-    use rialto_lab::workloads::{Crowd, Log};
+    use rialto_workloads::{Crowd, Log};
 
     use super::*;
     use crate::record::Input;

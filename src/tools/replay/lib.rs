@@ -30,8 +30,8 @@ mod verify;
 use std::io::Cursor;
 use std::path::{Path, PathBuf};
 
-use rialto_admin::CliError;
-use rialto_lab::local::error::{self, Result};
+use rialto_local::error;
+use rialto_local::error::Result;
 
 pub use self::command::{Args, Playback, Selection, run};
 use self::convert::Converter;
@@ -43,7 +43,7 @@ use self::survey::Survey;
 ///
 /// # Errors
 /// A file cannot be read or has a fault.
-pub fn count_messages(files: &[PathBuf]) -> Result<u64, CliError> {
+pub fn count_messages(files: &[PathBuf]) -> Result<u64> {
     let (mut record, mut count) = (Record::whole(files)?, 0);
     while record.next()?.is_some() {
         count += 1;
@@ -58,7 +58,7 @@ pub fn count_messages(files: &[PathBuf]) -> Result<u64, CliError> {
 ///
 /// # Panics
 /// The orders would leave a book crossed.
-pub fn dry_run(name: &Path, bytes: &[u8]) -> Result<(), CliError> {
+pub fn dry_run(name: &Path, bytes: &[u8]) -> Result<()> {
     lockstep::dry_run(bytes);
     let open = || Input::of(name, bytes.len() as u64, Cursor::new(bytes.to_vec()));
     if let (_, record::Content::Depth(mut file)) = open()? {

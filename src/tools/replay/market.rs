@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use rialto_engine::order_manager::RECORD_ACCOUNT;
-use rialto_lab::local::market::{Market, Participant, SPARE};
-use rialto_lab::network::files::MarketFile;
+use rialto_local::market::{Market, Participant, SPARE};
+use rialto_local::market_file::MarketFile;
 use rialto_text::decimal;
 
 use crate::survey::{Listing, Survey};

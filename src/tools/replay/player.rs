@@ -5,7 +5,7 @@ use std::str::FromStr;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rialto_lab::local::Local;
+use rialto_local::Local;
 use rialto_manual::format;
 
 use crate::cursor::Cursor;

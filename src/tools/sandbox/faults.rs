@@ -12,8 +12,8 @@ use std::time::Duration;
 use std::{env, thread};
 
 use clap::Parser as _;
-use rialto_lab::local::error::Result;
-use rialto_lab::local::operate;
+use rialto_local::error::Result;
+use rialto_local::operate;
 use rialto_protocol::types::{PortName, Symbol};
 
 use super::phases::{self, Phase};

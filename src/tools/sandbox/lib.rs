@@ -22,15 +22,13 @@ use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-use rialto_admin::CliError;
 use rialto_config::venue::{Endpoint, Program};
-use rialto_lab::demo::brokers_market;
-use rialto_lab::local::error::Result;
-use rialto_lab::local::market::{Market, OPERATOR, USER};
-use rialto_lab::local::{
-    Addresses, Local, Plan, SiteArgs, TURN, bind, print_row, reachable, stop_flag,
+use rialto_local::demo_market::{DemoMarket, ORDERS};
+use rialto_local::error::Result;
+use rialto_local::market::{Market, OPERATOR, USER};
+use rialto_local::{
+    Addresses, Local, Plan, SiteArgs, TURN, bind, print_row, program, reachable, stop_flag,
 };
-use rialto_lab::network;
 use rialto_replay::{Playback, Selection};
 use rialto_runtime::sys::file::free_bytes;
 use serde_json::json;
@@ -99,12 +97,12 @@ enum Command {
 ///
 /// # Errors
 /// A port is taken, a record has a fault, or a process of the venue fails.
-pub fn run(args: &Args) -> Result<(), CliError> {
-    Ok(match &args.command {
+pub fn run(args: &Args) -> Result<()> {
+    match &args.command {
         Some(Command::Fault(fault)) => faults::request(fault),
         None if args.replay.is_empty() => with_traders(args),
         None => with_record(args),
-    }?)
+    }
 }
 
 fn with_record(args: &Args) -> Result<()> {
@@ -130,7 +128,7 @@ fn with_traders(args: &Args) -> Result<()> {
     let room = free_bytes(&local.file(""))? / if local.runs(Program::Reporter) { 4 } else { 2 };
     let seconds = room.checked_div(u64::from(args.rate) * LOG_BYTES_PER_ORDER);
     for broker in (0..BROKERS).filter(|_| args.rate > 0) {
-        let mut command = network::rialto()?;
+        let mut command = program::rialto()?;
         command
             .args(["demo-broker", "--returns", "--connect", &node.to_string(), "--secrets"])
             .arg(local.file("secrets"));
@@ -156,9 +154,11 @@ fn traders_market(args: &Args) -> Result<Market> {
     if let Some(path) = &args.market {
         return Market::of_file(path, &USERS, &rules::drop_copy());
     }
-    let (file, symbols, orders) = brokers_market(SYMBOLS, BROKERS);
-    let [brokers, orders] = [BROKERS, orders].map(|count| usize::try_from(count).expect("small"));
-    let mut market = Market::with_users(file, &symbols, brokers, orders, &USERS);
+    let demo = DemoMarket { symbols: SYMBOLS, brokers: BROKERS };
+    let symbols: Vec<_> = demo.instruments().iter().map(|one| one.symbol.text()).collect();
+    let brokers = usize::try_from(BROKERS).expect("small");
+    let orders = usize::try_from(ORDERS).expect("small");
+    let mut market = Market::with_users(demo.file(false), &symbols, brokers, orders, &USERS);
     rules::add(&mut market, &args.with);
     Ok(market)
 }

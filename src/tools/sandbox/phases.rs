@@ -4,9 +4,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use clap::ValueEnum as _;
-use rialto_lab::local::error::Result;
-use rialto_lab::local::{Local, TURN, operate};
-use rialto_lab::network;
+use rialto_local::error::Result;
+use rialto_local::{Local, TURN, operate, program};
 use serde_json::Value;
 
 /// How long a start waits for the calendar to begin the break that is due.
@@ -99,7 +98,7 @@ struct Instrument {
 
 impl State {
     fn read(dir: &Path) -> Result<Self> {
-        let mut command = network::rialto()?;
+        let mut command = program::rialto()?;
         command.args(["market", "show", "--json", "--config"]).arg(dir.join("node.toml"));
         let output = command.output()?;
         let shown: Value = serde_json::from_slice(&output.stdout).map_err(|_| {

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rialto_lab::local::TURN;
+use rialto_local::TURN;
 
 /// Further connections are closed at once.
 const CONNECTIONS_MAX: usize = 128;

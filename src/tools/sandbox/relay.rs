@@ -9,8 +9,8 @@ use std::thread;
 use std::time::Instant;
 
 use rialto_client::FeedSocket;
-use rialto_lab::local::error::Result;
-use rialto_lab::local::{SiteArgs, TURN};
+use rialto_local::error::Result;
+use rialto_local::{SiteArgs, TURN};
 use rialto_protocol::wire::mold::{Body, Packet};
 use rialto_runtime::sync::lock;
 

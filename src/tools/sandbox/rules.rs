@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use rialto_lab::local::market::{Market, WEB};
+use rialto_local::market::{Market, WEB};
 
 use super::users::{COPY, FIX_SESSIONS, FIX_USER, USERS};
 

@@ -1,6 +1,6 @@
 //! The ports that the sandbox has for its user.
 
-use rialto_lab::local::market::{Participant, USER, WEB};
+use rialto_local::market::{Participant, USER, WEB};
 
 /// A counterparty for the user's OUCH client, and the port behind the FIX session.
 pub(crate) const USER_2: Participant = Participant { port: "USR2", account: 103 };

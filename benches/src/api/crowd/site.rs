@@ -9,7 +9,7 @@ use rialto::client::SessionClient;
 use rialto::config::venue::{Endpoint, Program};
 use rialto::types::{AccountId, Side};
 use rialto::wire::ouch::{Enter, Options};
-use rialto_lab::scratch::Scratch;
+use rialto_local::scratch::Scratch;
 use rialto_site::{Caller, Venue, order, output};
 
 use crate::harness::durability::Durability;

@@ -11,8 +11,8 @@ use rialto::engine::Capacity;
 use rialto::gateway::{GatewayConfig, Traces};
 use rialto::ring::{Consumer, ring};
 use rialto::types::Nanos;
-use rialto_lab::network::files::MarketFile;
-use rialto_lab::workloads::{OPENING, Workload, symbol};
+use rialto_local::market_file::MarketFile;
+use rialto_workloads::{OPENING, Workload, symbol};
 
 use super::cable::Cable;
 use super::stages::{Core, login};

@@ -6,7 +6,7 @@ use rialto::wire::ouch::{
     CANCEL_BYTES_MAX, Cancel, ENTER_BYTES_MAX, Enter, Options, REPLACE_BYTES_MAX, Replace,
 };
 use rialto::wire::soup;
-use rialto_lab::workloads::{Kind, Operation, Workload, symbol};
+use rialto_workloads::{Kind, Operation, Workload, symbol};
 
 use super::node::SESSIONS;
 

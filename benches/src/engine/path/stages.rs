@@ -29,8 +29,8 @@ use rialto::types::{
 };
 use rialto::wire::itch;
 use rialto::wire::soup::{LOGIN_REQUEST_BYTES_MAX, LoginRequest};
-use rialto_lab::workloads::OPENING;
 use rialto_site::Scratch;
+use rialto_workloads::OPENING;
 use zerocopy::FromZeros as _;
 
 use super::Failure;

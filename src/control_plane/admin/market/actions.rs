@@ -15,7 +15,7 @@ use rialto_runtime::agent::real_time;
 
 use super::operator::{Answer, Operator};
 use super::phase::symbol;
-use crate::CliError;
+use crate::AdminError;
 
 /// The arguments that these commands share.
 #[derive(Debug, clap::Args)]
@@ -100,11 +100,11 @@ fn ratio(text: &str) -> Result<(u32, u32), &'static str> {
     ratio.ok_or("the ratio has two numbers of shares, as in 2:1")
 }
 
-pub(super) fn refused(why: impl fmt::Display) -> CliError {
+pub(super) fn refused(why: impl fmt::Display) -> AdminError {
     io::Error::other(format!("refused: {why}")).into()
 }
 
-pub(super) fn run(command: &Command) -> Result<(), CliError> {
+pub(super) fn run(command: &Command) -> Result<(), AdminError> {
     let (&Dated { symbol, date, late, ref operator }, kind) = match command {
         Command::Split { of, .. } => (of, ActionKind::Split),
         Command::Dividend { of, .. } => (of, ActionKind::Dividend),
@@ -152,23 +152,23 @@ pub(super) fn run(command: &Command) -> Result<(), CliError> {
     }
     let (mut session, mut requests) = (operator.login(SessionId::BLANK, 0)?, operator.requests());
     match requests.ask(&mut session, action.lines()) {
-        Err(CliError::Refused(Some(Refusal::Version))) if is_split => {
+        Err(AdminError::Refused(Some(Refusal::Version))) if is_split => {
             if requests.ask(&mut session, action.split().lines())? != Answer::Done {
-                return Err(CliError::DayRolled);
+                return Err(AdminError::DayRolled);
             }
             println!(
                 "{symbol} is split {new}:{old}; add this to its entry in the market file: splits = \
                  {{ {date} = \"{new}:{old}\" }}"
             );
         }
-        Err(CliError::Refused(Some(Refusal::Unknown))) if action.revokes == 1 => {
+        Err(AdminError::Refused(Some(Refusal::Unknown))) if action.revokes == 1 => {
             return Err(refused("no such action waits; `rialto market show` lists those that do"));
         }
-        Err(CliError::Refused(Some(why))) => {
-            return Err(cause(why, kind).map_or(CliError::Refused(Some(why)), refused));
+        Err(AdminError::Refused(Some(why))) => {
+            return Err(cause(why, kind).map_or(AdminError::Refused(Some(why)), refused));
         }
         Err(error) => return Err(error),
-        Ok(Answer::SessionOver) => return Err(CliError::DayRolled),
+        Ok(Answer::SessionOver) => return Err(AdminError::DayRolled),
         Ok(Answer::Done) if action.revokes == 1 => println!("revoked"),
         Ok(Answer::Done) => {
             println!("announced: it is carried out when the first day from {date} on starts");
@@ -225,7 +225,7 @@ fn loss(manager: &OrderManager, row: &Instrument, split: &ActionTerms) -> Option
 }
 
 /// A line for each waiting split by which holders lose fractions.
-pub fn split_warnings(config: &Config) -> Result<Vec<String>, CliError> {
+pub fn split_warnings(config: &Config) -> Result<Vec<String>, AdminError> {
     // The positions cost a replay from the last snapshot.
     if !read_defined(config)?.may_drop_fractions() {
         return Ok(Vec::new());
@@ -282,7 +282,7 @@ pub struct Waiting {
 }
 
 /// The waiting actions of this host's log.
-pub fn waiting_actions(config: &Config) -> Result<Vec<Waiting>, CliError> {
+pub fn waiting_actions(config: &Config) -> Result<Vec<Waiting>, AdminError> {
     Ok(waiting(current_state(config)?.order_manager()))
 }
 

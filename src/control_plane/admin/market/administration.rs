@@ -19,7 +19,7 @@ use rialto_protocol::types::{
 use super::operator::{Answer, Operator, Requests};
 use super::trade::find;
 use super::transfer::{REFERENCE_MAX, Way, prepare};
-use crate::CliError;
+use crate::AdminError;
 use crate::units::show_price;
 
 /// An administrative port of the node on this machine.
@@ -64,7 +64,7 @@ impl Administration {
     ///
     /// # Errors
     /// The configuration is invalid.
-    pub fn new(config: &Path, port: PortName, secrets: &Path) -> Result<Self, CliError> {
+    pub fn new(config: &Path, port: PortName, secrets: &Path) -> Result<Self, AdminError> {
         let operator = Operator::of_program(config, port, secrets);
         Ok(Self { config: operator.config()?, operator, port: port.upper() })
     }
@@ -79,7 +79,7 @@ impl Administration {
     ///
     /// # Errors
     /// The log cannot be read.
-    pub fn defined(&self) -> Result<Defined, CliError> {
+    pub fn defined(&self) -> Result<Defined, AdminError> {
         let mut defined = self.definitions()?;
         let accounts = defined.accounts().map(|row| row.account).collect();
         learn_trades(&self.config, accounts, &mut defined)?;
@@ -88,7 +88,7 @@ impl Administration {
 
     /// As [`Administration::defined`], but without reading the order flow. Not for a plan, which
     /// must know whether an account has traded.
-    pub fn definitions(&self) -> Result<Defined, CliError> {
+    pub fn definitions(&self) -> Result<Defined, AdminError> {
         Ok(read_defined(&self.config)?)
     }
 
@@ -98,7 +98,7 @@ impl Administration {
     /// # Errors
     /// The result is not known: the node cannot be reached, or did not answer. Then call this again
     /// with the same command and number.
-    pub fn send(&self, command: &[Line], request: u64) -> Result<Outcome, CliError> {
+    pub fn send(&self, command: &[Line], request: u64) -> Result<Outcome, AdminError> {
         self.send_in(&mut self.operator.login(SessionId::BLANK, 0)?, command, request)
     }
 
@@ -108,7 +108,7 @@ impl Administration {
         session: &mut SessionClient,
         command: &[Line],
         request: u64,
-    ) -> Result<Outcome, CliError> {
+    ) -> Result<Outcome, AdminError> {
         self.outcome(Requests::from(request).ask(session, command), request)
     }
 
@@ -119,23 +119,27 @@ impl Administration {
         session: Option<SessionClient>,
         command: &[Line],
         request: u64,
-    ) -> Result<Outcome, CliError> {
+    ) -> Result<Outcome, AdminError> {
         let mut session = session.map_or_else(|| self.operator.login(SessionId::BLANK, 0), Ok)?;
         self.outcome(Requests::from(request).of(person).ask(&mut session, command), request)
     }
 
-    fn outcome(&self, answer: Result<Answer, CliError>, request: u64) -> Result<Outcome, CliError> {
+    fn outcome(
+        &self,
+        answer: Result<Answer, AdminError>,
+        request: u64,
+    ) -> Result<Outcome, AdminError> {
         match answer {
             Ok(Answer::Done) => Ok(Outcome::Done),
-            Ok(Answer::SessionOver) => Err(CliError::DayRolled),
-            Err(CliError::Refused(Some(Refusal::RepeatedRequest))) => self.result_of(request),
-            Err(CliError::Refused(reason)) => Ok(Outcome::Refused(reason)),
+            Ok(Answer::SessionOver) => Err(AdminError::DayRolled),
+            Err(AdminError::Refused(Some(Refusal::RepeatedRequest))) => self.result_of(request),
+            Err(AdminError::Refused(reason)) => Ok(Outcome::Refused(reason)),
             Err(error) => Err(error),
         }
     }
 
     /// Finds the result of a request in the event log; `Overtaken` if the log has none.
-    pub fn result_of(&self, request: u64) -> Result<Outcome, CliError> {
+    pub fn result_of(&self, request: u64) -> Result<Outcome, AdminError> {
         let mut events = Reader::open(&self.config.logs().events())?;
         let (mut own, mut outcome) = (PortId::NONE, None);
         events.read_rare(events.committed(), &mut |record| {
@@ -170,8 +174,8 @@ impl Administration {
         account: u32,
         (amount, asset): (&str, &str),
         reference: u64,
-    ) -> Result<Prepared, CliError> {
-        let wrong = |why: &str| CliError::Transfer(why.to_owned());
+    ) -> Result<Prepared, AdminError> {
+        let wrong = |why: &str| AdminError::Transfer(why.to_owned());
         if !(1..=REFERENCE_MAX).contains(&reference) {
             return Err(wrong("the reference must be above 0 and have at most 63 bits"));
         }
@@ -189,7 +193,7 @@ impl Administration {
     ///
     /// # Errors
     /// The log has no such trade, or it was busted.
-    pub fn bust(&self, match_number: u64, reason: BustReason) -> Result<Prepared, CliError> {
+    pub fn bust(&self, match_number: u64, reason: BustReason) -> Result<Prepared, AdminError> {
         let found = find(self.config.logs().events().as_path(), match_number)?;
         Ok(Prepared::new(format!("bust {}", found.text()), &found.bust(reason)?))
     }
@@ -203,9 +207,9 @@ impl Administration {
         match_number: u64,
         price: &str,
         reason: BustReason,
-    ) -> Result<Prepared, CliError> {
+    ) -> Result<Prepared, AdminError> {
         let found = find(self.config.logs().events().as_path(), match_number)?;
-        let units = decimal::parse(price, found.decimals).map_err(CliError::Price)?;
+        let units = decimal::parse(price, found.decimals).map_err(AdminError::Price)?;
         let text = format!("correct to {} {}", show_price(units, found.decimals), found.text());
         Ok(Prepared::new(text, &found.correction(Price(units), reason)))
     }
@@ -214,7 +218,7 @@ impl Administration {
     ///
     /// # Errors
     /// The first problem in the table.
-    pub fn limits(&self, table: &str) -> Result<Vec<Prepared>, CliError> {
+    pub fn limits(&self, table: &str) -> Result<Vec<Prepared>, AdminError> {
         let limits = Market::limits_within(&self.definitions()?, table)?;
         Ok(limits.into_iter().map(|(text, limit)| Prepared::new(text, &limit)).collect())
     }

@@ -19,7 +19,7 @@ use super::actions::split_warnings;
 use super::calendar;
 use super::operator::{Answer, Operator, load_to_read};
 use super::secret::Handover;
-use crate::{CliError, quiet_end};
+use crate::{AdminError, quiet_end};
 
 /// The files to compare.
 #[derive(Debug, clap::Args)]
@@ -64,12 +64,12 @@ pub(super) struct ExportArgs {
     output: Option<PathBuf>,
 }
 
-pub(super) fn export(args: &ExportArgs) -> Result<(), CliError> {
+pub(super) fn export(args: &ExportArgs) -> Result<(), AdminError> {
     let config = load_to_read(args.config.as_deref())?;
     let market = host::logged(&config)?.ok_or_else(|| io::Error::other("the log has no market"))?;
     let Some(path) = &args.output else {
         return quiet_end(
-            io::stdout().write_all(market.to_string().as_bytes()).map_err(CliError::from),
+            io::stdout().write_all(market.to_string().as_bytes()).map_err(AdminError::from),
         );
     };
     let old = path.with_added_extension("old");
@@ -91,7 +91,7 @@ pub(super) fn export(args: &ExportArgs) -> Result<(), CliError> {
 }
 
 /// Prints what the market file would change.
-pub(super) fn plan(files: &Files) -> Result<(), CliError> {
+pub(super) fn plan(files: &Files) -> Result<(), AdminError> {
     let config = load_to_read(files.config.as_deref())?;
     let (plan, calendar, _) =
         make_plan(&config, &files.market, Market::load(&files.market)?, files.late)?;
@@ -108,7 +108,7 @@ pub(super) fn plan(files: &Files) -> Result<(), CliError> {
 }
 
 /// Makes the changes.
-pub(super) fn apply(args: &Args) -> Result<(), CliError> {
+pub(super) fn apply(args: &Args) -> Result<(), AdminError> {
     let config = args.operator.current_config()?;
     let market = Market::load(&args.market)?;
     let file = market.outline();
@@ -136,7 +136,7 @@ fn change(
     config: &Config,
     plan: &Plan,
     calendar: Option<&calendar::Change>,
-) -> Result<(), CliError> {
+) -> Result<(), AdminError> {
     // The calendar first, or its program would bring back the schedules that the plan changes.
     calendar.iter().try_for_each(|calendar| calendar.apply(config))?;
     let dates = calendar.as_ref().map_or(&[][..], |calendar| &calendar.lines);
@@ -161,14 +161,14 @@ fn change(
             continue;
         }
         let answered = requests.ask(&mut session, &command);
-        let is_refused = matches!(answered, Err(CliError::Refused(_)));
+        let is_refused = matches!(answered, Err(AdminError::Refused(_)));
         if let (Some(port), false) = (change.port(), is_refused) {
             // Without an answer the port may exist all the same.
             handover.give(port)?;
         }
         match answered {
             Ok(Answer::Done) => println!("{change}: done"),
-            Ok(Answer::SessionOver) => return Err(CliError::DayRolled),
+            Ok(Answer::SessionOver) => return Err(AdminError::DayRolled),
             Err(error) => {
                 for change in &plan.changes()[place..] {
                     println!("{change}: not done");
@@ -179,7 +179,7 @@ fn change(
     }
     end(plan, dates.len());
     session.logout()?;
-    if waiting > 0 { Err(CliError::Waiting(waiting)) } else { Ok(()) }
+    if waiting > 0 { Err(AdminError::Waiting(waiting)) } else { Ok(()) }
 }
 
 /// Prints what was changed elsewhere, and also returns base and log of that comparison.
@@ -188,7 +188,7 @@ fn make_plan(
     path: &Path,
     market: Market,
     late: bool,
-) -> Result<(Plan, Option<calendar::Change>, [Outline; 2]), CliError> {
+) -> Result<(Plan, Option<calendar::Change>, [Outline; 2]), AdminError> {
     market.defines_something()?;
     market.fits(config)?;
     market.warn_of_zero_limits();
@@ -202,7 +202,7 @@ fn make_plan(
         base => base?,
     };
     let base = base.filter(|_| defined.has_ports()).unwrap_or_else(|| log.clone());
-    let (market, kept) = market.merged(base.clone(), &log).map_err(CliError::CannotChange)?;
+    let (market, kept) = market.merged(base.clone(), &log).map_err(AdminError::CannotChange)?;
     for name in kept {
         println!("  stays as it was changed elsewhere: {name}");
     }
@@ -214,7 +214,7 @@ fn make_plan(
     calendar::check_open_day(calendar.as_ref(), &market, &defined)?;
     let calendar = calendar::Change::find(calendar.as_ref(), &market, &mut defined);
     learn_trades(config, Plan::unfunded(&market, &defined), &mut defined)?;
-    Ok((Plan::between(&market, &defined).map_err(CliError::CannotChange)?, calendar, [base, log]))
+    Ok((Plan::between(&market, &defined).map_err(AdminError::CannotChange)?, calendar, [base, log]))
 }
 
 /// Prints the definitions that stay, and the number of changes; `more` are the calendar's.

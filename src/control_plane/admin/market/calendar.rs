@@ -21,7 +21,7 @@ use zerocopy::{FromZeros as _, IntoBytes as _};
 use super::actions::refused;
 use super::day;
 use super::operator::Requests;
-use crate::CliError;
+use crate::AdminError;
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -53,7 +53,7 @@ fn write(calendar: Option<&TradingCalendar>) -> Write {
 }
 
 /// Without causes of halts, the end of a break would also end each instrument's own halt.
-pub(super) fn check_breaks(market: &Market, defined: &Defined) -> Result<(), CliError> {
+pub(super) fn check_breaks(market: &Market, defined: &Defined) -> Result<(), AdminError> {
     let is_old = defined.has_ports() && !defined.rules().halts_have_causes();
     if is_old && market.calendar().is_some_and(TradingCalendar::has_breaks) {
         return Err(refused(
@@ -68,7 +68,7 @@ pub(super) fn check_open_day(
     there: Option<&TradingCalendar>,
     market: &Market,
     defined: &Defined,
-) -> Result<(), CliError> {
+) -> Result<(), AdminError> {
     let (Some(there), Some(wanted), Some(date)) = (there, market.calendar(), defined.open_date())
     else {
         return Ok(());
@@ -124,7 +124,7 @@ impl Change {
         Some(Self { lines, wanted: market.calendar().cloned() })
     }
 
-    pub(super) fn apply(&self, config: &Config) -> Result<(), CliError> {
+    pub(super) fn apply(&self, config: &Config) -> Result<(), AdminError> {
         let grant = Grant::operator(config).map_err(io::Error::other)?;
         let mut writer = Writer::new(operator::leader_admin(config)?, grant);
         writer.write(&write(self.wanted.as_ref())).map_err(io::Error::other)?;
@@ -132,7 +132,7 @@ impl Change {
         let (mut session, mut requests) = (operator::login(config)?, Requests::by_clock());
         for line in &self.lines {
             match requests.ask(&mut session, Put::signature(&process::operator(), line).lines()) {
-                Ok(_) | Err(CliError::Refused(Some(Refusal::Version))) => {}
+                Ok(_) | Err(AdminError::Refused(Some(Refusal::Version))) => {}
                 Err(error) => return Err(error),
             }
         }
@@ -150,7 +150,7 @@ pub struct Clerk {
 
 impl Clerk {
     /// Logs in at a leader's administrative address.
-    pub fn login(grant: &Grant, admin: SocketAddr) -> Result<Self, CliError> {
+    pub fn login(grant: &Grant, admin: SocketAddr) -> Result<Self, AdminError> {
         let session = grant.login(admin, LOGIN_TIMEOUT).map_err(io::Error::other)?;
         Ok(Self { session, requests: Requests::by_clock() })
     }
@@ -162,19 +162,19 @@ impl Clerk {
     }
 
     /// Sets a schedule for the next day.
-    pub fn set(&mut self, schedule: &Calendar) -> Result<(), CliError> {
+    pub fn set(&mut self, schedule: &Calendar) -> Result<(), AdminError> {
         self.requests.ask(&mut self.session, schedule.lines()).map(drop)
     }
 
     /// Halts the market for a break.
-    pub fn begin_break(&mut self) -> Result<(), CliError> {
+    pub fn begin_break(&mut self) -> Result<(), AdminError> {
         let header = CommandHeader::internal::<Halt>(Nanos::ZERO);
         let halt = Halt { header, reason: TradingCalendar::BREAK, ..Halt::new_zeroed() };
         self.requests.ask(&mut self.session, halt.lines()).map(drop)
     }
 
     /// Ends a break with the usual auctions.
-    pub fn end_break(&mut self, rules: Rules) -> Result<(), CliError> {
+    pub fn end_break(&mut self, rules: Rules) -> Result<(), AdminError> {
         let header = CommandHeader::internal::<Resume>(Nanos::ZERO);
         let reason = if rules.halts_replace_breaks() { Rules::BREAK } else { [0; 4] };
         let resume = Resume { header, reason, ..Resume::new_zeroed() };
@@ -182,7 +182,7 @@ impl Clerk {
     }
 
     /// Ends the day.
-    pub fn end_day(&mut self, is_break: bool) -> Result<(), CliError> {
+    pub fn end_day(&mut self, is_break: bool) -> Result<(), AdminError> {
         self.requests
             .ask(&mut self.session, day::end_command().for_break(is_break).lines())
             .map(drop)
@@ -199,7 +199,7 @@ impl Clerk {
         zone: &Zone,
         due: Nanos,
         now: Nanos,
-    ) -> Result<SessionId, CliError> {
+    ) -> Result<SessionId, AdminError> {
         let mut used = self.session();
         if now.since(due) > Nanos::from_secs(DAY_START_DELAY.seconds()) {
             used = used.max(date.session_by_clock(now.since(zone.midnight(date))));

@@ -10,13 +10,13 @@ use rialto_runtime::agent::real_time;
 use zerocopy::FromZeros as _;
 
 use super::operator::{Answer, Operator, answer};
-use crate::CliError;
+use crate::AdminError;
 
-pub(super) fn end(operator: &Operator) -> Result<(), CliError> {
+pub(super) fn end(operator: &Operator) -> Result<(), AdminError> {
     let mut session = operator.login(SessionId::BLANK, 0)?;
     match operator.requests().ask(&mut session, end_command().lines())? {
         Answer::Done => println!("day of session {} ended", session.session()),
-        Answer::SessionOver => return Err(CliError::DayRolled),
+        Answer::SessionOver => return Err(AdminError::DayRolled),
     }
     Ok(())
 }
@@ -27,7 +27,7 @@ pub(super) const fn end_command() -> DayEnd {
 
 /// Starts a day in the market's time zone. The first attempt assumes UTC; if the market has another
 /// zone, the node's refusal tells which. A date is refused only in the zone that the node has told.
-pub(super) fn start(operator: &Operator, date: Option<Date>) -> Result<(), CliError> {
+pub(super) fn start(operator: &Operator, date: Option<Date>) -> Result<(), AdminError> {
     let mut session = operator.login(SessionId::BLANK, 0)?;
     let mut requests = operator.requests();
     let mut known: Option<Zone> = None;
@@ -45,12 +45,12 @@ pub(super) fn start(operator: &Operator, date: Option<Date>) -> Result<(), CliEr
             }
         });
         match (answered, told) {
-            (Err(CliError::Refused(Some(Refusal::TimeZone))), Some(name)) => {
+            (Err(AdminError::Refused(Some(Refusal::TimeZone))), Some(name)) => {
                 let markets = Zone::of_record(&name).filter(|zone| known.as_ref() != Some(zone));
                 let name = || String::from_utf8_lossy(&name).trim_end().to_owned();
-                known = Some(markets.ok_or_else(|| CliError::UnknownZone(name()))?);
+                known = Some(markets.ok_or_else(|| AdminError::UnknownZone(name()))?);
             }
-            (Err(error @ CliError::Refused(Some(Refusal::Day))), _) => return Err(error),
+            (Err(error @ AdminError::Refused(Some(Refusal::Day))), _) => return Err(error),
             (answered, _) => {
                 let (date, day) = attempt?;
                 break (date, day, answered?);
@@ -62,12 +62,12 @@ pub(super) fn start(operator: &Operator, date: Option<Date>) -> Result<(), CliEr
         // The next login may get another port, which lacks the answer. The session id tells it.
         session = operator.login(SessionId::BLANK, 0)?;
         if session.session() != day.session {
-            return Err(CliError::DayRolled);
+            return Err(AdminError::DayRolled);
         }
     } else if answered == Answer::SessionOver {
         session = operator.login(day.session, 1)?;
         if answer(&mut session, requests.last())? == Answer::SessionOver {
-            return Err(CliError::DayRolled);
+            return Err(AdminError::DayRolled);
         }
     }
     println!("day {date} started, session {}", session.session());
@@ -80,16 +80,17 @@ pub(super) fn command(
     zone: &Zone,
     now: Nanos,
     last: SessionId,
-) -> Result<(Date, DayStart), CliError> {
+) -> Result<(Date, DayStart), AdminError> {
     let (today, begun) = zone.today(now);
     let date = date.unwrap_or(today);
     let midnight = if date == today { begun } else { zone.midnight(date) };
     if midnight > now || now.since(midnight) >= DAY_LENGTH_MAX {
-        return Err(CliError::NotToday { date, today, zone: zone.name().to_owned() });
+        return Err(AdminError::NotToday { date, today, zone: zone.name().to_owned() });
     }
-    let session = date.session(date.generation_after(last).ok_or(CliError::NoMoreSessions(date))?);
+    let session =
+        date.session(date.generation_after(last).ok_or(AdminError::NoMoreSessions(date))?);
     if session.0 < last.0 {
-        return Err(CliError::DayPassed { date, last });
+        return Err(AdminError::DayPassed { date, last });
     }
     let header = CommandHeader::internal::<DayStart>(Nanos::ZERO);
     let day = DayStart { header, midnight, date: date.number(), session, ..DayStart::new_zeroed() };

@@ -24,7 +24,7 @@ pub use secret::show_secret;
 pub use transfer::use_up_references;
 
 pub use self::phase::{end_recovery, resume_each};
-use super::CliError;
+use super::AdminError;
 
 /// Arguments of `rialto market`.
 #[derive(Debug, clap::Args)]
@@ -169,7 +169,7 @@ enum Command {
 ///
 /// # Errors
 /// The node cannot be reached, or refuses the command.
-pub fn run(args: &Args) -> Result<(), CliError> {
+pub fn run(args: &Args) -> Result<(), AdminError> {
     match &args.command {
         Command::DayEnd { operator } => day::end(operator),
         Command::DayStart { operator, date } => day::start(operator, *date),

@@ -19,7 +19,7 @@ use rialto_protocol::wire::inquiry::Question;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sys::process;
 
-use crate::{CliError, secret_in};
+use crate::{AdminError, secret_in};
 
 /// The node's administrative address if neither an option nor a configuration gives it.
 const ADMIN_DEFAULT: SocketAddr = SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 9_002));
@@ -78,13 +78,13 @@ impl Operator {
     }
 
     /// Loads the node's configuration, for commands that read the node's logs.
-    pub(super) fn config(&self) -> Result<Config, CliError> {
-        let path = self.config.clone().or_else(default_path).ok_or(CliError::NoConfig)?;
+    pub(super) fn config(&self) -> Result<Config, AdminError> {
+        let path = self.config.clone().or_else(default_path).ok_or(AdminError::NoConfig)?;
         Ok(operator::load(Some(&path))?)
     }
 
     /// As [`Operator::config`], once the logs of a venue's follower have caught up.
-    pub(super) fn current_config(&self) -> Result<Config, CliError> {
+    pub(super) fn current_config(&self) -> Result<Config, AdminError> {
         let config = self.config()?;
         if self.admin.is_none() {
             operator::catch_up(&config)?;
@@ -103,7 +103,7 @@ impl Operator {
         &self,
         session: SessionId,
         sequence: u64,
-    ) -> Result<SessionClient, CliError> {
+    ) -> Result<SessionClient, AdminError> {
         let Some(port) = &self.port else {
             let config = operator::load(self.config.as_deref())?;
             if config.venue().is_none() {
@@ -125,7 +125,7 @@ impl Operator {
             (None, Some(path)) => secret_in(path, port)?,
             (None, None) => String::new(),
         };
-        let credentials = Credentials::new(port, &secret).ok_or(CliError::Credentials)?;
+        let credentials = Credentials::new(port, &secret).ok_or(AdminError::Credentials)?;
         let login = |at| SessionClient::login(at, credentials, session, sequence, ANSWER_TIMEOUT);
         match config.filter(|_| self.admin.is_none()) {
             Some(config) if config.venue().is_some() => {
@@ -144,7 +144,7 @@ impl Operator {
 
 /// Loads the configuration for a command that only reads the logs, also of a node that does not
 /// run. Waits for a follower to catch up, and warns if it cannot.
-pub(super) fn load_to_read(flag: Option<&Path>) -> Result<Config, CliError> {
+pub(super) fn load_to_read(flag: Option<&Path>) -> Result<Config, AdminError> {
     let config = operator::load(flag)?;
     if let Err(Error::NoLeader | Error::Lags) = operator::catch_up(&config) {
         eprintln!("this host hears no leader or lags behind it, so its logs may be out of date");
@@ -153,13 +153,13 @@ pub(super) fn load_to_read(flag: Option<&Path>) -> Result<Config, CliError> {
 }
 
 /// Replaces a connection error by one that names the leader, if this node follows another.
-fn nobody_leads_here(config: &Config, error: ClientError) -> CliError {
+fn nobody_leads_here(config: &Config, error: ClientError) -> AdminError {
     let Some(cluster) = config.cluster() else { return error.into() };
     let Role::Follower { leader } = ControlPlane::separate(config).role() else {
         return error.into();
     };
     let peer = cluster.peers.iter().find(|peer| Some(peer.host) == leader);
-    CliError::Follows { leader: peer.map(|peer| (peer.host, peer.address)) }
+    AdminError::Follows { leader: peer.map(|peer| (peer.host, peer.address)) }
 }
 
 /// Numbers requests, so that the node carries out each of them once.
@@ -201,7 +201,11 @@ impl Requests {
     }
 
     /// Whether the command exists under the active rules. The node would otherwise end the session.
-    fn exists(&mut self, session: &mut SessionClient, command: &[Line]) -> Result<bool, CliError> {
+    fn exists(
+        &mut self,
+        session: &mut SessionClient,
+        command: &[Line],
+    ) -> Result<bool, AdminError> {
         let Ok(command) = Command::parse(command) else { return Ok(true) };
         if self.rules.is_none() && !Rules::FIRST.have_command(&command) {
             self.rules = Some(active_rules(session)?);
@@ -214,7 +218,7 @@ impl Requests {
         &mut self,
         session: &mut SessionClient,
         command: &[Line],
-    ) -> Result<Answer, CliError> {
+    ) -> Result<Answer, AdminError> {
         self.ask_seeing(session, command, &mut |_| ())
     }
 
@@ -224,10 +228,10 @@ impl Requests {
         session: &mut SessionClient,
         command: &[Line],
         see: &mut dyn FnMut(&Event<'_>),
-    ) -> Result<Answer, CliError> {
+    ) -> Result<Answer, AdminError> {
         let (mut command, mut ahead) = (command.to_vec(), AHEAD_MIN);
         if !self.exists(session, &command)? {
-            return Err(CliError::Refused(Some(Refusal::Version)));
+            return Err(AdminError::Refused(Some(Refusal::Version)));
         }
         if let Some(signature) = self.signature.take()
             && self.exists(session, signature.lines())?
@@ -241,7 +245,7 @@ impl Requests {
             header.request = request;
             session.send(Line::bytes(&command))?;
             match answer_seeing(session, request, see) {
-                Err(CliError::Refused(Some(Refusal::RepeatedRequest)))
+                Err(AdminError::Refused(Some(Refusal::RepeatedRequest)))
                     if !self.are_given && ahead <= AHEAD_MAX =>
                 {
                     self.next = self.next.max(now() + ahead);
@@ -264,12 +268,12 @@ fn now() -> u64 {
 }
 
 /// A session of the person who runs this program, on a host of a venue.
-pub(super) fn on_host(config: &Config) -> Result<(SessionClient, Requests), CliError> {
+pub(super) fn on_host(config: &Config) -> Result<(SessionClient, Requests), AdminError> {
     Ok((operator::login(config)?, Requests::by_clock().of(&process::operator())))
 }
 
 /// Nodes that do not answer know only the first version.
-fn active_rules(session: &mut SessionClient) -> Result<Rules, CliError> {
+fn active_rules(session: &mut SessionClient) -> Result<Rules, AdminError> {
     session.ask(Question::Version)?;
     let deadline = Instant::now() + VERSION_TIMEOUT;
     while Instant::now() < deadline {
@@ -277,7 +281,7 @@ fn active_rules(session: &mut SessionClient) -> Result<Rules, CliError> {
             Some(Heard::Answer(inquiry::Answer::Version(version))) => {
                 return Ok(Rules::of(version));
             }
-            Some(Heard::Stream(Incoming::EndOfSession)) => return Err(CliError::DayRolled),
+            Some(Heard::Stream(Incoming::EndOfSession)) => return Err(AdminError::DayRolled),
             _ => {}
         }
     }
@@ -285,7 +289,7 @@ fn active_rules(session: &mut SessionClient) -> Result<Rules, CliError> {
 }
 
 /// Waits for the event that answers `request`.
-pub(super) fn answer(session: &mut SessionClient, request: u64) -> Result<Answer, CliError> {
+pub(super) fn answer(session: &mut SessionClient, request: u64) -> Result<Answer, AdminError> {
     answer_seeing(session, request, &mut |_| ())
 }
 
@@ -294,7 +298,7 @@ pub(super) fn answer_seeing(
     session: &mut SessionClient,
     request: u64,
     see: &mut dyn FnMut(&Event<'_>),
-) -> Result<Answer, CliError> {
+) -> Result<Answer, AdminError> {
     let deadline = Instant::now() + ANSWER_TIMEOUT;
     while Instant::now() < deadline {
         match session.receive(Duration::from_millis(100))? {
@@ -307,7 +311,7 @@ pub(super) fn answer_seeing(
                 Line::bytes_mut(&mut lines)[..size].copy_from_slice(&message[..size]);
                 match Event::parse(&lines[..count]) {
                     Ok(Event::Refused(refused)) if refused.request == request => {
-                        return Err(CliError::Refused(Refusal::from_byte(refused.reason)));
+                        return Err(AdminError::Refused(Refusal::from_byte(refused.reason)));
                     }
                     Ok(event) => {
                         see(&event);
@@ -320,5 +324,5 @@ pub(super) fn answer_seeing(
             }
         }
     }
-    Err(CliError::Unanswered { request, seconds: ANSWER_TIMEOUT.as_secs() })
+    Err(AdminError::Unanswered { request, seconds: ANSWER_TIMEOUT.as_secs() })
 }

@@ -9,7 +9,7 @@ use zerocopy::FromZeros as _;
 
 use super::actions::refused;
 use super::operator::{Answer, Operator, on_host};
-use crate::CliError;
+use crate::AdminError;
 
 /// The instruments that change phase, and the published reason.
 #[derive(Debug, clap::Args)]
@@ -43,7 +43,7 @@ pub(super) enum PhaseWord {
     Closed,
 }
 
-pub(super) fn halt(operator: &Operator, on: &Instruments) -> Result<(), CliError> {
+pub(super) fn halt(operator: &Operator, on: &Instruments) -> Result<(), AdminError> {
     let halt = Halt {
         header: CommandHeader::internal::<Halt>(Nanos::ZERO),
         symbol: on.symbol.unwrap_or_default(),
@@ -51,7 +51,7 @@ pub(super) fn halt(operator: &Operator, on: &Instruments) -> Result<(), CliError
         ..Halt::new_zeroed()
     };
     give(operator, on, &halt, |_| String::new()).map_err(|error| match (&error, on.symbol) {
-        (CliError::Refused(Some(Refusal::Phase)), None) => refused(
+        (AdminError::Refused(Some(Refusal::Phase)), None) => refused(
             "the instrument's phase does not allow this: the market is already halted or closed. \
              A break of the calendar still ends on time; to stay halted, run \
              `rialto market resume --auction-ms 600000`, and halt during that auction",
@@ -65,12 +65,12 @@ pub(super) fn resume(
     on: &Instruments,
     auction_ms: u32,
     price: Option<&str>,
-) -> Result<(), CliError> {
+) -> Result<(), AdminError> {
     let mut units = 0;
     if let Some((price, symbol)) = price.zip(on.symbol) {
         let defined = read_defined(&operator.current_config()?)?;
         let row = defined.instrument(symbol).ok_or_else(|| unknown(symbol))?;
-        units = decimal::parse(price, row.price_decimals).map_err(CliError::Price)?;
+        units = decimal::parse(price, row.price_decimals).map_err(AdminError::Price)?;
     }
     let resume = Resume {
         header: CommandHeader::internal::<Resume>(Nanos::ZERO),
@@ -86,14 +86,14 @@ pub(super) fn resume(
             .unwrap_or_default()
     });
     done.map_err(|error| match (&error, on.symbol) {
-        (CliError::Refused(Some(Refusal::Invalid)), _) if price.is_some() => {
+        (AdminError::Refused(Some(Refusal::Invalid)), _) if price.is_some() => {
             refused("--price must be on a tick, and within the daily limits")
         }
-        (CliError::Refused(Some(Refusal::Phase)), Some(symbol)) => refused(format!(
+        (AdminError::Refused(Some(Refusal::Phase)), Some(symbol)) => refused(format!(
             "the instrument's phase does not allow this: {symbol} has no halt of its own, \
              and that of the market ends without --symbol"
         )),
-        (CliError::Refused(Some(Refusal::Phase)), None) => {
+        (AdminError::Refused(Some(Refusal::Phase)), None) => {
             refused("the market is not halted; an instrument's own halt ends with --symbol")
         }
         _ => error,
@@ -108,14 +108,14 @@ pub fn resume_each<'a>(
     config: &rialto_config::Config,
     symbols: impl Iterator<Item = &'a str>,
     auction_ms: u32,
-) -> Result<(), CliError> {
+) -> Result<(), AdminError> {
     let (mut session, mut requests) = on_host(config)?;
     for symbol in symbols.filter_map(Symbol::new) {
         let header = CommandHeader::internal::<Resume>(Nanos::ZERO);
         let resume =
             Resume { header, symbol, reason: [b' '; 4], auction_ms, reserved: [0; 16], request: 0 };
         if requests.ask(&mut session, resume.lines())? == Answer::SessionOver {
-            return Err(CliError::DayRolled);
+            return Err(AdminError::DayRolled);
         }
     }
     Ok(())
@@ -129,11 +129,11 @@ pub fn end_recovery(
     config: &rialto_config::Config,
     keep: impl Iterator<Item = Symbol>,
     auction_ms: u32,
-) -> Result<(), CliError> {
+) -> Result<(), AdminError> {
     let (mut session, mut requests) = on_host(config)?;
     let mut ask = |command: &[_]| match requests.ask(&mut session, command)? {
         Answer::Done => Ok(()),
-        Answer::SessionOver => Err(CliError::DayRolled),
+        Answer::SessionOver => Err(AdminError::DayRolled),
     };
     for symbol in keep {
         let header = CommandHeader::internal::<Halt>(Nanos::ZERO);
@@ -148,7 +148,7 @@ pub(super) fn set(
     on: &Instruments,
     phase: PhaseWord,
     auction_ms: u32,
-) -> Result<(), CliError> {
+) -> Result<(), AdminError> {
     let set = SetPhase {
         header: CommandHeader::internal::<SetPhase>(Nanos::ZERO),
         symbol: on.symbol.unwrap_or_default(),
@@ -169,7 +169,7 @@ fn give(
     on: &Instruments,
     command: &impl Record,
     remark: impl Fn(&TradingAction) -> String,
-) -> Result<(), CliError> {
+) -> Result<(), AdminError> {
     let mut session = operator.login(SessionId::BLANK, 0)?;
     let mut left = String::new();
     let answer = operator.requests().ask_seeing(&mut session, command.lines(), &mut |event| {
@@ -177,23 +177,23 @@ fn give(
             left = remark(action);
         }
     });
-    if let Err(CliError::Refused(Some(Refusal::Exists))) = answer {
+    if let Err(AdminError::Refused(Some(Refusal::Exists))) = answer {
         return Err(refused(
             "the instrument has an overdue corporate action, which `rialto market show` names: \
              revoke it, or mend its cause and resume after the next session has carried it out",
         ));
     }
-    if let (Err(CliError::Refused(Some(Refusal::Unknown))), Some(symbol)) = (&answer, on.symbol) {
+    if let (Err(AdminError::Refused(Some(Refusal::Unknown))), Some(symbol)) = (&answer, on.symbol) {
         return Err(unknown(symbol));
     }
     match answer? {
         Answer::Done => println!("done{left}"),
-        Answer::SessionOver => return Err(CliError::DayRolled),
+        Answer::SessionOver => return Err(AdminError::DayRolled),
     }
     Ok(())
 }
 
-fn unknown(symbol: Symbol) -> CliError {
+fn unknown(symbol: Symbol) -> AdminError {
     refused(format!("the instrument {symbol} does not exist; `rialto market show` lists them"))
 }
 

@@ -10,7 +10,7 @@ use rialto_protocol::types::{Nanos, PortName, PortSecret, Record, SessionId};
 use zerocopy::FromZeros as _;
 
 use super::operator::{Answer, Operator};
-use crate::CliError;
+use crate::AdminError;
 
 /// Arguments of `rialto market secret`.
 #[derive(Debug, clap::Args)]
@@ -35,7 +35,7 @@ fn port(text: &str) -> Result<PortName, &'static str> {
 }
 
 /// Replaces a secret.
-pub(super) fn replace(args: &Args) -> Result<(), CliError> {
+pub(super) fn replace(args: &Args) -> Result<(), AdminError> {
     let key = load_cluster_key(&args.operator.config()?.control().cluster_key_file)?;
     let secrets = PortSecrets::generate([args.name])?;
     let mut session = args.operator.login(SessionId::BLANK, 0)?;
@@ -49,14 +49,14 @@ pub(super) fn replace(args: &Args) -> Result<(), CliError> {
         ..SecretReplace::new_zeroed()
     };
     let answered = args.operator.requests().ask(&mut session, command.lines());
-    if !matches!(answered, Err(CliError::Refused(_))) {
+    if !matches!(answered, Err(AdminError::Refused(_))) {
         handover.give(args.name)?;
     }
     match answered? {
         Answer::Done => {
             println!("port {} has a new secret; the old one is no longer valid", args.name);
         }
-        Answer::SessionOver => return Err(CliError::DayRolled),
+        Answer::SessionOver => return Err(AdminError::DayRolled),
     }
     Ok(())
 }
@@ -90,10 +90,10 @@ impl<'a> Handover<'a> {
     }
 
     /// Hands over the secret of a port.
-    pub(super) fn give(&mut self, name: PortName) -> Result<(), CliError> {
+    pub(super) fn give(&mut self, name: PortName) -> Result<(), AdminError> {
         let Some(file) = &mut self.file else {
             let secret = self.secrets.get(name).expect("made for it");
-            return show_secret(name, secret).map_err(CliError::SecretsUnseen);
+            return show_secret(name, secret).map_err(AdminError::SecretsUnseen);
         };
         // The file also holds the secrets that are not valid yet, in case this process dies; `drop`
         // removes those that no port got.

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 use super::actions::waiting;
 use crate::units::{show_moment, show_price};
-use crate::{CliError, quiet_end};
+use crate::{AdminError, quiet_end};
 
 /// Arguments of `rialto market show`.
 #[derive(Debug, clap::Args)]
@@ -32,7 +32,7 @@ pub(super) struct Args {
     json: bool,
 }
 
-pub(super) fn show(args: &Args) -> Result<(), CliError> {
+pub(super) fn show(args: &Args) -> Result<(), AdminError> {
     let config = super::operator::load_to_read(args.config.as_deref())?;
     let engine = current_state(&config)?;
     let mut commands = Reader::open(&config.logs().commands())?;
@@ -41,7 +41,7 @@ pub(super) fn show(args: &Args) -> Result<(), CliError> {
     }
     let mut out = io::stdout().lock();
     let shown = if args.json {
-        writeln!(out, "{}", json(&engine, &mut commands)).map_err(CliError::from)
+        writeln!(out, "{}", json(&engine, &mut commands)).map_err(AdminError::from)
     } else {
         text(&engine, &mut commands, &mut out)
     };
@@ -69,7 +69,7 @@ fn session(port: &Port, commands: &mut Reader) -> Option<Session> {
     Some(Session { began: frame.header.time, from })
 }
 
-fn text(engine: &Engine, commands: &mut Reader, out: &mut impl Write) -> Result<(), CliError> {
+fn text(engine: &Engine, commands: &mut Reader, out: &mut impl Write) -> Result<(), AdminError> {
     let manager = engine.order_manager();
     let zone = Zone::of_record(engine.time_zone());
     let zone = zone.as_ref().map_or("a time zone unknown to this version", Zone::name);

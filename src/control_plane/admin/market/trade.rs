@@ -20,7 +20,7 @@ use rialto_protocol::types::{
 use zerocopy::FromZeros as _;
 
 use super::operator::{Answer, Operator};
-use crate::CliError;
+use crate::AdminError;
 use crate::units::show_price;
 
 /// A log is read forward, so a search goes back by this many events at a time.
@@ -65,7 +65,7 @@ pub(super) struct Found {
 }
 
 /// Busts a trade: cancels it after the fact.
-pub(super) fn bust(args: &Args) -> Result<(), CliError> {
+pub(super) fn bust(args: &Args) -> Result<(), AdminError> {
     let found = find(args.operator.current_config()?.logs().events().as_path(), args.number)?;
     println!("bust {}", found.text());
     confirm(args.yes)?;
@@ -73,42 +73,42 @@ pub(super) fn bust(args: &Args) -> Result<(), CliError> {
 }
 
 /// Changes the price of a trade.
-pub(super) fn correct(args: &Args, price: &str) -> Result<(), CliError> {
+pub(super) fn correct(args: &Args, price: &str) -> Result<(), AdminError> {
     let found = find(args.operator.current_config()?.logs().events().as_path(), args.number)?;
-    let units = decimal::parse(price, found.decimals).map_err(CliError::Price)?;
+    let units = decimal::parse(price, found.decimals).map_err(AdminError::Price)?;
     println!("correct to {} {}", show_price(units, found.decimals), found.text());
     confirm(args.yes)?;
     propose(args, &found.correction(Price(units), args.reason.into()))
 }
 
-fn propose(args: &Args, command: &impl Record) -> Result<(), CliError> {
+fn propose(args: &Args, command: &impl Record) -> Result<(), AdminError> {
     let mut session = args.operator.login(SessionId::BLANK, 0)?;
     match args.operator.requests().ask(&mut session, command.lines())? {
         Answer::Done => println!("done"),
-        Answer::SessionOver => return Err(CliError::DayRolled),
+        Answer::SessionOver => return Err(AdminError::DayRolled),
     }
     session.logout()?;
     Ok(())
 }
 
 /// Asks the user at the terminal for confirmation.
-fn confirm(yes: bool) -> Result<(), CliError> {
+fn confirm(yes: bool) -> Result<(), AdminError> {
     if yes {
         return Ok(());
     }
     if !io::stdin().is_terminal() {
-        return Err(CliError::Unconfirmed);
+        return Err(AdminError::Unconfirmed);
     }
     print!("The accounts of both sides will be settled again. Continue? [y/N] ");
     io::stdout().flush()?;
     let mut said = String::new();
     io::stdin().read_line(&mut said)?;
-    if matches!(said.trim(), "y" | "Y" | "yes") { Ok(()) } else { Err(CliError::Unconfirmed) }
+    if matches!(said.trim(), "y" | "Y" | "yes") { Ok(()) } else { Err(AdminError::Unconfirmed) }
 }
 
 /// A match number and an order's reference are the sequences of their events, so no other part of
 /// the order flow is read.
-pub(super) fn find(events: &Path, number: u64) -> Result<Found, CliError> {
+pub(super) fn find(events: &Path, number: u64) -> Result<Found, AdminError> {
     let mut search = TradeSearch::new(MatchNumber(number));
     let (mut decimals, mut ports) = (BTreeMap::<Symbol, u8>::new(), BTreeMap::new());
     let log = Reader::open(events)?;
@@ -146,7 +146,7 @@ pub(super) fn find(events: &Path, number: u64) -> Result<Found, CliError> {
 
 /// Passes on the event with this sequence, if the log has it, and enough after it for both fills
 /// of a trade.
-fn learn_near(sequence: u64, mut log: Reader, search: &mut TradeSearch) -> Result<(), CliError> {
+fn learn_near(sequence: u64, mut log: Reader, search: &mut TradeSearch) -> Result<(), AdminError> {
     match log.seek_to_sequence(sequence) {
         Err(StoreError::Retired { .. } | StoreError::NoSequence { .. }) => return Ok(()),
         sought => sought?,
@@ -164,7 +164,7 @@ fn learn_near(sequence: u64, mut log: Reader, search: &mut TradeSearch) -> Resul
 }
 
 impl Found {
-    pub(super) fn bust(&self, reason: BustReason) -> Result<BustTrade, CliError> {
+    pub(super) fn bust(&self, reason: BustReason) -> Result<BustTrade, AdminError> {
         Ok(self.earlier_trades()?.added_to(&BustTrade {
             header: CommandHeader::internal::<BustTrade>(Nanos::ZERO),
             terms: self.terms,
@@ -174,7 +174,7 @@ impl Found {
     }
 
     /// Reads back from the trade, at most to the start of its date or of the log.
-    fn earlier_trades(&self) -> Result<EarlierTrades, CliError> {
+    fn earlier_trades(&self) -> Result<EarlierTrades, AdminError> {
         let (mut log, mut earlier) = (self.log.clone(), EarlierTrades::default());
         let (first, mut before) = (log.beginning().next_sequence, self.terms.match_number.0);
         log.read_rare(log.committed(), &mut |record| {

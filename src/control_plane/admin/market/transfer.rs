@@ -12,7 +12,7 @@ use rialto_protocol::types::{
 use zerocopy::FromZeros as _;
 
 use super::operator::{Answer, Operator, on_host};
-use crate::CliError;
+use crate::AdminError;
 
 /// Arguments of `rialto market deposit` and `withdraw`.
 #[derive(Debug, clap::Args)]
@@ -43,7 +43,7 @@ pub(super) enum Way {
     Out,
 }
 
-pub(super) fn transfer(args: &Args, way: Way) -> Result<(), CliError> {
+pub(super) fn transfer(args: &Args, way: Way) -> Result<(), AdminError> {
     let defined = read_defined(&args.operator.current_config()?)?;
     let wanted = (args.account, &*args.amount, &*args.asset);
     let Some(command) = prepare(wanted, way, args.reference, &defined)? else {
@@ -55,7 +55,7 @@ pub(super) fn transfer(args: &Args, way: Way) -> Result<(), CliError> {
     match args.operator.requests().ask(&mut session, command.lines()) {
         Ok(Answer::Done) if way == Way::In => println!("deposited {what} to account {account}"),
         Ok(Answer::Done) => println!("withdrew {what} from account {account}"),
-        Ok(Answer::SessionOver) => return Err(CliError::DayRolled),
+        Ok(Answer::SessionOver) => return Err(AdminError::DayRolled),
         Err(error) => return Err(explained(error, &command, &defined)),
     }
     session.logout()?;
@@ -63,33 +63,33 @@ pub(super) fn transfer(args: &Args, way: Way) -> Result<(), CliError> {
 }
 
 /// Adds the causes for which the engine has no refusal of their own.
-fn explained(error: CliError, command: &Transfer, defined: &Defined) -> CliError {
+fn explained(error: AdminError, command: &Transfer, defined: &Defined) -> AdminError {
     let may_be_short = defined.account(command.account).is_some_and(|it| it.short_allowed == 1);
     let also = match (&error, command.asset_kind == AssetKind::Cash.byte()) {
-        (CliError::Refused(Some(Refusal::Balance)), true) if may_be_short => {
+        (AdminError::Refused(Some(Refusal::Balance)), true) if may_be_short => {
             "the value of short positions stays in the account"
         }
-        (CliError::Refused(Some(Refusal::Capacity)), false) => {
+        (AdminError::Refused(Some(Refusal::Capacity)), false) => {
             let usual = "all accounts together hold at most the instrument's issued_shares";
-            return CliError::Transfer(format!("{usual}; if they have room, it is {error}"));
+            return AdminError::Transfer(format!("{usual}; if they have room, it is {error}"));
         }
         _ => return error,
     };
-    CliError::Transfer(format!("{error}; {also}"))
+    AdminError::Transfer(format!("{error}; {also}"))
 }
 
 /// Makes the engine of a venue refuse these references from now on, and moves nothing.
 ///
 /// # Errors
 /// The leader cannot be reached, or does not answer.
-pub fn use_up_references(config: &Config, references: &[u64]) -> Result<(), CliError> {
+pub fn use_up_references(config: &Config, references: &[u64]) -> Result<(), AdminError> {
     let (mut session, mut requests) = on_host(config)?;
     for &reference in references {
         let header = CommandHeader::internal::<Transfer>(Nanos::ZERO);
         let command = Transfer { header, reference, ..Transfer::new_zeroed() };
         match requests.ask(&mut session, command.lines()) {
-            Err(CliError::Refused(Some(Refusal::RepeatedReference))) => {}
-            answer => return Err(answer.err().unwrap_or(CliError::DayRolled)),
+            Err(AdminError::Refused(Some(Refusal::RepeatedReference))) => {}
+            answer => return Err(answer.err().unwrap_or(AdminError::DayRolled)),
         }
     }
     Ok(session.logout()?)
@@ -101,7 +101,7 @@ pub(super) fn prepare(
     way: Way,
     reference: u64,
     defined: &Defined,
-) -> Result<Option<Transfer>, CliError> {
+) -> Result<Option<Transfer>, AdminError> {
     let Moved { kind, asset, id, units } = moved(wanted, defined)?;
     let amount = if way == Way::In { units } else { -units };
     if let Some(known) = defined.transfer(reference) {
@@ -109,11 +109,11 @@ pub(super) fn prepare(
         let same = (account.0, known.change) == (wanted.0, amount)
             && known.asset_kind == kind.byte()
             && id == (known.currency.0, known.header.instrument.0);
-        return if same { Ok(None) } else { Err(CliError::ReferenceUsed { reference, account }) };
+        return if same { Ok(None) } else { Err(AdminError::ReferenceUsed { reference, account }) };
     }
     let causes = defined.account(AccountId(wanted.0)).map(AccountDefined::causes);
     if way == Way::Out && causes.is_some_and(|all| all.contains(SuspensionCauses::COMPLIANCE)) {
-        return Err(CliError::Transfer(format!(
+        return Err(AdminError::Transfer(format!(
             "compliance has suspended account {}: nothing can be withdrawn until `rialto desk \
              reinstate` lifts that",
             wanted.0
@@ -140,8 +140,11 @@ struct Moved {
     units: i64,
 }
 
-fn moved((account, amount, name): (u32, &str, &str), defined: &Defined) -> Result<Moved, CliError> {
-    let wrong = |why: String| CliError::Transfer(why);
+fn moved(
+    (account, amount, name): (u32, &str, &str),
+    defined: &Defined,
+) -> Result<Moved, AdminError> {
+    let wrong = |why: String| AdminError::Transfer(why);
     if !defined.has_account(AccountId(account)) {
         return Err(wrong(format!("there is no account {account}")));
     }

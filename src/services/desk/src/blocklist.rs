@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use rialto_admin::CliError;
+use rialto_admin::AdminError;
 use rialto_admin::market::Administration;
 use rialto_config::{Access, Config};
 use rialto_net::ipv4::Ipv4Network;
@@ -69,6 +69,6 @@ pub(crate) fn change(node: &Administration, networks: &[(String, bool)]) -> Resu
     let allow = node.config().service().map(|service| service.order_entry.allow.clone());
     replace(&path, &access.to_string(), |written: &Path| {
         let checked = Access::load(written, &allow.unwrap_or_default());
-        checked.map(drop).map_err(|error| CliError::from(error).into())
+        checked.map(drop).map_err(|error| AdminError::from(error).into())
     })
 }

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rialto_admin::CliError;
+use rialto_admin::AdminError;
 use rialto_config::venue::Program;
 use rialto_control_plane::ControlPlane;
 use rialto_control_plane::registry::Grant;
@@ -160,7 +160,7 @@ impl Desk {
     /// Whether a trading day has started or ended since an action was proposed.
     pub(crate) fn is_of_earlier_day(&self, case: &Case) -> Result<bool, DeskError> {
         let events = self.settings().node.config().logs().events();
-        let changed = lock(&self.log_watch).day_changed(&events).map_err(CliError::from)?;
+        let changed = lock(&self.log_watch).day_changed(&events).map_err(AdminError::from)?;
         Ok(changed.0 / 1_000_000 > case.time)
     }
 

@@ -4,7 +4,7 @@ use std::io;
 use std::path::PathBuf;
 
 use axum::http::StatusCode;
-use rialto_admin::CliError;
+use rialto_admin::AdminError;
 use rialto_control_plane::registry::RegistryError;
 use rialto_reports::ReportError;
 
@@ -50,7 +50,7 @@ pub enum DeskError {
     Registry(#[from] RegistryError),
     /// The node, its logs or its configuration.
     #[error(transparent)]
-    Node(#[from] CliError),
+    Node(#[from] AdminError),
     /// The database of applicants.
     #[error(transparent)]
     People(#[from] ReportError),

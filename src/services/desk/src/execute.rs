@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rialto_admin::CliError;
+use rialto_admin::AdminError;
 use rialto_admin::market::Outcome;
 use rialto_client::{Credentials, SessionClient};
 use rialto_config::venue::Endpoint;
@@ -215,7 +215,7 @@ impl Desk {
                 Outcome::Refused(Some(Refusal::Day)) if case.action.names_trade() => {
                     (Event::Refused, SESSION_OVER.to_owned())
                 }
-                Outcome::Refused(why) => (Event::Refused, CliError::Refused(why).to_string()),
+                Outcome::Refused(why) => (Event::Refused, AdminError::Refused(why).to_string()),
                 Outcome::Overtaken if is_repeated && self.log_begins_after(request)? => {
                     (Event::Refused, RESULT_RETIRED.to_owned())
                 }
@@ -235,7 +235,7 @@ impl Desk {
     }
 
     /// Sends a command to this host's node, through the desk's port.
-    fn request(&self, case: &Case, command: &[Line], request: u64) -> Result<Outcome, CliError> {
+    fn request(&self, case: &Case, command: &[Line], request: u64) -> Result<Outcome, AdminError> {
         let persons = match case.decided_by.as_ref().filter(|name| **name != case.proposed_by) {
             Some(second) => format!("{}, approved by {second}", case.proposed_by),
             None => case.proposed_by.clone(),
@@ -247,14 +247,14 @@ impl Desk {
         };
         let credentials = Credentials::new(&port.text(), &secret.reveal());
         let (admin, credentials) =
-            (venue.own(Endpoint::Admin).into(), credentials.ok_or(CliError::Credentials)?);
+            (venue.own(Endpoint::Admin).into(), credentials.ok_or(AdminError::Credentials)?);
         let session = SessionClient::login(admin, credentials, SessionId::BLANK, 0, LOGIN_TIMEOUT);
         node.send_for(&persons, Some(session?), command, request)
     }
 
     /// Whether the result of a request may be in a part of the event log that this host lacks. A
     /// request number is about the time of its first attempt, in microseconds.
-    fn log_begins_after(&self, request: u64) -> Result<bool, CliError> {
+    fn log_begins_after(&self, request: u64) -> Result<bool, AdminError> {
         let events = Reader::open(&self.settings().node.config().logs().events())?;
         Ok(events.beginning().time.0 / 1_000 > request)
     }

@@ -1,6 +1,6 @@
 //! Translates an action into node commands. The approver sees exactly these commands.
 
-use rialto_admin::CliError;
+use rialto_admin::AdminError;
 use rialto_admin::market::Prepared;
 use rialto_config::market::Defined;
 use rialto_config::secrets::{PortSecrets, load_cluster_key};
@@ -184,13 +184,13 @@ impl Desk {
                  rotates its secret, with `rialto market secret`"
             )));
         }
-        let secrets = PortSecrets::generate([name]).map_err(CliError::from)?;
+        let secrets = PortSecrets::generate([name]).map_err(AdminError::from)?;
         let secret = secrets.get(name).expect("generated for this port");
         let verifier = if let Some(grant) = &self.grant {
             grant.verifier(name, secret).ok_or(DeskError::Without("the grant of a desk"))?
         } else {
             let key = load_cluster_key(&node.config().control().cluster_key_file);
-            key.map_err(CliError::from)?.verifier(name, secret)
+            key.map_err(AdminError::from)?.verifier(name, secret)
         };
         let command = SecretReplace {
             header: header::<SecretReplace>(),

@@ -6,7 +6,7 @@
 
 use std::path::Path;
 
-use rialto_admin::CliError;
+use rialto_admin::AdminError;
 use rialto_control_plane::ControlPlane;
 use rialto_event_store::{Cursor, Place, Reader, StoreError};
 use rialto_protocol::types::Position;
@@ -29,7 +29,7 @@ impl LogEnd {
         let end = || {
             ControlPlane::of_logs(logs).logs()?.map_or(Ok(None), |tail| Self::of(tail.commands()))
         };
-        Ok(end().map_err(CliError::from)?)
+        Ok(end().map_err(AdminError::from)?)
     }
 
     fn of(mut log: Reader) -> Result<Option<Self>, StoreError> {
@@ -50,11 +50,13 @@ impl Desk {
         if self.grant.is_some() {
             return Ok(true);
         }
-        let Some(end) = LogEnd::of(log.clone()).map_err(CliError::from)? else { return Ok(false) };
+        let Some(end) = LogEnd::of(log.clone()).map_err(AdminError::from)? else {
+            return Ok(false);
+        };
         let kept = self.audit_log().log_ends(end)?;
         let mut doubted = Vec::new();
         for (number, LogEnd { cursor, time }) in kept {
-            match cursor.find(log).map_err(CliError::from)? {
+            match cursor.find(log).map_err(AdminError::from)? {
                 Place::Found(_) | Place::Retired { .. } => {}
                 Place::Shorter if end.time <= time => return Ok(false),
                 Place::Shorter | Place::Diverged => doubted.push(number),

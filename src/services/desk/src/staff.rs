@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use rialto_admin::CliError;
+use rialto_admin::AdminError;
 use rialto_config::secrets::random;
 use rialto_control_plane::registry::Expect;
 use rialto_runtime::sys::owner::become_owner;
@@ -109,7 +109,7 @@ fn hash(secret: &str) -> String {
 /// Random bytes as hexadecimal digits.
 pub(crate) fn random_hex<const N: usize>() -> Result<String, DeskError> {
     let mut bytes = [0; N];
-    random(&mut bytes).map_err(CliError::from)?;
+    random(&mut bytes).map_err(AdminError::from)?;
     Ok(hex::encode(&bytes))
 }
 

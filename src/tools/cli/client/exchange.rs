@@ -5,10 +5,11 @@ use std::collections::{HashMap, VecDeque};
 use std::io;
 use std::time::{Duration, Instant};
 
-use rialto_admin::CliError;
 use rialto_client::{ClientError, Heard, Incoming, SessionClient};
 use rialto_protocol::types::{DisconnectPolicy, Symbol};
 use rialto_protocol::wire::inquiry::{Answer, Question};
+
+use crate::CliError;
 
 /// Timeout of a question. Older versions of the exchange do not answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);

@@ -13,7 +13,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use rialto_admin::{CliError, secret_in, units};
+use rialto_admin::{secret_in, units};
 use rialto_client::{ClientError, Credentials, Protocol, SessionClient};
 use rialto_control_plane::signals;
 use rialto_protocol::types::SessionId;
@@ -22,6 +22,7 @@ use rialto_protocol::wire::inquiry;
 use self::action::{Action, Limit, Order};
 use self::script::Input;
 use self::terminal::Terminal;
+use crate::CliError;
 
 /// How long to wait for a connection and for the answer to the login.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);

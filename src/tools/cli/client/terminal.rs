@@ -9,7 +9,6 @@ use std::io::{ErrorKind, Write};
 use std::sync::mpsc::{Receiver, TryRecvError};
 use std::time::{Duration, Instant};
 
-use rialto_admin::CliError;
 use rialto_client::{ClientError, SessionClient};
 use rialto_protocol::types::{
     ClientOrderId, Conditions, DisconnectPolicy, Price, Side, Symbol, UserRefNum,
@@ -26,6 +25,7 @@ use super::orders::{Orders, own_options};
 use super::requests::{Request, Requests};
 use super::script::{self, Input, Line};
 use super::{Args, ProtocolArg, invalid, refused_file, show};
+use crate::CliError;
 
 /// Replay is taken as complete after this silence, if the exchange does not tell the length of the
 /// stream.

@@ -3,13 +3,13 @@
 use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
-use rialto_admin::CliError;
 use rialto_client::{AeronFeed, AeronNotice};
 use rialto_net::aeron::FeedChannel;
 use serde_json::Value;
 
 use super::Args;
 use super::line::Line;
+use crate::CliError;
 
 /// After this time without a publisher, the user is told what to check.
 const ALONE_MAX: Duration = Duration::from_secs(3);

@@ -3,11 +3,11 @@
 use std::io::Write;
 use std::time::Duration;
 
-use rialto_admin::CliError;
 use rialto_client::FeedSocket;
 use serde_json::Value;
 
 use super::Args;
+use crate::CliError;
 
 /// A source of MoldUDP64 packets.
 pub(super) trait Line {

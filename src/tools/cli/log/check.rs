@@ -4,7 +4,7 @@
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use rialto_admin::{CliError, units};
+use rialto_admin::units;
 use rialto_event_store as event_store;
 use rialto_event_store::{Control, Damage, Known, LogKind, StoreError, Survey};
 use rialto_node::{CommandLogPast, Progress};
@@ -14,6 +14,7 @@ use rialto_runtime::sys::log_positions::committed_in_this_boot;
 use serde_json::{Value, json};
 
 use super::walk::no_log;
+use crate::CliError;
 
 /// Arguments of `rialto log info`.
 #[derive(Debug, clap::Args)]

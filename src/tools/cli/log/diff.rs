@@ -4,13 +4,13 @@ use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use rialto_admin::CliError;
 use rialto_event_store::Frame;
 use rialto_event_store::difference::{Difference, first_difference};
 use rialto_protocol::types::Position;
 
 use super::LogError;
 use super::walk::Walk;
+use crate::CliError;
 
 /// Arguments of `rialto log diff`.
 #[derive(Debug, clap::Args)]

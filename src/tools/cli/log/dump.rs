@@ -4,11 +4,11 @@
 use std::io::{self, BufWriter, Write};
 use std::path::PathBuf;
 
-use rialto_admin::CliError;
 use rialto_event_store::LogRecord;
 use rialto_event_store::fields::{Content, Field, Value};
 
 use super::filter::{FilterArgs, select};
+use crate::CliError;
 
 /// Arguments of `rialto log dump`.
 #[derive(Debug, clap::Args)]

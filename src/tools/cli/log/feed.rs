@@ -3,13 +3,14 @@
 use std::path::PathBuf;
 use std::{fs, io};
 
-use rialto_admin::{CliError, units};
+use rialto_admin::units;
 use rialto_event_store::LogKind;
 use rialto_market_data::DayExport;
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{Position, SessionId};
 
 use super::walk::{Walk, open};
+use crate::CliError;
 
 /// Sessions that an error lists.
 const LISTED_MAX: usize = 10;

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use rialto_admin::{CliError, units};
+use rialto_admin::units;
 use rialto_event_store::fields::{Content, Field, View, kind_names};
 use rialto_event_store::{LogKind, LogRecord};
 use rialto_protocol::types::command::Command;
@@ -15,6 +15,7 @@ use rialto_protocol::types::{FrameHeader, InstrumentId, Nanos, Symbol};
 
 use super::LogError;
 use super::walk::{Walk, broken};
+use crate::CliError;
 
 /// The filters, as arguments.
 #[derive(Clone, Debug, Default, clap::Args)]

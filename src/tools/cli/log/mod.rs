@@ -3,6 +3,7 @@
 mod check;
 mod diff;
 mod dump;
+mod error;
 mod export;
 mod feed;
 mod filter;
@@ -13,10 +14,11 @@ mod walk;
 
 use std::process::ExitCode;
 
-pub use rialto_admin::error::LogError;
-use rialto_admin::{CliError, quiet_end};
 pub use rialto_event_store::fields::event_details;
 pub(crate) use shadow::start_shadow;
+
+pub use self::error::LogError;
+use crate::{CliError, quiet_end};
 
 /// Arguments of `rialto log`.
 #[derive(Debug, clap::Args)]

@@ -3,11 +3,12 @@
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 
-use rialto_admin::CliError;
 use rialto_event_store as event_store;
 use rialto_event_store::{LogKind, Reader, Repair, RepairedRange};
 use rialto_node::Progress;
 use rialto_runtime::sys::owner::become_owner;
+
+use crate::CliError;
 
 /// Arguments of `rialto log repair`.
 #[derive(Debug, clap::Args)]

@@ -8,7 +8,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use rialto_admin::{CliError, units};
+use rialto_admin::units;
 use rialto_config::secrets;
 use rialto_engine::{ApplyError, Engine, IndexSeed};
 use rialto_event_store::difference::first_difference;
@@ -22,6 +22,7 @@ use serde_json::{Value, json};
 use super::LogError;
 use super::shadow::{self, ShadowArgs};
 use super::walk::Walk;
+use crate::CliError;
 
 /// Arguments of `rialto log replay`.
 #[derive(Debug, clap::Args)]

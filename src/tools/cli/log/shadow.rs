@@ -11,14 +11,14 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-use rialto_admin::CliError;
 use rialto_config::{Config, secrets};
 use rialto_control_plane::signals;
 use rialto_control_plane::supervisor::output_to_log;
 use rialto_engine::{ApplyError, Engine, IndexSeed};
 use rialto_event_store::{LogKind, Reader, SnapshotMark, Snapshots, WriterState};
-use rialto_node::{Progress, StartCompanion, known_limits, resume_shadow};
+use rialto_node::{Progress, StartCompanion};
 use rialto_protocol::types::{FrameHeader, FrameSink, LINE_BYTES, Line, Position};
+use rialto_restart::{known_limits, resume_shadow};
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::logging::pass_on;
 use rialto_runtime::sys::memory;
@@ -28,6 +28,7 @@ use tracing::warn;
 
 use self::durable::DurableSnapshots;
 use super::{LogError, walk};
+use crate::CliError;
 
 /// Arguments of `rialto log replay` for snapshots.
 #[derive(Clone, Debug, clap::Args)]

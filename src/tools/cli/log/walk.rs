@@ -2,12 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use rialto_admin::CliError;
 use rialto_event_store::{Damage, Frame, LogKind, LogRecord, Reader, StoreError};
 use rialto_node::Progress;
 use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader, LINE_BYTES, Position, RecordError};
 
 use super::LogError;
+use crate::CliError;
 
 /// A pass over a log.
 #[derive(Debug)]

@@ -6,7 +6,6 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::thread;
 use std::time::Duration;
 
-use rialto_admin::{CliError, quiet_end};
 use rialto_engine::matching::{BookSide, LevelView};
 use rialto_event_store::WriterState;
 use rialto_manual::format;
@@ -17,6 +16,7 @@ use serde_json::{Value, json};
 
 use super::show::{average, iso, moment, price, state};
 use super::{NodeArgs, find, follow, only, symbol};
+use crate::{CliError, quiet_end};
 
 /// Arguments of `rialto book`.
 #[derive(Debug, clap::Args)]

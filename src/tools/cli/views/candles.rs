@@ -2,7 +2,7 @@
 
 use std::io::{self, BufWriter, Write};
 
-use rialto_admin::{CliError, quiet_end, units};
+use rialto_admin::units;
 use rialto_manual::format;
 use rialto_market_data::views::{Candle, Resolution};
 use rialto_protocol::types::{Date, Nanos, Symbol};
@@ -10,6 +10,7 @@ use serde_json::json;
 
 use super::show::{average, iso, moment, price, value};
 use super::{NodeArgs, ViewsError, find, follow, only, symbol};
+use crate::{CliError, quiet_end};
 
 /// Arguments of `rialto candles`.
 #[derive(Debug, clap::Args)]

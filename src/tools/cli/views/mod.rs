@@ -3,6 +3,7 @@
 
 mod book;
 mod candles;
+mod error;
 mod show;
 #[cfg(test)]
 mod tests;
@@ -12,14 +13,15 @@ use std::path::PathBuf;
 
 pub use book::{Args as BookArgs, run as run_book};
 pub use candles::{Args as CandlesArgs, run as run_candles};
-use rialto_admin::CliError;
-pub use rialto_admin::error::ViewsError;
 use rialto_config::Config;
 use rialto_event_store::Reader;
 use rialto_market_data::views::{Follower, Instrument, MarketView, TradeSettings};
 use rialto_node::Progress;
 use rialto_protocol::types::{Nanos, Symbol};
 pub use trades::{Args as TradesArgs, run as run_trades};
+
+pub use self::error::ViewsError;
+use crate::CliError;
 
 /// The node whose event log is read.
 #[derive(Clone, Debug, clap::Args)]

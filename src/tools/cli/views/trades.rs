@@ -4,7 +4,6 @@ use std::collections::HashMap;
 use std::io::{self, BufWriter, Write};
 
 use rialto_admin::units::show_time;
-use rialto_admin::{CliError, quiet_end};
 use rialto_engine::matching::BookSide;
 use rialto_manual::format;
 use rialto_market_data::views::{Amended, Follower, Trade};
@@ -14,6 +13,7 @@ use serde_json::json;
 use super::candles::Form;
 use super::show::{iso, price};
 use super::{NodeArgs, begin, catch_up, find, only, symbol};
+use crate::{CliError, quiet_end};
 
 /// Arguments of `rialto trades`.
 #[derive(Debug, clap::Args)]

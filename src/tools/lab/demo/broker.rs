@@ -10,17 +10,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rialto_admin::error::BrokerError;
 use rialto_client::{ClientError, Credentials, Incoming, SessionClient};
+use rialto_config::ConfigError;
 use rialto_config::secrets::PortSecrets;
+use rialto_local::demo_market::{DemoMarket, instruments_in};
+use rialto_local::{QUOTE, TRADERS};
 use rialto_protocol::types::{PortName, SessionId, Symbol};
-use rialto_protocol::wire::ouch::{MassCancel, Options, Outbound, REQUEST_BYTES_MAX};
+use rialto_protocol::wire::ouch::{MassCancel, Options, OuchError, Outbound, REQUEST_BYTES_MAX};
 use rialto_protocol::wire::soup::LoginReject;
 use rialto_traders::{Desk, Entry, Instrument, Schedule, Tally, Trader};
 
-use super::market::{DemoMarket, instruments_in};
 use super::report;
-use crate::local::custom::TRADERS;
 
 /// Arguments of `rialto demo-broker`.
 #[derive(Clone, Debug, clap::Args)]
@@ -85,8 +85,6 @@ impl Trading {
 pub(super) const GO: &str = "go";
 /// The line that a broker prints when it may be told to begin.
 pub(super) const READY: &str = "ready";
-/// The line that tells a broker to enter its opening quotes again, and its answer when they rest.
-pub(crate) const QUOTE: &str = "quote";
 
 const LOGIN_MAX: Duration = Duration::from_secs(10);
 const SECOND: Duration = Duration::from_secs(1);
@@ -336,4 +334,32 @@ pub(super) fn say(line: &str) -> io::Result<()> {
     let mut output = io::stdout().lock();
     writeln!(output, "{line}")?;
     output.flush()
+}
+
+/// Why a broker gave up.
+#[derive(Debug, thiserror::Error)]
+pub enum BrokerError {
+    /// The login or the session failed.
+    #[error(transparent)]
+    Client(#[from] ClientError),
+    /// The file of secrets cannot be read.
+    #[error(transparent)]
+    Secrets(#[from] ConfigError),
+    /// The file of secrets does not know this broker.
+    #[error("{path}: no secret for {port}", path = .path.display())]
+    NoSecret {
+        /// The file.
+        path: PathBuf,
+        /// The broker's port.
+        port: PortName,
+    },
+    /// The received bytes are not OUCH.
+    #[error("the exchange sent {0}")]
+    Ouch(#[from] OuchError),
+    /// The exchange has ended its day.
+    #[error("the exchange ended the session")]
+    EndOfSession,
+    /// The demo no longer reads the output.
+    #[error("standard output: {0}")]
+    Output(#[from] io::Error),
 }

@@ -2,16 +2,19 @@
 
 use std::process::{self, Command};
 
+use rialto_local::demo_market::DemoMarket;
+use rialto_local::program;
+
 use super::Args;
 use super::files::{FEED_REQUESTS, Files};
-use super::market::DemoMarket;
 use super::place::Host;
+use crate::LabError;
 use crate::network::site::{FEED, ORDER_ENTRY};
-use crate::network::{self, BROKERS_ADDRESS, LabError};
+use crate::network::{self, BROKERS_ADDRESS};
 
 /// The node, which dies with the demo.
 pub(super) fn node(args: &Args, files: &Files) -> Result<Command, LabError> {
-    let mut command = network::rialto()?;
+    let mut command = program::rialto()?;
     command.args(["run", "--child-of", &process::id().to_string()]);
     command.arg("--config").arg(&files.config_file).arg("--market").arg(&files.market_file);
     command.arg("--secrets").arg(&files.secrets).arg("--books-out").arg(&files.node_books);
@@ -46,7 +49,7 @@ pub(super) fn broker(args: &Args, files: &Files, number: u64) -> Result<Command,
 
 /// All brokers and the subscriber over memif.
 pub(super) fn clients(args: &Args, files: &Files, host: &Host) -> Result<Command, LabError> {
-    let mut command = network::rialto()?;
+    let mut command = program::rialto()?;
     command.args(["demo-clients", "--device", &host.memif("client")]);
     command.args(["--recover", &host.feed_requests().to_string()]);
     command.arg("--books-out").arg(&files.feed_books);
@@ -62,7 +65,7 @@ pub(super) fn clients(args: &Args, files: &Files, host: &Host) -> Result<Command
 
 /// The operator's halt of the whole market.
 pub(super) fn halt(files: &Files) -> Result<Command, LabError> {
-    let mut command = network::rialto()?;
+    let mut command = program::rialto()?;
     command.args(["market", "halt", "--port", DemoMarket::OPERATOR]);
     command.arg("--config").arg(&files.config_file).arg("--secrets").arg(&files.secrets);
     Ok(command)

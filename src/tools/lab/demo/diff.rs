@@ -5,8 +5,6 @@ use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use rialto_admin::CliError;
-use rialto_admin::error::Difference;
 use rialto_text::lines::Lines;
 
 /// Arguments of `rialto books-diff`.
@@ -21,12 +19,39 @@ pub struct Args {
     right: PathBuf,
 }
 
+/// Why two dumps were not found equal.
+#[derive(Debug, thiserror::Error)]
+pub enum DiffError {
+    /// Two dumps of books differ.
+    #[error("the books differ at {0}")]
+    BooksDiffer(Difference),
+    /// A dump cannot be read.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
+/// Where two dumps differ first. A dump that has ended has no line.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Difference {
+    line: u64,
+    left: Option<String>,
+    right: Option<String>,
+}
+
+impl std::fmt::Display for Difference {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let shown =
+            |line: &Option<String>| line.clone().unwrap_or_else(|| "(ends here)".to_owned());
+        write!(f, "line {}:\n< {}\n> {}", self.line, shown(&self.left), shown(&self.right))
+    }
+}
+
 /// Compares.
 ///
 /// # Errors
-/// [`CliError::BooksDiffer`], and when one cannot be read; the message says which.
-pub fn run(args: &Args) -> Result<(), CliError> {
-    difference(args)?.map_or(Ok(()), |difference| Err(CliError::BooksDiffer(difference)))
+/// [`DiffError::BooksDiffer`], and when one cannot be read; the message says which.
+pub fn run(args: &Args) -> Result<(), DiffError> {
+    difference(args)?.map_or(Ok(()), |difference| Err(DiffError::BooksDiffer(difference)))
 }
 
 fn difference(args: &Args) -> io::Result<Option<Difference>> {

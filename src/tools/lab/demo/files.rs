@@ -6,17 +6,17 @@ use std::{fs, io};
 
 use rialto_config::market::Market;
 use rialto_config::{Config, secrets};
+use rialto_local::demo_market::DemoMarket;
+use rialto_local::scratch::Scratch;
 
 use super::backend::Backend;
 use super::history::History;
-use super::market::DemoMarket;
 use super::place::{Host, Place};
 use super::{Args, DemoError};
 use crate::cores::SpinningCores;
 use crate::network::files::NodeFile;
 use crate::network::site::ORDER_ENTRY;
 use crate::network::{self, BROKERS_ADDRESS, NODE_ADDRESS, SERVICES_ADDRESS, SUBSCRIBERS_ADDRESS};
-use crate::scratch::Scratch;
 
 /// The node's `recovery.requests` in a lab.
 pub(super) const FEED_REQUESTS: &str = "10.9.1.1:9101";

@@ -19,10 +19,9 @@ use rialto_protocol::types::{
     UserRefNum,
 };
 use rialto_runtime::agent::real_time;
+use rialto_runtime::rng::Rng;
 use rialto_traders::{Instrument, LEADERS, Walk};
 use zerocopy::FromZeros as _;
-
-use crate::rng::Rng;
 
 /// Symbols with a past: those that the page can list.
 const SYMBOLS_MAX: usize = 100;

@@ -8,13 +8,13 @@
 //! (`show`) starts the processes and counts.
 
 mod backend;
-pub(crate) mod broker;
+mod broker;
 mod clients;
 mod commands;
 mod diff;
+mod error;
 mod files;
 mod history;
-mod market;
 mod outside;
 mod page;
 mod place;
@@ -27,13 +27,13 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::os::fd::RawFd;
 use std::path::PathBuf;
 
-pub use broker::{Args as BrokerArgs, run as run_broker};
+pub use broker::{Args as BrokerArgs, BrokerError, run as run_broker};
 pub use clients::{Args as ClientsArgs, run as run_clients};
-pub use diff::{Args as DiffArgs, run as run_diff};
-pub use rialto_admin::error::{BrokerError, DemoError, Difference};
+pub use diff::{Args as DiffArgs, DiffError, Difference, run as run_diff};
+pub use error::DemoError;
+use rialto_local::demo_market::DemoMarket;
 
 use self::backend::Backend;
-use crate::network::files::MarketFile;
 
 /// Arguments of `rialto demo`.
 #[derive(Clone, Debug, clap::Args)]
@@ -55,10 +55,10 @@ pub struct Args {
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
     rate: Option<u32>,
     /// Brokers. Each is a process, except over memif.
-    #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u64).range(1..=market::DemoMarket::BROKERS_MAX))]
+    #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u64).range(1..=DemoMarket::BROKERS_MAX))]
     brokers: u64,
     /// Instruments.
-    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=market::DemoMarket::SYMBOLS_MAX))]
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=DemoMarket::SYMBOLS_MAX))]
     symbols: u64,
     /// Network backend of order entry and feed.
     #[arg(long, value_enum, default_value_t = BACKEND)]
@@ -123,15 +123,6 @@ impl Args {
 }
 
 const BACKEND: Backend = if cfg!(feature = "dpdk") { Backend::Dpdk } else { Backend::Kernel };
-
-/// For `rialto sandbox`: the market in which this many of the demo's brokers trade, its symbols,
-/// and the orders that the brokers may have open.
-#[must_use]
-pub fn brokers_market(symbols: u64, brokers: u64) -> (MarketFile, Vec<String>, u64) {
-    let demo = market::DemoMarket { symbols, brokers };
-    let symbols = demo.instruments().iter().map(|one| one.symbol.text()).collect();
-    (demo.file(false), symbols, market::ORDERS)
-}
 
 /// Runs the demo. The page's address, live lines and the result go to standard output, everything
 /// else to standard error.

@@ -9,14 +9,16 @@ use std::process::Command;
 use std::{env, fs};
 
 use rialto_control_plane::programs::REPORTER;
+use rialto_local::children::ProcessError;
+use rialto_local::program;
+use rialto_local::scratch::{Scratch, remove_abandoned};
 use rialto_manual::terminal;
 use rialto_runtime::sys::{file, process};
 
 use super::backend::Backend;
 use super::{Args, DemoError, SHORT, page, screen};
 use crate::network;
-use crate::network::{Lab, LabError};
-use crate::scratch::{Scratch, remove_abandoned};
+use crate::network::Lab;
 
 /// Log bytes for each Enter message, cancels and fills included, and generously.
 const BYTES_PER_ORDER: u64 = 768;
@@ -33,9 +35,10 @@ pub(super) fn run(args: &Args) -> Result<(), DemoError> {
     let (dir, _lock) = claim_directory(&directory(args)?)?;
     let (logs, duration) = make_logs(args, &dir)?;
     let listener = page::listen().and_then(|listener| Ok((process::hand_on(&listener)?, listener)));
-    let (page, _listener) = listener.map_err(LabError::start("the listener of the web page"))?;
+    let (page, _listener) =
+        listener.map_err(ProcessError::start("the listener of the web page"))?;
     let arguments = arguments(args, &dir, logs.path(), duration, page);
-    let rialto = network::rialto_program()?;
+    let rialto = program::rialto_path()?;
     let status = if terminal::is_screen() {
         screen::run_with_display(&dir, inner(args.backend, "sh"), &rialto, arguments)?
     } else {

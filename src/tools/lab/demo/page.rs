@@ -14,13 +14,14 @@ use std::time::Duration;
 
 use rialto_control_plane::programs::API;
 use rialto_control_plane::supervisor::Companion;
+use rialto_local::children::{ProcessError, tail};
+use rialto_local::demo_market::DemoMarket;
+use rialto_local::program;
 use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::sys::process;
 
 use super::files::Files;
-use super::market::DemoMarket;
 use super::place::Place;
-use crate::network::{self, LabError};
 
 const START_MAX: Duration = Duration::from_mins(1);
 /// The message if that program is missing.
@@ -48,8 +49,8 @@ pub(super) fn serve(
     files: &Files,
     listener: RawFd,
     links: Sender<String>,
-) -> Result<Option<Companion>, LabError> {
-    if !network::rialto_program()?.with_file_name(API).exists() {
+) -> Result<Option<Companion>, ProcessError> {
+    if !program::rialto_path()?.with_file_name(API).exists() {
         eprintln!("{MISSING}");
         return Ok(None);
     }
@@ -60,8 +61,8 @@ pub(super) fn serve(
     command.arg("--config").arg(&files.config_file).arg("--secrets").arg(&files.secrets);
     command.args(["--sign-in", &market.visitors_account().to_string()]);
     command.arg("--state").arg(files.dir.join("page")).arg("--notice").arg(&files.notice);
-    command.stdin(process::inherited(listener).map_err(LabError::start(API))?);
-    command.stderr(File::create(&log).map_err(LabError::start(API))?);
+    command.stdin(process::inherited(listener).map_err(ProcessError::start(API))?);
+    command.stderr(File::create(&log).map_err(ProcessError::start(API))?);
     command.stdout(Stdio::piped()).process_group(0);
     let (report, is_ready) = channel();
     let start = move || {
@@ -78,10 +79,10 @@ pub(super) fn serve(
         Ok(child)
     };
     let server = Companion::start("API server", Box::new(start), CounterBlock::none());
-    let server = server.map_err(LabError::start(API))?;
+    let server = server.map_err(ProcessError::start(API))?;
     if is_ready.recv_timeout(START_MAX) == Ok(true) {
         return Ok(Some(server));
     }
-    let why = format!("{} ends with:{}", log.display(), network::tail(&log));
-    Err(LabError::start(API)(io::Error::other(why)))
+    let why = format!("{} ends with:{}", log.display(), tail(&log));
+    Err(ProcessError::start(API)(io::Error::other(why)))
 }

@@ -6,11 +6,13 @@ use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::{SocketAddr, UnixListener};
 use std::process::Command;
 
+use rialto_local::children::ProcessError;
+use rialto_local::{PortBase, program};
+
 use super::backend::Backend;
 use crate::cores::SpinningCores;
-use crate::local::PortBase;
 use crate::network::site::ORDER_ENTRY;
-use crate::network::{self, LabError};
+use crate::{LabError, network};
 
 /// The demo's place.
 #[derive(Debug)]
@@ -38,7 +40,9 @@ impl Place {
         match backend {
             Backend::Kernel => network::give_address().map(|()| Self::Lab),
             Backend::Dpdk | Backend::Tap => Ok(Self::Lab),
-            Backend::Memif => Host::claim().map(Self::Host).map_err(LabError::start("the demo")),
+            Backend::Memif => {
+                Ok(Self::Host(Host::claim().map_err(ProcessError::start("the demo"))?))
+            }
         }
     }
 
@@ -54,7 +58,7 @@ impl Place {
     pub(super) fn rialto_of_visitors(&self) -> Result<Command, LabError> {
         match self {
             Self::Lab => network::rialto_beyond_the_wire(),
-            Self::Host(_) => network::rialto(),
+            Self::Host(_) => Ok(program::rialto()?),
         }
     }
 
@@ -62,7 +66,7 @@ impl Place {
     pub(super) fn rialto_of_guests(&self) -> Option<String> {
         match self {
             Self::Lab => network::way_beyond_the_wire(),
-            Self::Host(_) => Some(network::rialto_program().ok()?.display().to_string()),
+            Self::Host(_) => Some(program::rialto_path().ok()?.display().to_string()),
         }
     }
 

@@ -12,13 +12,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 
+use rialto_local::children::ProcessError;
 use rialto_manual::terminal;
 use signal_hook::consts::{SIGCONT, SIGTSTP};
 
 use super::place::Place;
 use super::status::{Row, Status};
 use super::{Args, DemoError, print, say};
-use crate::network::{self, LabError};
+use crate::network;
 
 /// The file of standard error, in the demo's directory.
 const WARNINGS: &str = "demo.log";
@@ -73,7 +74,7 @@ impl Screen {
             let suspended = Arc::default();
             for (signal, value) in [(SIGTSTP, 1), (SIGCONT, 0)] {
                 signal_hook::flag::register_usize(signal, Arc::clone(&suspended), value)
-                    .map_err(LabError::start("the handling of signals"))?;
+                    .map_err(ProcessError::start("the handling of signals"))?;
             }
             let warnings = args.dir.as_ref().ok_or(DemoError::NoHome)?.join(WARNINGS);
             screen.display = Some(Display { warnings, suspended, size: (0, 0), rows: Vec::new() });

@@ -9,19 +9,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use rialto_control_plane::supervisor::Companion;
+use rialto_local::children::{Children, ProcessError, ProcessId, Said};
+use rialto_local::demo_market::DemoMarket;
+use rialto_local::{program, write_notice};
 use rialto_runtime::counters::CounterReader;
 use rialto_traders::LEADERS;
 
 use super::backend::Backend;
 use super::files::Files;
-use super::market::DemoMarket;
 use super::place::Place;
 use super::report::{FeedResult, NodeTime, Outcome, Totals};
 use super::screen::Screen;
 use super::status::Phase;
 use super::{Args, DemoError, broker, clients, commands, page, say};
-use crate::local::write_notice;
-use crate::network::{self, Children, LabError, ProcessId, Said};
+use crate::network;
 
 /// The line that node and brokers print when they are ready, and the prefix of the subscriber's
 /// line.
@@ -331,8 +332,8 @@ fn last_sequence(books: &Path) -> Result<u64, DemoError> {
 
 /// Has the books compared by a program that knows neither side; a difference is shown.
 fn compare(node: &Path, feed: &Path) -> Result<bool, DemoError> {
-    let start = |source| LabError::Start { name: "books-diff".to_owned(), source };
-    let mut command = network::rialto()?;
+    let start = |source| ProcessError::Start { name: "books-diff".to_owned(), source };
+    let mut command = program::rialto()?;
     let output = command.arg("books-diff").args([node, feed]).output().map_err(start)?;
     if !output.status.success() {
         eprint!(

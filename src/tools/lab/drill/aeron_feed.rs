@@ -5,15 +5,15 @@ use std::fs;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 
-use rialto_admin::CliError;
 use rialto_event_store::Reader;
+use rialto_local::children::{Children, ProcessId};
+use rialto_local::{program, quoted};
 use rialto_protocol::types::event::EventHeader;
 use serde_json::Value;
 
+use crate::LabError;
 use crate::network::cluster::{Cluster, SOON, slow};
-use crate::network::files::quoted;
 use crate::network::nodes::{INSIDE, NETWORK, PREFIX, front_address};
-use crate::network::{self, Children, ProcessId};
 
 /// The group of the line, and the port of every node's re-request server.
 const GROUP: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(239, 9, 9, 11), 9_100);
@@ -43,9 +43,9 @@ pub(super) struct Subscribed {
 }
 
 impl AeronSubscriber {
-    pub(super) fn start(cluster: &Cluster, dir: &Path, memory: &Path) -> Result<Self, CliError> {
+    pub(super) fn start(cluster: &Cluster, dir: &Path, memory: &Path) -> Result<Self, LabError> {
         let books = dir.join("subscriber.books");
-        let mut command = network::rialto()?;
+        let mut command = program::rialto()?;
         command.args(["feed", "--quiet", "--json", "--aeron", &GROUP.to_string()]);
         command.args(["--interface", &INSIDE.to_string()]);
         command.arg("--shared-memory").arg(memory).arg("--books-out").arg(&books);
@@ -61,7 +61,7 @@ impl AeronSubscriber {
 
     /// After trading has ended: waits until the subscriber and all nodes have the feed's last
     /// message, stops them, and compares their books.
-    pub(super) fn finish(mut self, cluster: &mut Cluster) -> Result<Subscribed, CliError> {
+    pub(super) fn finish(mut self, cluster: &mut Cluster) -> Result<Subscribed, LabError> {
         let leader = cluster.leader().ok_or_else(|| slow("a leader"))?;
         let last = last_message(&cluster.sites[leader].events())?;
         cluster.await_that("every node to have the feed's last message", |cluster| {
@@ -83,7 +83,7 @@ impl AeronSubscriber {
 }
 
 /// The sequence number of the feed's last message in an event log.
-fn last_message(events: &Path) -> Result<u64, CliError> {
+fn last_message(events: &Path) -> Result<u64, LabError> {
     let (mut reader, mut last) = (Reader::open(events)?, 0);
     while let Some(frame) = reader.next_frame()? {
         for record in frame.records() {

@@ -7,12 +7,12 @@ use std::sync::mpsc::Sender;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rialto_admin::CliError;
 use rialto_client::{ClientError, Credentials, Incoming, SessionClient};
 use rialto_config::secrets::PortSecrets;
 use rialto_protocol::types::{Price, Quantity, SessionId, Side, Symbol, TimeInForce, UserRefNum};
 use rialto_protocol::wire::ouch::{Enter, Options, Outbound};
 
+use crate::LabError;
 use crate::network::credentials;
 use crate::network::site::{ORDER_ENTRY, port};
 
@@ -77,8 +77,8 @@ impl Broker {
         brokers: u32,
         rate: u32,
         secrets: &PortSecrets,
-    ) -> Result<Self, CliError> {
-        let credentials = credentials(secrets, &port(number + 1)).ok_or(CliError::Credentials)?;
+    ) -> Result<Self, LabError> {
+        let credentials = credentials(secrets, &port(number + 1)).ok_or(LabError::Credentials)?;
         let side = if number.is_multiple_of(2) { Side::Buy } else { Side::Sell };
         let rests = number | 1 < brokers;
         Ok(Self { credentials, rate, side, rests })
@@ -207,7 +207,7 @@ impl State {
 }
 
 /// Reads all messages of a broker's day, and returns how often each of its orders was accepted.
-pub(crate) fn heard_of(broker: &Broker) -> Result<BTreeMap<u32, u32>, CliError> {
+pub(crate) fn heard_of(broker: &Broker) -> Result<BTreeMap<u32, u32>, LabError> {
     let state = State::new();
     let given_up = Instant::now() + END_MAX;
     // On a busy machine one more election can end this connection too.

@@ -1,7 +1,9 @@
 //! The faults that the drill causes for the leader, and how it ends them.
 
+use rialto_local::children::{Children, ProcessId};
+
+use crate::LabError;
 use crate::network::nodes::{Network, cut};
-use crate::network::{Children, LabError, ProcessId};
 
 /// A fault of the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

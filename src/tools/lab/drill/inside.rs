@@ -8,21 +8,21 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use rialto_admin::CliError;
 use rialto_client::{FeedOrder, FeedSocket};
 use rialto_config::secrets::PortSecrets;
 use rialto_event_store::Reader;
+use rialto_local::children::Said;
 
 use super::Args;
 use super::aeron_feed::{self, AeronSubscriber};
 use super::broker::{Broker, Traded, heard_of};
 use super::fault::Fault;
 use super::outcome::Outcome;
-use crate::network;
 use crate::network::cluster::{Cluster, SOON, slow};
 use crate::network::nodes::{INSIDE, SERVICE};
+use crate::network::site;
 use crate::network::site::{Directories, DurabilityArg};
-use crate::network::{Said, site};
+use crate::{LabError, network};
 
 /// Nodes of the cluster.
 pub(super) const NODES: u32 = 3;
@@ -30,7 +30,7 @@ pub(super) const NODES: u32 = 3;
 const CALM: Duration = Duration::from_millis(500);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-pub(super) fn run(args: &Args, memory: &Path) -> Result<(), CliError> {
+pub(super) fn run(args: &Args, memory: &Path) -> Result<(), LabError> {
     let ended = network::stop_flag()?;
     let setup = args.setup()?;
     let logs = match args.durability {
@@ -68,7 +68,7 @@ impl Drill {
         election_ms: u32,
         subscriber: Option<AeronSubscriber>,
         ended: &AtomicBool,
-    ) -> Result<Outcome, CliError> {
+    ) -> Result<Outcome, LabError> {
         let secrets = PortSecrets::read(&site::secrets(&args.dir))?;
         let stop = Arc::new(AtomicBool::new(false));
         let (back, backs) = channel();
@@ -143,7 +143,7 @@ impl Drill {
         fault: Fault,
         brokers: u32,
         backs: &Receiver<Instant>,
-    ) -> Result<Duration, CliError> {
+    ) -> Result<Duration, LabError> {
         self.cluster.await_that("a leader", |cluster| cluster.leader().is_some())?;
         let Some(at) = self.cluster.leader() else { return Err(slow("a leader")) };
         let (process, times) = self.cluster.running[at];
@@ -176,7 +176,7 @@ impl Drill {
     }
 
     /// Starts a killed node for the `time`-th time.
-    fn restart(&mut self, at: usize, time: u32) -> Result<(), CliError> {
+    fn restart(&mut self, at: usize, time: u32) -> Result<(), LabError> {
         // Discards the message about the expected end of the process.
         while !matches!(self.cluster.children.next_said(POLL_INTERVAL), Some((_, Said::End)) | None)
         {
@@ -186,7 +186,7 @@ impl Drill {
     }
 
     /// Waits until another node leads and this one has all that was committed. Returns the leader.
-    fn await_return_of(&self, at: usize) -> Result<usize, CliError> {
+    fn await_return_of(&self, at: usize) -> Result<usize, LabError> {
         let leader = |cluster: &Cluster| cluster.leader().filter(|other| *other != at);
         self.cluster.await_that("another leader", |cluster| leader(cluster).is_some())?;
         let Some(other) = leader(&self.cluster) else { return Err(slow("another leader")) };
@@ -201,7 +201,7 @@ impl Drill {
     }
 
     /// Whether all event logs are equal, byte for byte, up to the end of the shortest.
-    fn are_logs_equal(&self) -> Result<bool, CliError> {
+    fn are_logs_equal(&self) -> Result<bool, LabError> {
         let mut readers: Vec<_> = self
             .cluster
             .sites
@@ -222,7 +222,7 @@ impl Drill {
 }
 
 /// Subscribes to the feed, from before the first order until `stop` is set.
-fn follow_feed(stop: Arc<AtomicBool>) -> Result<JoinHandle<FeedOrder>, CliError> {
+fn follow_feed(stop: Arc<AtomicBool>) -> Result<JoinHandle<FeedOrder>, LabError> {
     let mut socket = FeedSocket::join(site::FEED, INSIDE)?;
     Ok(thread::spawn(move || {
         let mut order = FeedOrder::new(false);

@@ -17,14 +17,13 @@ use std::process::Stdio;
 use std::{fs, io};
 
 use clap::ValueEnum as _;
-use rialto_admin::CliError;
+use rialto_local::scratch::Scratch;
 
 use self::election::Election;
 use self::fault::Fault;
-use crate::network;
 use crate::network::Lab;
 use crate::network::site::{BackendArg, DurabilityArg, Setup, TransportArg};
-use crate::scratch::Scratch;
+use crate::{LabError, network};
 
 /// Arguments of `rialto cluster drill`.
 #[derive(Clone, Debug, clap::Args)]
@@ -124,7 +123,7 @@ impl Args {
 ///
 /// # Errors
 /// What the cluster lost or did twice, or why the drill could not run.
-pub fn run(args: &Args) -> Result<(), CliError> {
+pub fn run(args: &Args) -> Result<(), LabError> {
     if let Some(memory) = &args.inside_with_memory {
         return inside::run(args, memory);
     }
@@ -142,7 +141,7 @@ pub(super) fn run_in_lab(
     dir: &Path,
     json: bool,
     output: Stdio,
-) -> Result<(), CliError> {
+) -> Result<(), LabError> {
     network::check(Lab::Nodes(inside::NODES))?;
     fs::create_dir(dir)
         .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", dir.display())))?;
@@ -150,7 +149,7 @@ pub(super) fn run_in_lab(
     let words = words.split(' ').map(OsStr::new).chain([absolute.as_os_str()]);
     let words = words.chain(json.then(|| OsStr::new("--json")));
     if !network::run_program(Lab::Nodes(inside::NODES), program, words, output)?.success() {
-        return Err(CliError::Drill { dir: dir.to_owned() });
+        return Err(LabError::Drill { dir: dir.to_owned() });
     }
     Ok(fs::remove_dir_all(&absolute)?)
 }

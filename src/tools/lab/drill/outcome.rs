@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use rialto_admin::CliError;
 use serde_json::{Map, Value, json};
 
 use super::aeron_feed::Subscribed;
 use super::fault::Fault;
+use crate::LabError;
 
 /// The results of a drill.
 pub(super) struct Outcome {
@@ -34,7 +34,7 @@ impl Outcome {
     /// # Errors
     /// If orders were lost, repeated or rejected, if feed messages are missing, or if logs or books
     /// differ.
-    pub(super) fn tell(&self, as_json: bool, dir: &std::path::Path) -> Result<(), CliError> {
+    pub(super) fn tell(&self, as_json: bool, dir: &std::path::Path) -> Result<(), LabError> {
         if as_json {
             println!("{}", self.report());
         } else {
@@ -43,7 +43,7 @@ impl Outcome {
         let Self { lost, doubled, rejected, feed_missing, are_equal, .. } = *self;
         let do_books_differ = self.aeron.as_ref().is_some_and(|feed| !feed.are_books_equal);
         if lost + doubled > 0 || rejected + feed_missing > 0 || !are_equal || do_books_differ {
-            return Err(CliError::Drill { dir: dir.to_owned() });
+            return Err(LabError::Drill { dir: dir.to_owned() });
         }
         Ok(())
     }

@@ -4,12 +4,13 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{fs, io, thread};
 
-use rialto_admin::CliError;
 use rialto_config::secrets::load_or_create_cluster_key;
+use rialto_local::children::{Children, ProcessId};
+use rialto_local::program::rialto_path;
 
 use super::nodes::program_on;
 use super::site::{self, Directories, Setup, Site};
-use super::{Children, ProcessId, rialto_program};
+use crate::LabError;
 
 /// Time limit for every event that a command waits for.
 pub(crate) const SOON: Duration = Duration::from_secs(30);
@@ -39,7 +40,7 @@ pub struct Cluster {
 impl Cluster {
     /// Starts all nodes, with their files in `dir` and their logs in `logs`. The first node gets
     /// the market file.
-    pub fn begin(setup: &Setup, dir: &Path, logs: &Path) -> Result<Self, CliError> {
+    pub fn begin(setup: &Setup, dir: &Path, logs: &Path) -> Result<Self, LabError> {
         Self::begin_with(setup, Directories { files: dir, logs, shared_memory: logs }, |text| text)
     }
 
@@ -48,8 +49,8 @@ impl Cluster {
         setup: &Setup,
         directories: Directories<'_>,
         adapt: impl Fn(String) -> String,
-    ) -> Result<Self, CliError> {
-        let program = Program { path: rialto_program()?, options: Vec::new() };
+    ) -> Result<Self, LabError> {
+        let program = Program { path: rialto_path()?, options: Vec::new() };
         Self::begin_running(program, setup, directories, adapt)
     }
 
@@ -59,7 +60,7 @@ impl Cluster {
         setup: &Setup,
         directories: Directories<'_>,
         adapt: impl Fn(String) -> String,
-    ) -> Result<Self, CliError> {
+    ) -> Result<Self, LabError> {
         let dir = directories.files;
         load_or_create_cluster_key(&site::cluster_key(dir))?;
         let sites: Vec<_> = (1..=setup.nodes).map(|host| Site::new(directories, host)).collect();
@@ -87,13 +88,13 @@ impl Cluster {
     }
 
     /// Starts node `at` for the `time`-th time, and waits until it is ready.
-    pub(crate) fn start(&mut self, at: usize, time: u32) -> Result<ProcessId, CliError> {
+    pub(crate) fn start(&mut self, at: usize, time: u32) -> Result<ProcessId, LabError> {
         let process = self.launch(at, time)?;
         self.children.await_line(process, "ready", SOON)?;
         Ok(process)
     }
 
-    fn launch(&mut self, at: usize, time: u32) -> Result<ProcessId, CliError> {
+    fn launch(&mut self, at: usize, time: u32) -> Result<ProcessId, LabError> {
         let site = &self.sites[at];
         let mut command = program_on(site.host, &self.program.path);
         command.arg("run").arg("--config").arg(site.config()).args(&self.program.options);
@@ -121,7 +122,7 @@ impl Cluster {
         &self,
         what: &str,
         is_so: impl Fn(&Self) -> bool,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), LabError> {
         let given_up = Instant::now() + SOON;
         while !is_so(self) {
             if Instant::now() > given_up {
@@ -133,7 +134,7 @@ impl Cluster {
     }
 
     /// Stops all nodes in order.
-    pub fn stop(&mut self) -> Result<(), CliError> {
+    pub fn stop(&mut self) -> Result<(), LabError> {
         for (process, _) in self.running.clone() {
             self.children.terminate(process)?;
             self.children.join(process, SOON)?;
@@ -143,7 +144,7 @@ impl Cluster {
 }
 
 /// The error for something that did not happen within [`SOON`].
-pub(crate) fn slow(what: &str) -> CliError {
+pub(crate) fn slow(what: &str) -> LabError {
     let text = format!("gave up after waiting {} s for {what}", SOON.as_secs());
     io::Error::new(io::ErrorKind::TimedOut, text).into()
 }

@@ -1,7 +1,8 @@
 //! Makes the lab's wire lose frames. A classic BPF filter does that, because many kernels have no
 //! netem.
 
-use super::{BROKERS, LabError, NODE_INTERFACE, ip};
+use super::{BROKERS, NODE_INTERFACE, ip};
+use crate::LabError;
 
 /// The brokers' end of the wire.
 const BROKERS_INTERFACE: &str = "lab0";

@@ -1,5 +1,4 @@
-//! The lab: a private network for commands that demonstrate or measure a node, and the processes in
-//! it.
+//! The lab: a private network for commands that demonstrate or measure a node.
 //!
 //! A command runs twice: the outer process makes the network, starts the inner process in it and
 //! waits for its end. Nothing remains on the host.
@@ -9,7 +8,6 @@
     reason = "these functions are public for `rialto-bench` alone"
 )]
 
-mod children;
 pub mod cluster;
 pub mod files;
 mod loss;
@@ -18,22 +16,22 @@ pub mod site;
 
 use std::ffi::OsString;
 use std::io::{self, Read};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{env, thread};
 
-pub(crate) use children::tail;
-pub use children::{Children, ProcessId, Said};
 pub use loss::{lose_segments, tcp_counter};
-pub use rialto_admin::error::LabError;
 use rialto_client::Credentials;
 use rialto_config::secrets::PortSecrets;
-use rialto_control_plane::programs::BENCH;
+use rialto_local::children::{ProcessError, indented};
+use rialto_local::program;
 use rialto_protocol::types::PortName;
 use signal_hook::consts::{SIGINT, SIGTERM};
+
+use crate::LabError;
 
 /// Script that makes the network and then runs the given command in it.
 const LAB: &str = include_str!("../../../../hwconfig/lab.sh");
@@ -67,7 +65,7 @@ pub enum Lab {
 /// command could be mistaken for it.
 pub fn check(lab: Lab) -> Result<(), LabError> {
     let tried = enter(lab).arg("true").stdin(Stdio::null()).output();
-    let tried = tried.map_err(LabError::start("sh"))?;
+    let tried = tried.map_err(ProcessError::start("sh"))?;
     if tried.status.success() {
         return Ok(());
     }
@@ -80,7 +78,7 @@ pub fn run(
     lab: Lab,
     arguments: impl IntoIterator<Item = impl Into<OsString>>,
 ) -> Result<ExitStatus, LabError> {
-    run_program(lab, &exe()?, arguments, Stdio::inherit())
+    run_program(lab, &program::own_path()?, arguments, Stdio::inherit())
 }
 
 /// As [`run`], for any program that stops at the end of its standard input.
@@ -100,7 +98,7 @@ pub(crate) fn run_program(
 pub(crate) fn run_inner(mut command: Command) -> Result<ExitStatus, LabError> {
     let stop = signals()?;
     let name = command.get_program().to_string_lossy().into_owned();
-    let failed = |source| LabError::Start { name: name.clone(), source };
+    let failed = |source| ProcessError::Start { name: name.clone(), source };
     let mut inside = command.stdin(Stdio::piped()).spawn().map_err(failed)?;
     loop {
         if let Some(status) = inside.try_wait().map_err(failed)? {
@@ -142,7 +140,7 @@ pub(crate) fn signals() -> Result<Arc<AtomicBool>, LabError> {
     let stop = Arc::new(AtomicBool::new(false));
     for signal in [SIGINT, SIGTERM] {
         let registered = signal_hook::flag::register(signal, Arc::clone(&stop));
-        registered.map_err(LabError::start("the handling of signals"))?;
+        registered.map_err(ProcessError::start("the handling of signals"))?;
     }
     Ok(stop)
 }
@@ -152,23 +150,18 @@ pub fn credentials(secrets: &PortSecrets, port: &str) -> Option<Credentials> {
     Credentials::new(port, &secrets.get(PortName::new(port)?)?.reveal())
 }
 
-/// A command that runs `rialto` in the node's namespace.
-pub fn rialto() -> Result<Command, LabError> {
-    Ok(Command::new(rialto_program()?))
-}
-
 /// A command that runs `rialto` in the brokers' namespace, which reaches the node only over the
 /// network.
 pub fn rialto_beyond_the_wire() -> Result<Command, LabError> {
     let mut command = Command::new("ip");
-    command.args(["netns", "exec", BROKERS]).arg(rialto_program()?);
+    command.args(["netns", "exec", BROKERS]).arg(program::rialto_path()?);
     Ok(command)
 }
 
 /// A command for another program of Rialto in the brokers' namespace. `None` if the program is not
 /// in the directory of this one.
 pub fn neighbour_beyond_the_wire(name: &str) -> Result<Option<Command>, LabError> {
-    let path = exe()?.with_file_name(name);
+    let path = program::own_path()?.with_file_name(name);
     if !path.exists() {
         return Ok(None);
     }
@@ -181,7 +174,7 @@ pub fn neighbour_beyond_the_wire(name: &str) -> Result<Option<Command>, LabError
 /// another terminal.
 pub(super) fn way_beyond_the_wire() -> Option<String> {
     let enter = env::var("RIALTO_LAB").ok()?;
-    Some(format!("{enter} ip netns exec {BROKERS} {}", exe().ok()?.display()))
+    Some(format!("{enter} ip netns exec {BROKERS} {}", program::own_path().ok()?.display()))
 }
 
 /// For the inner process: gives the kernel the node's address, which kernel sockets need.
@@ -217,25 +210,9 @@ fn address(change: &str) -> Result<(), LabError> {
 
 /// For the inner process: runs `ip` to change the network.
 fn ip(arguments: &[&str]) -> Result<(), LabError> {
-    let output = Command::new("ip").args(arguments).output().map_err(LabError::start("ip"))?;
+    let output = Command::new("ip").args(arguments).output().map_err(ProcessError::start("ip"))?;
     if output.status.success() {
         return Ok(());
     }
     Err(LabError::Network { said: String::from_utf8_lossy(&output.stderr).into_owned() })
-}
-
-/// The program `rialto`: this one, or the one beside `rialto-bench`.
-pub fn rialto_program() -> Result<PathBuf, LabError> {
-    let this = exe()?;
-    let is_bench = this.file_name().is_some_and(|name| name == BENCH);
-    Ok(if is_bench { this.with_file_name("rialto") } else { this })
-}
-
-fn exe() -> Result<PathBuf, LabError> {
-    env::current_exe().map_err(LabError::start("/proc/self/exe"))
-}
-
-/// Puts each line on a new line, indented, for use after a sentence.
-fn indented(lines: &[&str]) -> String {
-    lines.iter().flat_map(|line| ["\n    ", line]).collect()
 }

@@ -6,7 +6,8 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::process::Command;
 
-use super::{LabError, ip};
+use super::ip;
+use crate::LabError;
 
 /// Name of each node's interface to the brokers' network.
 pub(crate) const FRONT: &str = "front";

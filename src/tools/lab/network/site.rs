@@ -4,9 +4,11 @@ use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 
+use rialto_local::market_file::MarketFile;
+use rialto_local::quoted;
 use rialto_runtime::counters::CounterReader;
 
-use super::files::{MarketFile, NodeFile, quoted};
+use super::files::NodeFile;
 use super::nodes::{FRONT, NETWORK, PREFIX, SERVICE, back_address, front_address};
 
 /// The address of order entry, which the leader has.

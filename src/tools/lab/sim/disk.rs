@@ -9,11 +9,11 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use crate::rng::Rng;
 use rialto_consensus::{Control, ControlState, FrameLog, Members, NodeId, StoreFailure};
 use rialto_event_store::Durability;
 use rialto_node::ReplicaLog;
 use rialto_protocol::types::{FrameChain, FrameHeader, Line, Nanos, chain_hash};
+use rialto_runtime::rng::Rng;
 use zerocopy::IntoBytes;
 
 /// Segment size of the simulated log: small, so that frames often begin a new segment.

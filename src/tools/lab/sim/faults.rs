@@ -5,12 +5,12 @@ use std::ops::RangeInclusive;
 use rialto_consensus::{Change, FrameLog as _, NodeId, Troubles};
 use rialto_event_store::Durability;
 use rialto_protocol::types::{FrameKind, Nanos};
+use rialto_runtime::rng::Rng;
 
 use super::host::{Host, Loss, SimNode};
 use super::network::{Line, Network};
 use super::world::{Event, World};
 use super::{Plan, Sabotage, Trouble};
-use crate::rng::Rng;
 
 pub(super) const YEAR: Nanos = Nanos::from_secs(365 * 86_400);
 

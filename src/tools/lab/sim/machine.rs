@@ -4,7 +4,6 @@
 use std::collections::VecDeque;
 use std::convert::Infallible;
 
-use crate::rng::Rng;
 use rialto_consensus::Sample;
 use rialto_engine::{Capacity, Engine, IndexSeed};
 use rialto_protocol::types::command::{
@@ -16,6 +15,7 @@ use rialto_protocol::types::{
     FrameHeader, FrameKind, FrameSink, Line, Nanos, PortId, PortKind, PortName, Price, Quantity,
     Record, SessionId, Side, Symbol, TimeInForce, UserRefNum, split_record,
 };
+use rialto_runtime::rng::Rng;
 use serde::{Deserialize, Serialize};
 use zerocopy::FromZeros;
 

@@ -38,10 +38,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use rialto_consensus::PayloadMode;
 use rialto_event_store::Durability;
 use rialto_protocol::types::Nanos;
+use rialto_runtime::rng::Rng;
 
 pub use self::disk::ControlFile;
 use self::world::World;
-use crate::rng::Rng;
 
 /// The plan of a simulation.
 #[derive(Clone, Debug)]

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddrV4;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use crate::rng::Rng;
 use rialto_consensus::Transport;
 use rialto_node::{Link, NodeError};
 use rialto_protocol::types::Nanos;
+use rialto_runtime::rng::Rng;
 use rialto_runtime::sync::lock;
 
 /// Offset of the kind byte in an envelope, and its value for a request for frames.

@@ -8,6 +8,7 @@ use rialto_consensus::{FrameLog, Moment, Node, NodeFailure};
 use rialto_event_store::Durability;
 use rialto_node::ReplicaLog as _;
 use rialto_protocol::types::{FrameKind, Nanos};
+use rialto_runtime::rng::Rng;
 use twox_hash::XxHash3_64;
 
 use super::checks::Checks;
@@ -19,7 +20,6 @@ use super::machine::{order_number, records};
 use super::network::{Network, asks_for_vote};
 use super::operator::Operator;
 use super::{Outcome, Plan, Sabotage};
-use crate::rng::Rng;
 
 /// Time before the first fault, in which the hosts join.
 const FOUNDING: Nanos = Nanos::from_millis(800);

@@ -8,7 +8,7 @@ use rialto_client::lockstep::{FEED, OUCH};
 use rialto_config::Capacity;
 use rialto_config::secrets::PortSecrets;
 use rialto_engine::{Engine, IndexSeed, MEMORY_SEGMENT_BYTES, VERSION_MAX};
-use rialto_lab::local::market::{Market, USER};
+use rialto_local::market::{Market, USER};
 use rialto_market_data::Messages;
 use rialto_protocol::types::command::{
     ActivateVersion, CommandHeader, DayStart, PortUp, TermStart, Tick,

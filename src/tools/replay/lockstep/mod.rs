@@ -20,7 +20,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use rialto_client::lockstep::{END, Item, OUCH, TIME};
-use rialto_lab::local::market::USER;
+use rialto_local::market::USER;
 use rialto_protocol::wire::ouch::Inbound;
 
 use self::account::Account;

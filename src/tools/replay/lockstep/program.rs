@@ -11,7 +11,7 @@ use std::{env, thread};
 
 use flate2::Crc;
 use rialto_client::lockstep::{SOCKET, seal};
-use rialto_lab::local::TURN;
+use rialto_local::TURN;
 use rialto_runtime::sys::process::hand_on;
 use rialto_runtime::sys::wait;
 

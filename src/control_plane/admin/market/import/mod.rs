@@ -15,7 +15,7 @@ use encoding_rs::Encoding;
 
 use self::companies::Import;
 use self::table::{Column, Table};
-use crate::{CliError, quiet_end};
+use crate::{AdminError, quiet_end};
 
 /// The largest listing, also after decompression: 1,000 bytes for each possible instrument.
 const FILE_BYTES_MAX: u64 = 64 << 20;
@@ -75,21 +75,21 @@ enum Country {
     Kr,
 }
 
-pub(super) fn import(args: &Args) -> Result<(), CliError> {
+pub(super) fn import(args: &Args) -> Result<(), AdminError> {
     let mut outputs = [&args.output, &args.new_config].into_iter().flatten();
     if let Some(path) = outputs.find(|path| path.exists()) {
         let problem = format!("{}: exists already: name a new file", path.display());
-        return Err(CliError::Import(vec![problem]));
+        return Err(AdminError::Import(vec![problem]));
     }
     let listings = args.files.iter().map(|path| {
         let bytes = File::open(path).and_then(read);
         (path.display().to_string(), bytes.map_err(|error| format!("cannot be read: {error}")))
     });
-    let import = convert(listings, &args.options).map_err(CliError::Import)?;
+    let import = convert(listings, &args.options).map_err(AdminError::Import)?;
     let market = files::market(&import);
     match &args.output {
         Some(path) => create(path, &market)?,
-        None => quiet_end(io::stdout().write_all(market.as_bytes()).map_err(CliError::from))?,
+        None => quiet_end(io::stdout().write_all(market.as_bytes()).map_err(AdminError::from))?,
     }
     if let Some(path) = &args.new_config {
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
@@ -147,7 +147,7 @@ fn read(source: impl io::Read) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-fn create(path: &Path, text: &str) -> Result<(), CliError> {
+fn create(path: &Path, text: &str) -> Result<(), AdminError> {
     let written = File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes()));
     let path = path.to_owned();
     Ok(written.map_err(|source| rialto_config::ConfigError::Write { path, source })?)

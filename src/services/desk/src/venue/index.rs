@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use rialto_admin::CliError;
+use rialto_admin::AdminError;
 use rialto_config::Config;
 use rialto_control_plane::ControlPlane;
 use rialto_control_plane::registry::{Expect, Table, Write};
@@ -102,7 +102,7 @@ impl AuditLog {
         let failed = self.failed();
         let Some(index) = &mut self.index else { return Ok(()) };
         let (events, state) = index.ledger.poll()?;
-        let Some(cursor) = Cursor::of(&events).map_err(CliError::from)? else {
+        let Some(cursor) = Cursor::of(&events).map_err(AdminError::from)? else {
             return Err(DeskError::Stalled("the log on this host is still empty".to_owned()));
         };
         let first = match index.checked {
@@ -279,7 +279,7 @@ impl Index {
             return Ok(false);
         };
         let since = self.shorter_since.take().filter(|_| state == TailState::Live);
-        match cursor.find(events).map_err(CliError::from)? {
+        match cursor.find(events).map_err(AdminError::from)? {
             Place::Found(_) => Ok(true),
             Place::Shorter if since.is_none_or(|since| since.elapsed() < SHORTER_MAX) => {
                 self.shorter_since = since.or((state == TailState::Live).then(Instant::now));

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rialto_admin::CliError;
+use rialto_admin::AdminError;
 use rialto_admin::market::{Administration, Prepared};
 use rialto_config::Config;
 use rialto_config::venue::Program;
@@ -65,7 +65,7 @@ struct Migration {
 }
 
 pub(crate) fn run(args: &Args) -> Result<(), DeskError> {
-    let path = rialto_config::locate(args.config.as_deref()).map_err(CliError::from)?;
+    let path = rialto_config::locate(args.config.as_deref()).map_err(AdminError::from)?;
     let config = super::load(Some(&path))?;
     if args.staff.is_none() && args.journal.is_none() && args.applications_key.is_none() {
         return Ok(writeln!(io::stdout(), "desk: no files were named, so nothing is imported")?);
@@ -207,7 +207,7 @@ impl Migration {
 
     /// The node's answers to the commands that the separate desk sent and saw no answer to. The
     /// venue's desk has another port, at which their request numbers would protect nothing.
-    fn results(&self, actions: &BTreeMap<u64, Vec<Entry>>) -> Result<Results, CliError> {
+    fn results(&self, actions: &BTreeMap<u64, Vec<Entry>>) -> Result<Results, AdminError> {
         let open = actions.values().filter_map(|entries| unanswered(entries));
         let open: HashSet<_> = open.map(|sent| sent.request).collect();
         let mut events = Reader::open(&self.config.logs().events())?;
@@ -219,7 +219,7 @@ impl Migration {
                 let (request, refusal) = match Logged::parse(record?.lines) {
                     Ok(Logged::Refused(refused)) => match Refusal::from_byte(refused.reason) {
                         Some(Refusal::RepeatedRequest) => continue,
-                        why => (Some(refused.request), Some(CliError::Refused(why).to_string())),
+                        why => (Some(refused.request), Some(AdminError::Refused(why).to_string())),
                     },
                     event => (event.ok().and_then(|event| event.answers()), None),
                 };

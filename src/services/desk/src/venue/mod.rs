@@ -16,7 +16,7 @@ mod rows;
 
 use std::path::Path;
 
-use rialto_admin::CliError;
+use rialto_admin::AdminError;
 use rialto_config::Config;
 use rialto_config::venue::Venue;
 
@@ -29,7 +29,7 @@ use crate::error::DeskError;
 /// Loads the configuration that a flag, the environment or the default path names.
 pub(crate) fn load(flag: Option<&Path>) -> Result<Config, DeskError> {
     let load = || Config::load(&rialto_config::locate(flag)?);
-    Ok(load().map_err(CliError::from)?)
+    Ok(load().map_err(AdminError::from)?)
 }
 
 /// The venue's settings. `remedy` says what to do for a node that is no venue.

@@ -7,8 +7,9 @@ use rialto_control_plane::operator::leader_admin;
 use rialto_control_plane::registry::{
     Expect, Grant, Registry, TRANSFERS_BLOCKED, Table, Write, Writer,
 };
-use rialto_node::{KEYS_BLOCKED, MARKET_HALTED, current_state, halted_symbols};
+use rialto_node::{KEYS_BLOCKED, MARKET_HALTED, halted_symbols};
 use rialto_protocol::types::HaltCause;
+use rialto_restart::current_state;
 
 use crate::Failure;
 

@@ -5,12 +5,12 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
-use rialto_admin::CliError;
 use rialto_event_store::LogRecord;
 use rialto_event_store::fields::{Content, Field, Value};
 use rialto_text::csv::{as_text, is_formula};
 
 use super::super::LogError;
+use crate::CliError;
 
 /// The tables that are being written.
 pub(super) struct Tables {

@@ -9,11 +9,10 @@ mod json;
 use std::io::{self, BufWriter, Write as _};
 use std::path::PathBuf;
 
-use rialto_admin::CliError;
-
 use self::csv::Tables;
 use super::LogError;
 use super::filter::{FilterArgs, select};
+use crate::CliError;
 
 /// Arguments of `rialto log export`.
 #[derive(Debug, clap::Args)]

@@ -6,6 +6,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::{fs, process, thread};
 
 use rialto_config::secrets::PortSecrets;
+use rialto_local::demo_market::DemoMarket;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::{pin, steady_time};
 use rialto_traders::Schedule;
@@ -13,7 +14,6 @@ use rialto_traders::poll_loop::{Broker, Parts, PollLoop, Subscriber};
 
 use super::{Args, FEED_PREFIX, PARK, PARKED, STOP, TRADED};
 use crate::demo::broker::{GO, READY, say};
-use crate::demo::market::DemoMarket;
 use crate::demo::report::{self, FeedResult};
 use crate::network::site::{FEED, ORDER_ENTRY};
 use crate::network::{BROKERS_ADDRESS, NODE_PREFIX, credentials};

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use rialto_lab::network::files::MarketFile;
+use rialto_local::market_file::MarketFile;
 
 use crate::Setup;
 

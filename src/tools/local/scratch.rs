@@ -60,14 +60,14 @@ impl Scratch {
     }
 
     /// Makes a directory with a new name in `parent`.
-    pub(crate) fn within(parent: &Path, purpose: &str) -> io::Result<Self> {
+    pub fn within(parent: &Path, purpose: &str) -> io::Result<Self> {
         // In a container, every run has the same process id.
         Self::make(&parent.join(format!("{PREFIX}{purpose}-{}-{}", process::id(), real_time().0)))
     }
 
     /// A place for a node's control files, which it refuses to keep in memory. `None` if `dir` is
     /// on a disk, and can have them.
-    pub(crate) fn for_control(dir: &Path) -> io::Result<Option<Self>> {
+    pub fn for_control(dir: &Path) -> io::Result<Option<Self>> {
         if is_on_disk(dir) {
             return Ok(None);
         }
@@ -109,7 +109,7 @@ pub fn temp_dir_on_disk() -> PathBuf {
 }
 
 /// Removes the directories that killed commands of this user have left in `parent`.
-pub(crate) fn remove_abandoned(parent: &Path) {
+pub fn remove_abandoned(parent: &Path) {
     let remove = |entry: fs::DirEntry| {
         let (name, lock) = (entry.file_name(), entry.path().join(LOCK));
         let own = entry.metadata()?;

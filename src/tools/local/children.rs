@@ -1,5 +1,5 @@
-//! Processes in a lab. Each has its own log file; the lines of all standard outputs arrive in one
-//! queue. A process is killed when it is dropped.
+//! The child processes of a command. Each has its own log file; the lines of all standard outputs
+//! arrive in one queue. A process is killed when it is dropped.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Write};
@@ -11,8 +11,6 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto_runtime::sys::process;
-
-use super::{LabError, indented};
 
 /// A process, numbered in the order of starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,7 +25,7 @@ pub enum Said {
     End,
 }
 
-/// All processes that a command has started in its lab.
+/// All processes that a command has started.
 #[derive(Debug)]
 pub struct Children {
     logs: PathBuf,
@@ -57,9 +55,9 @@ impl Children {
 
     /// Starts a process in a process group of its own, so that an interrupt from the keyboard
     /// reaches only this program.
-    pub fn start(&mut self, name: &str, mut command: Command) -> Result<ProcessId, LabError> {
+    pub fn start(&mut self, name: &str, mut command: Command) -> Result<ProcessId, ProcessError> {
         let log = self.logs.join(format!("{name}.log"));
-        let failed = |source: io::Error| LabError::Start { name: name.to_owned(), source };
+        let failed = |source: io::Error| ProcessError::Start { name: name.to_owned(), source };
         let file = File::create(&log).map_err(failed)?;
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(file).process_group(0);
         let mut child = command.spawn().map_err(failed)?;
@@ -91,17 +89,17 @@ impl Children {
         awaited: ProcessId,
         start: &str,
         limit: Duration,
-    ) -> Result<String, LabError> {
+    ) -> Result<String, ProcessError> {
         self.await_last_line(vec![awaited], start, limit)
     }
 
     /// As [`await_line`](Self::await_line), for several processes.
-    pub(crate) fn await_lines(
+    pub fn await_lines(
         &mut self,
         awaited: Vec<ProcessId>,
         start: &str,
         limit: Duration,
-    ) -> Result<(), LabError> {
+    ) -> Result<(), ProcessError> {
         self.await_last_line(awaited, start, limit).map(drop)
     }
 
@@ -110,7 +108,7 @@ impl Children {
         mut awaited: Vec<ProcessId>,
         start: &str,
         limit: Duration,
-    ) -> Result<String, LabError> {
+    ) -> Result<String, ProcessError> {
         let mut last = String::new();
         let deadline = Instant::now() + limit;
         while let Some(&next) = awaited.first() {
@@ -129,7 +127,7 @@ impl Children {
     }
 
     /// Writes a line to the standard input of a process.
-    pub fn tell(&mut self, id: ProcessId, line: &str) -> Result<(), LabError> {
+    pub fn tell(&mut self, id: ProcessId, line: &str) -> Result<(), ProcessError> {
         let process = &mut self.processes[id.0];
         let written = match &mut process.input {
             Some(input) => writeln!(input, "{line}"),
@@ -149,30 +147,31 @@ impl Children {
     }
 
     /// Asks a process to stop, by SIGTERM.
-    pub fn terminate(&mut self, id: ProcessId) -> Result<(), LabError> {
+    pub fn terminate(&mut self, id: ProcessId) -> Result<(), ProcessError> {
         let process = &mut self.processes[id.0];
         let name = process.name.clone();
-        process::terminate(&mut process.child).map_err(|source| LabError::Start { name, source })
+        process::terminate(&mut process.child)
+            .map_err(|source| ProcessError::Start { name, source })
     }
 
     /// Pauses or resumes a process.
-    pub(crate) fn pause(&mut self, id: ProcessId, stands: bool) -> Result<(), LabError> {
+    pub fn pause(&mut self, id: ProcessId, stands: bool) -> Result<(), ProcessError> {
         let process = &mut self.processes[id.0];
         let signal = if stands { process::pause } else { process::resume };
         let name = process.name.clone();
-        signal(&mut process.child).map_err(|source| LabError::Start { name, source })
+        signal(&mut process.child).map_err(|source| ProcessError::Start { name, source })
     }
 
     /// Kills a process, as a failure of its machine would.
-    pub(crate) fn kill(&mut self, id: ProcessId) -> Result<(), LabError> {
+    pub fn kill(&mut self, id: ProcessId) -> Result<(), ProcessError> {
         let process = &mut self.processes[id.0];
         let name = process.name.clone();
         let killed = process.child.kill().and_then(|()| process.child.wait());
-        killed.map(drop).map_err(|source| LabError::Start { name, source })
+        killed.map(drop).map_err(|source| ProcessError::Start { name, source })
     }
 
     /// Waits until a process ends. A failure status is an error.
-    pub fn join(&mut self, id: ProcessId, limit: Duration) -> Result<(), LabError> {
+    pub fn join(&mut self, id: ProcessId, limit: Duration) -> Result<(), ProcessError> {
         match self.status_within(id, limit)? {
             Some(status) if status.success() => Ok(()),
             Some(_) => Err(self.ended(id)),
@@ -181,17 +180,17 @@ impl Children {
     }
 
     /// The exit status of a process, if it ends within `limit`.
-    pub(crate) fn status_within(
+    pub fn status_within(
         &mut self,
         id: ProcessId,
         limit: Duration,
-    ) -> Result<Option<ExitStatus>, LabError> {
+    ) -> Result<Option<ExitStatus>, ProcessError> {
         let deadline = Instant::now() + limit;
         let process = &mut self.processes[id.0];
         loop {
             let status = process.child.try_wait();
-            let status =
-                status.map_err(|source| LabError::Start { name: process.name.clone(), source })?;
+            let status = status
+                .map_err(|source| ProcessError::Start { name: process.name.clone(), source })?;
             if status.is_some() || Instant::now() >= deadline {
                 return Ok(status);
             }
@@ -200,10 +199,10 @@ impl Children {
     }
 
     /// The error for a process that ended unexpectedly or with a failure.
-    pub fn ended(&mut self, id: ProcessId) -> LabError {
+    pub fn ended(&mut self, id: ProcessId) -> ProcessError {
         let status = self.processes[id.0].child.wait();
         let process = &self.processes[id.0];
-        LabError::Ended {
+        ProcessError::Ended {
             name: process.name.clone(),
             status: status.map_or_else(|error| error.to_string(), |status| status.to_string()),
             log: process.log.clone(),
@@ -212,9 +211,9 @@ impl Children {
     }
 
     /// The error for a process that did not do `what` within `limit`.
-    pub fn slow(&self, id: ProcessId, what: &'static str, limit: Duration) -> LabError {
+    pub fn slow(&self, id: ProcessId, what: &'static str, limit: Duration) -> ProcessError {
         let process = &self.processes[id.0];
-        LabError::Slow {
+        ProcessError::Slow {
             name: process.name.clone(),
             what,
             seconds: limit.as_secs(),
@@ -232,8 +231,62 @@ impl Drop for Process {
     }
 }
 
+/// Why a process could not be started, or failed.
+#[derive(Debug, thiserror::Error)]
+pub enum ProcessError {
+    /// A process could not be started.
+    #[error("cannot start {name}: {source}")]
+    Start {
+        /// Name of the process.
+        name: String,
+        /// Error of the operating system.
+        source: io::Error,
+    },
+    /// A process ended unexpectedly or with a failure.
+    #[error("{name} ended with {status}; last lines of {log}:{tail}", log = .log.display())]
+    Ended {
+        /// Name of the process.
+        name: String,
+        /// Its exit status.
+        status: String,
+        /// Its log file.
+        log: PathBuf,
+        /// The last lines of the log file.
+        tail: String,
+    },
+    /// A process did not do something in time.
+    #[error(
+        "{name} did not {what} within {seconds} s; last lines of {log}:{tail}", log = .log.display()
+    )]
+    Slow {
+        /// Name of the process.
+        name: String,
+        /// The action that the process did not complete.
+        what: &'static str,
+        /// The time limit, in seconds.
+        seconds: u64,
+        /// Its log file.
+        log: PathBuf,
+        /// The last lines of the log file.
+        tail: String,
+    },
+}
+
+impl ProcessError {
+    /// Returns a function for `map_err`, for a failed start of `name`.
+    pub fn start(name: &str) -> impl FnOnce(io::Error) -> Self {
+        let name = name.to_owned();
+        move |source| Self::Start { name, source }
+    }
+}
+
+/// Puts each line on a new line, indented, for use after a sentence.
+pub fn indented(lines: &[&str]) -> String {
+    lines.iter().flat_map(|line| ["\n    ", line]).collect()
+}
+
 /// The last lines of a log, indented.
-pub(crate) fn tail(log: &Path) -> String {
+pub fn tail(log: &Path) -> String {
     let text = fs::read(log).unwrap_or_default();
     let text = String::from_utf8_lossy(&text);
     let lines: Vec<_> = text.lines().collect();

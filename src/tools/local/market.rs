@@ -6,7 +6,7 @@ use rialto_config::Capacity;
 use rialto_protocol::wire::itch;
 
 use super::error::{Error, Result};
-use crate::network::files::MarketFile;
+use crate::market_file::MarketFile;
 
 /// A firm with one account and one port, which have its name.
 #[derive(Clone, Copy, Debug)]

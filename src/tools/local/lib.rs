@@ -1,16 +1,28 @@
-//! A venue of one host that lives as long as its command. It is founded as by `rialto init`, and
-//! its node supervises the companions.
+//! A venue of one host that lives as long as its command: [`Local`], for `rialto replay` and
+//! `rialto sandbox`. It is founded as by `rialto init`, and its node supervises the companions.
+//!
+//! The lab and the benchmarks start nodes too. They share its [`children`], [`scratch`] directories
+//! and market files.
 #![expect(
     clippy::missing_errors_doc,
     clippy::must_use_candidate,
-    reason = "these functions are public for replay and sandbox alone"
+    reason = "these functions are public for the tools alone"
 )]
 
-pub(crate) mod custom;
+// For `println!` and its like, which do not panic on a closed pipe.
+#[macro_use]
+extern crate rialto_admin;
+
+pub mod children;
+mod custom;
+pub mod demo_market;
 pub mod error;
 mod keys;
 pub mod market;
+pub mod market_file;
 mod plan;
+pub mod program;
+pub mod scratch;
 mod site;
 
 use std::net::SocketAddrV4;
@@ -36,18 +48,19 @@ use rialto_runtime::sys::file::free_bytes;
 use serde_json::{Value, json};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 
+use self::children::{Children, ProcessId, Said};
+pub use self::custom::TRADERS;
 use self::error::{Error, Result};
 use self::market::{Market, OPERATOR, Participant, USER, WEB};
-pub use self::plan::Plan;
 use self::plan::{NOTICE, SEGMENT_MIB, WEB_FOLDER};
-pub(crate) use self::site::PortBase;
-pub use self::site::{Addresses, SiteArgs, bind, reachable};
-use crate::demo::broker::QUOTE;
-use crate::network::{self, Children, ProcessId, Said};
-use crate::scratch::Scratch;
+pub use self::plan::{Plan, quoted};
+use self::scratch::Scratch;
+pub use self::site::{Addresses, PortBase, SiteArgs, bind, reachable};
 
 /// Interval at which an idle command checks its stop flag.
 pub const TURN: Duration = Duration::from_millis(100);
+/// The line that tells a broker to enter its opening quotes again, and its answer when they rest.
+pub const QUOTE: &str = "quote";
 /// About as long as a cluster is without a leader.
 const ELECTION: Duration = Duration::from_millis(500);
 const PROCESS_TIMEOUT: Duration = Duration::from_mins(2);
@@ -286,7 +299,7 @@ impl Local {
 
     /// The secret of a port.
     pub fn secret(&self, port: &str) -> Result<String> {
-        Ok(rialto_admin::secret_in(&self.file("secrets"), port).map_err(|why| why.to_string())?)
+        Ok(rialto_admin::secret_in(&self.file("secrets"), port)?)
     }
 
     /// The login of a port of this venue.
@@ -339,7 +352,7 @@ pub fn print_row(row: &str) {
 
 /// Runs `rialto market` as the operator of the venue in a directory.
 pub fn operate(dir: &Path, words: &[&str]) -> Result<String> {
-    let mut command = network::rialto()?;
+    let mut command = program::rialto()?;
     command.arg("market").args(words).args(["--port", OPERATOR]);
     command.arg("--config").arg(Place::within(dir).config());
     let output = command.arg("--secrets").arg(dir.join("secrets")).output()?;
@@ -350,7 +363,7 @@ pub fn operate(dir: &Path, words: &[&str]) -> Result<String> {
 }
 
 fn start_node(children: &mut Children, dir: &Path, is_kept: bool) -> Result<ProcessId> {
-    let mut command = network::rialto()?;
+    let mut command = program::rialto()?;
     command.args(["run", "--child-of", &process::id().to_string()]);
     command.arg("--config").arg(Place::within(dir).config());
     if is_kept {
@@ -382,7 +395,7 @@ fn write_web_files(dir: &Path) -> Result<[String; 2]> {
     PortSecrets::read(&dir.join("secrets"))
         .and_then(|all| all.only(port.as_slice()).write_new(&folder.join("secrets")))
         .map_err(io::Error::other)?;
-    let (mut command, keys) = (network::rialto()?, dir.join(keys::KEYS));
+    let (mut command, keys) = (program::rialto()?, dir.join(keys::KEYS));
     command.args(["api", "key", "--account", &WEB.account.to_string(), "--scope", "trade"]);
     let made = command.arg("--keys").arg(&keys).output()?;
     let said = String::from_utf8_lossy(&made.stdout);
@@ -409,7 +422,7 @@ pub fn stop_flag() -> io::Result<Arc<AtomicBool>> {
 }
 
 /// Replaces the file of `rialto api serve --notice` in one step, because the server may be reading.
-pub(crate) fn write_notice(file: &Path, text: &str) -> io::Result<()> {
+pub fn write_notice(file: &Path, text: &str) -> io::Result<()> {
     let new = file.with_extension("new");
     fs::write(&new, text)?;
     fs::rename(new, file)

@@ -11,10 +11,10 @@ use toml::{Table, Value};
 
 use super::error::{Error, Result};
 use super::market::{Market, Participant, SPARE, USER_CASH, USER_ORDERS, USER_SHARES};
-use crate::network::files::MarketFile;
+use crate::market_file::MarketFile;
 
 /// The sandbox's traders, with names and numbers that a user's file is unlikely to have.
-pub(crate) const TRADERS: [Participant; 2] = [
+pub const TRADERS: [Participant; 2] = [
     Participant { port: "SBX1", account: 999_999_001 },
     Participant { port: "SBX2", account: 999_999_002 },
 ];

@@ -7,11 +7,11 @@ use rialto_protocol::types::{
     AccountId, ClientOrderId, Epoch, Line, Nanos, PortId, Price, Quantity, Record, Side,
     TimeInForce, UserRefNum,
 };
+use rialto_runtime::rng::Rng;
 use zerocopy::FromZeros;
 
 use super::rules::{Repeats, group_of};
 use super::{Crowd, Kind, MarketWriter, Operation, Style, Terms, symbol};
-use crate::rng::Rng;
 
 /// Maximum number of draws for the owner of an order. A draw is repeated if that account has just
 /// entered the same order.

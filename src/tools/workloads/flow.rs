@@ -11,11 +11,11 @@ use rialto_protocol::types::command::{
 use rialto_protocol::types::{
     ListingRules, Price, RiskKey, SelfMatchStrategy, TickStep, TickTable,
 };
+use rialto_runtime::rng::Rng;
 use zerocopy::FromZeros;
 
 use super::workload::{Generator, LOT, MID_TICKS};
 use super::{Crowd, MarketWriter, OPENING, Operation, Rules, TICK, TradeHash, Workload, symbol};
-use crate::rng::Rng;
 
 /// A workload for the whole engine. Order books alone cannot run it, because they have no terms.
 #[derive(Clone, Debug)]
@@ -225,8 +225,9 @@ mod tests {
     use rialto_protocol::types::TimeInForce;
     use rialto_protocol::types::event::{Accepted, Event};
 
+    use crate::{Log, apply};
+
     use super::*;
-    use crate::workloads::{Log, apply};
 
     const CROWD: Crowd = Crowd { firms: 5, ports: 10, accounts: 50 };
 

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use rialto_runtime::agent::real_time;
+use rialto_runtime::rng::mix;
 
 use super::error::Result;
-use crate::rng::mix;
 
 const GROUP: Ipv4Addr = Ipv4Addr::new(239, 9, 9, 9);
 const PORTS: u16 = 10;
@@ -50,8 +50,9 @@ pub struct SiteArgs {
 
 /// The value of `--port-base`.
 #[derive(Clone, Debug)]
-pub(crate) struct PortBase {
-    pub(crate) first: u16,
+pub struct PortBase {
+    /// The first of the ports.
+    pub first: u16,
     /// Keeps other commands from picking these ports. No service has the first one for UDP.
     claim: Option<Arc<UdpSocket>>,
 }
@@ -66,7 +67,7 @@ impl PortBase {
     }
 
     /// Picks ports that are free, and claims them until this is dropped.
-    pub(crate) fn free() -> Result<Self, String> {
+    pub fn free() -> Result<Self, String> {
         let seed = real_time().0;
         let mut bases: Vec<_> = FREE_PORTS.step_by(PORTS.into()).collect();
         bases.sort_by_key(|base| mix(seed, (*base).into()));

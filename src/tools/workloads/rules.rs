@@ -183,8 +183,9 @@ mod tests {
     use rialto_engine::FrameList;
     use rialto_protocol::types::event::Event;
 
+    use crate::{Crowd, Log, Workload, apply};
+
     use super::*;
-    use crate::workloads::{Crowd, Log, Workload, apply};
 
     #[test]
     fn every_limit_and_the_fees_are_set_every_fill_is_charged_and_no_order_is_refused() {

@@ -10,14 +10,16 @@ use rialto_config::decimal;
 use rialto_protocol::types::{PortName, Symbol};
 use rialto_traders::{Instrument, ROUND_LOT, company};
 
-use crate::local::custom::{listed, number, rows, word};
-use crate::network::files::MarketFile;
+use crate::custom::{listed, number, rows, word};
+use crate::market_file::MarketFile;
 
 /// The variable parts of the demo's market.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct DemoMarket {
-    pub(super) symbols: u64,
-    pub(super) brokers: u64,
+pub struct DemoMarket {
+    /// The number of instruments.
+    pub symbols: u64,
+    /// The number of brokers.
+    pub brokers: u64,
 }
 
 /// A million million: above 20,000 live orders of 500 shares at the highest price.
@@ -27,19 +29,19 @@ const SHARES: u64 = 1_000_000_000_000;
 const VISITOR_CASH: &str = "1000000.00";
 const VISITOR_SHARES: u64 = 1_000;
 /// Open orders of all brokers, and of the guest, within a node's usual room.
-pub(super) const ORDERS: u64 = 1_000_000;
+pub const ORDERS: u64 = 1_000_000;
 const GUEST_ORDERS: u64 = 1_000;
 /// The first broker's account; the others' follow.
 const ACCOUNT_FIRST: u64 = 1_001;
 
 impl DemoMarket {
     /// Symbols have up to three digits.
-    pub(super) const SYMBOLS_MAX: u64 = 10_000;
+    pub const SYMBOLS_MAX: u64 = 10_000;
     /// Names have two digits.
-    pub(super) const BROKERS_MAX: u64 = 99;
+    pub const BROKERS_MAX: u64 = 99;
 
     /// The instruments, in the order of definition.
-    pub(super) fn instruments(self) -> Vec<Instrument> {
+    pub fn instruments(self) -> Vec<Instrument> {
         self.companies().map(|(instrument, _)| instrument).collect()
     }
 
@@ -48,35 +50,36 @@ impl DemoMarket {
     }
 
     /// The login name of a broker, counted from 0.
-    pub(super) fn port(broker: u64) -> PortName {
+    #[expect(clippy::missing_panics_doc, reason = "brokers are at most `BROKERS_MAX`")]
+    pub fn port(broker: u64) -> PortName {
         PortName::new(&format!("BRK{:02}", broker + 1)).expect("five letters and digits")
     }
 
     /// The login name of whoever trades by hand while the demo goes on.
-    pub(super) const GUEST: &str = "GUEST";
+    pub const GUEST: &str = "GUEST";
     /// The port through which the web page's visitor trades.
-    pub(super) const VISITOR: &str = "VISIT";
+    pub const VISITOR: &str = "VISIT";
 
     /// The administrative port.
-    pub(super) const OPERATOR: &str = "OPER01";
+    pub const OPERATOR: &str = "OPER01";
 
     /// Firms, accounts and order-entry ports, of each as many.
-    pub(super) const fn participants(self) -> u64 {
+    pub const fn participants(self) -> u64 {
         self.brokers + 2
     }
 
     /// The visitor's account: the last one.
-    pub(super) const fn visitors_account(self) -> u64 {
+    pub const fn visitors_account(self) -> u64 {
         ACCOUNT_FIRST + self.participants() - 1
     }
 
     /// The market file.
-    pub(super) fn toml(self) -> String {
+    pub fn toml(self) -> String {
         format!("# Made by `rialto demo`.\n{}", self.file(true).0)
     }
 
     /// The market; guest and visitor are optional.
-    pub(super) fn file(self, has_users: bool) -> MarketFile {
+    pub fn file(self, has_users: bool) -> MarketFile {
         let mut market = MarketFile::default();
         market.firm("XRLT", Some(1));
         let open_orders_max = ORDERS / self.brokers;
@@ -109,7 +112,7 @@ impl DemoMarket {
 }
 
 /// The instruments of a valid market file, each with the tick at its reference price.
-pub(super) fn instruments_in(path: &Path) -> io::Result<Vec<Instrument>> {
+pub fn instruments_in(path: &Path) -> io::Result<Vec<Instrument>> {
     let file =
         rialto_text::toml::parse(&rialto_text::file::read(path)?).map_err(io::Error::other)?;
     let instrument = |table| {

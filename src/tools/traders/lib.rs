@@ -1,12 +1,12 @@
 //! The simulated brokers of the demo and the sandbox: what they trade, when, and what they count,
 //! and the poll loop that runs all of them over one DPDK port.
 //!
-//! They are a crate of their own so that the trial build optimises them, unlike the rest of the
-//! lab: their work is part of the round trip that the demo shows.
+//! They are a crate of their own so that the trial build optimises them, unlike the other
+//! tools: their work is part of the round trip that the demo shows.
 #![expect(
     clippy::missing_panics_doc,
     clippy::must_use_candidate,
-    reason = "these functions are public for the lab alone"
+    reason = "these functions are public for the tools alone"
 )]
 
 mod companies;

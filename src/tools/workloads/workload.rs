@@ -5,10 +5,10 @@
 //! best prices and the resting orders.
 
 use rialto_engine::matching::BookSide;
+use rialto_runtime::rng::Rng;
 
 use super::slab::SlabBooks;
 use super::{Kind, Matcher, Operation, TradeHash};
-use crate::rng::Rng;
 
 /// A list of operations. The first `prefilled` of them fill the books and are not timed.
 #[derive(Clone, Debug)]

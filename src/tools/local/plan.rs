@@ -10,7 +10,6 @@ use rialto_manual::help::warn;
 use super::keys::KEYS;
 use super::market::{Market, WEB};
 use super::site::{Addresses, SiteArgs, reachable};
-use crate::network::files::quoted;
 
 /// Both logs keep a segment in use and one in reserve.
 pub(super) const SEGMENT_MIB: u64 = 16;
@@ -103,4 +102,9 @@ impl Plan<'_> {
             WEB.port, WEB.account, self.tables,
         )
     }
+}
+
+/// A path as a TOML string.
+pub fn quoted(path: &Path) -> toml::Value {
+    path.to_string_lossy().as_ref().into()
 }

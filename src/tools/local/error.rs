@@ -4,10 +4,10 @@ use std::fmt::Display;
 use std::io;
 use std::path::Path;
 
-use rialto_admin::CliError;
+use rialto_admin::AdminError;
 use rialto_client::ClientError;
 
-use crate::network::LabError;
+use crate::children::ProcessError;
 
 /// A result with an [`Error`].
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -18,12 +18,15 @@ pub enum Error {
     /// A cause and its remedy.
     #[error("{0}")]
     Text(String),
+    /// A port's secret cannot be read.
+    #[error(transparent)]
+    Secret(#[from] AdminError),
     /// A session failed.
     #[error(transparent)]
     Client(#[from] ClientError),
     /// A process failed.
     #[error(transparent)]
-    Process(#[from] LabError),
+    Process(#[from] ProcessError),
     /// An error of the operating system.
     #[error(transparent)]
     Io(#[from] io::Error),
@@ -39,11 +42,5 @@ impl Error {
 impl From<String> for Error {
     fn from(text: String) -> Self {
         Self::Text(text)
-    }
-}
-
-impl From<Error> for CliError {
-    fn from(error: Error) -> Self {
-        Self::Io(io::Error::other(error))
     }
 }

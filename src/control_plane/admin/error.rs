@@ -1,75 +1,29 @@
-//! Why a command failed. [`CliError`] names the errors of all commands, so they are all here.
+//! Why an operator's command to a node failed.
 
-mod demo;
-mod lab;
-mod log;
-mod views;
-
+use std::io::ErrorKind;
 use std::net::SocketAddrV4;
 use std::path::PathBuf;
-use std::time::Duration;
 
-pub use demo::{BrokerError, DemoError, Difference};
-pub use lab::LabError;
-pub use log::LogError;
 use rialto_protocol::types::{AccountId, Date, Refusal, SessionId};
-pub use views::ViewsError;
 
-/// Why a command failed. The texts are shown to the user who ran the command.
+/// Why an operator's command failed. The texts are shown to the operator.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum CliError {
+pub enum AdminError {
     /// A configuration or market file.
     #[error(transparent)]
     Config(#[from] rialto_config::ConfigError),
-    /// The node.
+    /// The node's current state cannot be computed from its logs.
     #[error(transparent)]
-    Node(#[from] rialto_restart::NodeError),
+    Restart(#[from] rialto_restart::RestartError),
+    /// A request through the control plane.
+    #[error(transparent)]
+    ControlPlane(#[from] rialto_control_plane::Error),
     /// A log.
     #[error(transparent)]
     Store(#[from] rialto_event_store::StoreError),
-    /// A snapshot.
-    #[error(transparent)]
-    Snapshot(#[from] rialto_event_store::SnapshotFileError),
-    /// The repair of a log.
-    #[error(transparent)]
-    Repair(#[from] rialto_event_store::RepairError),
-    /// A control file.
-    #[error(transparent)]
-    Control(#[from] rialto_event_store::ControlError),
-    /// `--control` was given with a directory that is not a command log.
-    #[error("{}: not a command log; --control applies only to a command log", directory.display())]
-    NotCommands {
-        /// The log.
-        directory: PathBuf,
-    },
-    /// The counters.
-    #[error(transparent)]
-    Counters(#[from] rialto_runtime::counters::CountersError),
     /// A record in a log.
     #[error(transparent)]
     Record(#[from] rialto_protocol::types::RecordError),
-    /// Reading a log.
-    #[error(transparent)]
-    Log(#[from] LogError),
-    /// A view of the market.
-    #[error(transparent)]
-    View(#[from] rialto_market_data::views::ViewError),
-    /// The candles of a view.
-    #[error(transparent)]
-    Candles(#[from] rialto_market_data::views::CandleError),
-    /// A request for market data that cannot be answered.
-    #[error(transparent)]
-    Views(#[from] ViewsError),
-    /// The demo.
-    #[error(transparent)]
-    Demo(#[from] DemoError),
-    /// A broker of the demo.
-    #[error(transparent)]
-    Broker(#[from] BrokerError),
-    /// Two dumps of books differ.
-    #[error("the books differ at {0}")]
-    BooksDiffer(Difference),
     /// The connection to the exchange.
     #[error(transparent)]
     Client(#[from] rialto_client::ClientError),
@@ -158,13 +112,6 @@ pub enum CliError {
         /// How long the command waited for an answer.
         seconds: u64,
     },
-    /// As `Unanswered`, for a request whose number is not known.
-    #[error(
-        "no answer within {} s; the command may have been carried out: to make sure, repeat it \
-         with the same --request or, if it was part of a market file, apply the file \
-         again", .0.as_secs()
-    )]
-    NoAnswer(Duration),
     /// The secrets file has no secret for the port.
     #[error("{}: no secret for port {port}", path.display())]
     NoSecret {
@@ -187,93 +134,19 @@ pub enum CliError {
     /// The name or the secret of a port is malformed.
     #[error("a port's name has at most 6 printable characters, its secret at most 10")]
     Credentials,
-    /// The program `rialto-archive` is missing.
-    #[error(
-        "{}: not found. Archiving is a separate program: run `make build`, or \
-         cargo build --release --package rialto-archive, and keep it beside this one",
-        path.display()
-    )]
-    NoArchiver {
-        /// Where the program is expected.
-        path: PathBuf,
-    },
-    /// The program of a subcommand is missing.
-    #[error("{}: {}", path.display(), rialto_text::program::missing(package))]
-    NoProgram {
-        /// Where the program is expected.
-        path: PathBuf,
-        /// The package that builds it.
-        package: &'static str,
-    },
-    /// The port of order entry does not work. The text names the missing step.
-    #[error("{0}")]
-    PortTest(String),
-    /// The host does not pass its checks, and the node's file requires that.
-    #[error(
-        "the host is unfit, and node.host_checks = \"require\" in the node's file: {0}. See rialto hw \
-         check --config FILE"
-    )]
-    HostUnfit(String),
-    /// The host could not be checked, and the node's file requires that.
-    #[error(
-        "the host was not checked, and node.host_checks = \"require\" in the node's file: {}: \
-         {error}", program.display()
-    )]
-    HostUnchecked {
-        /// The program that checks it.
-        program: PathBuf,
-        /// Why there are no results.
-        error: std::io::Error,
-    },
-    /// A simulated cluster broke an invariant or did not converge.
-    #[error("seed {seed} failed; repeat it with: {replay}")]
-    Simulation {
-        /// The lowest seed that failed.
-        seed: u64,
-        /// The command that repeats it.
-        replay: String,
-    },
-    /// The node is not part of a cluster.
-    #[error("{}: the counters here are of a node that is in no cluster", directory.display())]
-    NoCluster {
-        /// The directory of the node's logs.
-        directory: PathBuf,
-    },
-    /// A drill found that the cluster lost or repeated orders, or did not recover.
-    #[error("the drill failed; the nodes' files and output are in {}", dir.display())]
-    Drill {
-        /// The directory.
-        dir: PathBuf,
-    },
-    /// A process that a drill or demo runs.
-    #[error(transparent)]
-    Lab(#[from] LabError),
-    /// The exchange refused or ignored requests of a client.
-    #[error("{failed} of {made} requests not carried out")]
-    NotDone {
-        /// Number of refused and ignored requests.
-        failed: usize,
-        /// Number of all requests.
-        made: usize,
-    },
     /// The secret of a port could not be shown.
     #[error("cannot show the port's new secret: {0}; make another one with `rialto market secret`")]
     SecretsUnseen(std::io::Error),
-    /// The output of a command could not be written.
-    #[error("cannot write to standard output: {0}; the command was carried out")]
-    Output(std::io::Error),
     /// The operating system.
     #[error(transparent)]
     Io(#[from] std::io::Error),
 }
 
-impl From<rialto_control_plane::Error> for CliError {
-    fn from(error: rialto_control_plane::Error) -> Self {
-        match error {
-            rialto_control_plane::Error::Client(error) => Self::Client(error),
-            rialto_control_plane::Error::Config(error) => Self::Config(error),
-            error => Self::Io(error.into()),
-        }
+/// Returns `result`, except that a closed pipe is not an error.
+pub(crate) fn quiet_end(result: Result<(), AdminError>) -> Result<(), AdminError> {
+    match result {
+        Err(AdminError::Io(error)) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
+        result => result,
     }
 }
 
