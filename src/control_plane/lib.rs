@@ -10,7 +10,8 @@
 pub mod clients;
 pub mod copies;
 pub mod files;
-pub mod init;
+pub mod founding;
+pub mod host_files;
 pub mod lags;
 pub mod market;
 pub mod membership;

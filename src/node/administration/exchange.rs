@@ -170,7 +170,7 @@ pub(crate) fn begin_empty(config: &Config) -> Result<(), NodeError> {
 }
 
 /// The commands that log the identity of a new exchange.
-pub(crate) fn founding(config: &Config) -> Result<Vec<Line>, NodeError> {
+pub(crate) fn identity_commands(config: &Config) -> Result<Vec<Line>, NodeError> {
     put(Table::EXCHANGE, Identity::ROW, Expect::Absent, &or_new(kept(config))?)
 }
 

@@ -18,7 +18,7 @@ use rialto_runtime::sys::file::boot_id;
 use tracing::{info, warn};
 
 use super::address_check::AddressCheck;
-use super::founding::has_unfinished_market;
+use super::found_or_join::has_unfinished_market;
 use super::identity::{Evidence, Found, Incarnation, incarnation_of, start_up};
 use super::images::NodeImages;
 use super::installing::{has_received_image, install, remove_taken};
@@ -113,7 +113,7 @@ pub(crate) fn boot(
         Some(market) => {
             let market = market()?;
             let day = first_day(&market, now, was.session);
-            let market = [exchange::founding(config)?, market].concat();
+            let market = [exchange::identity_commands(config)?, market].concat();
             let first = first_commands(&configured, &market, &day);
             rehearse(&configured, seed, &first, now)?;
             // Outside a venue, the market file may have changed, or the secrets may be lost.

@@ -6,7 +6,7 @@
 
 mod address_check;
 mod boot;
-mod founding;
+mod found_or_join;
 mod heap;
 mod identity;
 mod images;
@@ -22,7 +22,7 @@ mod settings;
 
 pub use address_check::AddressCheck;
 pub(super) use boot::boot;
-pub use founding::{answering_host, forget_lone_founding, founds, has_unfinished_market};
+pub use found_or_join::{answering_host, forget_lone_founding, founds, has_unfinished_market};
 pub(crate) use identity::renounced;
 pub use identity::{Evidence, Found, LogEnd, before_repair, start_up};
 pub(crate) use installing::has_received_image;

@@ -6,7 +6,7 @@
 //! ring and sends it to the followers; in a later cycle `receive_messages` takes their
 //! acknowledgements, and `run_consensus` commits its frame for the engine.
 
-mod founding;
+mod first_commands;
 mod housekeeping;
 mod logged;
 mod pacing;
@@ -31,7 +31,7 @@ use rialto_sequencer::{DurabilitySwitch, FRAMES_PER_CYCLE_MAX, Intake, is_tick_d
 use tracing::{info, warn};
 use zerocopy::FromZeros as _;
 
-use self::founding::Founding;
+use self::first_commands::FirstCommands;
 pub(crate) use self::housekeeping::ReplicaCounters;
 pub(super) use self::logged::Logged;
 use self::pacing::Pacing;
@@ -122,10 +122,10 @@ pub struct Replica<L: FrameLog, C> {
     stall_max: Nanos,
     /// When the lease in `role` is next renewed.
     renew_at: Nanos,
-    /// Whether the voters are too few for a quorum. The node then leads only to write the commands
-    /// of `founding`, after which the other hosts get their votes.
+    /// Whether the voters are too few for a quorum. The node then leads only to write its
+    /// `first_commands`, after which the other hosts get their votes.
     lacks_voters: bool,
-    founding: Founding,
+    first_commands: FirstCommands,
     /// When a founder last asked the other hosts for their versions.
     surveyed_at: Nanos,
     address_check: AddressCheck,
@@ -159,7 +159,8 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     #[must_use]
     pub fn open(parts: ReplicaParts<L, C>) -> Self {
         let member = parts.member;
-        let founding = Founding::new(member.market, member.after_loss, member.node.log());
+        let first_commands =
+            FirstCommands::new(member.market, member.after_loss, member.node.log());
         Self {
             node: member.node,
             link: member.link,
@@ -171,7 +172,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             stall_max: member.stall_max,
             renew_at: Nanos::ZERO,
             lacks_voters: false,
-            founding,
+            first_commands,
             surveyed_at: Nanos::ZERO,
             address_check: member.address_check,
             outage: member.outage,
@@ -205,7 +206,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         let committed_before = self.node.committed();
 
         let mut work = self.receive_messages(now)?;
-        self.advance_founding(committed_before);
+        self.advance_first_commands(committed_before);
         self.run_consensus(now)?;
         self.handle_requests(now)?;
         self.survey_versions(now.monotonic);
@@ -261,14 +262,14 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         Ok(link_work + MESSAGES_PER_CYCLE_MAX)
     }
 
-    /// Ends the founding once its commands are committed. Until they are proposed no other host
+    /// Drops the first commands once they are committed. Until they are proposed no other host
     /// gets a vote, because it could be elected and does not know them.
-    fn advance_founding(&mut self, committed: u64) {
+    fn advance_first_commands(&mut self, committed: u64) {
         let is_proposing = self.intake.has_first();
         if !is_proposing {
-            self.founding.end_if_committed(self.node.log(), committed);
+            self.first_commands.end_if_committed(self.node.log(), committed);
         }
-        let holds = self.founding.awaits_term(self.node.log(), self.leads())
+        let holds = self.first_commands.awaits_term(self.node.log(), self.leads())
             || (self.lacks_voters && is_proposing);
         self.node.hold_promotions(holds);
     }
@@ -318,7 +319,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
 
     /// Until its log has a command, a founder asks all hosts which version of the rules they know.
     fn survey_versions(&mut self, now: Nanos) {
-        if self.founding.lacks_market(self.node.log())
+        if self.first_commands.lacks_market(self.node.log())
             && now.since(self.surveyed_at) >= SURVEY_INTERVAL
         {
             self.surveyed_at = now;
@@ -393,8 +394,9 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         // Nothing that was received before the term may follow its start.
         self.intake.discard();
         let start = self.term_start(wall);
-        let founding = self.founding.begin_term(term, self.node.log(), self.node.version_of_all());
-        self.intake.put_first([start.lines(), founding].concat());
+        let first_commands =
+            self.first_commands.begin_term(term, self.node.log(), self.node.version_of_all());
+        self.intake.put_first([start.lines(), first_commands].concat());
     }
 
     /// The first command of this node's term.

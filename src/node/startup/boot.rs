@@ -157,8 +157,8 @@ pub(crate) fn boot(config: &Config, start: Start, now: Nanos) -> Result<Booted, 
             let market = market()?;
             let day = first_day(&market, now, known.session);
             day_begins = Some(day.session);
-            let first =
-                first_commands(&configured, &[exchange::founding(config)?, market].concat(), &day);
+            let market = [exchange::identity_commands(config)?, market].concat();
+            let first = first_commands(&configured, &market, &day);
             rehearse(&configured, seed, &first, now)?;
             (configured, first)
         }

@@ -4,7 +4,6 @@
 #[macro_use]
 extern crate rialto_admin;
 
-mod beginning;
 mod capacity;
 pub mod client;
 pub mod cluster;
@@ -14,6 +13,7 @@ mod error;
 pub mod feed;
 mod feed_file;
 mod host;
+mod initial_market;
 pub mod log;
 pub mod manual;
 pub mod observe;

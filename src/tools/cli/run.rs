@@ -8,7 +8,7 @@ use std::process::Command;
 
 use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_config::{Config, locate};
-use rialto_control_plane::init::typed_name;
+use rialto_control_plane::host_files::typed_name;
 use rialto_control_plane::supervisor::is_watched;
 use rialto_control_plane::{files, signals};
 use rialto_node::{Bench, JournalLoss, Node, NodeError, Start, recover_journal, repair_logs};
@@ -18,8 +18,8 @@ use rialto_runtime::logging::{pass_on, tell};
 use rialto_runtime::sys::memory;
 use rialto_runtime::sys::process::{die_with, ignore_hang_ups, leave_no_files};
 
-use super::beginning::Beginning;
 use super::host::{check_host, warn_of_memory_shortage};
+use super::initial_market::InitialMarket;
 use super::log::start_shadow;
 use crate::CliError;
 
@@ -98,16 +98,16 @@ pub fn run(args: Args) -> Result<(), CliError> {
     rialto_node::FEATURES.check(&config, &path)?;
     // Before anything asks whether the log is empty.
     recover_journal(&config, JournalLoss::at_start(args.new_incarnation))?;
-    let beginning = match (config.venue(), args.market.as_deref()) {
-        (Some(_), market) => Some(Beginning::of_venue(&config, &path, market)?),
+    let initial = match (config.venue(), args.market.as_deref()) {
+        (Some(_), market) => Some(InitialMarket::of_venue(&config, &path, market)?),
         (None, None) => None,
         (None, Some(market)) => {
             let secrets = args.secrets.as_deref();
-            Some(Beginning::new(&config, (&path, market), secrets, args.new_incarnation)?)
+            Some(InitialMarket::new(&config, &path, market, secrets, args.new_incarnation)?)
         }
     };
     let now = real_time();
-    let market = beginning.as_ref().and_then(|beginning| beginning.maker(now));
+    let market = initial.as_ref().and_then(|initial| initial.maker(now));
     let bench = args.bench_echo.map(|echo_ports| Bench { echo_ports });
     let start = Start {
         market,
@@ -118,18 +118,18 @@ pub fn run(args: Args) -> Result<(), CliError> {
         bench,
         link: None,
     };
-    run_to_end(&config, start, now, ("run", &path), beginning.as_ref())
+    run_to_end(&config, start, now, ("run", &path), initial.as_ref())
 }
 
 /// Runs a node until it is told to stop. If the node has to start again at once, `again` is the
-/// subcommand and the configuration file to start it with. `beginning` is the market file, if there
+/// subcommand and the configuration file to start it with. `initial` is the market file, if there
 /// is one.
 pub(super) fn run_to_end(
     config: &Config,
     start: Start,
     now: Nanos,
     again: (&str, &Path),
-    beginning: Option<&Beginning<'_>>,
+    initial: Option<&InitialMarket<'_>>,
 ) -> Result<(), CliError> {
     files::keep_private(config);
     if !config.prefaults() {
@@ -141,8 +141,8 @@ pub(super) fn run_to_end(
     let books_out = start.books_out.clone();
     let keeps_incarnation = !start.new_incarnation;
     let started = Node::start_and_inspect(config, start, now, &mut |engine| {
-        if let Some(beginning) = beginning {
-            beginning.compare(engine);
+        if let Some(initial) = initial {
+            initial.compare(engine);
         }
     });
     let is_repaired = |error| keeps_incarnation && repair_logs(config, error);
@@ -152,8 +152,8 @@ pub(super) fn run_to_end(
     let mut node = started?;
     node.supervise(config, again.1, hung_up);
     if node.wait_ready(&stop)? {
-        if let Some(beginning) = beginning {
-            beginning.hand_over()?;
+        if let Some(initial) = initial {
+            initial.hand_over()?;
         }
         if let Some(venue) = config.venue().filter(|_| is_watched() && again.0 == "run") {
             tell("rialto", summary(venue, again.1));
@@ -162,8 +162,8 @@ pub(super) fn run_to_end(
         std::thread::spawn(|| writeln!(io::stdout(), "ready"));
     }
     let ended = node.join(&stop);
-    if let Some(beginning) = beginning {
-        beginning.hand_over_if_valid()?;
+    if let Some(initial) = initial {
+        initial.hand_over_if_valid()?;
     }
     match ended {
         Err(NodeError::Moved { .. } | NodeError::Refounded(_) | NodeError::PortReset)

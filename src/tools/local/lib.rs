@@ -38,7 +38,8 @@ use rialto_client::Credentials;
 use rialto_config::Config;
 use rialto_config::secrets::{PortSecrets, write_private};
 use rialto_config::venue::{Endpoint, Program};
-use rialto_control_plane::init::{self, Place, private_directory};
+use rialto_control_plane::founding;
+use rialto_control_plane::host_files::{Place, private_directory};
 use rialto_event_store::Reader;
 use rialto_manual::help::{warn, wrapped, wrapped_command};
 use rialto_protocol::types::PortName;
@@ -109,10 +110,10 @@ impl Local {
         let control = on_disk.as_ref().map_or(&*dir, Scratch::path).join("control");
         let programs = plan.programs(free - need)?;
         let (place, settings) = (Place::within(&dir), plan.node_file(&dir, &control, &programs));
-        let staff: Vec<_> = init::STAFF.split(',').map(str::to_owned).collect();
+        let staff: Vec<_> = founding::STAFF.split(',').map(str::to_owned).collect();
         let market_file = market.file.clone().unwrap_or_else(|| place.market());
-        let config = init::found(&place, &settings, &market_file, &market.text, &staff)?;
-        fs::rename(dir.join(init::SECRETS_FILE), dir.join("secrets"))?;
+        let config = founding::found(&place, &settings, &market_file, &market.text, &staff)?;
+        fs::rename(dir.join(founding::SECRETS_FILE), dir.join("secrets"))?;
         let key = programs.contains(&Program::Api).then(|| write_web_files(&dir)).transpose()?;
         let keys_link = key.is_some().then(|| keys::follow(&dir)).transpose()?;
 

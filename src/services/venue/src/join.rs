@@ -9,7 +9,7 @@ use std::time::Duration;
 use rialto_config::venue::Venue;
 use rialto_config::{Config, secrets};
 use rialto_control_plane::files::{about, write_private};
-use rialto_control_plane::init::Place;
+use rialto_control_plane::host_files::Place;
 use rialto_control_plane::membership::joining::{ANSWER_BYTES_MAX, Files, GREETING, JoinKey};
 use rialto_control_plane::membership::token::Token;
 use rialto_control_plane::requests::socket::{Answer, encode, receive};

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use rialto_config::market::Market;
 use rialto_config::venue::Endpoint;
-use rialto_control_plane::init::{named, network_of};
+use rialto_control_plane::host_files::{named, network_of};
 use toml_edit::{Array, DocumentMut, InlineTable, Item, TableLike, Value};
 
 use super::Args;

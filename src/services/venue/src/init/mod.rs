@@ -1,5 +1,5 @@
-//! `rialto init`: sets up a venue on its first host. It only writes files; the first start of the
-//! node puts the market and the staff into the log.
+//! `rialto init`: turns its options into the settings of a venue's first host, has [`found`] write
+//! them, and prints the next steps.
 
 mod files;
 pub(crate) mod network;
@@ -10,7 +10,8 @@ use std::path::PathBuf;
 
 use rialto_config::venue::Endpoint;
 use rialto_config::{Config, Durability};
-use rialto_control_plane::init::{Place, SECRETS_FILE, STAFF, found, tokens};
+use rialto_control_plane::founding::{SECRETS_FILE, STAFF, found, tokens};
+use rialto_control_plane::host_files::Place;
 use rialto_manual::help::{wrapped, wrapped_command};
 use rialto_net::ipv4::Ipv4Network;
 

@@ -3,7 +3,7 @@
 use std::fs;
 
 use rialto_config::{Backend, Config};
-use rialto_control_plane::init::network_of;
+use rialto_control_plane::host_files::network_of;
 use rialto_runtime::agent::Idle;
 
 /// Physical cores for each busy thread: a node keeps at most half of them free for those threads.

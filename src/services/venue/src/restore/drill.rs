@@ -10,7 +10,7 @@ use std::{env, fs};
 
 use rialto_config::Config;
 use rialto_config::venue::Program;
-use rialto_control_plane::init::Place;
+use rialto_control_plane::host_files::Place;
 use rialto_control_plane::operator;
 use rialto_node::{begin_generation, confirm_date};
 use rialto_protocol::types::Date;

@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use rialto_config::venue::Endpoint;
-use rialto_control_plane::init::network_of;
+use rialto_control_plane::host_files::network_of;
 use rialto_net::ipv4::Ipv4Network;
 use toml_edit::{Array, DocumentMut, InlineTable, Item, table, value};
 

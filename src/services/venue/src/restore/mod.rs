@@ -16,7 +16,7 @@ use clap::ArgGroup;
 use rialto_admin::units::show_moment;
 use rialto_config::{Backend, Config, locate};
 use rialto_control_plane::files::become_node_user;
-use rialto_control_plane::init::{Place, Plan};
+use rialto_control_plane::host_files::{Place, Plan};
 use rialto_control_plane::membership::token;
 use rialto_event_store::ControlFile;
 use rialto_node::{Restored, begin_generation, confirm_date, end_log_before};

@@ -3,14 +3,13 @@
 //! the log already has a market, the node only logs how the file differs. The secrets of the first
 //! ports are shown or published only once they are valid.
 //!
-//! A venue begins with the files that `rialto init` has left in the control directory. A host
-//! without them never founds one.
+//! A venue begins with the [`FoundingFiles`] that `rialto init` has left instead.
 
 use std::cell::RefCell;
+use std::io;
 use std::mem::ManuallyDrop;
 use std::path::Path;
 use std::rc::Rc;
-use std::{fs, io};
 
 use rialto_admin::market::show_secret;
 use rialto_config::market::{Defined, Market, Plan};
@@ -18,13 +17,13 @@ use rialto_config::secrets::{
     PortSecrets, PreparedSecrets, check_absent, load_cluster_key, load_or_create_cluster_key,
 };
 use rialto_config::{Config, ConfigError};
-use rialto_control_plane::registry::{Expect, Grant, Role, Table, Write};
+use rialto_control_plane::founding::FoundingFiles;
+use rialto_control_plane::registry::{Grant, Role};
 use rialto_engine::Engine;
 use rialto_event_store::is_blank_log;
 use rialto_node::{MakeMarket, founds, has_begun, has_unfinished_market};
-use rialto_protocol::types::{Line, Nanos};
+use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
-use rialto_runtime::sys::file::sync_directory;
 use tracing::{info, warn};
 
 use crate::CliError;
@@ -33,10 +32,12 @@ use crate::CliError;
 const NAMED_MAX: usize = 10;
 
 /// The market file, and the secrets generated for its ports.
-pub(super) struct Beginning<'a> {
+pub(super) struct InitialMarket<'a> {
     config: &'a Config,
-    /// Paths of the node's configuration and of the market file, as given on the command line.
-    files: (&'a Path, &'a Path),
+    /// The node's configuration, as given on the command line.
+    config_file: &'a Path,
+    /// The market file, as given on the command line.
+    market_file: &'a Path,
     secrets: Option<&'a Path>,
     /// None if the file is invalid and the log already has a market.
     market: Option<Market>,
@@ -56,17 +57,6 @@ enum Made {
     Prepared(PreparedSecrets),
 }
 
-/// The commands that store the first staff. The file has their rows by key.
-fn staff_rows(path: &Path, grant: &Grant) -> io::Result<Vec<Line>> {
-    let rows: serde_json::Map<_, _> = serde_json::from_slice(&fs::read(path)?)?;
-    let mut commands = Vec::new();
-    for (key, row) in &rows {
-        let write = Write::store(Table::STAFF, key, Expect::Absent, row);
-        commands.extend(write.commands(grant).map_err(io::Error::other)?);
-    }
-    Ok(commands)
-}
-
 /// The secrets that an unfinished first start has prepared for `file`, if they are for the ports of
 /// `market`. The log may have some of those ports.
 fn left_over(file: &Path, market: &Market) -> Option<PortSecrets> {
@@ -82,12 +72,13 @@ fn ignore(error: ConfigError) {
     warn!(%error, "the market file is invalid and ignored; the market of the log stays in force");
 }
 
-impl<'a> Beginning<'a> {
+impl<'a> InitialMarket<'a> {
     /// Reads the market file. It must be valid if the log begins with it; otherwise an invalid
     /// file is only logged.
     pub(super) fn new(
         config: &'a Config,
-        files: (&'a Path, &'a Path),
+        config_file: &'a Path,
+        market_file: &'a Path,
         secrets: Option<&'a Path>,
         new_incarnation: bool,
     ) -> Result<Self, CliError> {
@@ -98,7 +89,7 @@ impl<'a> Beginning<'a> {
             // Secrets that were handed over must stay the valid ones.
             secrets.is_none_or(|file| !file.exists()) && has_unfinished_market(config)?
         };
-        let read = Market::load(files.1).and_then(|market| {
+        let read = Market::load(market_file).and_then(|market| {
             market.defines_something()?;
             market.fits(config)?;
             Ok(market)
@@ -118,22 +109,22 @@ impl<'a> Beginning<'a> {
             secrets.map_or(Ok(()), check_absent)?;
         }
         let made = Rc::default();
-        Ok(Self { config, files, secrets, market, is_empty, founds, made })
+        Ok(Self { config, config_file, market_file, secrets, market, is_empty, founds, made })
     }
 
     /// For a venue. `compared` is the market file that is held against the market of the log.
     pub(super) fn of_venue(
         config: &'a Config,
-        path: &'a Path,
+        config_file: &'a Path,
         compared: Option<&'a Path>,
     ) -> Result<Self, CliError> {
-        let founding = config.control().founding();
-        if founding.exists() {
+        let founding = FoundingFiles::of(config);
+        if founding.exist() {
             rialto_node::forget_lone_founding(config)?;
         }
         let is_empty = is_blank_log(&config.logs().commands())?;
         let founds =
-            founding.exists() && (is_empty || (config.cluster().is_some() && !has_begun(config)?));
+            founding.exist() && (is_empty || (config.cluster().is_some() && !has_begun(config)?));
         if is_empty && !founds && config.cluster().is_none() {
             let why = format!(
                 "{}: the log of this venue is gone. Bring the directory back, or move the venue's \
@@ -143,15 +134,16 @@ impl<'a> Beginning<'a> {
             return Err(io::Error::other(why).into());
         }
         let market = if founds {
-            let market = Market::load(&founding.join("market.toml"))?;
+            let market = founding.market()?;
             market.fits(config)?;
             market.warn_of_zero_limits();
             Some(market)
         } else {
             compared.filter(|_| !is_empty).and_then(|file| Market::load(file).map_err(ignore).ok())
         };
-        let (files, made) = ((path, compared.unwrap_or(path)), Rc::default());
-        Ok(Self { config, files, secrets: None, market, is_empty, founds, made })
+        let market_file = compared.unwrap_or(config_file);
+        let made = Rc::default();
+        Ok(Self { config, config_file, market_file, secrets: None, market, is_empty, founds, made })
     }
 
     /// Returns a function that makes the market's commands, if the log begins with them.
@@ -159,19 +151,18 @@ impl<'a> Beginning<'a> {
         let market = self.market.clone().filter(|_| self.founds)?;
         let key_file = self.config.control().cluster_key_file.clone();
         if self.config.venue().is_some() {
-            let founding = self.config.control().founding();
+            let founding = FoundingFiles::of(self.config);
             return Some(Box::new(move || {
                 let key = load_cluster_key(&key_file)?;
-                let secrets = PortSecrets::read(&founding.join("secrets"))?;
+                let secrets = founding.port_secrets()?;
                 let mut commands = market.commands(&key, &secrets, now).concat();
                 commands.extend(rialto_admin::market::calendar::first_commands(&market));
-                let (path, grant) = (founding.join("staff.json"), Grant::of(&key, Role::Operator));
-                let staff = staff_rows(&path, &grant);
-                commands.extend(staff.map_err(|source| ConfigError::Read { path, source })?);
+                commands.extend(founding.staff_commands(&Grant::of(&key, Role::Operator))?);
                 Ok(commands)
             }));
         }
-        let (file, made) = (self.secrets.map(Path::to_owned), Rc::clone(&self.made));
+        let file = self.secrets.map(Path::to_owned);
+        let made = Rc::clone(&self.made);
         let is_empty = self.is_empty;
         Some(Box::new(move || {
             let key = load_or_create_cluster_key(&key_file)?;
@@ -214,7 +205,8 @@ impl<'a> Beginning<'a> {
             Ok(plan) => plan.changes().iter().map(ToString::to_string).collect(),
             Err(errors) => errors.iter().map(ToString::to_string).collect(),
         };
-        let (config, file) = (self.files.0.display(), self.files.1.display());
+        let config = self.config_file.display();
+        let file = self.market_file.display();
         if differences.is_empty() {
             info!(market = %file, "the market file agrees with the market of the log");
             return;
@@ -246,8 +238,8 @@ impl<'a> Beginning<'a> {
 
     /// Hands the secrets over to the user. Called once the log has their ports.
     pub(super) fn hand_over(&self) -> Result<(), ConfigError> {
-        let founding = self.config.control().founding();
-        let has_founded = self.config.venue().is_some() && founding.exists();
+        let founding = FoundingFiles::of(self.config);
+        let has_founded = self.config.venue().is_some() && founding.exist();
         if has_founded || self.made.borrow().is_some() {
             // After a power cut the log alone has the market and the ports.
             let path = self.config.logs().commands();
@@ -255,10 +247,7 @@ impl<'a> Beginning<'a> {
                 .map_err(|why| ConfigError::Write { path, source: io::Error::other(why) })?;
         }
         if has_founded {
-            // Otherwise this host would found the venue again if it lost its log.
-            return fs::remove_dir_all(&founding)
-                .and_then(|()| sync_directory(&self.config.control().directory))
-                .map_err(|source| ConfigError::Write { path: founding, source });
+            return founding.remove();
         }
         match self.made.borrow_mut().take() {
             None => Ok(()),
@@ -287,7 +276,7 @@ impl<'a> Beginning<'a> {
     }
 }
 
-impl Drop for Beginning<'_> {
+impl Drop for InitialMarket<'_> {
     /// Keeps the prepared secrets of a founder that has begun its log, for the start that finishes
     /// the market.
     fn drop(&mut self) {

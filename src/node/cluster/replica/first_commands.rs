@@ -14,7 +14,7 @@ use crate::startup::boot::lowered;
 
 /// How far the commands have come on their way into the log.
 #[derive(Debug)]
-pub(super) enum Founding {
+pub(super) enum FirstCommands {
     /// This process has not led yet.
     Waiting {
         market: Vec<Line>,
@@ -38,7 +38,7 @@ pub(super) struct Attempt {
     first_index: u64,
 }
 
-impl Founding {
+impl FirstCommands {
     pub(super) fn new(market: Vec<Line>, after_loss: Vec<Line>, log: &impl FrameLog) -> Self {
         if market.is_empty() && after_loss.is_empty() {
             return Self::Done;
@@ -121,7 +121,7 @@ impl Founding {
         }
     }
 
-    /// Ends the founding if `log` has all commands in its frames up to the index `committed`.
+    /// Drops the commands if `log` has all of them in its frames up to the index `committed`.
     pub(super) fn end_if_committed(&mut self, log: &impl FrameLog, committed: u64) {
         if let Self::Writing { attempt, .. } = self
             && attempt.rest(log, committed).is_empty()
