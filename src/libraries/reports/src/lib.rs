@@ -46,7 +46,7 @@ mod store;
 pub use answer::{Columns, Record, Value};
 pub use bench::Bench;
 pub use error::ReportError;
-pub use location::{Location, LocationError};
+pub use location::{Location, LocationError, Server};
 pub use people::{Decision, OpenKey, People, SealError, SealKey, Standing};
 pub use question::{Filter, Question};
 pub use reconcile::{

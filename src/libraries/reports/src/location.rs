@@ -11,9 +11,6 @@ use clap::error::ErrorKind;
 use clap::{Arg, Command};
 use rialto_config::venue::ServerUrl;
 
-/// Precedes `sslrootcert` at the end of the driver's `options`: neither the driver's settings nor
-/// the released [`Location`] have a field for it.
-const ROOT_CERTIFICATE: &str = " -c rialto.sslrootcert=";
 /// For each host of an address.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a server's host may leave TCP segments and keepalives unanswered.
@@ -24,8 +21,17 @@ const SILENCE_MAX: Duration = Duration::from_secs(5);
 pub enum Location {
     /// The file of a SQLite database.
     File(PathBuf),
-    /// A PostgreSQL server with its login. The password is never displayed.
-    Server(Box<postgres::Config>),
+    /// A PostgreSQL server.
+    Server(Box<Server>),
+}
+
+/// How to connect to a PostgreSQL server. The password is never displayed.
+#[derive(Clone, Debug)]
+pub struct Server {
+    /// The hosts, the login and the other settings that the driver knows.
+    pub config: postgres::Config,
+    /// The file of `sslrootcert`: the only certificates to trust. Without it, the system's.
+    pub root_certificate: Option<PathBuf>,
 }
 
 /// The text is no valid address of a PostgreSQL server.
@@ -41,12 +47,8 @@ impl FromStr for Location {
             return Ok(Self::File(text.into()));
         };
         let config = url.for_driver.parse::<postgres::Config>();
-        let mut config = config.map_err(|error| LocationError(error.into()))?;
-        if let Some(path) = url.root_certificate {
-            let options = config.get_options().unwrap_or_default();
-            config.options(&format!("{options}{ROOT_CERTIFICATE}{}", path.display()));
-        }
-        Ok(Self::Server(Box::new(config)))
+        let config = config.map_err(|error| LocationError(error.into()))?;
+        Ok(Self::Server(Box::new(Server { config, root_certificate: url.root_certificate })))
     }
 }
 
@@ -78,20 +80,13 @@ impl ValueParserFactory for Location {
     }
 }
 
-/// Takes the file of `sslrootcert` out of a server's settings.
-pub(crate) fn take_root_certificate(config: &mut postgres::Config) -> Option<PathBuf> {
-    let all = config.get_options()?.to_owned();
-    let (options, path) = all.split_once(ROOT_CERTIFICATE)?;
-    config.options(options);
-    Some(path.into())
-}
-
 impl Location {
     /// This location with time limits, unless its address has its own: somebody waits for each
     /// request, so a server that is gone must be noticed within seconds.
     pub(crate) fn for_short_requests(&self) -> Self {
-        let Self::Server(config) = self else { return self.clone() };
-        let mut config = config.clone();
+        let Self::Server(server) = self else { return self.clone() };
+        let mut server = server.clone();
+        let config = &mut server.config;
         if config.get_connect_timeout().is_none() {
             config.connect_timeout(CONNECT_TIMEOUT);
         }
@@ -99,7 +94,7 @@ impl Location {
             config.tcp_user_timeout(SILENCE_MAX).keepalives_idle(SILENCE_MAX);
             config.keepalives_interval(Duration::from_secs(1));
         }
-        Self::Server(config)
+        Self::Server(server)
     }
 }
 
@@ -107,7 +102,8 @@ impl fmt::Display for Location {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File(path) => path.display().fmt(f),
-            Self::Server(config) => {
+            Self::Server(server) => {
+                let config = &server.config;
                 write!(f, "postgres://")?;
                 for (at, host) in config.get_hosts().iter().enumerate() {
                     f.write_str(if at == 0 { "" } else { "," })?;
@@ -144,6 +140,15 @@ mod tests {
             .unwrap_err()
             .to_string();
         assert!(error.contains("a port") && !error.contains("hunter2"), "{error}");
+    }
+
+    #[test]
+    fn the_root_certificate_stays_apart_from_the_options_that_the_server_gets() {
+        let url = "postgres://me@db/reports?options=-cjit%3Doff&sslrootcert=/etc/root.pem";
+        let location = url.parse::<Location>().unwrap().for_short_requests();
+        let Location::Server(server) = location else { panic!("a server") };
+        assert_eq!(server.root_certificate, Some("/etc/root.pem".into()));
+        assert_eq!(server.config.get_options(), Some("-cjit=off"));
     }
 
     #[test]

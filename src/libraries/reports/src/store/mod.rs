@@ -34,8 +34,8 @@ impl Store {
     pub(crate) fn open(location: &Location) -> Result<Self, ReportError> {
         match location {
             Location::File(path) => Ok(Self::Sqlite(Sqlite::open(path, location)?)),
-            Location::Server(config) => {
-                Ok(Self::Postgres(Box::new(Postgres::open(config, location)?)))
+            Location::Server(server) => {
+                Ok(Self::Postgres(Box::new(Postgres::open(server, location)?)))
             }
         }
     }
@@ -45,7 +45,7 @@ impl Store {
         match location {
             Location::File(path) if !path.exists() => Ok(None),
             Location::File(path) => Sqlite::peek(path, location),
-            Location::Server(config) => Postgres::peek(config, location),
+            Location::Server(server) => Postgres::peek(server, location),
         }
     }
 
@@ -53,8 +53,8 @@ impl Store {
     pub(crate) fn open_to_read(location: &Location) -> Result<Self, ReportError> {
         match location {
             Location::File(path) => Ok(Self::Sqlite(Sqlite::open_to_read(path, location)?)),
-            Location::Server(config) => {
-                Ok(Self::Postgres(Box::new(Postgres::open_to_read(config, location)?)))
+            Location::Server(server) => {
+                Ok(Self::Postgres(Box::new(Postgres::open_to_read(server, location)?)))
             }
         }
     }

@@ -12,8 +12,8 @@ use crate::{ask, catch_up, reconciled};
 const ORDERS: u32 = 5_000;
 
 fn client(database: &Location) -> Client {
-    let Location::Server(config) = database else { panic!("a server") };
-    config.connect(postgres::NoTls).unwrap()
+    let Location::Server(at) = database else { panic!("a server") };
+    at.config.connect(postgres::NoTls).unwrap()
 }
 
 #[test]
@@ -54,11 +54,10 @@ fn one_connection_is_enough() {
     let database = server.database("alone");
     let grant = "CREATE ROLE alone LOGIN CONNECTION LIMIT 1; GRANT ALL ON SCHEMA public TO alone";
     client(&database).batch_execute(grant).unwrap();
-    let Location::Server(config) = &database else { panic!("a server") };
-    let mut config = config.clone();
-    config.user("alone");
+    let Location::Server(mut alone) = database.clone() else { panic!("a server") };
+    alone.config.user("alone");
     let (scratch, exchange) = ended_day(ORDERS);
-    catch_up(&scratch, &Location::Server(config));
+    catch_up(&scratch, &Location::Server(alone));
     assert_eq!(reconciled(&scratch, &database).differences, 0);
     let trades = ask(&database, Question::Trades, &Filter::default());
     assert_eq!(trades.len(), exchange.trades().len());

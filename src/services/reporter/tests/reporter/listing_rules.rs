@@ -17,8 +17,8 @@ fn lines(database: &Location, from: &str, columns: &str) -> Vec<String> {
             let mut statement = connection.prepare(&query).unwrap();
             statement.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap).collect()
         }
-        Location::Server(config) => {
-            let rows = config.connect(postgres::NoTls).unwrap().query(&query, &[]).unwrap();
+        Location::Server(at) => {
+            let rows = at.config.connect(postgres::NoTls).unwrap().query(&query, &[]).unwrap();
             rows.iter().map(|row| row.get(0)).collect()
         }
     }

@@ -86,6 +86,7 @@ fn an_address_with_two_hosts_follows_the_one_that_accepts_writes() {
     let (mut both, second) = (standby.config("people"), primary.config("people"));
     let [Host::Unix(socket)] = second.get_hosts() else { panic!("one socket") };
     both.host_path(socket);
+    let both = rialto_reports::Server { config: both, root_certificate: None };
     let mut people = People::open(&Location::Server(Box::new(both))).unwrap();
     people.keep_reasons(&[(1, "before".to_owned())]).unwrap();
 

@@ -28,8 +28,8 @@ pub(crate) fn run(scratch: &Scratch, database: &str) -> Command {
 pub(crate) fn address(database: &Location) -> String {
     match database {
         Location::File(path) => path.display().to_string(),
-        Location::Server(config) => {
-            let [postgres::config::Host::Unix(path)] = config.get_hosts() else {
+        Location::Server(at) => {
+            let [postgres::config::Host::Unix(path)] = at.config.get_hosts() else {
                 panic!("a socket")
             };
             let host = path.display().to_string().replace('/', "%2F");

@@ -242,8 +242,8 @@ fn a_users_view_of_one_day_keeps_its_rows_and_holds_up_no_removal() {
     let database = &server.database("shared");
     catch_up(&history.scratch, database);
     execute(database, "CREATE VIEW own AS SELECT * FROM orders_day_1");
-    let Location::Server(config) = database else { panic!("a server") };
-    let mut analyst = config.connect(postgres::NoTls).unwrap();
+    let Location::Server(at) = database else { panic!("a server") };
+    let mut analyst = at.config.connect(postgres::NoTls).unwrap();
     let mut count = |from: &str| -> i64 {
         analyst.query_one(&format!("SELECT COUNT(*) FROM {from}"), &[]).unwrap().get(0)
     };
@@ -257,8 +257,8 @@ fn a_carried_order_is_found_while_its_first_day_is_removed() {
     let (history, server) = (History::lived_in(), Server::start());
     let database = &server.database("raced");
     catch_up(&history.scratch, database);
-    let Location::Server(config) = database else { panic!("a server") };
-    let mut keeper = config.connect(postgres::NoTls).unwrap();
+    let Location::Server(at) = database else { panic!("a server") };
+    let mut keeper = at.config.connect(postgres::NoTls).unwrap();
     let carried = "SELECT o.account::bigint, o.order_number::bigint, c.day::bigint FROM orders o \
         JOIN order_conditions c ON c.first_order = o.order_number AND c.day > o.day LIMIT 1";
     let carried = keeper.query_one(carried, &[]).unwrap();

@@ -11,8 +11,8 @@ pub(crate) fn execute(database: &Location, sql: &str) {
         Location::File(path) => {
             rusqlite::Connection::open(path).unwrap().execute_batch(sql).unwrap();
         }
-        Location::Server(config) => {
-            config.connect(postgres::NoTls).unwrap().batch_execute(sql).unwrap();
+        Location::Server(at) => {
+            at.config.connect(postgres::NoTls).unwrap().batch_execute(sql).unwrap();
         }
     }
 }

@@ -40,8 +40,8 @@ fn texts(database: &Location, in_file: &str, on_server: &str) -> Vec<String> {
             });
             rows.unwrap().map(Result::unwrap).collect()
         }
-        Location::Server(config) => {
-            let rows = config.connect(postgres::NoTls).unwrap().query(on_server, &[]).unwrap();
+        Location::Server(at) => {
+            let rows = at.config.connect(postgres::NoTls).unwrap().query(on_server, &[]).unwrap();
             rows.iter().map(|row| row.get(0)).collect()
         }
     }

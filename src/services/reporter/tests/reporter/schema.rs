@@ -103,8 +103,8 @@ fn a_database_has_its_indexes_once_it_has_caught_up() {
     exchange.end_day();
     eventful_day(&mut exchange, 1_000);
     catch_up(&scratch, &database);
-    let Location::Server(config) = &database else { panic!("a server") };
-    let mut client = config.connect(postgres::NoTls).unwrap();
+    let Location::Server(at) = &database else { panic!("a server") };
+    let mut client = at.config.connect(postgres::NoTls).unwrap();
     for day in [1, 2] {
         let sql = "SELECT indexname::text FROM pg_indexes WHERE tablename LIKE $1 AND indexname \
                    LIKE $1 ORDER BY indexname";
@@ -125,8 +125,8 @@ fn a_day_begins_while_a_dump_reads_every_table() {
     catch_up(&scratch, &database);
     let trades = || ask(&database, Question::Trades, &Filter::default()).len();
     let before = trades();
-    let Location::Server(config) = &database else { panic!("a server") };
-    let mut dump = config.connect(postgres::NoTls).unwrap();
+    let Location::Server(at) = &database else { panic!("a server") };
+    let mut dump = at.config.connect(postgres::NoTls).unwrap();
     // So that a reporter which waits fails, and does not hang.
     dump.batch_execute("ALTER DATABASE dumped SET lock_timeout = '20s'").unwrap();
     dump.batch_execute(&format!("BEGIN; LOCK {} IN ACCESS SHARE MODE", BY_DAY.join(","))).unwrap();
@@ -165,8 +165,8 @@ fn a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_vers
     let server = Server::start();
     let database = server.database("earlier");
     catch_up(&scratch, &database);
-    let Location::Server(config) = &database else { panic!("a server") };
-    let mut client = config.connect(postgres::NoTls).unwrap();
+    let Location::Server(at) = &database else { panic!("a server") };
+    let mut client = at.config.connect(postgres::NoTls).unwrap();
     // As version 4 had it.
     for table in BY_DAY {
         let key = "SELECT attname::text FROM pg_attribute WHERE attrelid = $1::text::regclass AND \

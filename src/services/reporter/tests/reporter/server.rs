@@ -108,7 +108,8 @@ impl Server {
     pub(crate) fn database(&self, name: &str) -> Location {
         let mut client = self.config("postgres").connect(postgres::NoTls).unwrap();
         client.batch_execute(&format!("CREATE DATABASE {name}")).unwrap();
-        Location::Server(Box::new(self.config(name)))
+        let server = rialto_reports::Server { config: self.config(name), root_certificate: None };
+        Location::Server(Box::new(server))
     }
 
     pub(crate) fn config(&self, database: &str) -> postgres::Config {

@@ -1,7 +1,7 @@
 //! A connection to a PostgreSQL server, made when it is needed.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use postgres::config::{Host, SslMode, TargetSessionAttrs};
@@ -9,14 +9,14 @@ use postgres::{Client, Config, NoTls, Transaction};
 use rustls::{ClientConfig, RootCertStore};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use crate::location::take_root_certificate;
-use crate::{Location, ReportError};
+use crate::{Location, ReportError, Server};
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A server, and the connection to it, if there is one.
 pub(super) struct Connection {
     config: Config,
+    root_certificate: Option<PathBuf>,
     pub(super) location: Location,
     client: Option<Client>,
     /// Whether the server refuses every change.
@@ -30,13 +30,13 @@ impl std::fmt::Debug for Connection {
 }
 
 impl Connection {
-    pub(super) fn new(config: &Config, location: &Location, is_read_only: bool) -> Self {
-        let (mut config, location) = (config.clone(), location.clone());
+    pub(super) fn new(server: &Server, location: &Location, is_read_only: bool) -> Self {
+        let Server { mut config, root_certificate } = server.clone();
         if config.get_hosts().len() > 1 && !is_read_only {
             // Standbys are skipped, so that a writer follows a failover.
             config.target_session_attrs(TargetSessionAttrs::ReadWrite);
         }
-        Self { config, location, client: None, is_read_only }
+        Self { config, root_certificate, location: location.clone(), client: None, is_read_only }
     }
 
     /// Calls `act` in a transaction, and connects first if necessary. After an error the connection
@@ -71,11 +71,10 @@ impl Connection {
             client.is_closed() || (has_spare && client.is_valid(PROBE_TIMEOUT).is_err())
         };
         if self.client.as_mut().is_none_or(is_dead) {
-            let mut config = self.config.clone();
-            let tls = take_root_certificate(&mut config)
-                .map(|path| trusting(&path).map_err(ReportError::io("read", &path)));
+            let root = self.root_certificate.as_deref();
+            let tls = root.map(|path| trusting(path).map_err(ReportError::io("read", path)));
             let failed = ReportError::postgres(&self.location);
-            let mut client = connect(&config, tls.transpose()?).map_err(&failed)?;
+            let mut client = connect(&self.config, tls.transpose()?).map_err(&failed)?;
             // As tables grow, the server would compile each day's query, which outlasts the gain.
             client.batch_execute("SET jit = off").map_err(&failed)?;
             self.client = Some(client);

@@ -12,9 +12,9 @@ mod indexes;
 use std::sync::Mutex;
 use std::thread;
 
+use postgres::Transaction;
 use postgres::fallible_iterator::FallibleIterator as _;
 use postgres::types::{ToSql, Type};
-use postgres::{Config, Transaction};
 
 use self::connection::Connection;
 pub(super) use self::days::{dropped, within};
@@ -25,7 +25,7 @@ use crate::cell::Row as _;
 use crate::question::Statement;
 use crate::rows::PositionRow;
 use crate::schema::{VIEWS, is_searched_by_row, migration_for_postgres, newest, tables_by_day};
-use crate::{Location, ReportError};
+use crate::{Location, ReportError, Server};
 
 /// A server.
 #[derive(Debug)]
@@ -57,24 +57,24 @@ fn is_of_second(table: &str) -> bool {
 }
 
 impl Postgres {
-    pub(super) fn open(config: &Config, location: &Location) -> Result<Self, ReportError> {
-        let mut server = Self::new(config, location, false);
-        server.migrate()?;
-        Ok(server)
+    pub(super) fn open(server: &Server, location: &Location) -> Result<Self, ReportError> {
+        let mut store = Self::new(server, location, false);
+        store.migrate()?;
+        Ok(store)
     }
 
-    pub(super) fn open_to_read(config: &Config, location: &Location) -> Result<Self, ReportError> {
-        let mut server = Self::new(config, location, true);
-        let found = server.first.transact(version)?;
+    pub(super) fn open_to_read(server: &Server, location: &Location) -> Result<Self, ReportError> {
+        let mut store = Self::new(server, location, true);
+        let found = store.first.transact(version)?;
         check_current(found, location)?;
-        Ok(server)
+        Ok(store)
     }
 
     pub(super) fn peek(
-        config: &Config,
+        server: &Server,
         location: &Location,
     ) -> Result<Option<PositionRow>, ReportError> {
-        Connection::new(config, location, false).transact(|transaction, location| {
+        Connection::new(server, location, false).transact(|transaction, location| {
             if version(transaction, location)? == 0 {
                 return Ok(None);
             }
@@ -82,8 +82,8 @@ impl Postgres {
         })
     }
 
-    fn new(config: &Config, location: &Location, is_read_only: bool) -> Self {
-        let connection = || Connection::new(config, location, is_read_only);
+    fn new(server: &Server, location: &Location, is_read_only: bool) -> Self {
+        let connection = || Connection::new(server, location, is_read_only);
         let (first, second, events) = (connection(), connection(), (0, ANALYZED_FROM));
         Self { first, second, partitioned: 0, indexed: 0, events }
     }
