@@ -79,20 +79,12 @@ impl Progress {
 impl Reporter {
     /// Opens `database`, and the logs of a node at the position that it has. `logs` is the
     /// directory with `events` and `commands`. Creates a missing SQLite file, and updates the
-    /// schema to the newest version.
+    /// schema to the newest version. Events that the node has removed from its log are read from
+    /// the directory `archive`, in which `rialto archive eod` keeps the days that have ended.
     ///
     /// # Errors
     /// [`ReportError`]. No rows were written, and a database of another log keeps its schema.
-    pub fn open(logs: &Path, database: &Location) -> Result<Self, ReportError> {
-        Self::open_with_archive(logs, None, database)
-    }
-
-    /// As [`Reporter::open`]. Events that the node has removed from its log are read from the
-    /// directory `archive`, in which `rialto archive eod` keeps the days that have ended.
-    ///
-    /// # Errors
-    /// As [`Reporter::open`].
-    pub fn open_with_archive(
+    pub fn open(
         logs: &Path,
         archive: Option<&Path>,
         database: &Location,

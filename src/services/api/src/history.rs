@@ -91,8 +91,8 @@ impl RowKind {
             Ok(())
         };
         match self {
-            Self::Orders => reports.kept_orders(past, collect)?,
-            Self::Executions => reports.kept_executions(past, collect)?,
+            Self::Orders => reports.past_orders(past, collect)?,
+            Self::Executions => reports.past_executions(past, collect)?,
             Self::Trades => reports.past_trades(past, collect)?,
         };
         Ok(rows)

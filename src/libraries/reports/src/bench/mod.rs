@@ -59,7 +59,7 @@ impl Bench<'_> {
         // Resets the peak of memory, so that the market does not count.
         let _ = fs::write("/proc/self/clear_refs", "5");
         let (begun, used) = (Instant::now(), process_cpu_time());
-        let mut reporter = Reporter::open(&logs, database)?;
+        let mut reporter = Reporter::open(&logs, None, database)?;
         let events = loop {
             let progress = reporter.step()?;
             if progress.is_current() {
@@ -75,7 +75,7 @@ impl Bench<'_> {
         let questions = questions(database)?;
         let differences = if self.reconciles {
             say("the database is reconciled");
-            let (done, _) = reconcile(&logs, database, None, &mut |_| Ok(()))?;
+            let (done, _) = reconcile(&logs, None, database, None, &mut |_| Ok(()))?;
             Some(done.differences)
         } else {
             None

@@ -37,26 +37,13 @@ pub struct Reconciled {
 
 /// Compares the trading days of a date, or all that have ended, with the logs of a node and with
 /// the balances of an engine. Passes each difference to `see`: table, key of the row, column, value
-/// in the database, and right value.
+/// in the database, and right value. Days that the node has removed from its logs are read from the
+/// directory `archive`.
 ///
 /// # Errors
 /// [`ReportError::NoDay`] if no day of the date has ended in the database, and errors of the logs,
 /// the database and `see`.
 pub fn reconcile(
-    logs: &Path,
-    database: &Location,
-    date: Option<Date>,
-    see: See<'_>,
-) -> Result<(Reconciled, Columns), ReportError> {
-    reconcile_with_archive(logs, None, database, date, see)
-}
-
-/// As [`reconcile`]. Days that the node has removed from its logs are read from the directory
-/// `archive`.
-///
-/// # Errors
-/// As [`reconcile`].
-pub fn reconcile_with_archive(
     logs: &Path,
     archive: Option<&Path>,
     database: &Location,
@@ -107,7 +94,7 @@ impl DueDay {
     /// Compares the day, going on from where that has `begun`. It stays due until it is recorded.
     ///
     /// # Errors
-    /// As [`reconcile_due`].
+    /// As [`reconcile`].
     pub fn compare(
         &self,
         begun: &mut Option<Check>,
@@ -145,7 +132,7 @@ impl DueDay {
     }
 }
 
-/// The days that ended after the last one that [`reconcile_due`] has reconciled.
+/// The days that ended after the last one whose result was [recorded](DueDay::record).
 ///
 /// # Errors
 /// Errors of the database.
@@ -153,36 +140,6 @@ pub fn due_days(database: &Location) -> Result<Vec<DueDay>, ReportError> {
     let mut store = Store::open_to_read(database)?;
     let last = store.numbers("SELECT COALESCE(MAX(day), 0) FROM reconciliations")?[0];
     Ok(ended_after(&Days::read(&mut store)?, last).into_iter().map(DueDay).collect())
-}
-
-/// As [`reconcile`], for a single day, and records the result in the database.
-///
-/// # Errors
-/// As [`reconcile`]. Then nothing is recorded.
-pub fn reconcile_due(
-    logs: &Path,
-    database: &Location,
-    day: &DueDay,
-    now: Nanos,
-    see: See<'_>,
-) -> Result<Reconciled, ReportError> {
-    reconcile_due_with_archive(logs, None, database, day, now, see)
-}
-
-/// As [`reconcile_due`], with the archive of [`reconcile_with_archive`].
-///
-/// # Errors
-/// As [`reconcile_due`].
-pub fn reconcile_due_with_archive(
-    logs: &Path,
-    archive: Option<&Path>,
-    database: &Location,
-    day: &DueDay,
-    now: Nanos,
-    see: See<'_>,
-) -> Result<Reconciled, ReportError> {
-    let done = day.compare(&mut None, (logs, archive, database), see)?;
-    day.record(database, now, done).map(|()| done)
 }
 
 /// The days after `last` that have ended, and have rows.

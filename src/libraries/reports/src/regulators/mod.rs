@@ -34,26 +34,14 @@ pub struct Exported {
 }
 
 /// Writes the files of a trading day into `directory`, which is created. Files of an earlier export
-/// of the day are replaced.
+/// of the day are replaced. With an `archive`, the orders and their executions come from there, and
+/// the database need not have them.
 ///
 /// # Errors
 /// [`ReportError::NoDay`] if no day of this date has ended in the database,
-/// [`ReportError::BrokenChain`] if the events of an order have a gap, and errors of the database
-/// and the operating system. Then no file is changed.
+/// [`ReportError::BrokenChain`] if the events of an order have a gap, and errors of the
+/// database, the archive and the operating system. Then no file is changed.
 pub fn export_day(
-    database: &Location,
-    date: Date,
-    directory: &Path,
-) -> Result<Vec<Exported>, ReportError> {
-    export_day_with_archive(database, None, date, directory)
-}
-
-/// As [`export_day`]. With an `archive`, the orders and their executions come from there, and the
-/// database need not have them.
-///
-/// # Errors
-/// As [`export_day`], and errors of the archive.
-pub fn export_day_with_archive(
     database: &Location,
     archive: Option<&Path>,
     date: Date,

@@ -174,44 +174,39 @@ impl Reports {
     ///
     /// `reason` is that of the cancel that closed the order; `Q` is self-match prevention.
     ///
-    /// # Errors
-    /// Errors of the database and of `see`.
-    pub fn past_orders(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
-        self.orders(past, &format!("{ORDERS} AND {IS_NO_CONTINUATION}"), false, see)
-    }
-
-    /// As [`Reports::past_orders`], also for orders that began on days whose rows are gone. The
-    /// column `unpriced` has the shares that they executed then. Such an order has the time at
-    /// which its first day began, the kind of sale with which it was carried, and names no order
-    /// that it replaces.
+    /// An order may have begun on days whose rows are gone. The column `unpriced` has the shares
+    /// that it executed then. Such an order has the time at which its first day began, the kind of
+    /// sale with which it was carried, and names no order that it replaces.
     ///
     /// # Errors
     /// Errors of the database and of `see`.
-    pub fn kept_orders(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
+    pub fn past_orders(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
         let wanted = past.order.filter(|order| past.events.contains(order));
         self.ask_kept(past, see, |reports, first, see| {
             let Some((order, (carried, Nanos(time)))) = wanted.zip(first) else {
                 let select = format!("{ORDERS} AND {IS_NO_CONTINUATION}");
-                return reports.orders(past, &select, true, see);
+                return reports.orders(past, &select, see);
             };
             let entry = format!("SELECT {order} AS order_number, {time} AS time");
             let select = ORDERS.replace("SELECT o.order_number, o.time", &entry);
             let select = select.replace("COALESCE(b.first_order, o.replaces)", "0");
             let past = Past { events: carried..carried + 1, ..past.clone() };
-            reports.orders(&past, &select, true, see)
+            reports.orders(&past, &select, see)
         })
     }
 
-    /// As [`Reports::past_executions`]. An order that was carried beyond the days whose rows are
-    /// gone gives its later ones, unless `past` asks for a time.
+    /// Executions of an account, in the order in which they happened. A busted one has `price` and
+    /// `fee` as it was made, and `last_price` and `last_fee` as they were before the bust. An order
+    /// that was carried beyond the days whose rows are gone gives its later executions, unless
+    /// `past` asks for a time.
     ///
     /// # Errors
     /// Errors of the database and of `see`.
-    pub fn kept_executions(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
+    pub fn past_executions(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
         self.ask_kept(past, see, |reports, first, see| {
             let start = first.map_or(0, |(carried, _)| carried);
             let events = past.events.start.max(start)..past.events.end;
-            reports.past_executions(&Past { events, ..past.clone() }, see)
+            reports.executions(&Past { events, ..past.clone() }, see)
         })
     }
 
@@ -259,13 +254,7 @@ impl Reports {
         Ok(carried.first().map(|number| (number.cast_unsigned(), day.start_time)))
     }
 
-    fn orders(
-        &mut self,
-        past: &Past,
-        select: &str,
-        may_lack_fills: bool,
-        see: See<'_>,
-    ) -> Result<Columns, ReportError> {
+    fn orders(&mut self, past: &Past, select: &str, see: See<'_>) -> Result<Columns, ReportError> {
         let mut page = Vec::new();
         let span = self.span_of(past, true)?;
         self.database.require_orders(Some(past.account), span.days)?;
@@ -273,9 +262,8 @@ impl Reports {
             page.push(row.values().to_vec());
             Ok(())
         })?;
-        let mut sums = vec!["quantity", "executed", "busted", "busted_before", "value"];
-        sums.extend(may_lack_fills.then_some("unpriced"));
-        let columns = own.and(&sums);
+        let columns =
+            own.and(&["quantity", "executed", "busted", "busted_before", "value", "unpriced"]);
         // By the newest order of each chain so far, so that a page walks a chain only once.
         let mut chains = HashMap::<i64, Fills>::new();
         for mut values in page {
@@ -291,10 +279,6 @@ impl Reports {
                 },
                 _ => self.fills([last, row.integer("day"), before], span.days)?,
             };
-            if fills.unpriced > 0 && !may_lack_fills {
-                self.database.require(CHAIN, (1, span.days.1))?;
-                self.database.require_orders(Some(past.account), (1, span.days.1))?;
-            }
             let busted_until = |event: i64| -> i64 {
                 fills.busts.iter().filter(|bust| bust.0 < event).map(|bust| bust.1).sum()
             };
@@ -302,7 +286,7 @@ impl Reports {
             let quantity = row.integer("own_quantity") + before - busted_before;
             let totals = [quantity, fills.executed, busted, busted_before, fills.value];
             values.extend(totals.map(Value::Integer));
-            values.extend(may_lack_fills.then_some(Value::Integer(fills.unpriced)));
+            values.push(Value::Integer(fills.unpriced));
             see(&columns.record(&values))?;
             chains.insert(order, fills);
         }
@@ -388,12 +372,8 @@ impl Reports {
         Ok(numbers.start)
     }
 
-    /// Executions of an account, in the order in which they happened. A busted one has `price` and
-    /// `fee` as it was made, and `last_price` and `last_fee` as they were before the bust.
-    ///
-    /// # Errors
-    /// Errors of the database and of `see`.
-    pub fn past_executions(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
+    /// The executions of a page whose days all have their rows.
+    fn executions(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
         let span = self.span_of(past, false)?;
         self.database.require_orders(Some(past.account), span.days)?;
         self.run_on(span, past.statement(EXECUTIONS, "sequence", span), see)

@@ -35,7 +35,7 @@ fn yesterday_is_as_it_was() {
     eventually("the day begins", || of("/v1/orders", "orders") == json!([]));
     let missing = site.reader.get("/v1/execution?startTime=0");
     assert_eq!(missing.problem(), (503, "UNAVAILABLE"));
-    let mut reporter = Reporter::open(&site.venue.logs(1), &location).unwrap();
+    let mut reporter = Reporter::open(&site.venue.logs(1), None, &location).unwrap();
     let behind = site.reader.get("/v1/account/statement?date=2026-11-23");
     assert!(behind.status == 503 && behind.json.to_string().contains("caught up"), "{behind:?}");
     while !reporter.step().unwrap().is_current() {}
@@ -88,7 +88,7 @@ pub(crate) fn with_history(scratch: &Scratch) -> (Site, impl Fn() + use<>) {
         // The database stays open, as in a venue: the confined server cannot create SQLite's shared
         // memory.
         let mut open = open.borrow_mut();
-        let reporter = open.get_or_insert_with(|| Reporter::open(&logs, &location).unwrap());
+        let reporter = open.get_or_insert_with(|| Reporter::open(&logs, None, &location).unwrap());
         while !reporter.step().unwrap().is_current() {}
     };
     (site, report)

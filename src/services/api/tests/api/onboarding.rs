@@ -130,7 +130,7 @@ fn a_person_applies_is_admitted_trades_and_is_suspended() {
 /// The statement of account 1017 for today.
 fn statement(site: &Site, scratch: &Scratch) -> Vec<Value> {
     let database = Location::File(scratch.join("report.db"));
-    let mut reporter = Reporter::open(&site.venue.logs(1), &database).unwrap();
+    let mut reporter = Reporter::open(&site.venue.logs(1), None, &database).unwrap();
     while !reporter.step().unwrap().is_current() {}
     let mut rows = Vec::new();
     let filter = Filter { account: Some(1017), ..Filter::default() };

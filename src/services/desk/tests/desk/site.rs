@@ -270,7 +270,7 @@ impl Site {
     /// The rows of the reporter's database that answer a question, about an account or all of them.
     pub(crate) fn report(&self, question: Question, account: Option<u32>) -> Vec<Value> {
         let database = Location::File(self.venue.directory(1).join("report.db"));
-        let mut reporter = Reporter::open(&self.venue.logs(1), &database).unwrap();
+        let mut reporter = Reporter::open(&self.venue.logs(1), None, &database).unwrap();
         while !reporter.step().unwrap().is_current() {}
         let mut rows = Vec::new();
         let filter = Filter { account, ..Filter::default() };

@@ -6,7 +6,6 @@ use std::process::ExitCode;
 use rialto_protocol::types::Date;
 use rialto_reports::{
     Exported, Filter, Location, Question, Reconciled, Record, ReportError, Reports, Supervision,
-    reconcile_with_archive,
 };
 
 use super::output::{Format, Output, write_value};
@@ -206,7 +205,7 @@ pub(crate) fn reconcile(args: &ReconcileArgs) -> Result<ExitCode, ReportError> {
     let mut out = Output::new(from.format);
     let see = &mut |row: &Record<'_>| out.row(row);
     let (done, columns) =
-        reconcile_with_archive(logs, archive.as_deref(), &from.database, *date, see)
+        rialto_reports::reconcile(logs, archive.as_deref(), &from.database, *date, see)
             .map_err(|error| error.given(archive.as_deref()))?;
     let Reconciled { days, rows, balances, differences } = done;
     if differences > 0 {
@@ -222,7 +221,7 @@ pub(crate) fn reconcile(args: &ReconcileArgs) -> Result<ExitCode, ReportError> {
 pub(crate) fn regulators(args: &RegulatorsArgs) -> Result<ExitCode, ReportError> {
     let RegulatorsArgs { database, archive, date, out } = args;
     become_owner_of(database);
-    match rialto_reports::export_day_with_archive(database, archive.as_deref(), *date, out) {
+    match rialto_reports::export_day(database, archive.as_deref(), *date, out) {
         Ok(files) => {
             for Exported { path, events } in files {
                 write_value(&format_args!("{}: {events} events", path.display()), false)?;

@@ -206,7 +206,7 @@ fn store(
         if watch.as_mut().is_some_and(|watch| watch.is_replaced()) {
             return Ok(());
         }
-        match (Reporter::open_with_archive(&args.logs, archive, database), &watch) {
+        match (Reporter::open(&args.logs, archive, database), &watch) {
             (Ok(reporter), _) => break reporter,
             // After a power cut a host learns from its cluster which of its frames are committed.
             (Err(ReportError::ShortLog { .. }), Some(_)) => {

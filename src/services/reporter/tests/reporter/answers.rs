@@ -219,7 +219,7 @@ fn a_planted_cent_and_a_planted_share_are_found() {
         assert_eq!(connection.execute(plant, []).unwrap(), 1);
         let mut differences = 0;
         let found = rows(|see| {
-            differences = reconcile(&scratch.logs(), &database, None, see)?.0.differences;
+            differences = reconcile(&scratch.logs(), None, &database, None, see)?.0.differences;
             Ok(())
         });
         connection.execute_batch(mend).unwrap();

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rialto_day_archive::eod::archive;
 use rialto_day_archive::{Cut, Manifest};
-use rialto_reports::{Location, Record, Reporter, reconcile, reconcile_with_archive};
+use rialto_reports::{Location, Record, Reporter, reconcile};
 use rialto_site::history::{Exchange, day_end, eventful_day};
 use rusqlite::Connection;
 
@@ -72,7 +72,7 @@ fn assert_equal(one: &Location, other: &Location) {
 }
 
 fn catch_up_with(archive: Option<&Path>, scratch: &Scratch, database: &Location) {
-    let mut reporter = Reporter::open_with_archive(&scratch.logs(), archive, database).unwrap();
+    let mut reporter = Reporter::open(&scratch.logs(), archive, database).unwrap();
     while !reporter.step().unwrap().is_current() {}
 }
 
@@ -116,11 +116,11 @@ fn days_reconcile_when_the_first_commands_are_gone_and_all_snapshots_are_later()
     let (logs, archives, database) = (scratch.logs(), scratch.archives(), scratch.file());
     catch_up_with(Some(&archives), &scratch, &database);
     let ignore = &mut |_: &Record<'_>| Ok(());
-    let refused = reconcile(&logs, &database, None, ignore).unwrap_err().to_string();
+    let refused = reconcile(&logs, None, &database, None, ignore).unwrap_err().to_string();
     assert!(refused.contains("with --archive"), "{refused}");
     // No day has begun after the last one, so only a snapshot has its balances.
     let last = "2026-11-26".parse().ok();
-    let refused = reconcile(&logs, &database, last, ignore).unwrap_err().to_string();
+    let refused = reconcile(&logs, None, &database, last, ignore).unwrap_err().to_string();
     assert!(refused.contains("reconcile again when the next day has begun"), "{refused}");
     for amount in [5, 7] {
         exchange.transfer(2, "ACME", amount);
@@ -129,7 +129,7 @@ fn days_reconcile_when_the_first_commands_are_gone_and_all_snapshots_are_later()
     let differences = || {
         let mut done = None;
         let found = rows(|see| {
-            done = Some(reconcile_with_archive(&logs, Some(&archives), &database, None, see)?.0);
+            done = Some(reconcile(&logs, Some(&archives), &database, None, see)?.0);
             Ok(())
         });
         assert!(done.is_some_and(|done| done.days == 4 && done.balances > 40), "{done:?}");

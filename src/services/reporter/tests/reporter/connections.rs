@@ -31,7 +31,7 @@ fn orders_that_are_ahead_of_the_other_rows_are_stored_again() {
     client.batch_execute(plant).unwrap();
     exchange.end_day();
     eventful_day(&mut exchange, ORDERS);
-    let mut reporter = Reporter::open(&scratch.logs(), &database).unwrap();
+    let mut reporter = Reporter::open(&scratch.logs(), None, &database).unwrap();
     for _ in 0..2 {
         let error = reporter.step().unwrap_err().to_string();
         assert!(error.contains("not now"), "{error}");

@@ -72,7 +72,7 @@ pub(crate) fn exported(
     date: &str,
     kind: &str,
 ) -> Vec<Json> {
-    let files = export_day(database, date.parse().unwrap(), &scratch.join("out")).unwrap();
+    let files = export_day(database, None, date.parse().unwrap(), &scratch.join("out")).unwrap();
     let name = format!("_{kind}.jsonl");
     let file = files.iter().find(|file| file.path.to_str().unwrap().ends_with(&name)).unwrap();
     let text = fs::read_to_string(&file.path).unwrap();

@@ -45,7 +45,7 @@ impl Scratch {
 
 /// Stores all events of the logs in the database.
 fn catch_up(scratch: &Scratch, database: &Location) {
-    let mut reporter = Reporter::open(&scratch.logs(), database).unwrap();
+    let mut reporter = Reporter::open(&scratch.logs(), None, database).unwrap();
     while !reporter.step().unwrap().is_current() {}
 }
 
@@ -71,5 +71,5 @@ fn ask(database: &Location, question: Question, filter: &Filter) -> Vec<Json> {
 /// Reconciles a database, which must have no differences.
 fn reconciled(scratch: &Scratch, database: &Location) -> Reconciled {
     let see = &mut |row: &Record<'_>| panic!("{}", row.json());
-    reconcile(&scratch.logs(), database, None, see).unwrap().0
+    reconcile(&scratch.logs(), None, database, None, see).unwrap().0
 }

@@ -63,7 +63,7 @@ fn a_report_that_needs_a_removed_day_names_it_and_the_others_stay_the_same() {
         reports.past_orders(&past(0), see).err(),
         reports.past_executions(&past(0), see).err(),
         reports.past_trades(&past(0), see).err(),
-        export_day(database, all.from.unwrap(), &scratch.join("export")).err(),
+        export_day(database, None, all.from.unwrap(), &scratch.join("export")).err(),
     ] {
         rialto_site::must_say(&error.unwrap().to_string(), &["of 2026-11-23", "report load"]);
     }

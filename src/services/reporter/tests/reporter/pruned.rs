@@ -8,7 +8,7 @@ use rialto_day_archive::Cut;
 use rialto_event_store::manifest::{CLOSING, Summary, sessions};
 use rialto_reports::{
     Filter, Keeper, Load, Location, Past, Question, Record, ReportError, Reporter, Reports,
-    Supervision, due_days, export_day_with_archive, reconcile_due,
+    Supervision, due_days, export_day,
 };
 use rialto_site::history::live;
 use rialto_site::{Random, must_say};
@@ -125,14 +125,15 @@ impl History {
         let archive = self.scratch.archives();
         let archive =
             Some(archive.as_path()).filter(|_| address(database) != address(&self.scratch.file()));
-        let files = export_day_with_archive(database, archive, date, &self.scratch.join("out"));
+        let files = export_day(database, archive, date, &self.scratch.join("out"));
         let texts = files
             .map(|all| all.iter().map(|it| fs::read_to_string(&it.path).unwrap().into()).collect());
         all.push(("regulators".into(), texts));
         all
     }
 
-    /// Compares each answer with the whole database's. Returns the names of the refused ones.
+    /// Compares each answer with the whole database's. Returns the names of those that were
+    /// refused, or that declare themselves incomplete.
     fn refused(&self, database: &Location, date: Date, account: Option<u32>) -> Vec<String> {
         let [right, found] =
             [&self.scratch.file(), database].map(|it| self.answers(it, date, account));
@@ -140,6 +141,10 @@ impl History {
         for ((name, right), (_, found)) in right.into_iter().zip(found) {
             match found {
                 Err(ReportError::DayRemoved { .. }) => refused.push(name),
+                // The order has fills on removed days, so its value is incomplete.
+                Ok(rows) if rows.iter().any(|row| row["unpriced"].as_i64() > Some(0)) => {
+                    refused.push(name);
+                }
                 found => assert_eq!(found.unwrap(), right.unwrap(), "{name} of {date}"),
             }
         }
@@ -177,7 +182,7 @@ impl History {
             let (order, events, times) = (Some(order.into()), 1..u64::MAX, Nanos::ZERO..Nanos::MAX);
             let past = Past { account, instrument: None, order, events, times, limit: 999 };
             let right = &rows(|see| whole.past_orders(&past, see))[0];
-            let found = &rows(|see| pruned.kept_orders(&past, see))[0];
+            let found = &rows(|see| pruned.past_orders(&past, see))[0];
             let side = modified.unwrap().map_or_else(|| right["side"].clone(), Into::into);
             assert_eq!(found["side"], side, "{right}");
             let mut same = vec!["order_number", "identifier", "state", "reason"];
@@ -188,7 +193,7 @@ impl History {
             }
             let mut fills = rows(|see| whole.past_executions(&past, see));
             fills.retain(|fill| fill["sequence"].as_u64() > Some(first));
-            assert_eq!(rows(|see| pruned.kept_executions(&past, see)), fills);
+            assert_eq!(rows(|see| pruned.past_executions(&past, see)), fills);
         }
     }
 
@@ -270,7 +275,7 @@ fn a_carried_order_is_found_while_its_first_day_is_removed() {
     let removal = format!("BEGIN; LOCK omitted_firms; UPDATE coverage SET first_day = {day}");
     keeper.batch_execute(&removal).unwrap();
     let mut reports = Reports::open(database).unwrap();
-    let query = thread::spawn(move || rows(|see| reports.kept_orders(&past, see)));
+    let query = thread::spawn(move || rows(|see| reports.past_orders(&past, see)));
     until("the query waits", || {
         !keeper.query("SELECT 1 FROM pg_locks WHERE NOT granted", &[]).unwrap().is_empty()
     });
@@ -283,13 +288,15 @@ fn a_carried_order_is_found_while_its_first_day_is_removed() {
 fn other_firms_keep_their_trades_and_supervision_and_the_error_loads_their_orders() {
     let history = History::lived_in();
     let (scratch, database) = (&history.scratch, &Location::File(history.scratch.join("few")));
-    let mut reporter = Reporter::open(&scratch.logs(), database).unwrap();
+    let mut reporter = Reporter::open(&scratch.logs(), None, database).unwrap();
     reporter.choose_firms(&["ALFA".into()]).unwrap();
     while !reporter.step().unwrap().is_current() {}
     assert!(history.refused(database, history.dates[0], None).contains(&"order-ratios".into()));
     for day in due_days(database).unwrap() {
-        reconcile_due(&scratch.logs(), database, &day, Nanos(1), &mut |row| panic!("{row:?}"))
-            .unwrap();
+        let logs = scratch.logs();
+        let places = (logs.as_path(), None, database);
+        let done = day.compare(&mut None, places, &mut |row| panic!("{row:?}")).unwrap();
+        day.record(database, Nanos(1), done).unwrap();
     }
     history.close(database);
     for &date in &history.dates {
@@ -342,7 +349,7 @@ fn other_firms_keep_their_trades_and_supervision_and_the_error_loads_their_order
 fn tax_and_cost_of_omitted_firms_outlast_the_removed_days() {
     let (history, server) = (History::lived_in(), Server::start());
     let (scratch, few) = (&history.scratch, &server.database("few"));
-    let mut reporter = Reporter::open(&scratch.logs(), few).unwrap();
+    let mut reporter = Reporter::open(&scratch.logs(), None, few).unwrap();
     reporter.choose_firms(&["NONE".into()]).unwrap();
     while !reporter.step().unwrap().is_current() {}
     let mut keeper = history.close(few);

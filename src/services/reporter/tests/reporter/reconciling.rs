@@ -50,7 +50,7 @@ fn each_planted_fault_is_found() {
     let (scratch, _exchange) = story();
     in_both(&scratch, |database| {
         let must_find = |table: &str, column: &str| {
-            let found = rows(|see| reconcile(&scratch.logs(), database, None, see));
+            let found = rows(|see| reconcile(&scratch.logs(), None, database, None, see));
             let found = told(&found, "table column");
             assert!(
                 found.lines().any(|line| line == format!("{table} {column}")),

@@ -21,7 +21,7 @@ use crate::{Scratch, catch_up, said};
 /// Exports a date. Returns the events of each file, by the name of their type.
 fn export(scratch: &Scratch, database: &Location, date: Date) -> BTreeMap<String, Vec<Json>> {
     let directory = scratch.join(&date.to_string());
-    let files = export_day(database, date, &directory).unwrap();
+    let files = export_day(database, None, date, &directory).unwrap();
     assert_eq!(fs::read_dir(directory).unwrap().count(), files.len());
     let events = files.iter().map(|file| {
         let text = fs::read_to_string(&file.path).unwrap();
@@ -204,7 +204,8 @@ fn a_gap_in_an_order_that_outlives_its_session_stops_the_export() {
         ),
     ] {
         execute(&database, &format!("DELETE FROM {table} WHERE order_number = {}", order.number));
-        let error = export_day(&database, facts.sessions[order.day].date, &scratch.join("out"));
+        let error =
+            export_day(&database, None, facts.sessions[order.day].date, &scratch.join("out"));
         must_say(&error.unwrap_err().to_string(), &[&format!("order {named}: "), what]);
     }
 }

@@ -231,7 +231,11 @@ mod long {
         let names = ["order_events_of_order", "executions_of_order", "orders_in_place_of"];
         for (database, suffix) in [(scratch.file(), ""), (server.database("filled"), "_day_1")] {
             assert!(
-                !Reporter::open(&scratch.logs(), &database).unwrap().step().unwrap().is_current()
+                !Reporter::open(&scratch.logs(), None, &database)
+                    .unwrap()
+                    .step()
+                    .unwrap()
+                    .is_current()
             );
             // It fails without the index.
             let sql = names.map(|name| format!("DROP INDEX {name}{suffix};")).concat();
