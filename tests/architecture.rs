@@ -7,24 +7,38 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The crates in `src` by package name, from bottom to top. A crate may depend on those in lower
+/// All crates in `src` by package name, from bottom to top. A crate may depend on those in lower
 /// layers only, wherever its folder lies.
 const LAYERS: &[&[&str]] = &[
+    // The node.
     &["protocol", "text"],
-    &["runtime"],
+    &["runtime", "manual"],
     &["net", "event-store"],
     &["engine", "gateway", "sequencer", "consensus", "client"],
-    &["market-data", "traders"],
+    &["market-data"],
     &["config"],
     &["control-plane", "restart", "meanings"],
     &["node", "admin"],
-    &["lab"],
-    &["cli", "replay"],
+    // The tools of `rialto`. Replay and sandbox are below the lab, which has the simulator.
+    &["traders", "workloads"],
+    &["local"],
+    &["replay"],
     &["sandbox"],
+    &["lab"],
+    &["cli"],
+    SERVICE_LIBRARIES,
+    SERVICES,
+    // Programs and libraries that only test.
+    &["site"],
+    &["checker"],
 ];
 
-/// The packages in `src` that are in no layer, because no library links them.
-const OUTSIDE_LAYERS: &[&str] = &["src/services", "src/tools/lab/checker", "src/tools/lab/harness"];
+/// The libraries that services share. They bring databases, Parquet and an asynchronous runtime.
+const SERVICE_LIBRARIES: &[&str] = &["broker", "reports", "day-archive"];
+/// The programs around the node. They are one layer, so none depends on another.
+const SERVICES: &[&str] = &["api", "archive", "desk", "fix", "hw", "reporter", "top", "venue"];
+/// The folders of the services and their libraries.
+const SERVICE_FOLDERS: &[&str] = &["src/services", "src/libraries"];
 
 /// Layers inside crates: a folder, and the only names of its crate that it may import besides
 /// itself.
@@ -89,25 +103,18 @@ const COLUMNS_MAX: usize = 100;
 #[test]
 fn crates_depend_only_on_lower_layers() {
     let mut broken = Vec::new();
-    let mut found = 0;
-    for file in files_under(Path::new("src")) {
-        let is_outside = OUTSIDE_LAYERS.iter().any(|folder| file.starts_with(folder));
-        if !file.ends_with("Cargo.toml") || is_outside {
-            continue;
-        }
-        found += 1;
-        let folder = file.parent().unwrap().to_str().unwrap();
+    let folders = packages_under("src");
+    for folder in &folders {
         let own = layer(&package_name(folder));
         assert!(own.is_some(), "{folder} is in no layer");
         for used in dependencies(folder) {
-            // A library without dependencies of ours, for the manual pages of all programs.
-            let is_lower = used == "manual" || layer(&used).is_some_and(|below| Some(below) < own);
+            let is_lower = layer(&used).is_some_and(|below| Some(below) < own);
             if !is_lower {
                 broken.push(format!("{folder} depends on {used}"));
             }
         }
     }
-    assert_eq!(found, LAYERS.concat().len(), "every crate is in a layer");
+    assert_eq!(folders.len(), LAYERS.concat().len(), "every name in a layer is a crate");
     assert_none(&broken);
 }
 
@@ -147,27 +154,39 @@ fn stages_never_import_each_other() {
 }
 
 #[test]
-fn no_service_links_the_harness_the_lab_or_the_command_line() {
+fn the_layer_of_the_services_is_their_folder() {
+    let names: Vec<_> = packages_under("src/services").iter().map(|it| package_name(it)).collect();
+    assert_eq!(names, SERVICES);
+}
+
+#[test]
+fn the_program_of_the_node_links_no_service_and_none_of_their_libraries() {
+    // The layers keep the crates that it links from linking them.
+    let linked = dependencies(".").into_iter();
+    let broken: Vec<_> = linked.filter(|used| layer(used) > layer("cli")).collect();
+    assert_none(&broken);
+}
+
+#[test]
+fn services_and_their_libraries_link_no_tool() {
+    let tools: Vec<_> = packages_under("src/tools").iter().map(|it| package_name(it)).collect();
     let mut broken = Vec::new();
-    for entry in fs::read_dir(root().join("src/services")).unwrap() {
-        let service = entry.unwrap().file_name().into_string().unwrap();
-        let used = dependencies(&format!("src/services/{service}")).into_iter();
-        let used = used.filter(|used| ["rialto", "site", "lab", "cli"].contains(&used.as_str()));
-        broken.extend(used.map(|used| format!("{service} links {used}")));
+    for folder in SERVICE_FOLDERS.iter().flat_map(|folder| packages_under(folder)) {
+        for used in dependencies(&folder) {
+            if tools.contains(&used) {
+                broken.push(format!("{folder} links {used}"));
+            }
+        }
     }
     assert_none(&broken);
 }
 
 #[test]
 fn no_service_but_that_of_backups_and_restores_links_the_node() {
-    let mut broken = Vec::new();
-    for entry in fs::read_dir(root().join("src/services")).unwrap() {
-        let service = entry.unwrap().file_name().into_string().unwrap();
-        // The layers keep all other crates that a service may link from linking it.
-        let used = dependencies(&format!("src/services/{service}"));
-        broken.extend((used.contains("node") && service != "venue").then_some(service));
-    }
-    assert_none(&broken);
+    // The layers keep all other crates that a service may link from linking it.
+    let folders = SERVICE_FOLDERS.iter().flat_map(|folder| packages_under(folder));
+    let linking: Vec<_> = folders.filter(|folder| dependencies(folder).contains("node")).collect();
+    assert_eq!(linking, ["src/services/venue"]);
 }
 
 #[test]
@@ -181,7 +200,7 @@ fn services_reach_their_node_only_through_the_control_plane() {
         ("signal_hook", "signals"),
     ];
     let mut broken = Vec::new();
-    for file in production_files(&["src/services"]) {
+    for file in production_files(SERVICE_FOLDERS) {
         let used = OLD_WAYS.iter().filter(|(old, _)| file.text.contains(old));
         broken.extend(used.map(|(old, new)| format!("{}: {old}; use {new}", file.path)));
     }
@@ -302,6 +321,13 @@ fn assert_none(broken: &[String]) {
 
 fn layer(name: &str) -> Option<usize> {
     LAYERS.iter().position(|layer| layer.contains(&name))
+}
+
+/// The folders of the packages under `folder`.
+fn packages_under(folder: &str) -> Vec<String> {
+    let files = files_under(Path::new(folder)).into_iter();
+    let manifests = files.filter(|file| file.ends_with("Cargo.toml"));
+    manifests.map(|file| file.parent().unwrap().to_str().unwrap().to_owned()).collect()
 }
 
 fn manifest(folder: &str) -> toml::Table {
