@@ -1,5 +1,5 @@
-//! The control plane: what makes a node and the programs beside it one venue, and all that those
-//! programs know of the node.
+//! The control plane: what makes a node and the programs beside it one venue. Through it those
+//! programs learn the state of the running node, and send it requests.
 //!
 //! A program has a [`ControlPlane`], which gives it the [`Role`] of its host, the [`Events`], the
 //! rows and a writer; [`signals`] tell it to stop and to reload.
