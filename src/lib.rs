@@ -100,11 +100,11 @@ pub mod cli {
     pub mod replay {
         pub use rialto_replay::{Args, count_messages, dry_run, flow, run};
         pub use rialto_sandbox as sandbox;
-        pub use rialto_workloads;
     }
 
     /// What only `rialto-bench` uses.
     pub mod bench {
+        pub use rialto_workloads as workloads;
 
         /// The commit of this build, and the version of DPDK.
         pub const BUILD: &str = env!("RIALTO_BUILD");

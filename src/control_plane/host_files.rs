@@ -1,5 +1,4 @@
 //! Lays down the files of a new host, for `init`, `join` and `restore`: all of them or none.
-#![expect(clippy::missing_errors_doc, reason = "each error names a file or a setting")]
 
 use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{self, Write as _};

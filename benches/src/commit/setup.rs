@@ -113,7 +113,7 @@ impl Setup {
                         let said = String::from_utf8_lossy(&end.stderr);
                         Ok(Err(format!("the program refuses it: {}", reason(said.trim_end()))))
                     }
-                    _ => Err(Box::new(error).into()),
+                    _ => Err(error.into()),
                 }
             }
         }

@@ -71,7 +71,8 @@ pub fn begin_generation(
 ) -> Result<Restored, NodeError> {
     let logs = config.logs();
     let mut file = ControlFile::open(&config.control().directory.join("control"))?;
-    let incomplete = || RestartError::MarketIncomplete { directory: logs.directory.clone() };
+    let incomplete =
+        || NodeError::Restart(RestartError::MarketIncomplete { directory: logs.directory.clone() });
     let journaled = copy_journal(config, &mut file, JournalLoss::Accept)?;
     if is_blank_log(&logs.commands())? {
         return Err(incomplete());

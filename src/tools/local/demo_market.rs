@@ -50,7 +50,6 @@ impl DemoMarket {
     }
 
     /// The login name of a broker, counted from 0.
-    #[expect(clippy::missing_panics_doc, reason = "brokers are at most `BROKERS_MAX`")]
     pub fn port(broker: u64) -> PortName {
         PortName::new(&format!("BRK{:02}", broker + 1)).expect("five letters and digits")
     }

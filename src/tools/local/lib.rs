@@ -3,11 +3,7 @@
 //!
 //! The lab and the benchmarks start nodes too. They share its [`children`], [`scratch`] directories
 //! and market files.
-#![expect(
-    clippy::missing_errors_doc,
-    clippy::must_use_candidate,
-    reason = "these functions are public for the tools alone"
-)]
+#![expect(clippy::must_use_candidate, reason = "these functions are public for the tools alone")]
 
 // For `println!` and its like, which do not panic on a closed pipe.
 #[macro_use]

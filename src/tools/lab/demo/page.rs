@@ -22,6 +22,7 @@ use rialto_runtime::sys::process;
 
 use super::files::Files;
 use super::place::Place;
+use crate::LabError;
 
 const START_MAX: Duration = Duration::from_mins(1);
 /// The message if that program is missing.
@@ -49,7 +50,7 @@ pub(super) fn serve(
     files: &Files,
     listener: RawFd,
     links: Sender<String>,
-) -> Result<Option<Companion>, ProcessError> {
+) -> Result<Option<Companion>, LabError> {
     if !program::rialto_path()?.with_file_name(API).exists() {
         eprintln!("{MISSING}");
         return Ok(None);
@@ -84,5 +85,5 @@ pub(super) fn serve(
         return Ok(Some(server));
     }
     let why = format!("{} ends with:{}", log.display(), tail(&log));
-    Err(ProcessError::start(API)(io::Error::other(why)))
+    Err(ProcessError::start(API)(io::Error::other(why)).into())
 }

@@ -33,7 +33,7 @@ pub(crate) fn address(database: &Location) -> String {
                 panic!("a socket")
             };
             let host = path.display().to_string().replace('/', "%2F");
-            format!("postgres://reporter@{host}/{}", config.get_dbname().unwrap())
+            format!("postgres://reporter@{host}/{}", at.config.get_dbname().unwrap())
         }
     }
 }
