@@ -95,8 +95,6 @@ pub enum Cause {
     Stopping,
     /// The outcome is not known. Clients get [`Error::Unanswered`].
     Unanswered,
-    /// The node is of a release that states no cause.
-    Unstated,
     /// Any other, also one of a later release.
     #[serde(other)]
     Other,

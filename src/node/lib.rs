@@ -51,7 +51,6 @@ use rialto_config as config;
 use rialto_config::{Config, ConfigError};
 pub use rialto_consensus::{PeerState, Troubles};
 pub use rialto_control_plane::requests::Request;
-use rialto_control_plane::requests::Task;
 pub use rialto_control_plane::supervisor::StartCompanion;
 use rialto_control_plane::supervisor::Supervisor;
 use rialto_engine::Engine;
@@ -318,7 +317,7 @@ impl Node {
         if role.term() == 0 {
             return;
         }
-        self.periodic.requests.put(Task::Node(Request::Transfer));
+        self.periodic.requests.put(Request::Transfer);
         let deadline = Instant::now() + HAND_OVER_MAX;
         while role.term() != 0 && Instant::now() < deadline {
             thread::sleep(READY_POLL_INTERVAL);

@@ -145,7 +145,7 @@ impl PowerCut {
             let log = site.log_text();
             log.lines().filter(|line| line.contains(START)).nth(earlier).map(str::to_owned)
         });
-        start.contains(&format!("life=Goes({})", self.incarnation))
+        start.contains(&format!(".{} incarnation=continues", self.incarnation))
     }
 }
 

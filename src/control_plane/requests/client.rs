@@ -11,13 +11,15 @@ use rialto_config::Config;
 use rialto_config::secrets::load_cluster_key;
 use rialto_config::venue::Program;
 
-use super::file;
-use super::message::{COOKIE_FILE, Call, PURPOSE, Request, Signed, Task, mac, socket_path};
+use super::message::{COOKIE_FILE, Call, PURPOSE, Request, Signed, mac, socket_path};
 use super::socket::{Answer, MESSAGE_BYTES_MAX, connect, receive, send};
 use crate::error::{Cause, Error, Refusal};
 use crate::files::about;
 use crate::operator::{leader, retry};
+use crate::wait::within;
 
+/// How long a request waits for the socket of a node that is starting.
+const START_WAIT: Duration = Duration::from_secs(5);
 /// Longer than the link takes to give up on a host.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longer than a node takes to give up on a request.
@@ -32,38 +34,28 @@ impl Request {
     /// # Errors
     /// A file error, no running node, or the node's refusal.
     pub fn ask(self, directory: &Path) -> io::Result<String> {
-        Ok(ask_here(directory, &Task::Node(self))?)
+        Ok(ask_here(directory, self)?)
     }
 }
 
-/// Sends `task` to the node that it is for: in a venue the leader's, if only a leader can carry it
-/// out, and otherwise this host's.
+/// Sends `request` to the node that it is for: in a venue the leader's, if only a leader can carry
+/// it out, and otherwise this host's.
 ///
 /// # Errors
 /// The refusal, or why there is no answer.
-pub fn ask(config: &Config, task: Task) -> Result<String, Error> {
-    let control = &config.control().directory;
-    let is_earlier_release = !control.join(COOKIE_FILE).exists();
-    let has_socket = !is_earlier_release || socket_path(control).exists();
-    let has_link = has_socket && config.venue().is_some() && config.cluster().is_some();
+pub fn ask(config: &Config, request: Request) -> Result<String, Error> {
+    let has_link = config.venue().is_some() && config.cluster().is_some();
+    let is_for_this_host =
+        matches!(request, Request::Promote | Request::Peers | Request::RecoverQuorum { .. });
+    if is_for_this_host || !has_link {
+        return ask_here(&config.control().directory, request);
+    }
     let has_missed = |error: &Error| match error {
         Error::Refused(refusal) => matches!(refusal.cause, Cause::NotLeader | Cause::Stopping),
         error => matches!(error, Error::Unreachable { .. }),
     };
-    match task {
-        _ if !has_link => ask_here(control, &task),
-        // An earlier release takes simultaneous requests only on its socket.
-        Task::Node(Request::Promote | Request::Peers) if is_earlier_release => {
-            ask_host(config, config.node().id, &Signed::Task(task))
-        }
-        Task::Node(Request::Promote | Request::Peers | Request::RecoverQuorum { .. }) => {
-            ask_here(control, &task)
-        }
-        task => {
-            let task = Signed::Task(task);
-            retry(has_missed, || ask_host(config, leader(config)?, &task))
-        }
-    }
+    let request = request.into();
+    retry(has_missed, || ask_host(config, leader(config)?, &request))
 }
 
 /// The socket of this host's link. A caller sends a host's number and gets an [`Answer`]; after
@@ -81,7 +73,7 @@ pub fn cross_link(config: &Config, host: u32, padding: usize) -> Result<(), Erro
     let key = load_cluster_key(&config.control().cluster_key_file)?;
     let connection = Connection { padding: padding.min(PADDING_MAX), ..open_host(config, host)? };
     connection.stream.set_read_timeout(Some(CONNECT_TIMEOUT))?;
-    connection.ask(&key.derive(PURPOSE), &Signed::Task(Task::Node(Request::Peers))).map(drop)
+    connection.ask(&key.derive(PURPOSE), &Request::Peers.into()).map(drop)
 }
 
 /// Asks the node of any host of a venue.
@@ -105,32 +97,27 @@ fn open_host(config: &Config, host: u32) -> Result<Connection, Error> {
     })
 }
 
-/// Asks the node with this control directory. Without a socket, it is of an earlier release, or
-/// is starting.
-fn ask_here(control: &Path, task: &Task) -> Result<String, Error> {
-    let by_socket = || {
-        let connection = match Connection::open(&socket_path(control), None) {
-            Ok(connection) => connection,
-            Err(error) => {
-                return match error.kind() {
-                    ErrorKind::PermissionDenied => Err(error.into()),
-                    ErrorKind::WouldBlock => Err(Error::NotTaken),
-                    _ => Ok(None),
-                };
-            }
-        };
-        let path = control.join(COOKIE_FILE);
-        let cookie = match fs::read(&path) {
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-            cookie => cookie.map_err(|error| about(&path, &error))?,
-        };
-        match connection.ask(&cookie, &Signed::Task(task.clone())) {
-            // An earlier release does not know the cookie that a later one has left.
-            Err(Error::Refused(Refusal { cause: Cause::Unstated, .. })) => Ok(None),
-            answer => answer.map(Some),
-        }
+/// Asks the node with this control directory, and waits for one that is starting.
+fn ask_here(control: &Path, request: Request) -> Result<String, Error> {
+    let request = request.into();
+    within(START_WAIT, || ask_if_listening(control, &request))?.ok_or(Error::NotTaken)
+}
+
+/// Returns `None`, and has sent nothing, if the node's socket or its cookie does not exist yet.
+fn ask_if_listening(control: &Path, request: &Signed) -> Result<Option<String>, Error> {
+    let connection = match Connection::open(&socket_path(control), None) {
+        Ok(connection) => connection,
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => return Err(error.into()),
+        // The node has the socket, but hangs.
+        Err(error) if error.kind() == ErrorKind::WouldBlock => return Err(Error::NotTaken),
+        Err(_) => return Ok(None),
     };
-    by_socket()?.map_or_else(|| file::ask(control, task, by_socket), Ok)
+    let path = control.join(COOKIE_FILE);
+    match fs::read(&path) {
+        Ok(cookie) => connection.ask(&cookie, request).map(Some),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(about(&path, &error).into()),
+    }
 }
 
 /// A connection to a node, good for one request.
@@ -162,7 +149,7 @@ impl Connection {
         let answer = send(&mut stream, &Call::Task { task, proof })
             .and_then(|()| receive::<Answer>(&mut stream, MESSAGE_BYTES_MAX));
         answer.map_err(|_| Error::Unanswered)?.map_err(|text| {
-            let cause = receive(&mut stream, MESSAGE_BYTES_MAX).unwrap_or(Cause::Unstated);
+            let cause = receive(&mut stream, MESSAGE_BYTES_MAX).unwrap_or(Cause::Other);
             Refusal { cause, text }.into()
         })
     }

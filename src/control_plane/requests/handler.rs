@@ -16,9 +16,8 @@ use rialto_runtime::sync::lock;
 use socket2::SockRef;
 use tracing::warn;
 
-use super::file;
 use super::hosts::{HostList, spawn};
-use super::message::{COOKIE_FILE, Call, PURPOSE, Request, Signed, Task, mac, socket_path};
+use super::message::{COOKIE_FILE, Call, PURPOSE, Request, Signed, mac, socket_path};
 use super::queue::{Queue, REPLY_TIMEOUT, Reply};
 use super::socket::{Answer, MESSAGE_BYTES_MAX, bind, encode, receive, send};
 use crate::error::Refusal;
@@ -32,8 +31,6 @@ const CONNECTIONS_MAX: usize = 64;
 const IO_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause while no further connection can be served.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(20);
-/// Interval between two checks for the request file of an earlier client.
-const FILE_INTERVAL: Duration = Duration::from_millis(50);
 /// Interval between two checks that the socket and the cookie still exist.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a node that stops waits for its last answers to be sent.
@@ -72,9 +69,8 @@ impl Handler {
                 hosts: HostList::start(config, queue)?,
                 config_file: Mutex::default(),
             });
-            let (accepting, polling) = (Arc::clone(&server), Arc::clone(&server));
-            spawn(move || accepting.accept())?;
-            spawn(move || polling.poll_file()).map(|()| Self(server))
+            let accepting = Arc::clone(&server);
+            spawn(move || accepting.accept()).map(|()| Self(server))
         };
         let failed = |error: &io::Error| {
             warn!(%error, "this node takes no requests of `rialto cluster`, and admits no hosts");
@@ -117,24 +113,9 @@ impl Server {
         }
     }
 
-    /// The file needs no signature: no companion can write to the control directory.
-    fn poll_file(self: &Arc<Self>) {
-        while !self.queue.is_closed() {
-            if self.has_room()
-                && let Some((task, path)) = file::take(&self.config.control().directory)
-            {
-                let server = Arc::clone(self);
-                // The client reports a missing answer.
-                let _ =
-                    spawn(move || drop(file::answer(&path, server.carry_out(Signed::Task(task)))));
-            }
-            thread::sleep(FILE_INTERVAL);
-        }
-    }
-
-    /// Whether another request can be served. The handler and its two loops have a reference each.
+    /// Whether another request can be served. The handler and its accept loop have a reference each.
     fn has_room(self: &Arc<Self>) -> bool {
-        Arc::strong_count(self) < CONNECTIONS_MAX + 3
+        Arc::strong_count(self) < CONNECTIONS_MAX + 2
     }
 
     /// `None` once the node stops. A cleaner of old files may have removed the socket.
@@ -194,15 +175,19 @@ impl Server {
         serde_json::from_str(task).map_err(|_| Refusal::other(unknown))
     }
 
-    fn carry_out(&self, request: Signed) -> Reply {
-        match (request, &self.hosts) {
-            (Signed::Hosts(new), Some(hosts)) => Ok(hosts.adopt(&new).map(|()| String::new())?),
-            (Signed::Hosts(_), None) => Err(Refusal::other("this node keeps no list of hosts")),
-            (Signed::Task(Task::Node(Request::Add { host, address, votes })), Some(hosts)) => {
-                hosts.add(host, address, votes)
+    fn carry_out(&self, signed: Signed) -> Reply {
+        let request = match signed {
+            Signed::Node(request) | Signed::Bare(request) => request,
+            Signed::Hosts(new) => {
+                let no_list = || Refusal::other("this node keeps no list of hosts");
+                self.hosts.as_ref().ok_or_else(no_list)?.adopt(&new)?;
+                return Ok(String::new());
             }
-            (Signed::Task(Task::Node(Request::Remove { host })), Some(hosts)) => hosts.remove(host),
-            (Signed::Task(task), _) => self.queue.ask(task, REPLY_TIMEOUT),
+        };
+        match (request, &self.hosts) {
+            (Request::Add { host, address, votes }, Some(hosts)) => hosts.add(host, address, votes),
+            (Request::Remove { host }, Some(hosts)) => hosts.remove(host),
+            (request, _) => self.queue.ask(request, REPLY_TIMEOUT),
         }
     }
 }

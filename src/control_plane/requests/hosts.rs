@@ -14,7 +14,7 @@ use rialto_runtime::sync::lock;
 use tracing::info;
 
 use super::client::ask_host;
-use super::message::{Request, Signed, Task};
+use super::message::{Request, Signed};
 use super::queue::{Queue, REPLY_TIMEOUT, Reply};
 use crate::error::{Cause, Refusal};
 use crate::membership::hosts::Hosts;
@@ -89,7 +89,7 @@ impl HostList {
     }
 
     fn ask(&self, request: Request) -> Reply {
-        self.queue.ask(Task::Node(request), REPLY_TIMEOUT)
+        self.queue.ask(request, REPLY_TIMEOUT)
     }
 
     /// Stores and spreads the list as `change` leaves it, unless that fails.

@@ -1,6 +1,5 @@
 //! The messages on a node's socket: a random challenge of the node, a [`Call`], and an
-//! [`Answer`](super::socket::Answer). A refusal is followed by its [`Cause`](crate::Cause), which
-//! earlier releases neither send nor read.
+//! [`Answer`](super::socket::Answer). A refusal is followed by its [`Cause`](crate::Cause).
 
 use std::collections::BTreeSet;
 use std::net::SocketAddrV4;
@@ -27,6 +26,8 @@ pub enum Request {
     Promote,
     /// Hand leadership over to a node that has the whole log.
     Transfer,
+    /// Hand leadership over to this host, and answer when it leads.
+    TransferTo(u32),
     /// Add a host to the cluster.
     Add {
         /// The host's number.
@@ -46,6 +47,9 @@ pub enum Request {
         /// The version.
         version: u32,
     },
+    /// Propose these limits, with this size of the event log's segments. The event log has the
+    /// outcome.
+    Limits(rialto_engine::Capacity, u64),
     /// Report the state of the other hosts as a JSON list.
     Peers,
     /// Continue without a quorum that is permanently lost.
@@ -55,25 +59,24 @@ pub enum Request {
     },
 }
 
-/// Everything that a node can be asked. [`Request`] is released, so further requests are here.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Task {
-    /// A released request.
-    Node(Request),
-    /// Hand leadership over to this host, and answer when it leads.
-    TransferTo(u32),
-    /// Propose these limits, with this size of the event log's segments. The event log has the
-    /// outcome.
-    Limits(rialto_engine::Capacity, u64),
-}
-
-/// The text of a [`Call::Task`].
+/// The text of a [`Call::Task`]. Hosts of two releases exchange it during an upgrade, so its JSON
+/// is fixed: most requests are under the key `Node`, and two have no such key.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Signed {
     /// From another node: keep this list of hosts, if it is newer.
     Hosts(Hosts),
+    Node(Request),
     #[serde(untagged)]
-    Task(Task),
+    Bare(Request),
+}
+
+impl From<Request> for Signed {
+    fn from(request: Request) -> Self {
+        match request {
+            Request::TransferTo(_) | Request::Limits(..) => Self::Bare(request),
+            _ => Self::Node(request),
+        }
+    }
 }
 
 /// The one message of a client.
@@ -91,7 +94,8 @@ pub enum Call {
     },
 }
 
-/// The socket of the node with this control directory. Earlier releases look for this name.
+/// The socket of the node with this control directory. Programs of other releases look for this
+/// name too.
 #[must_use]
 pub fn socket_path(control: &Path) -> PathBuf {
     control.join("steward.sock")

@@ -11,7 +11,6 @@
 pub mod socket;
 
 mod client;
-mod file;
 mod handler;
 mod hosts;
 mod message;
@@ -21,5 +20,5 @@ mod tests;
 
 pub use client::{ask, cross_link, link_socket};
 pub use handler::Handler;
-pub use message::{Call, Request, Task, socket_path};
+pub use message::{Call, Request, socket_path};
 pub use queue::{Queue, Reply, Responder};

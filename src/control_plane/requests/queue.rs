@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rialto_runtime::sync::lock;
 
-use super::message::{Request, Task};
+use super::message::Request;
 use crate::error::{Cause, Refusal, UNANSWERED};
 
 /// Longer than a hand-over, which is the slowest request.
@@ -32,7 +32,7 @@ struct Shared {
 
 #[derive(Debug, Default)]
 struct State {
-    waiting: BTreeMap<u64, (Task, Responder)>,
+    waiting: BTreeMap<u64, (Request, Responder)>,
     count: u64,
     is_closed: bool,
 }
@@ -50,13 +50,13 @@ impl Responder {
 
 impl Queue {
     /// Adds a request whose answer nobody waits for.
-    pub fn put(&self, task: Task) {
-        self.push(task);
+    pub fn put(&self, request: Request) {
+        self.push(request);
     }
 
     /// Takes the oldest request. Never blocks: while another thread has the queue, there is none.
     #[must_use]
-    pub fn take(&self) -> Option<(Task, Responder)> {
+    pub fn take(&self) -> Option<(Request, Responder)> {
         if !self.0.has_work.load(Ordering::Relaxed) {
             return None;
         }
@@ -68,10 +68,10 @@ impl Queue {
 
     /// Adds a request, and waits for its answer. One that is not taken in time is withdrawn, so
     /// that it has no effect after its sender has heard of the failure.
-    pub(super) fn ask(&self, task: Task, timeout: Duration) -> Reply {
-        let is_question = matches!(task, Task::Node(Request::Peers));
+    pub(super) fn ask(&self, request: Request, timeout: Duration) -> Reply {
+        let is_question = matches!(request, Request::Peers);
         let timeout = if is_question { timeout.min(QUESTION_TIMEOUT) } else { timeout };
-        let (number, reply) = self.push(task);
+        let (number, reply) = self.push(request);
         reply.recv_timeout(timeout).unwrap_or_else(|_| {
             Err(match lock(&self.0.state).waiting.remove(&number) {
                 Some(_) => {
@@ -95,7 +95,7 @@ impl Queue {
         lock(&self.0.state).is_closed
     }
 
-    fn push(&self, task: Task) -> (u64, Receiver<Reply>) {
+    fn push(&self, request: Request) -> (u64, Receiver<Reply>) {
         let (sender, reply) = sync_channel(1);
         let mut state = lock(&self.0.state);
         state.count += 1;
@@ -103,7 +103,7 @@ impl Queue {
         if state.is_closed {
             Responder(sender).send(Err(stopping()));
         } else {
-            state.waiting.insert(number, (task, Responder(sender)));
+            state.waiting.insert(number, (request, Responder(sender)));
             self.0.has_work.store(true, Ordering::Relaxed);
         }
         (number, reply)

@@ -1,7 +1,7 @@
 //! Carries out operators' requests on a node that is not in a cluster.
 
 use rialto_control_plane::Refusal;
-use rialto_control_plane::requests::{Reply, Request, Task};
+use rialto_control_plane::requests::{Reply, Request};
 use rialto_engine::VERSION_MAX;
 use rialto_protocol::types::Record as _;
 use rialto_runtime::ring::Producer;
@@ -9,13 +9,13 @@ use rialto_runtime::ring::Producer;
 use crate::startup::boot::activation;
 
 /// Carries out a request. Returns a message about what happens now, or why the request is refused.
-pub(crate) fn carry_out(task: &Task, proposals: &mut Producer) -> Reply {
+pub(crate) fn carry_out(request: &Request, proposals: &mut Producer) -> Reply {
     let busy = |_| Refusal::other("the node is busy with earlier requests: try again");
-    if let Task::Limits(capacity, segment_bytes) = *task {
+    if let Request::Limits(capacity, segment_bytes) = *request {
         proposals.push(capacity.limits(segment_bytes).lines()).map_err(busy)?;
         return Ok(String::new());
     }
-    let &Task::Node(Request::Activate { version }) = task else {
+    let &Request::Activate { version } = request else {
         return Err(Refusal::other(
             "this node is in no cluster: its configuration has no [cluster] section",
         ));
@@ -47,12 +47,12 @@ mod tests {
             Request::Activate { version: VERSION_MAX + 1 },
             Request::Transfer,
         ] {
-            let refused = carry_out(&Task::Node(request.clone()), &mut proposals).unwrap_err();
+            let refused = carry_out(&request, &mut proposals).unwrap_err();
             let reason = if request == Request::Transfer { "no cluster" } else { "knows versions" };
             assert!(refused.text.contains(reason), "{refused}");
             assert!(proposed.peek().is_none());
         }
-        carry_out(&Task::Node(Request::Activate { version: VERSION_MAX }), &mut proposals).unwrap();
+        carry_out(&Request::Activate { version: VERSION_MAX }, &mut proposals).unwrap();
         let command = Command::parse(proposed.peek().unwrap());
         assert!(matches!(command, Ok(Command::ActivateVersion(c)) if c.version == VERSION_MAX));
     }

@@ -144,12 +144,11 @@ pub(crate) fn boot(
     file.begin(&Control { boot_id, journal: journal.map(Journal::id), ..begins }, cache_lost)?;
     let journal = journal.map(Journal::monitor);
     let members = Members::from_records(&begins.members);
-    // The field's name and words are those of the released log line.
     let life = match incarnation {
-        Incarnation::Continues(number) => format!("Goes({number})"),
-        Incarnation::Begins(number) => format!("Begins({number})"),
+        Incarnation::Continues(_) => "continues",
+        Incarnation::Begins(_) => "begins",
     };
-    info!(%id, %life, ?members, "starting as a node of the cluster");
+    info!(%id, incarnation = %life, ?members, "starting as a node of the cluster");
     warn_of_unlisted_members(&members, cluster);
     remove_taken(config)?;
 

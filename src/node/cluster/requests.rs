@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use rialto_consensus::{
     Control, FrameLog, Moment, Node, NodeFailure, NotHandedOver, Place, Refused,
 };
-use rialto_control_plane::requests::{Reply, Request, Responder, Task};
+use rialto_control_plane::requests::{Reply, Request, Responder};
 use rialto_control_plane::{Cause, Refusal};
 use rialto_protocol::types::{Nanos, Record as _};
 use rialto_runtime::agent::AgentError;
@@ -61,7 +61,7 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
     /// Carries out a request and answers it, or begins it.
     pub(super) fn begin(
         &mut self,
-        task: Task,
+        request: Request,
         responder: Responder,
     ) -> Result<Option<Pending>, AgentError> {
         let Self { node, link, intake, leader, now } = self;
@@ -69,8 +69,8 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
         let now = *now;
         let wait =
             |awaited, responder| Ok(Some(Pending { awaited, begun: now.monotonic, responder }));
-        let reply = match task {
-            Task::TransferTo(host) => match *leader {
+        let reply = match request {
+            Request::TransferTo(host) => match *leader {
                 Some(leader) if leader == host => Ok(format!("host {host} leads already")),
                 Some(leader) if leader != node.id().host => {
                     let text = format!("this node does not lead: ask host {leader}");
@@ -84,43 +84,39 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
                     Err(why) => Err(Refusal::other(why)),
                 },
             },
-            Task::Node(Request::Promote | Request::RecoverQuorum { .. })
-                if node.refuses_jump(now) =>
-            {
+            Request::Promote | Request::RecoverQuorum { .. } if node.refuses_jump(now) => {
                 Err(Refusal::other(format!(
                     "the clock is further after the end of the log than the calendar explains: \
                      correct it or, if it is right, {CONFIRM}"
                 )))
             }
-            Task::Node(Request::Promote) => match node.campaign(now, link)? {
+            Request::Promote => match node.campaign(now, link)? {
                 Err(refused) => Err(refusal(refused)),
                 Ok(()) if node.has_vote() => Ok("the node calls an election".to_owned()),
                 Ok(()) => {
                     Err(Refusal::other("this node does not vote, so it cannot lead: ask a voter"))
                 }
             },
-            Task::Node(Request::Transfer) => {
+            Request::Transfer => {
                 let text = "this node does not lead, or no other node votes";
                 let to = node.hand_over().ok_or_else(|| Refusal::new(Cause::NotLeader, text));
                 to.map(|to| format!("the node hands over to host {}", to.host))
             }
-            Task::Node(Request::Add { host, address, votes }) => {
+            Request::Add { host, address, votes } => {
                 let reached = link.reach(host, address).map_err(Refusal::other);
                 let expected = reached
                     .and_then(|()| node.expect(host, Place { address, votes }).map_err(refusal));
                 expected.map(|()| format!("host {host} will join as soon as its node is started"))
             }
-            Task::Node(Request::Remove { host }) => match node.dismiss(now, host, link)? {
+            Request::Remove { host } => match node.dismiss(now, host, link)? {
                 Ok(()) => return wait(Awaited::Removal(host), responder),
                 Err(refused) => Err(refusal(refused)),
             },
             // The intake of a node that does not serve is discarded.
-            Task::Node(Request::Activate { .. }) | Task::Limits(..)
-                if *leader != Some(node.id().host) =>
-            {
+            Request::Activate { .. } | Request::Limits(..) if *leader != Some(node.id().host) => {
                 Err(refusal(Refused::NotLeading))
             }
-            Task::Node(Request::Activate { version }) => match node.may_activate(now, version) {
+            Request::Activate { version } => match node.may_activate(now, version) {
                 Ok(()) => {
                     intake.put_next(activation(version).lines());
                     let term = node.term();
@@ -128,15 +124,15 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
                 }
                 Err(refused) => Err(refusal(refused)),
             },
-            Task::Limits(capacity, segment_bytes) => {
+            Request::Limits(capacity, segment_bytes) => {
                 intake.put_next(capacity.limits(segment_bytes).lines());
                 Ok(String::new())
             }
-            Task::Node(Request::Peers) => {
+            Request::Peers => {
                 node.survey(link);
                 return wait(Awaited::Peers, responder);
             }
-            Task::Node(Request::RecoverQuorum { lost }) => {
+            Request::RecoverQuorum { lost } => {
                 return wait(Awaited::Survey { lost, asked: Nanos::ZERO }, responder);
             }
         };

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use rialto_config::Config;
-use rialto_control_plane::requests::{self, Task};
+use rialto_control_plane::requests::{self, Request};
 use rialto_control_plane::{ControlPlane, Projection};
 use rialto_engine::Capacity;
 use rialto_protocol::events;
@@ -47,7 +47,7 @@ impl Projection for Logged {
 
 impl Logged {
     /// The request that leads to `wanted`; `None` if that is in force.
-    fn step(&self, wanted: Capacity) -> Result<Option<Task>, String> {
+    fn step(&self, wanted: Capacity) -> Result<Option<Request>, String> {
         let set = self
             .limits
             .ok_or("this host's log lacks the start of the last day: use another host")?;
@@ -75,7 +75,7 @@ impl Logged {
         } else if self.is_day_open {
             Err("the capacity can be raised only between two days, and a day is open".to_owned())
         } else {
-            Ok(Some(Task::Limits(wanted, set.event_segment_bytes)))
+            Ok(Some(Request::Limits(wanted, set.event_segment_bytes)))
         }
     }
 }
@@ -87,14 +87,14 @@ pub(crate) fn raise(config: &Config) -> Result<(), CliError> {
         events.poll().map_err(io::Error::other)?;
         events.projection.step(wanted).map_err(io::Error::other)
     };
-    if let Some(task) = step()? {
+    if let Some(request) = step()? {
         // A capacity that no host has the memory for would end the venue.
         if let Some(shortage) = config.capacity().memory_shortage(ENGINE_AND_SHADOW) {
             let why =
                 format!("in the engine and its shadow, {shortage}: choose a smaller [capacity]");
             return Err(io::Error::other(why).into());
         }
-        requests::ask(config, task)?;
+        requests::ask(config, request)?;
     }
     let start = Instant::now();
     while step()?.is_some() {

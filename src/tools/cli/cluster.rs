@@ -8,10 +8,10 @@ use std::time::Duration;
 use rialto_config::Config;
 use rialto_config::venue::Endpoint;
 use rialto_control_plane::membership::token;
-use rialto_control_plane::requests::{self, Task};
+use rialto_control_plane::requests::{self, Request};
 use rialto_control_plane::{Cause, Error, Refusal, Role, operator};
 use rialto_lab::{drill, soak};
-use rialto_node::{PeerState, Request, Troubles, confirm_date, setting_names};
+use rialto_node::{PeerState, Troubles, confirm_date, setting_names};
 use rialto_protocol::types::Date;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::CounterReader;
@@ -192,7 +192,7 @@ impl TokenArgs {
 /// # Errors
 /// There is no such node, or it does not answer.
 pub fn run(args: &Args) -> Result<(), CliError> {
-    let (node, task) = match &args.command {
+    let (node, request) = match &args.command {
         Command::Status { node, json } => return status(&node.load()?, *json),
         Command::Drill(args) => return Ok(drill::run(args)?),
         Command::Soak(args) => return Ok(soak::run(args)?),
@@ -206,19 +206,15 @@ pub fn run(args: &Args) -> Result<(), CliError> {
             return Ok(());
         }
         Command::RaiseCapacity(node) => return crate::capacity::raise(&node.load()?),
-        Command::Promote(node) => (node, Task::Node(Request::Promote)),
-        Command::Transfer { to, node } => {
-            (node, to.map_or(Task::Node(Request::Transfer), Task::TransferTo))
-        }
-        &Command::Remove { host, ref node } => (node, Task::Node(Request::Remove { host })),
-        &Command::Activate { version, ref node } => {
-            (node, Task::Node(Request::Activate { version }))
-        }
+        Command::Promote(node) => (node, Request::Promote),
+        Command::Transfer { to, node } => (node, to.map_or(Request::Transfer, Request::TransferTo)),
+        &Command::Remove { host, ref node } => (node, Request::Remove { host }),
+        &Command::Activate { version, ref node } => (node, Request::Activate { version }),
         Command::RecoverQuorum { lost, node } => {
-            (node, Task::Node(Request::RecoverQuorum { lost: lost.iter().copied().collect() }))
+            (node, Request::RecoverQuorum { lost: lost.iter().copied().collect() })
         }
     };
-    println!("{}", ask(&node.load()?, task)?);
+    println!("{}", requests::ask(&node.load()?, request)?);
     Ok(())
 }
 
@@ -232,7 +228,7 @@ fn add(
     if gets_token {
         token.file(config, host)?;
     }
-    println!("{}", ask(config, Task::Node(Request::Add { host, address, votes }))?);
+    println!("{}", requests::ask(config, Request::Add { host, address, votes })?);
     if gets_token {
         token.make(config, host).map_err(|error| {
             io::Error::other(format!(
@@ -243,20 +239,7 @@ fn add(
     Ok(())
 }
 
-fn ask(config: &Config, task: Task) -> Result<String, CliError> {
-    if let Task::TransferTo(_) = task {
-        // A node of an earlier release would drop the request without an answer.
-        let reader = CounterReader::open(&config.logs().directory)?;
-        if reader.is_running() && own_troubles(&reader).is_none() {
-            let why = "the node that runs here is of an earlier release, which does not know --to: \
-                       leave it out";
-            return Err(io::Error::other(why).into());
-        }
-    }
-    Ok(requests::ask(config, task)?)
-}
-
-/// The troubles of this machine's node; `None` if it is of an earlier release.
+/// The troubles of this machine's node; `None` while it is starting.
 fn own_troubles(reader: &CounterReader) -> Option<Troubles> {
     let (_, bits) = reader.counters().find(|(name, _)| name == "health.troubles")?;
     Some(Troubles(bits.try_into().ok()?))
@@ -335,7 +318,7 @@ fn status(config: &Config, as_json: bool) -> Result<(), CliError> {
 
 /// The state of the other hosts, as the node on this machine sees it.
 pub(crate) fn peers(config: &Config) -> Result<Vec<PeerState>, CliError> {
-    let ask = || requests::ask(config, Task::Node(Request::Peers));
+    let ask = || requests::ask(config, Request::Peers);
     let said = ask().or_else(|error| match error {
         // The node stops, or starts again with an image. The question changes nothing.
         Error::Unanswered | Error::Refused(Refusal { cause: Cause::Stopping, .. }) => ask(),

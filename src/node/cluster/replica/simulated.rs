@@ -1,7 +1,7 @@
 //! The simulator's access to a replica, in place of the node's other threads.
 
 use rialto_consensus::{Control, Fitness, Node};
-use rialto_control_plane::requests::Task;
+use rialto_control_plane::requests::Request;
 use rialto_protocol::types::Nanos;
 
 use super::{Replica, ReplicaLog};
@@ -28,8 +28,8 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     }
 
     /// Queues an operator's request.
-    pub fn request(&self, task: Task) {
-        self.requests.put(task);
+    pub fn request(&self, request: Request) {
+        self.requests.put(request);
     }
 
     /// Says whether anybody else answers at the service address.

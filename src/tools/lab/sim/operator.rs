@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use rialto_consensus::{FrameLog as _, Members};
-use rialto_control_plane::requests::{Request, Task};
+use rialto_control_plane::requests::Request;
 use rialto_node::ReplicaLog as _;
 use rialto_protocol::types::Nanos;
 
@@ -84,7 +84,7 @@ impl World {
     /// A refusal is not read: the operator checks the members, and asks again.
     pub(super) fn request(&mut self, host: u32, request: Request) {
         if let Some(process) = &self.host(host).process {
-            process.replica.request(Task::Node(request));
+            process.replica.request(request);
         }
     }
 
