@@ -47,7 +47,7 @@ impl ConnectionRow {
     /// The rows of the node with this logs directory, those with the most trouble first.
     ///
     /// # Errors
-    /// The file cannot be read. Earlier releases write none.
+    /// The file cannot be read.
     pub fn read_all(logs: &Path) -> io::Result<Vec<Self>> {
         let file = File::open(logs.join(FILE))?;
         // A node that hangs may hold the lock. Without it, a row may be missing or appear twice.

@@ -191,7 +191,7 @@ impl Drop for ErrorsFile {
 }
 
 /// The errors that the node with this logs directory has logged since its start, the last ones
-/// first. None if there is no such file, as with earlier releases.
+/// first. None if there is no such file.
 #[must_use]
 pub fn logged_errors(directory: &Path) -> Vec<LoggedError> {
     let text = fs::read_to_string(directory.join(ERRORS_FILE)).unwrap_or_default();

@@ -131,7 +131,7 @@ fn print_connections(
         return rows.iter().flatten().try_for_each(|row| writeln!(out, "{}", json!(row)));
     }
     let Some(rows) = rows else {
-        return writeln!(out, "no connections: the node has stopped, or runs an earlier release");
+        return writeln!(out, "no connections: the node has stopped, or is starting");
     };
     if rows.is_empty() {
         return writeln!(out, "no connections; in a cluster only the leader has any");

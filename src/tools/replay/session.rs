@@ -136,8 +136,7 @@ impl Session {
         .into())
     }
 
-    /// Learns the port's next number, and returns the price decimals of the symbols. Older nodes
-    /// tell none.
+    /// Learns the port's next number, and returns the price decimals of the symbols.
     fn ask(&mut self, symbols: &[Symbol]) -> Result<Vec<(Symbol, Option<u8>)>> {
         for &symbol in symbols {
             self.client.ask(Question::Instrument(symbol))?;

@@ -23,8 +23,6 @@ CLOSE_SECONDS = 1
 MISSED_NANOS = 50_000_000
 # How long the strategy works on the backlog before the sockets are read again.
 TURN_NANOS = 1_000_000
-# Connections on which a question may go unanswered.
-QUESTIONS_MAX = 3
 # Datagrams that are read in one turn.
 READS_MAX = 1024
 
@@ -133,7 +131,6 @@ class Live:
         symbol = _symbol_of(self.session.inbox[0])
         if symbol is None:
             return True
-        self._check_questions(symbol)
         return self._request_scale(symbol)
 
     def wait(self, timers: Timers) -> None:
@@ -196,7 +193,6 @@ class Live:
             # A symbol that was unknown may have been listed since.
             self.session.answers.pop(_question(symbol), None)
         while True:
-            self._check_questions(symbol)
             with self._guard:
                 self.session.poll()
                 if self._request_scale(symbol):
@@ -211,12 +207,6 @@ class Live:
         if answer and "price_decimals" in answer:
             self._scales[symbol] = int(answer["price_decimals"]) - self._feed_decimals
         return answer is not None or self.session.has_ended
-
-    def _check_questions(self, symbol: str) -> None:
-        """Releases up to 0.1.5 never answer for a symbol with a space."""
-        is_ignored = " " in symbol and symbol not in self._scales
-        if is_ignored and self.session.lost_questions[_question(symbol)] >= QUESTIONS_MAX:
-            raise RialtoError(f"the venue does not tell the decimals of {symbol}: upgrade it")
 
     def settle(self, learn: Callable[[bytes], None], may_trade: Callable[[], bool]) -> None:
         """Hears all answers and fills so far, or raises an error with the requests in doubt."""

@@ -10,7 +10,7 @@ called without it.
 import logging
 import socket
 import time
-from collections import Counter, deque
+from collections import deque
 from collections.abc import Callable, Sequence
 from threading import get_ident
 
@@ -83,10 +83,9 @@ class Session:
         self.has_ended, self._sequence = False, 1
         # The thread that is logging in again.
         self._dialer: int | None = None
-        # The answers to questions, when the open ones were sent, and how often each was lost.
+        # The answers to questions, and when the open ones were sent.
         self.answers: dict[str, dict[str, str]] = {}
         self._questions: dict[str, float] = {}
-        self.lost_questions: Counter[str] = Counter()
         try:
             self.soup = Soup(address, login, "", 1)
             self.soup.catch_up()
@@ -126,7 +125,6 @@ class Session:
     def _lose(self, why: OSError) -> None:
         self._take_all()
         self.soup.socket.close()
-        self.lost_questions.update(list(self._questions))
         self._questions.clear()
         now = time.monotonic()
         self.marks, self.retry = 0, now + RETRY_SECONDS

@@ -201,11 +201,7 @@ impl Diagnosis {
     pub fn of(facts: &Facts) -> Self {
         let silent = facts.find("health.checked_s").map(|at| (at, facts.now.saturating_sub(at)));
         match silent {
-            None => {
-                let text = "the node is still starting, or runs an earlier release";
-                return Self::without_node(text, "wait, or restart it with this release");
-            }
-            Some((0, _)) => {
+            None | Some((0, _)) => {
                 return Self::without_node("the node is still starting", "wait; see its log");
             }
             Some((_, seconds)) if seconds > FITNESS_LEASE.seconds() => {

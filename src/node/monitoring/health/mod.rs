@@ -270,7 +270,8 @@ impl Watchdog {
             .with(Troubles::CERTIFICATE, facts.certificate_seconds() == Some(0))
             .with(Troubles::DAMAGE, facts.get("health.log_damage_needed") != 0)
             .with(Troubles::COMPANION, vital_failing > 0);
-        // The others count as working, or hosts of earlier releases would seem better off.
+        // Only vital companions count as failing. All releases must count alike, because a leader
+        // compares its number with those of the other hosts.
         let companions = u32::try_from(companions.len() - vital_failing).expect("few");
         let expiry = steady_time().after(Nanos::from_secs(FITNESS_LEASE.seconds()));
         self.fitness.renew(Fitness { troubles, companions, is_isolated }, expiry);

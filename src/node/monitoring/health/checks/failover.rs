@@ -37,8 +37,8 @@ pub(super) fn successor(facts: &Facts) -> Option<Outcome> {
         ),
         (fit, 0) => ok(format!("voters that are fit to take over: {fit}")),
         (fit, unknown) => warning(
-            format!("voters that are fit to take over: {fit}; that do not report it: {unknown}"),
-            "they run an earlier release: finish the upgrade",
+            format!("voters that are fit to take over: {fit}; whose report is missing: {unknown}"),
+            "if that lasts, their messages are being lost: check the network between the hosts",
         ),
     })
 }

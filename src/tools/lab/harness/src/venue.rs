@@ -72,11 +72,6 @@ impl Venue {
     /// As [`Venue::start`], with an error if the programs refuse the plan.
     pub fn try_start(plan: &VenuePlan) -> io::Result<Self> {
         let mut venue = Self::try_prepare(plan)?;
-        if plan.program.as_ref().is_some_and(|it| it.ends_with("cd49a822-program/rialto")) {
-            // The `init` of 0.1.3 wrote none, and its hosts cannot share one on a machine.
-            let file = venue.config_file(1);
-            NodeConfig::read(&file).without("recovery").write(&file)?;
-        }
         venue.start_host(1);
         for host in 2..=plan.hosts {
             venue.join_with(host, 1, &venue.directory(1).join(format!("tokens/{host}.token")));
