@@ -79,7 +79,8 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
         }
         // Answers leave before all other output, so that they wait for none of it.
         self.send_answers(events, now);
-        if self.may_wait_for_next_poll(now) {
+        // An idle gateway that polls at intervals ends its cycle here.
+        if self.is_idle_until_next_poll(now) {
             return Ok(events.frames);
         }
         let output = self.send_other_output(now);
@@ -109,7 +110,8 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
     }
 }
 
-/// The five steps of a duty cycle, in their order.
+/// The five steps of a duty cycle, in their order. A cycle ends after step 1 if the gateway does
+/// not serve, and after step 2 if it [is idle](Gateway::is_idle_until_next_poll).
 impl<T: Transport> Gateway<T> {
     /// Step 1: reads new frames of the event log, and queues their messages on the connections.
     #[inline]
@@ -198,11 +200,11 @@ impl<T: Transport> Gateway<T> {
         &self.core.counters
     }
 
-    /// Whether the rest of this duty cycle has nothing to do that could not wait for the
-    /// transport's next poll. The gateways on loopback poll at intervals, and their idle cycles
-    /// would delay the orders of their thread.
+    /// Whether steps 3 to 5 can wait for the transport's next poll: the transport polls at
+    /// intervals, this gateway sends no feed, and no session waits. Only the gateways on loopback
+    /// poll at intervals. Their idle cycles would delay the orders on the same thread.
     #[inline]
-    fn may_wait_for_next_poll(&mut self, now: Nanos) -> bool {
+    fn is_idle_until_next_poll(&mut self, now: Nanos) -> bool {
         self.transport.is_between_polls(now) && self.relay.is_none() && self.core.is_at_rest()
     }
 

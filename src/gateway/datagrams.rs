@@ -164,7 +164,7 @@ impl Core {
                 // A malformed message does not end the session, because it may be forged.
                 if !connection.is_ending
                     && let Some(port) = self.ports.get_mut(port)
-                    && let Ok(size) = inbound::write_command(
+                    && let Ok(written) = inbound::write_command(
                         port,
                         message,
                         origin,
@@ -172,7 +172,9 @@ impl Core {
                         &mut self.command,
                     )
                 {
-                    self.push_command(size, origin, transport);
+                    if let inbound::Written::Lines(size) = written {
+                        self.push_command(size, origin, transport);
+                    }
                 } else {
                     self.counters.datagrams_refused += 1;
                     return None;

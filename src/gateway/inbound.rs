@@ -36,8 +36,16 @@ pub struct Origin {
     pub arrived: Nanos,
 }
 
-/// Writes the command for a port's `message` into `lines` and returns its size in lines. The size
-/// is 0 if the message is ignored without an answer.
+/// The outcome of a well-formed message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Written {
+    /// A command of this many lines.
+    Lines(usize),
+    /// No command: the message is ignored without an answer.
+    Ignored,
+}
+
+/// Writes the command for a port's `message` into `lines`.
 ///
 /// # Errors
 /// [`Violation::Message`] for a malformed message, [`Violation::ReadOnly`] for any message on a
@@ -48,11 +56,15 @@ pub(super) fn write_command(
     origin: Origin,
     market: &Market,
     lines: &mut [Line; RECORD_LINES_MAX],
-) -> Result<usize, Violation> {
+) -> Result<Written, Violation> {
     debug_assert_eq!(port.id, origin.port, "a message is read with its own port's state");
     match (port.kind, &mut port.tokens) {
-        (PortKind::Admin, _) => from_operator(message, origin, market.rules, lines),
-        (PortKind::OrderEntry, None) => from_ouch(message, origin, market, lines),
+        (PortKind::Admin, _) => {
+            from_operator(message, origin, market.rules, lines).map(Written::Lines)
+        }
+        (PortKind::OrderEntry, None) => {
+            from_ouch(message, origin, market, lines).map(Written::Lines)
+        }
         (PortKind::OrderEntry, Some(tokens)) => from_ouch42(message, tokens, origin, lines),
         (PortKind::DropCopy, _) => Err(Violation::ReadOnly),
     }
@@ -68,7 +80,7 @@ fn from_ouch42(
     tokens: &mut Tokens,
     origin: Origin,
     lines: &mut [Line; RECORD_LINES_MAX],
-) -> Result<usize, Violation> {
+) -> Result<Written, Violation> {
     let Origin { port, epoch, arrived } = origin;
     let refused = |tokens: &mut Tokens, enter: &ouch42::Enter| {
         let mut order = enter.to_command(tokens.refuse(), port, epoch, arrived);
@@ -78,38 +90,43 @@ fn from_ouch42(
     match ouch42::Inbound::parse(message).map_err(|_| Violation::Message)? {
         ouch42::Inbound::Enter(enter) => {
             if tokens.number_of(enter.token).is_some() {
-                return Ok(0);
+                return Ok(Written::Ignored);
             }
             if tokens.are_used_up() {
-                return Ok(put(&refused(tokens, enter), lines));
+                return Ok(Written::Lines(put(&refused(tokens, enter), lines)));
             }
             let number = tokens.give(enter.token);
-            Ok(put(&enter.to_command(number, port, epoch, arrived), lines))
+            Ok(Written::Lines(put(&enter.to_command(number, port, epoch, arrived), lines)))
         }
         ouch42::Inbound::Replace(replace) => {
-            let Some(existing) = tokens.number_of(replace.existing) else { return Ok(0) };
+            let Some(existing) = tokens.number_of(replace.existing) else {
+                return Ok(Written::Ignored);
+            };
             if tokens.number_of(replace.token).is_some() {
-                return Ok(0);
+                return Ok(Written::Ignored);
             }
             if tokens.are_used_up() {
                 let quantity = Quantity(replace.quantity.get());
                 let price = replace.price.get();
                 let enter =
                     ouch42::Enter::new(replace.token, Side::Buy, quantity, Symbol::BLANK, price);
-                return Ok(put(&refused(tokens, &enter), lines));
+                return Ok(Written::Lines(put(&refused(tokens, &enter), lines)));
             }
             let number = tokens.give(replace.token);
-            Ok(put(&replace.to_command(existing, number, port, epoch, arrived), lines))
+            Ok(Written::Lines(put(
+                &replace.to_command(existing, number, port, epoch, arrived),
+                lines,
+            )))
         }
         ouch42::Inbound::Cancel(cancel) => {
-            let Some(number) = tokens.number_of(cancel.token) else { return Ok(0) };
-            Ok(put(&cancel.to_command(number, port, epoch, arrived), lines))
+            let Some(number) = tokens.number_of(cancel.token) else { return Ok(Written::Ignored) };
+            Ok(Written::Lines(put(&cancel.to_command(number, port, epoch, arrived), lines)))
         }
         ouch42::Inbound::Modify(modify) => {
-            let Some(number) = tokens.number_of(modify.token) else { return Ok(0) };
-            Ok(put(&modify.to_command(number, port, epoch, arrived), lines))
+            let Some(number) = tokens.number_of(modify.token) else { return Ok(Written::Ignored) };
+            Ok(Written::Lines(put(&modify.to_command(number, port, epoch, arrived), lines)))
         }
-        ouch42::Inbound::TradeNow(_) => Ok(0),
+        ouch42::Inbound::TradeNow(_) => Ok(Written::Ignored),
     }
 }
 
@@ -380,14 +397,17 @@ mod tests {
         // The size of the command and, for an order, its number, token and form error.
         let mut given = |message: &[u8]| {
             let mut lines = [Line::ZERO; RECORD_LINES_MAX];
-            let size = from_ouch42(message, &mut tokens, ORIGIN, &mut lines);
-            let order = match Command::parse(&lines[..size.unwrap()]) {
+            let size = match from_ouch42(message, &mut tokens, ORIGIN, &mut lines).unwrap() {
+                Written::Lines(size) => size,
+                Written::Ignored => 0,
+            };
+            let order = match Command::parse(&lines[..size]) {
                 Ok(Command::NewOrder(order)) => {
                     Some((order.user_ref_num.0, order.cl_ord_id, order.header.form_error))
                 }
                 _ => None,
             };
-            (size.unwrap(), order)
+            (size, order)
         };
         let refused = |number, text| Some((number, token(text), RejectReason::Other.code()));
         let mut enters = |number| {

@@ -7,6 +7,7 @@
 //! limit. It joins again at the end.
 
 use std::net::SocketAddrV4;
+use std::ops::ControlFlow::{self, Break, Continue};
 
 use rialto_net::{Arrival, ConnectionId, NetEvent, Transport};
 use rialto_protocol::types::command::{CommandHeader, PortDown};
@@ -21,7 +22,7 @@ use tracing::{debug, warn};
 use super::arrivals::{Entry, Item, length};
 use super::connection::{ClientConnection, LoginState, connection_token};
 use super::core::Core;
-use super::inbound::{self, Origin};
+use super::inbound::{self, Origin, Written};
 use super::link::Link;
 use super::session::{PACKET_LENGTH_MAX, Received, Request, Violation};
 use super::stopped::TOO_MANY_REQUESTS;
@@ -48,13 +49,32 @@ struct Span {
 
 /// The state of a [`Span`] after a message of it was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Read {
+enum SpanState {
     /// It has more bytes.
-    Partly,
+    HasMore,
+    /// Its login was accepted. Any bytes after the login are read next.
+    LoggedIn,
     /// It has no further whole packet.
-    All,
+    Exhausted,
     /// Its session has left the queue, or has ended.
     LeftQueue,
+}
+
+/// The result of [`Core::read_message`].
+#[derive(Clone, Copy, Debug)]
+struct MessageRead {
+    state: SpanState,
+    /// Its share of [`MESSAGES_PER_CYCLE_MAX`]: one, and more for heartbeats and debug packets.
+    work: usize,
+}
+
+/// The result of reading the first entry of the queue.
+#[derive(Clone, Copy, Debug)]
+struct EntryRead {
+    /// The part of the entry that stays at the head of the queue, if any.
+    rest: Option<Item>,
+    /// Its share of [`MESSAGES_PER_CYCLE_MAX`]; at least one.
+    work: usize,
 }
 
 /// Filling the queue.
@@ -176,24 +196,20 @@ impl Core {
             && self.may_read(work)
             && let Some(Entry { time, item }) = self.arrivals.begin()
         {
-            work += 1;
-            // The part of the entry that stays at the head of the queue, if any.
-            let rest = match item {
-                Item::Bytes { token, end } => {
-                    let read = self.read_bytes(token, end, time, &mut work, transport);
-                    (read == Read::Partly).then_some(item)
-                }
+            let read = match item {
+                Item::Bytes { token, end } => self.read_bytes(token, end, time, work, transport),
                 Item::Datagram { token, bytes } => {
-                    self.read_datagram(token, bytes, time, transport)
+                    EntryRead { rest: self.read_datagram(token, bytes, time, transport), work: 1 }
                 }
                 Item::Departure { port, epoch, reason } => {
                     let header = CommandHeader::new::<PortDown>(port, epoch, time);
                     let down = PortDown { header, reason: reason.byte(), reserved: [0; 39] };
                     self.window.push(down.lines());
-                    None
+                    EntryRead { rest: None, work: 1 }
                 }
             };
-            self.arrivals.finish(rest);
+            work += read.work;
+            self.arrivals.finish(read.rest);
             // The session may have joined the queue again.
             self.merge.release(&mut self.arrivals, self.now);
         }
@@ -209,40 +225,43 @@ impl Core {
         work < MESSAGES_PER_CYCLE_MAX && self.window.is_open()
     }
 
-    /// Reads the messages in a connection's bytes before the offset `end`. The caller has counted
-    /// the first of them in `work`.
+    /// Reads the messages in a connection's bytes before the offset `end`, in a duty cycle that has
+    /// done `work_before`.
     fn read_bytes<T: Transport>(
         &mut self,
         token: Connection,
         end: u32,
         arrived: Nanos,
-        work: &mut usize,
+        work_before: usize,
         transport: &mut T,
-    ) -> Read {
-        let Some(slot) = self.slot_of_token(token) else { return Read::LeftQueue };
+    ) -> EntryRead {
+        let Some(slot) = self.slot_of_token(token) else {
+            return EntryRead { rest: None, work: 1 };
+        };
         let span = Span { slot, end, arrived };
+        let mut work = 0;
         loop {
-            let read = self.read_message(span, work, transport);
-            if read != Read::Partly {
-                self.finish_span(span, read, transport);
-                return read;
+            let read = self.read_message(span, transport);
+            work += read.work;
+            if matches!(read.state, SpanState::Exhausted | SpanState::LeftQueue) {
+                self.finish_span(span, read.state, transport);
+                return EntryRead { rest: None, work };
             }
-            if !self.may_read(*work) {
-                return Read::Partly;
+            if !self.may_read(work_before + work) {
+                return EntryRead { rest: Some(Item::Bytes { token, end }), work };
             }
-            *work += 1;
         }
     }
 
     /// Ends a session's entry in the queue. After its last entry, decides what the session does
     /// next.
     #[inline]
-    fn finish_span<T: Transport>(&mut self, span: Span, read: Read, transport: &mut T) {
+    fn finish_span<T: Transport>(&mut self, span: Span, state: SpanState, transport: &mut T) {
         let Some(connection) = &mut self.connections[span.slot as usize] else { return };
         let input = &mut connection.input;
         debug_assert!(input.entries > 0, "a session counts its entries in the queue");
         input.entries -= 1;
-        if read != Read::All || input.entries > 0 {
+        if state != SpanState::Exhausted || input.entries > 0 {
             return;
         }
         if !connection.link.is_tcp() {
@@ -258,50 +277,64 @@ impl Core {
         }
     }
 
-    /// Reads the packets of a span up to the first request, and carries that out.
+    /// Checks the session's login and its rate limit. Continues with its connection if the next
+    /// packets may be read now.
     #[inline]
-    fn read_message<T: Transport>(
+    fn check_session<T: Transport>(
         &mut self,
         span: Span,
-        work: &mut usize,
         transport: &mut T,
-    ) -> Read {
-        let Span { slot, end, arrived } = span;
-        let now = self.now;
-        let Some(connection) = &mut self.connections[slot as usize] else { return Read::LeftQueue };
+    ) -> ControlFlow<SpanState, ConnectionId> {
+        let Span { slot, arrived, .. } = span;
+        let Some(connection) = &mut self.connections[slot as usize] else {
+            return Break(SpanState::LeftQueue);
+        };
         let id = match (connection.login, connection.link) {
             (LoginState::Up { .. } | LoginState::None, Link::Tcp(id)) => id,
-            (LoginState::Held { login, not_before }, _) if now >= not_before => {
-                return self.read_login(slot, &login, arrived, transport);
+            (LoginState::Held { login, not_before }, _) if self.now >= not_before => {
+                return Break(self.read_login(slot, &login, arrived, transport));
             }
             // The bytes after a login stay unread until it is accepted.
-            _ => return Read::LeftQueue,
+            _ => return Break(SpanState::LeftQueue),
         };
 
         // The throttle goes by the time of arrival. Otherwise a wait in the queue would make a
         // steady session look like a burst.
         match connection.throttle.verdict(arrived) {
-            Verdict::Read => {}
-            Verdict::Leave { first } => return self.hold_back(slot, first, transport),
-            Verdict::Disconnect => return self.end_flood_in_queue(slot, OVER_TOO_LONG, transport),
+            Verdict::Read => Continue(id),
+            Verdict::Leave { first } => Break(self.hold_back(slot, first, transport)),
+            Verdict::Disconnect => Break(self.end_flood_in_queue(slot, OVER_TOO_LONG, transport)),
         }
+    }
+
+    /// Reads the packets of a span up to the first request, and carries that out.
+    #[inline]
+    fn read_message<T: Transport>(&mut self, span: Span, transport: &mut T) -> MessageRead {
+        let Span { slot, end, arrived } = span;
+        let now = self.now;
+        let unread = |state| MessageRead { state, work: 1 };
+        let id = match self.check_session(span, transport) {
+            Continue(id) => id,
+            Break(state) => return unread(state),
+        };
+        let connection = self.connections[slot as usize].as_mut().expect("it was just checked");
 
         // Bytes beyond the span arrived later, and wait for their own entry.
         let span_bytes = connection.input.before(end) as usize;
         let bytes = transport.received(id);
         let bytes = &bytes[..bytes.len().min(span_bytes).min(PACKET_BYTES_MAX)];
         let Received { consumed, packets, request } = match connection.session.receive(now, bytes) {
-            Ok(Received { consumed: 0, .. }) => return Read::All,
+            Ok(Received { consumed: 0, .. }) => return unread(SpanState::Exhausted),
             Ok(received) => received,
-            Err(violation) => return self.end_violation(slot, violation, transport),
+            Err(violation) => return unread(self.end_violation(slot, violation, transport)),
         };
         connection.throttle.spend(packets, arrived);
         connection.input.consume(length(consumed));
         self.counters.bytes_in += consumed as u64;
         // Heartbeats and debug packets are work too, or a flood of them would prolong the cycle.
-        if packets > 1 || request.is_none() {
-            *work += consumed / BYTES_PER_MESSAGE;
-        }
+        let is_only_a_request = packets <= 1 && request.is_some();
+        let work = if is_only_a_request { 1 } else { 1 + consumed / BYTES_PER_MESSAGE };
+        let read = |state| MessageRead { state, work };
 
         match request {
             None => {}
@@ -309,23 +342,24 @@ impl Core {
                 if let LoginState::Up { port, epoch } = connection.login {
                     // A firm that is stopped may send only a limited number of requests.
                     if !self.stopped.take(port, message, &self.ports, now) {
-                        return self.end_flood_in_queue(slot, TOO_MANY_REQUESTS, transport);
+                        return read(self.end_flood_in_queue(slot, TOO_MANY_REQUESTS, transport));
                     }
                     let origin = Origin { port, epoch, arrived };
                     match self.make_command(message, origin) {
-                        Ok(size) => self.push_command(size, origin, transport),
-                        Err(violation) => return self.end_violation(slot, violation, transport),
+                        Ok(Written::Lines(size)) => self.push_command(size, origin, transport),
+                        Ok(Written::Ignored) => {}
+                        Err(why) => return read(self.end_violation(slot, why, transport)),
                     }
                 }
             }
             Some(Request::Login(login)) => {
                 // Consumed first, because a refusal reads the packet after the login.
                 transport.consume(id, consumed);
-                return self.read_login(slot, &login, arrived, transport);
+                return read(self.read_login(slot, &login, arrived, transport));
             }
             Some(Request::Logout) => {
                 self.disconnect(slot, DownReason::Logout, transport);
-                return Read::LeftQueue;
+                return read(SpanState::LeftQueue);
             }
             Some(Request::Question(text)) => {
                 if let Some(question) = Question::parse(text) {
@@ -335,22 +369,21 @@ impl Core {
         }
         // Only now, because the request borrows the connection's buffer.
         transport.consume(id, consumed);
-        if consumed == span_bytes { Read::All } else { Read::Partly }
+        read(if consumed == span_bytes { SpanState::Exhausted } else { SpanState::HasMore })
     }
 
-    /// Writes the command for a message into `self.command`, and returns its size in lines. The
-    /// size is 0 if the message is ignored.
+    /// Writes the command for a message into `self.command`.
     #[inline]
-    fn make_command(&mut self, message: &[u8], origin: Origin) -> Result<usize, Violation> {
+    fn make_command(&mut self, message: &[u8], origin: Origin) -> Result<Written, Violation> {
         // A session without an epoch only reads a trading day that has ended.
         if origin.epoch.is_none() {
-            return Ok(0);
+            return Ok(Written::Ignored);
         }
-        let Some(port) = self.ports.get_mut(origin.port) else { return Ok(0) };
+        let Some(port) = self.ports.get_mut(origin.port) else { return Ok(Written::Ignored) };
         inbound::write_command(port, message, origin, &self.market, &mut self.command)
     }
 
-    /// Hands the first `size` lines of `self.command` to the sequencer; 0 for an ignored message.
+    /// Hands the first `size` lines of `self.command` to the sequencer.
     #[inline]
     pub(super) fn push_command<T: Transport>(
         &mut self,
@@ -358,9 +391,6 @@ impl Core {
         origin: Origin,
         transport: &T,
     ) {
-        if size == 0 {
-            return;
-        }
         let command = &self.command[..size];
         debug_assert!(
             CommandHeader::view(command).is_some_and(|header| {
@@ -386,11 +416,11 @@ impl Core {
         login: &LoginRequest,
         arrived: Nanos,
         transport: &mut T,
-    ) -> Read {
+    ) -> SpanState {
         self.decide_login(slot, login, arrived, transport);
         match self.connections[slot as usize] {
-            Some(ClientConnection { login: LoginState::Up { .. }, .. }) => Read::Partly,
-            _ => Read::LeftQueue,
+            Some(ClientConnection { login: LoginState::Up { .. }, .. }) => SpanState::LoggedIn,
+            _ => SpanState::LeftQueue,
         }
     }
 }
@@ -400,8 +430,15 @@ impl Core {
     /// Takes a session that is over its rate limit out of the queue; its timer lets it join again.
     /// `is_first` says that it was within the limit until now.
     #[cold]
-    fn hold_back<T: Transport>(&mut self, slot: u32, is_first: bool, transport: &mut T) -> Read {
-        let Some(connection) = &mut self.connections[slot as usize] else { return Read::LeftQueue };
+    fn hold_back<T: Transport>(
+        &mut self,
+        slot: u32,
+        is_first: bool,
+        transport: &mut T,
+    ) -> SpanState {
+        let Some(connection) = &mut self.connections[slot as usize] else {
+            return SpanState::LeftQueue;
+        };
         // The input of a stopped firm must not wait, because it could outlast the stop.
         if let LoginState::Up { port, .. } = connection.login
             && self.stopped.contains(port, &self.ports)
@@ -411,7 +448,7 @@ impl Core {
         self.counters.throttled += u64::from(is_first);
         connection.throttled = connection.throttled.saturating_add(1);
         self.arm_timer(slot);
-        Read::LeftQueue
+        SpanState::LeftQueue
     }
 
     fn end_flood_in_queue<T: Transport>(
@@ -419,9 +456,9 @@ impl Core {
         slot: u32,
         why: &str,
         transport: &mut T,
-    ) -> Read {
+    ) -> SpanState {
         self.end_flood(slot, why, transport);
-        Read::LeftQueue
+        SpanState::LeftQueue
     }
 
     /// Ends a session that sends too much, and drops its unread input. The connection is closed in
@@ -445,7 +482,7 @@ impl Core {
         slot: u32,
         violation: Violation,
         transport: &mut T,
-    ) -> Read {
+    ) -> SpanState {
         if let Some(connection) = &self.connections[slot as usize]
             && self.log_limits.about(connection).has_room(self.now)
         {
@@ -454,6 +491,6 @@ impl Core {
         }
         self.counters.violations += 1;
         self.disconnect(slot, DownReason::Violation, transport);
-        Read::LeftQueue
+        SpanState::LeftQueue
     }
 }

@@ -83,8 +83,7 @@ impl Merge {
         if self.position.is_some_and(|position| !position.is_shard()) {
             for (shard, hold) in self.progress.gateways.iter().zip(&mut self.holds) {
                 let drained = Nanos(shard.drained.get());
-                // A shard that lags counts only if it has such a device, and does not hang.
-                if drained >= oldest || (drained != Nanos::ZERO && hold.lasts(drained.0, now)) {
+                if limits_release(drained, oldest, hold, now) {
                     cutoff = cutoff.min(drained);
                     time_min = time_min.max(drained);
                 }
@@ -122,4 +121,20 @@ impl Merge {
             marks.caught_up.set(now.0);
         }
     }
+}
+
+/// Whether a shard whose device was last drained at `drained` limits the release of the held
+/// arrivals, of which the first came at `oldest`.
+#[inline]
+fn limits_release(drained: Nanos, oldest: Nanos, hold: &mut Hold, now: Nanos) -> bool {
+    // The shard is up to date. The arrivals up to its poll are released, with that poll's time.
+    if drained >= oldest {
+        return true;
+    }
+    // The shard has no DPDK device, so its input has timestamps and cannot be passed.
+    if drained == Nanos::ZERO {
+        return false;
+    }
+    // The shard lags. The arrivals wait for it, unless it hangs.
+    hold.lasts(drained.0, now)
 }

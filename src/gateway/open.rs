@@ -101,7 +101,7 @@ impl<T: Transport> Gateway<T> {
         let GatewayParts { config, commands, events, progress, rejects, .. } = parts;
         let window = Window::new(commands, parts.durability);
         let mut transport = parts.transport;
-        let merge = Merge::new(parts.merge, transport.report_arrivals(), Arc::clone(&progress));
+        let merge = Merge::new(parts.merge, transport.enable_arrivals(), Arc::clone(&progress));
         // A reader that starts later than the log did has missed the definitions of the market. The
         // next start of a day repeats them.
         let awaits_day = tail.position() > Position::FIRST;

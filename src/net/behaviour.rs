@@ -201,7 +201,7 @@ pub(super) fn a_reset_by_the_peer_is_reported(world: &mut impl World) {
 }
 
 pub(super) fn bytes_before_a_reset_can_be_read_although_answers_fail(world: &mut impl World) {
-    world.server().report_arrivals();
+    world.server().enable_arrivals();
     let (client, id) = connected(world);
     world.client_send(client, b"cancel");
     until(world, |world| world.server().next_arrival());

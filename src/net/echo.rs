@@ -156,8 +156,8 @@ impl<T: Transport> Transport for WithEcho<T> {
         self.events.pop_front()
     }
 
-    fn report_arrivals(&mut self) -> TimestampSource {
-        self.transport.report_arrivals()
+    fn enable_arrivals(&mut self) -> TimestampSource {
+        self.transport.enable_arrivals()
     }
 
     fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {
@@ -296,7 +296,7 @@ mod tests {
         fn poll(&mut self, _: Nanos) -> usize {
             0
         }
-        fn report_arrivals(&mut self) -> TimestampSource {
+        fn enable_arrivals(&mut self) -> TimestampSource {
             TimestampSource::Poll
         }
         fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {

@@ -118,6 +118,31 @@ pub enum TimestampSource {
 }
 
 /// TCP connections and UDP datagrams for one gateway.
+///
+/// # Order of calls
+///
+/// Once, before the first poll: [`enable_arrivals`](Self::enable_arrivals), if the user needs its
+/// input in the order of the wire.
+///
+/// The user serves from [`open`](Self::open) to [`shut`](Self::shut), and may do so repeatedly. At
+/// other times a duty cycle calls only [`stand_by`](Self::stand_by). While it serves, it repeats
+/// these steps:
+///
+/// 1. [`poll`](Self::poll) receives.
+/// 2. [`next_arrival`](Self::next_arrival) until it returns `None`, with
+///    [`next_datagram`](Self::next_datagram) for each datagram that it announces. Then
+///    [`next_event`](Self::next_event). The end of a connection would otherwise pass its last
+///    bytes.
+/// 3. [`received`](Self::received) shows a connection's bytes, and [`consume`](Self::consume)
+///    removes them. Bytes may be left for a later cycle.
+/// 4. [`send`](Self::send) and [`queue_datagram`](Self::queue_datagram) queue output.
+///    [`close`](Self::close) and [`abort`](Self::abort) end a connection.
+/// 5. [`flush`](Self::flush) puts the output on the wire.
+/// 6. [`confirm`](Self::confirm) keeps the address on this host, and [`publish`](Self::publish)
+///    updates the counters.
+///
+/// [`watermark`](Self::watermark) and [`first_stamp`](Self::first_stamp) describe the last poll.
+/// The other methods may be called at any time.
 pub trait Transport: Send {
     /// Starts to accept connections, if the transport does not yet.
     ///
@@ -153,10 +178,10 @@ pub trait Transport: Send {
     /// `Writable` or `Closed` always follows.
     fn next_event(&mut self) -> Option<NetEvent>;
 
-    /// Asks for [`Transport::next_arrival`], and returns the source of the arrivals' times. From
-    /// then on, a connection that breaks is `Ended` instead of `Closed`: its bytes can be read
+    /// Switches [`Transport::next_arrival`] on, and returns the source of the arrivals' times.
+    /// From then on, a connection that breaks is `Ended` instead of `Closed`: its bytes can be read
     /// until the user closes it.
-    fn report_arrivals(&mut self) -> TimestampSource;
+    fn enable_arrivals(&mut self) -> TimestampSource;
 
     /// The next arrival in the order of the wire, and its time, which is at most that of the poll.
     /// All must be taken after each poll, before the events.

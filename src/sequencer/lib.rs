@@ -197,7 +197,7 @@ impl Sequencer {
 
     /// Appends the intake's batch of `count` commands as the next frame.
     fn append_batch(&mut self, count: usize, time: Nanos) -> Result<(), AgentError> {
-        debug_assert!((1..=FRAME_COMMANDS_MAX).contains(&count), "a batch fits one frame");
+        assert!((1..=FRAME_COMMANDS_MAX).contains(&count), "a batch fits one frame");
         let chain = self.log.chain();
         // Log time rises with every frame, also within one duty cycle.
         let time = time.max(chain.time.after(Nanos(1)));

@@ -78,7 +78,7 @@ impl Transport for Boundless {
         0
     }
 
-    fn report_arrivals(&mut self) -> TimestampSource {
+    fn enable_arrivals(&mut self) -> TimestampSource {
         TimestampSource::Poll
     }
 

@@ -513,7 +513,7 @@ impl Transport for KernelTransport {
         self.may_skip_poll() && self.events.is_empty()
     }
 
-    fn report_arrivals(&mut self) -> TimestampSource {
+    fn enable_arrivals(&mut self) -> TimestampSource {
         // A duty cycle has two polls, whose reads may all wait for the next.
         self.reorder = Some(Reorder::new(3 * self.connections.len() + datagrams::READS_MAX));
         TimestampSource::Kernel

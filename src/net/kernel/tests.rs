@@ -289,7 +289,7 @@ fn a_session_that_is_not_read_holds_at_most_three_buffers() {
         world.client_send(client, &[7; 1_000]);
         world.step();
     }
-    world.transport.report_arrivals();
+    world.transport.enable_arrivals();
     world.client_abort(client);
     let (id, mut held) = (ConnectionId { slot: 0, generation: 0 }, 0);
     while world.transport.next_event() != Some(NetEvent::Ended(id)) {

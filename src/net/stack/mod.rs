@@ -556,7 +556,8 @@ impl<D: Device> Transport for Stack<D> {
         self.events.pop()
     }
 
-    fn report_arrivals(&mut self) -> TimestampSource {
+    fn enable_arrivals(&mut self) -> TimestampSource {
+        // Arrivals wait in the user's queue, so their bytes must outlast a broken connection.
         self.keeps_unread = true;
         TimestampSource::Poll
     }

@@ -498,9 +498,9 @@ impl<T: Transport> Transport for Tls<T> {
         self.events.pop()
     }
 
-    fn report_arrivals(&mut self) -> TimestampSource {
+    fn enable_arrivals(&mut self) -> TimestampSource {
         self.arrivals = Some(VecDeque::new());
-        self.transport.report_arrivals()
+        self.transport.enable_arrivals()
     }
 
     fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {

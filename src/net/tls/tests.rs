@@ -164,7 +164,7 @@ fn both_tls_versions_carry_bytes_and_close_in_order() {
 #[test]
 fn records_arrive_in_the_order_of_their_last_bytes_however_the_connection_ends() {
     let mut server = Server::new();
-    server.tls.report_arrivals();
+    server.tls.enable_arrivals();
     let [mut earlier, mut later] = [(); 2].map(|()| {
         let mut client = client(server.address, &[&TLS13]);
         server.serves(thread::spawn(move || client.flush().map(|()| client))).unwrap()

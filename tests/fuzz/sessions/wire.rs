@@ -142,7 +142,7 @@ impl Transport for WireEnd {
         wire.events.len() + wire.arrivals.len() + datagrams
     }
 
-    fn report_arrivals(&mut self) -> TimestampSource {
+    fn enable_arrivals(&mut self) -> TimestampSource {
         TimestampSource::Poll
     }
 

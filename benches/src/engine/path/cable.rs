@@ -117,7 +117,7 @@ impl Transport for CableTransport {
     }
 
     /// As the stack over DPDK does.
-    fn report_arrivals(&mut self) -> TimestampSource {
+    fn enable_arrivals(&mut self) -> TimestampSource {
         TimestampSource::Poll
     }
 
