@@ -52,8 +52,6 @@ impl ServiceAddress {
         let interface = Interface::open(interface)?;
         let mut address = Self { name, interface, network, renew_at: None, hasty: 0 };
         address.give_up()?;
-        // Earlier releases leased it with the prefix.
-        address.interface.take_back(network.address(), network.prefix())?;
         Ok(address)
     }
 

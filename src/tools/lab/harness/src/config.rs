@@ -44,11 +44,6 @@ impl NodeConfig {
         self
     }
 
-    pub(crate) fn without(mut self, table: &str) -> Self {
-        self.0.remove(table);
-        self
-    }
-
     /// Sets the size of the segments of both logs.
     #[must_use]
     pub fn segments(self, mib: u32) -> Self {
