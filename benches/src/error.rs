@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use rialto::agent::AgentError;
 use rialto::client::ClientError;
 use rialto::config::ConfigError;
+use rialto::consensus::NodeFailure;
 use rialto::consensus::udp::UdpError;
-use rialto::consensus::{NodeFailure, NotProposed};
 use rialto::counters::CountersError;
 use rialto::engine::{ApplyError, CommandError};
 use rialto::event_store::{SnapshotFileError, StoreError};
@@ -136,8 +136,8 @@ pub(crate) enum BenchError {
     #[error(transparent)]
     Node(#[from] NodeFailure),
     /// The leader of the commit bench lost its leadership, or has no room for a batch.
-    #[error(transparent)]
-    NotProposed(#[from] NotProposed),
+    #[error("the leader refused a batch: it no longer leads, or too many wait for their commit")]
+    NotProposed,
     /// The transport between the nodes of the commit bench failed.
     #[error(transparent)]
     Transport(#[from] UdpError),

@@ -103,7 +103,9 @@ pub(super) struct ClusterTable {
     aeron: Option<AeronTable>,
     group: Option<String>,
     ttl: Option<u8>,
-    refuse_old_messages: Option<bool>,
+    /// Has no effect, but files in backups have it.
+    #[serde(rename = "refuse_old_messages")]
+    _refuse_old_messages: Option<bool>,
     probes: Option<bool>,
     network: Option<String>,
     dpdk: Option<ClusterPortTable>,
@@ -177,7 +179,6 @@ impl ClusterTable {
         ReplicationKeys {
             group: group.take(),
             ttl: *ttl,
-            refuse_old_messages: self.refuse_old_messages,
             probes: self.probes,
             network: network.take(),
             dpdk: dpdk.take(),

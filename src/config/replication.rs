@@ -23,8 +23,6 @@ pub struct Replication {
     pub network: Option<Ipv4Network>,
     /// The DPDK port; `None` = kernel sockets.
     pub port: Option<ClusterPort>,
-    /// Whether messages of version 1, which can be replayed, are refused.
-    pub refuses_old_messages: bool,
     /// Whether the hosts probe each other on the trading network.
     pub probes: bool,
 }
@@ -63,7 +61,6 @@ const PREFIX_DEFAULT: u8 = 24;
 pub(super) struct ReplicationKeys {
     pub(super) group: Option<String>,
     pub(super) ttl: Option<u8>,
-    pub(super) refuse_old_messages: Option<bool>,
     pub(super) probes: Option<bool>,
     pub(super) network: Option<String>,
     pub(super) dpdk: Option<ClusterPortTable>,
@@ -120,7 +117,6 @@ impl ReplicationKeys {
             text.parse().map_err(|rule| source.broken("cluster.network", quoted(&text), rule))
         });
         let path = Replication {
-            refuses_old_messages: self.refuse_old_messages.unwrap_or(false),
             probes: self.probes.unwrap_or(true),
             group,
             ttl,

@@ -12,7 +12,7 @@
 //! | `node` | the duty cycle, and a frame's path from its proposal to its commit |
 //! | `replication` | flow control at the leader; hold-back and repair at a follower |
 //! | `storage` | the command log and the control file, as Raft's storage |
-//! | `codec` | messages: their layout, authentication, versions and replay protection |
+//! | `codec` | messages: their layout, authentication and replay protection |
 //! | `udp`, `aeron` | the transports |
 //! | `membership` | incarnations, joining and leaving, and the commands of operators |
 //! | `images` | catching up from another node's snapshot |
@@ -46,7 +46,7 @@ mod storage;
 mod transport;
 pub mod udp;
 
-pub use codec::channel::{Dropped, MessageVersions};
+pub use codec::channel::{Dropped, Serials};
 pub use codec::is_periodic;
 pub use codec::{Body, Codec, CodecError, Fetch, Packet};
 pub use failure::NodeFailure;
@@ -63,7 +63,7 @@ pub use membership::operating::PeerState;
 pub use membership::operating::Refused;
 pub use membership::status::{NotGivenUp, Status};
 pub use node::NodeParts;
-pub use node::proposing::{NotProposed, UNCOMMITTED_FRAMES_MAX};
+pub use node::proposing::{Proposed, UNCOMMITTED_FRAMES_MAX};
 pub use node::{Node, NodeCounters};
 pub use replication::repair::Patience;
 pub use settings::{Moment, STAGING_BYTES_MAX, Settings, Timing};

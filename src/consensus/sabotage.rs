@@ -16,8 +16,8 @@ pub enum Flaw {
     LeadAfterRemoval,
     /// A leader stamps frames by its own clock, whatever the others show.
     TrustOwnClock,
-    /// A voter whose hello was lost passes for one of an earlier release, which reports no clock.
-    SkipLostHello,
+    /// A candidate without log time counts a vote before it knows the voter's clock.
+    CountVoteWithoutClock,
     /// A second voter is admitted before the log has the market.
     PromoteBeforeMarket,
     /// A message of a higher incarnation silences the member, whether or not it is ever admitted.

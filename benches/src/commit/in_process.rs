@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use rialto::consensus::{Moment, Transport};
+use rialto::consensus::{Moment, Proposed, Transport};
 use rialto::sys::cpu_time::thread_cpu_time;
 use rialto::types::Nanos;
 
@@ -93,7 +93,10 @@ impl Cluster {
                 let payload = payload.clone();
                 let proposed = self.leader.propose(now, of.commands, payload, &mut self.sent)?;
                 leader += begin.elapsed();
-                last = proposed?.0;
+                let Proposed::Appended { index } = proposed else {
+                    return Err(BenchError::NotProposed);
+                };
+                last = index;
             }
             while self.leader.committed() < last {
                 self.exchange(now, &mut leader)?;

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use rialto::consensus::{
-    CommandLog, Images, Members, MessageVersions, Moment, Node, NodeId, NodeParts, Offer,
-    PayloadMode, STAGING_BYTES_MAX, Settings, StoreFailure, Timing,
+    CommandLog, Images, Members, Moment, Node, NodeId, NodeParts, Offer, PayloadMode,
+    STAGING_BYTES_MAX, Settings, StoreFailure, Timing,
 };
 use rialto::event_store::{Durability, LogKind, Options};
 use rialto::types::{ClusterKey, Nanos};
@@ -53,7 +53,6 @@ pub(super) fn member(
         log,
         images: Box::new(NoImages),
         control,
-        message_versions: MessageVersions::Both,
         probed_mtu: None,
         first_image_source: 0,
         now,

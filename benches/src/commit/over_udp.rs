@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Instant;
 
-use rialto::consensus::Transport;
+use rialto::consensus::{Proposed, Transport};
 use rialto::consensus::udp::{Sockets, UdpConfig, UdpTransport};
 use rialto::counters::CounterBlock;
 use rialto::types::Line;
@@ -162,8 +162,10 @@ impl Running {
 
     fn propose(&mut self, commands: u16, payload: &[Line]) -> Result<u64, BenchError> {
         let (now, payload) = (moment(self.since), payload.to_vec());
-        let proposed = self.node.propose(now, commands, payload, &mut self.transport)?;
-        Ok(proposed?.0)
+        match self.node.propose(now, commands, payload, &mut self.transport)? {
+            Proposed::Appended { index } => Ok(index),
+            Proposed::NotServing | Proposed::Full => Err(BenchError::NotProposed),
+        }
     }
 
     /// Handles received messages and due timers. Returns whether there were messages.

@@ -1,244 +1,161 @@
-//! Tracks the messages of each other host: their version, and which have arrived before.
+//! Tracks the messages of each other host, and drops those that have arrived before.
 //!
-//! A host gets version 1 until it has sent version 2. Nodes find that out by a *hello*: a request
-//! for no frames, which earlier releases ignore. A host that sends version 1 again after a pause
-//! was restarted, maybe with an earlier release, and the exchange of hellos begins anew.
+//! Serial numbers begin with the time of day, so they rise across restarts. A dropped message is
+//! answered by a *hello*: a request for no frames, which names the highest serial number seen from
+//! its receiver. The receiver continues after that number, in case its clock was set back.
 //!
-//! Serial numbers begin with the time of day, so they rise across restarts. A hello also names the
-//! highest one seen from its receiver, which continues after it if its clock was set back.
+//! Messages of version 1 have no serial number, so they are dropped too. Release 0.1.7 sends them
+//! to a host until that has sent it any message of version 2, such as the hello. Only its status
+//! requests are answered, because a host that starts or repairs its logs never changes the version.
 
 use std::collections::BTreeMap;
 
 use rialto_protocol::types::Nanos;
 
-use crate::codec::{Body, Contents, Fetch, Seal};
+use crate::codec::{Body, Contents, Fetch, Version};
 
-/// The interval between hellos, and the shortest [`Channels::pause`].
-const PAUSE_MIN: Nanos = Nanos::from_millis(100);
-/// The longest pause: a host whose upgrade was taken back is not heard for this long.
-const PAUSE_MAX: Nanos = Nanos::from_secs(2);
-/// A host of an earlier release counts as gone after this silence; a running one sends more often.
-const EARLIER_SILENCE: Nanos = Nanos::from_secs(3);
-/// A host that ignores this many hellos is of an earlier release. Fewer may have been lost.
+/// The shortest interval between two hellos to one host.
+const HELLO_INTERVAL: Nanos = Nanos::from_millis(100);
+/// A host that still sends version 1 after this many hellos is refused. Fewer may have been lost.
 const HELLOS_MAX: u8 = 8;
-/// Silence after which a host is probed: longer than the interval of the health surveys.
-const PROBE_DELAY: Nanos = Nanos::from_millis(400);
+/// A refused host counts as gone after this silence.
+const REFUSED_SILENCE: Nanos = Nanos::from_secs(3);
 /// Size of the replay window, in words of 64 serial numbers. It is wide because Aeron's streams
 /// overtake each other while a follower lags.
 const WINDOW_WORDS: usize = 1_024;
 
 /// Authentic messages that were dropped as replays.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Dropped {
     /// Messages that had been received before.
     pub repeated: u64,
-    /// Messages older than the replay window, or of version 1 from a host that sends version 2.
+    /// Messages older than the replay window, or of version 1.
     pub outdated: u64,
 }
 
-/// The versions of messages that a node reads.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MessageVersions {
-    /// Versions 1 and 2, so that the cluster can have hosts of earlier releases.
-    Both,
-    /// Version 2. Version 1 has no protection against replays, and is dropped unless it requests
-    /// the node's status.
-    OnlySecond,
-    /// Version 1. The node behaves like the releases that know neither version 2 nor reports, for
-    /// simulations of mixed clusters.
-    OnlyFirst,
+/// Numbers the messages of one host, whichever host receives them.
+#[derive(Debug)]
+pub struct Serials {
+    last: u64,
+}
+
+impl Serials {
+    /// The serial numbers of a process that starts at the time of day `wall`.
+    #[must_use]
+    pub const fn new(wall: Nanos) -> Self {
+        Self { last: wall.0 }
+    }
+
+    /// The serial number of the next message.
+    pub const fn take(&mut self) -> u64 {
+        self.last = self.last.saturating_add(1);
+        self.last
+    }
+
+    /// If a `received` message is a hello, continues after the serial number that it names.
+    #[inline]
+    pub fn follow_hello(&mut self, received: &Body<'_>) {
+        if let Body::Fetch(Fetch { index: highest_seen, wanted: 0 }) = received {
+            self.last = self.last.max(*highest_seen);
+        }
+    }
 }
 
 /// The channels to all other hosts.
 #[derive(Debug)]
 pub(crate) struct Channels {
     hosts: BTreeMap<u32, Channel>,
-    /// The last serial number that this node has used.
-    serial: u64,
-    /// Version 1 is dropped for this long after version 2. It must exceed a round trip, or two
-    /// hosts keep changing versions; so it grows with the election timeout, which must too.
-    pause: Nanos,
-    /// Time of the last message or tick.
-    now: Nanos,
+    pub(crate) serials: Serials,
     pub(crate) dropped: Dropped,
-    pub(crate) versions: MessageVersions,
 }
 
 /// The channel to one host.
 #[derive(Debug, Default)]
 struct Channel {
-    /// Whether the host gets version 2.
-    is_upgraded: bool,
-    /// Until these times, version 1 does not downgrade the channel, and is dropped. They differ
-    /// while hellos are exchanged, so that no message in flight is dropped.
-    upgraded_until: Nanos,
-    strict_until: Nanos,
-    /// Until then the host counts as one that sends version 1, unless it is upgraded.
-    earlier_until: Nanos,
+    window: Window,
     next_hello: Nanos,
-    /// Hellos since the host last sent version 2.
-    hellos: u8,
-    /// When the host was first sent version 2 after its last message.
-    unanswered: Option<Nanos>,
+    /// Hellos that answered dropped messages of version 1, since the host last sent version 2.
+    ignored_hellos: u8,
+    /// When the last such message arrived.
+    version_1_at: Nanos,
     /// The highest commit index that was sent to the host.
     announced_commit: u64,
-    window: Window,
 }
 
-/// Whether an authentic message is new or a replay.
+/// The decision on an authentic message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Freshness {
-    pub(crate) is_fresh: bool,
-    /// The hello to send back.
-    pub(crate) hello: Option<Hello>,
-}
-
-/// A hello that is ready to be sent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Hello {
-    pub(crate) seal: Seal,
-    pub(crate) fetch: Fetch,
+pub(crate) enum Admission {
+    /// The message is new.
+    Fresh,
+    /// The message is a status request of version 1. It is answered, but it may be a replay, and so
+    /// is no sign of life.
+    AnswerOnly,
+    /// The message is dropped.
+    Drop,
+    /// The message is dropped, and its sender gets this hello.
+    Hello(Fetch),
+    /// The message is dropped, and its sender has now ignored [`HELLOS_MAX`] hellos. This is
+    /// returned once, until the sender has used version 2.
+    Refuse,
 }
 
 impl Channels {
-    pub(crate) fn new(versions: MessageVersions, wall: Nanos, election_timeout: Nanos) -> Self {
-        Self {
-            hosts: BTreeMap::new(),
-            serial: wall.0,
-            pause: election_timeout.clamp(PAUSE_MIN, PAUSE_MAX),
-            now: Nanos::ZERO,
-            dropped: Dropped::default(),
-            versions,
-        }
+    pub(crate) const fn new(wall: Nanos) -> Self {
+        let dropped = Dropped { repeated: 0, outdated: 0 };
+        Self { hosts: BTreeMap::new(), serials: Serials::new(wall), dropped }
     }
 
-    /// Whether this node imitates a release that knows only version 1.
-    pub(crate) fn is_earlier_release(&self) -> bool {
-        self.versions == MessageVersions::OnlyFirst
-    }
-
-    fn refuses_version_1(&self) -> bool {
-        self.versions == MessageVersions::OnlySecond
-    }
-
-    /// Checks that a message of `host` is no replay, and learns the version that the host sends.
+    /// Checks that a message of `host` is no replay.
     pub(crate) fn admit(
         &mut self,
         now: Nanos,
         host: u32,
-        seal: Seal,
+        version: Version,
         contents: &Contents<'_>,
-    ) -> Freshness {
-        let is_survey = matches!(contents, Contents::Body(Body::Survey));
-        if self.refuses_version_1() && seal == Seal::Version1 {
-            return self.refuse_version_1(now, host, is_survey);
-        }
-        // A frame of version 1 tells nothing of its sender: it may be a multicast that earlier
-        // releases must read too. Its copies are harmless.
-        let is_frame = matches!(contents, Contents::Body(Body::Frame { .. }));
-        if self.is_earlier_release() || (is_frame && seal == Seal::Version1) {
-            return Freshness { is_fresh: true, hello: None };
-        }
-
-        let mut is_hello = false;
-        if let Contents::Body(Body::Fetch(Fetch { index: highest_seen, wanted: 0 })) = contents {
-            is_hello = true;
-            self.serial = self.serial.max(*highest_seen);
-        }
-        self.now = now;
-        let channel = self.hosts.entry(host).or_default();
-        let verdict = match seal {
-            Seal::Version2 { serial } => channel.admit_version_2(now, self.pause, serial, is_hello),
-            // Programs that are no node ask in version 1, and so does a probe.
-            Seal::Version1 if is_survey => Verdict::fresh(channel.note_version_1(now)),
-            Seal::Version1 if now < channel.strict_until => {
-                Verdict { replay: Some(Replay::Outdated), hello: None }
-            }
-            Seal::Version1 if is_hello => Verdict::fresh(Some(Version::Two)),
-            Seal::Version1 => Verdict::fresh(channel.note_version_1(now)),
+    ) -> Admission {
+        let Version::Two { serial } = version else {
+            return self.admit_version_1(now, host, contents);
         };
-        let fetch = channel.hello();
-
-        match verdict.replay {
-            None => {}
-            Some(Replay::Repeated) => self.dropped.repeated += 1,
-            Some(Replay::Outdated) => self.dropped.outdated += 1,
-        }
-        let hello = verdict.hello.map(|version| Hello { seal: self.seal(version), fetch });
-        Freshness { is_fresh: verdict.replay.is_none(), hello }
-    }
-
-    /// Drops a message of version 1, and invites its sender to use version 2.
-    fn refuse_version_1(&mut self, now: Nanos, host: u32, is_survey: bool) -> Freshness {
-        // A host that is starting only asks, and needs the answer so as not to found a cluster.
-        if !is_survey {
-            self.dropped.outdated += 1;
+        // Before the check, because both hosts may have had their clocks set back.
+        if let Contents::Body(body) = contents {
+            self.serials.follow_hello(body);
         }
         let channel = self.hosts.entry(host).or_default();
-        let fetch = channel.hello();
-        let is_hello_due = channel.take_due_hello(now);
-        let hello = is_hello_due.then(|| Hello { seal: self.seal(Version::Two), fetch });
-        Freshness { is_fresh: is_survey, hello }
-    }
-
-    /// Whether `host` gets version 2.
-    pub(crate) fn is_upgraded(&self, host: u32) -> bool {
-        self.hosts.get(&host).is_some_and(|channel| channel.is_upgraded)
-    }
-
-    /// Whether the channel to `host` will keep version 1.
-    pub(crate) fn cannot_upgrade(&self, host: u32) -> bool {
-        self.is_earlier_release() || self.hosts.get(&host).is_some_and(|it| it.hellos >= HELLOS_MAX)
-    }
-
-    /// The seal of the next message to `host`.
-    pub(crate) fn seal_for(&mut self, host: u32) -> Seal {
-        if self.refuses_version_1() {
-            return self.seal(Version::Two);
-        }
-        let Some(channel) = self.hosts.get_mut(&host).filter(|channel| channel.is_upgraded) else {
-            return Seal::Version1;
-        };
-        if channel.unanswered.is_none() {
-            channel.unanswered = Some(self.now);
-        }
-        self.seal(Version::Two)
-    }
-
-    /// The seal of the next message, in this version.
-    pub(crate) const fn seal(&mut self, version: Version) -> Seal {
-        match version {
-            Version::One => Seal::Version1,
-            Version::Two => {
-                self.serial = self.serial.saturating_add(1);
-                Seal::Version2 { serial: self.serial }
+        match channel.window.admit(serial) {
+            Ok(()) => {
+                channel.ignored_hellos = 0;
+                return Admission::Fresh;
             }
+            Err(Replay::Repeated) => self.dropped.repeated += 1,
+            Err(Replay::Outdated) => self.dropped.outdated += 1,
+        }
+        channel.take_due_hello(now).map_or(Admission::Drop, Admission::Hello)
+    }
+
+    #[cold]
+    fn admit_version_1(&mut self, now: Nanos, host: u32, contents: &Contents<'_>) -> Admission {
+        // The answer has version 2, and so does the work of a hello.
+        if matches!(contents, Contents::Body(Body::Survey)) {
+            return Admission::AnswerOnly;
+        }
+        self.dropped.outdated += 1;
+        let channel = self.hosts.entry(host).or_default();
+        channel.version_1_at = now;
+        let Some(hello) = channel.take_due_hello(now) else { return Admission::Drop };
+        channel.ignored_hellos = channel.ignored_hellos.saturating_add(1);
+        if channel.ignored_hellos == HELLOS_MAX + 1 {
+            Admission::Refuse
+        } else {
+            Admission::Hello(hello)
         }
     }
 
-    /// Whether a multicast may have version 2. Hosts that are silent do not prevent it.
-    pub(crate) fn may_publish_version_2(&self, now: Nanos) -> bool {
-        !self.is_earlier_release() && self.earlier_hosts(now) == 0
-    }
-
-    /// Number of hosts that lately sent version 1.
+    /// Number of hosts that are refused, and still send version 1.
     pub(crate) fn earlier_hosts(&self, now: Nanos) -> usize {
-        let is_earlier = |channel: &&Channel| !channel.is_upgraded && now < channel.earlier_until;
-        self.hosts.values().filter(is_earlier).count()
-    }
-
-    /// A host to ask for its status in version 1 now, because it has not answered version 2. An
-    /// earlier release that has replaced its node cannot read it, and may have nothing to say.
-    pub(crate) fn next_probe(&mut self, now: Nanos) -> Option<u32> {
-        self.now = now;
-        for (host, channel) in &mut self.hosts {
-            if channel.unanswered.is_some_and(|since| now.since(since) >= PROBE_DELAY) {
-                channel.unanswered = None;
-                return Some(*host);
-            }
-        }
-        None
+        let is_refused = |channel: &&Channel| {
+            channel.ignored_hellos > HELLOS_MAX && now.since(channel.version_1_at) < REFUSED_SILENCE
+        };
+        self.hosts.values().filter(is_refused).count()
     }
 
     /// The highest commit index that was sent to `host`.
@@ -253,13 +170,6 @@ impl Channels {
     }
 }
 
-/// The version of a message that is to be sent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Version {
-    One,
-    Two,
-}
-
 /// Why a message counts as a replay: see [`Dropped`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Replay {
@@ -267,72 +177,14 @@ enum Replay {
     Outdated,
 }
 
-/// A channel's decision on a message.
-#[derive(Clone, Copy, Debug)]
-struct Verdict {
-    /// Set if the message is dropped.
-    replay: Option<Replay>,
-    /// The version of the hello to send back.
-    hello: Option<Version>,
-}
-
-impl Verdict {
-    const fn fresh(hello: Option<Version>) -> Self {
-        Self { replay: None, hello }
-    }
-}
-
 impl Channel {
-    fn admit_version_2(
-        &mut self,
-        now: Nanos,
-        pause: Nanos,
-        serial: u64,
-        is_hello: bool,
-    ) -> Verdict {
-        if let Err(replay) = self.window.admit(serial) {
-            // The host's clock may have been set back. A hello tells it where to continue.
-            let hello = self.take_due_hello(now).then_some(Version::Two);
-            return Verdict { replay: Some(replay), hello };
-        }
-        self.upgraded_until = now.after(pause);
-        self.unanswered = None;
-        self.hellos = 0;
-        if !is_hello {
-            self.strict_until = self.upgraded_until;
-        }
-        let was_upgraded = std::mem::replace(&mut self.is_upgraded, true);
-        Verdict::fresh((!was_upgraded).then_some(Version::Two))
-    }
-
-    /// Downgrades the channel, unless the host has just sent version 2. Returns the version of the
-    /// hello to send back.
-    fn note_version_1(&mut self, now: Nanos) -> Option<Version> {
-        if now < self.upgraded_until {
+    /// The hello for this host, if one is due. The interval until the next one then begins.
+    fn take_due_hello(&mut self, now: Nanos) -> Option<Fetch> {
+        if now < self.next_hello {
             return None;
         }
-        self.is_upgraded = false;
-        self.unanswered = None;
-        self.earlier_until = now.after(EARLIER_SILENCE);
-        if !self.take_due_hello(now) {
-            return None;
-        }
-        self.hellos = self.hellos.saturating_add(1);
-        Some(Version::One)
-    }
-
-    /// Whether a hello is due. If so, the interval until the next one begins.
-    fn take_due_hello(&mut self, now: Nanos) -> bool {
-        let is_due = now >= self.next_hello;
-        if is_due {
-            self.next_hello = now.after(PAUSE_MIN);
-        }
-        is_due
-    }
-
-    /// The body of a hello to this host.
-    const fn hello(&self) -> Fetch {
-        Fetch { index: self.window.highest, wanted: 0 }
+        self.next_hello = now.after(HELLO_INTERVAL);
+        Some(Fetch { index: self.window.highest, wanted: 0 })
     }
 }
 

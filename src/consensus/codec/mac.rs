@@ -1,10 +1,11 @@
-//! Authenticates messages. Version 1 has an HMAC-SHA-256 in its envelope. Version 2 has a serial
-//! number in place of the cluster's, and ends with a keyed BLAKE3 hash of all bytes before it:
-//! BLAKE3 hashes the chunks of one contiguous input in parallel. It needs no nonce, so a serial
-//! number that repeats after a restart does not weaken it.
+//! Authenticates messages. A message ends with a keyed BLAKE3 hash of all bytes before it: BLAKE3
+//! hashes the chunks of one contiguous input in parallel. It needs no nonce, so a serial number
+//! that repeats after a restart does not weaken it.
+//!
+//! Messages of version 1 are never sent, but release 0.1.7 begins with them. They have the
+//! cluster's number in place of the serial number, and an HMAC-SHA-256 after the envelope.
 
 use std::fmt;
-use std::mem::offset_of;
 
 use hmac::{Hmac, KeyInit, Mac};
 use rialto_protocol::types::ClusterKey;
@@ -15,15 +16,16 @@ use super::{Codec, CodecError, ENVELOPE_BYTES, Envelope, MAGIC, VERSION};
 
 pub(super) const MAC_BYTES: usize = 32;
 const FIELDS_BYTES: usize = size_of::<Envelope>();
-const VERSION_2: u8 = 2;
+const VERSION_1: u8 = 1;
 
-/// The version of a message.
+/// The version of a received message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Seal {
-    /// Every release reads it.
-    Version1,
+pub(crate) enum Version {
+    One,
     /// `serial` rises with each message of the sender, whichever host receives it.
-    Version2 { serial: u64 },
+    Two {
+        serial: u64,
+    },
 }
 
 /// The keys of both versions, derived from one key of the ring.
@@ -35,9 +37,9 @@ pub(super) struct Keys {
 
 /// A message of this cluster whose MAC is right.
 pub(super) struct Authenticated<'a> {
-    /// The envelope, as version 1 has it.
+    /// The envelope, with the current version and without its serial number.
     pub(super) envelope: Envelope,
-    pub(super) seal: Seal,
+    pub(super) version: Version,
     /// The descriptors and the payload.
     pub(super) rest: &'a [u8],
 }
@@ -66,30 +68,15 @@ impl fmt::Debug for Keys {
 
 impl Codec {
     /// Replaces the contents of `out` by the beginning of a message.
-    pub(super) fn begin(envelope: Envelope, seal: Seal, out: &mut Vec<u8>) {
+    pub(super) fn begin(envelope: Envelope, serial: u64, out: &mut Vec<u8>) {
         out.clear();
-        match seal {
-            Seal::Version1 => {
-                out.extend_from_slice(envelope.as_bytes());
-                out.resize(ENVELOPE_BYTES, 0);
-            }
-            Seal::Version2 { serial } => {
-                let envelope = Envelope { version: VERSION_2, cluster: serial, ..envelope };
-                out.extend_from_slice(envelope.as_bytes());
-            }
-        }
+        out.extend_from_slice(Envelope { serial, ..envelope }.as_bytes());
     }
 
-    /// Completes a message with its MAC.
+    /// Completes a message with its MAC, under the key that is in use.
     pub(super) fn sign(&self, message: &mut Vec<u8>) {
-        let in_use = &self.keys[0];
-        if message[offset_of!(Envelope, version)] == VERSION_2 {
-            let mac = blake3::keyed_hash(&in_use.blake3, message);
-            message.extend_from_slice(mac.as_bytes());
-        } else {
-            let mac = in_use.hmac_of(message).finalize().into_bytes();
-            message[FIELDS_BYTES..ENVELOPE_BYTES].copy_from_slice(&mac);
-        }
+        let mac = blake3::keyed_hash(&self.keys[0].blake3, message);
+        message.extend_from_slice(mac.as_bytes());
     }
 
     /// Verifies the MAC of a message, with each key of the ring. Only the version is read before.
@@ -97,31 +84,54 @@ impl Codec {
         &self,
         bytes: &'a [u8],
     ) -> Result<Authenticated<'a>, CodecError> {
-        let after_mac = bytes.get(ENVELOPE_BYTES..).ok_or(CodecError::Short)?;
-        let (envelope, _) = Envelope::read_from_prefix(bytes).map_err(|_| CodecError::Short)?;
-        // Both libraries compare in constant time.
-        let message = if envelope.version == VERSION_2 {
-            let (signed, mac) = bytes.split_last_chunk::<MAC_BYTES>().ok_or(CodecError::Short)?;
-            if !self.keys.iter().any(|keys| blake3::keyed_hash(&keys.blake3, signed) == *mac) {
-                return Err(CodecError::Mac);
-            }
-            Authenticated {
-                // The key depends on the cluster's number, so the MAC has proven that too.
-                envelope: Envelope { version: VERSION, cluster: self.cluster, ..envelope },
-                seal: Seal::Version2 { serial: envelope.cluster },
-                rest: &signed[FIELDS_BYTES..],
-            }
-        } else {
-            let mac = &bytes[FIELDS_BYTES..ENVELOPE_BYTES];
-            if !self.keys.iter().any(|keys| keys.hmac_of(bytes).verify_slice(mac).is_ok()) {
-                return Err(CodecError::Mac);
-            }
-            Authenticated { envelope, seal: Seal::Version1, rest: after_mac }
-        };
-        let Envelope { magic, version, cluster, .. } = message.envelope;
-        if magic != MAGIC || version != VERSION || cluster != self.cluster {
+        let (signed, mac) = bytes.split_last_chunk::<MAC_BYTES>().ok_or(CodecError::Short)?;
+        let (envelope, rest) = Envelope::read_from_prefix(signed).map_err(|_| CodecError::Short)?;
+        if envelope.version == VERSION_1 {
+            return self.authenticate_version_1(envelope, bytes);
+        }
+        // The comparison takes constant time. The key depends on the cluster's number, so the MAC
+        // proves that too.
+        if !self.keys.iter().any(|keys| blake3::keyed_hash(&keys.blake3, signed) == *mac) {
+            return Err(CodecError::Mac);
+        }
+        if envelope.magic != MAGIC || envelope.version != VERSION {
             return Err(CodecError::Foreign);
         }
-        Ok(message)
+        let version = Version::Two { serial: envelope.serial };
+        Ok(Authenticated { envelope: Envelope { serial: 0, ..envelope }, version, rest })
+    }
+
+    /// `bytes` begin with `envelope`, and are long enough for a MAC after it.
+    #[cold]
+    fn authenticate_version_1<'a>(
+        &self,
+        envelope: Envelope,
+        bytes: &'a [u8],
+    ) -> Result<Authenticated<'a>, CodecError> {
+        let mac = &bytes[FIELDS_BYTES..ENVELOPE_BYTES];
+        if !self.keys.iter().any(|keys| keys.hmac_of(bytes).verify_slice(mac).is_ok()) {
+            return Err(CodecError::Mac);
+        }
+        let cluster = envelope.serial;
+        if envelope.magic != MAGIC || cluster != self.cluster {
+            return Err(CodecError::Foreign);
+        }
+        Ok(Authenticated {
+            envelope: Envelope { version: VERSION, serial: 0, ..envelope },
+            version: Version::One,
+            rest: &bytes[ENVELOPE_BYTES..],
+        })
+    }
+
+    /// An encoded message as it would be in version 1.
+    #[cfg(test)]
+    pub(crate) fn in_version_1(&self, message: &[u8]) -> Vec<u8> {
+        let signed = &message[..message.len() - MAC_BYTES];
+        let (envelope, rest) = Envelope::read_from_prefix(signed).unwrap();
+        let envelope = Envelope { version: VERSION_1, serial: self.cluster, ..envelope };
+        let mut bytes = [envelope.as_bytes(), &[0; MAC_BYTES], rest].concat();
+        let mac = self.keys[0].hmac_of(&bytes).finalize().into_bytes();
+        bytes[FIELDS_BYTES..ENVELOPE_BYTES].copy_from_slice(&mac);
+        bytes
     }
 }

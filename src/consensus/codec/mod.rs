@@ -13,7 +13,7 @@ use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 use rialto_protocol::types::{ClusterKey, FRAME_HEADER_BYTES, FrameHeader, FrameKind, Line};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
-pub(crate) use self::mac::Seal;
+pub(crate) use self::mac::Version;
 use self::mac::{Authenticated, Keys};
 pub(crate) use self::replication::{Carried, Receiver, heartbeat};
 use crate::health::fitness::Report;
@@ -24,11 +24,11 @@ use crate::{
 /// Maximum number of entries in one message.
 pub(crate) const MESSAGE_ENTRIES_MAX: usize = 64;
 
-/// Size of the envelope, which precedes the descriptors and the payload of every message.
+/// Size of the envelope and the MAC, which every message has besides descriptors and payload.
 pub(crate) const ENVELOPE_BYTES: usize = 128;
 
 const MAGIC: u32 = 0x4D43_4C52; // "RLCM"
-const VERSION: u8 = 1;
+const VERSION: u8 = 2;
 
 // The flags of an envelope.
 const REJECT: u32 = 1;
@@ -48,7 +48,7 @@ const GET: u8 = 37;
 const PART: u8 = 38;
 const SAMPLE: u8 = 39;
 const SURVEY: u8 = 40;
-const STAND: u8 = 41;
+const STATUS: u8 = 41;
 const APPEND: u8 = 1;
 const HEARTBEAT: u8 = 3;
 const HEARTBEAT_RESPONSE: u8 = 4;
@@ -171,11 +171,11 @@ pub struct Codec {
 pub(crate) struct Incoming<'a> {
     pub(crate) from: NodeId,
     pub(crate) to: Option<NodeId>,
-    pub(crate) seal: Seal,
+    pub(crate) version: Version,
     pub(crate) contents: Contents<'a>,
 }
 
-/// The contents of a message, including the kinds that only later releases know.
+/// The contents of a message, including the kinds that only a node handles.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Contents<'a> {
     Body(Body<'a>),
@@ -216,7 +216,7 @@ impl Contents<'_> {
     }
 }
 
-/// The envelope without its MAC, as in version 1.
+/// The fixed fields with which every message begins.
 #[derive(Clone, Copy, PartialEq, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 struct Envelope {
@@ -225,7 +225,7 @@ struct Envelope {
     kind: u8,
     /// Number of descriptors after the envelope.
     count: u16,
-    cluster: u64,
+    serial: u64,
     from: [u32; 2],
     to: [u32; 2],
     term: u64,
@@ -268,18 +268,14 @@ impl Codec {
         }
     }
 
-    /// Encodes `packet` into `out`, replacing its contents, in the version that all releases read.
+    /// Encodes `packet` into `out`, replacing its contents. `serial` comes from the sender's
+    /// [`Serials`](crate::Serials).
     ///
     /// # Panics
     /// If an entry's data is not a frame header, or if messages of this kind are never sent: both
     /// are defects of the caller.
-    pub fn encode(&self, packet: &Packet<'_>, out: &mut Vec<u8>) {
-        self.encode_as(packet, Seal::Version1, out);
-    }
-
-    /// As [`Codec::encode`], in the version of `seal`.
-    pub(crate) fn encode_as(&self, packet: &Packet<'_>, seal: Seal, out: &mut Vec<u8>) {
-        Self::begin(self.envelope(packet), seal, out);
+    pub fn encode(&self, packet: &Packet<'_>, serial: u64, out: &mut Vec<u8>) {
+        Self::begin(Self::envelope(packet), serial, out);
         match &packet.body {
             Body::Raft(message) => {
                 for entry in message.get_entries() {
@@ -332,27 +328,27 @@ impl Codec {
 
     /// Decodes a message of any kind.
     pub(crate) fn receive<'a>(&self, bytes: &'a [u8]) -> Result<Incoming<'a>, CodecError> {
-        let Authenticated { envelope, seal, rest } = self.authenticate(bytes)?;
+        let Authenticated { envelope, version, rest } = self.authenticate(bytes)?;
         let from = envelope.sender();
         let to = envelope.receiver();
-        let contents = match (envelope.kind, seal) {
-            (report::REPORT, _) => {
+        let contents = match envelope.kind {
+            report::REPORT => {
                 report::read(&envelope, rest).filter(|_| to.host != 0).map(Contents::Report)
             }
-            (replication::CARRIED, Seal::Version2 { .. }) => {
-                self.read_carried(from, &envelope, rest).map(Contents::Carried)
+            replication::CARRIED => {
+                Self::read_carried(from, &envelope, rest).map(Contents::Carried)
             }
-            (replication::NOTICE, Seal::Version2 { .. }) => {
-                self.read_notice(from, to, &envelope, rest).map(Contents::Notice)
+            replication::NOTICE => {
+                Self::read_notice(from, to, &envelope, rest).map(Contents::Notice)
             }
-            _ => Some(Contents::Body(self.packet(&envelope, rest)?.body)),
+            _ => Some(Contents::Body(Self::packet(&envelope, rest)?.body)),
         };
         let contents = contents.filter(|_| from.host != 0).ok_or(CodecError::Malformed)?;
-        Ok(Incoming { from, to: (to.raft() != 0).then_some(to), seal, contents })
+        Ok(Incoming { from, to: (to.raft() != 0).then_some(to), version, contents })
     }
 
-    /// Decodes a message of a kind that all releases know.
-    fn packet<'a>(&self, envelope: &Envelope, rest: &'a [u8]) -> Result<Packet<'a>, CodecError> {
+    /// Decodes a message that has a [`Body`].
+    fn packet<'a>(envelope: &Envelope, rest: &'a [u8]) -> Result<Packet<'a>, CodecError> {
         let from = envelope.sender();
         let to = Some(envelope.receiver()).filter(|to| to.raft() != 0);
         let body = read_body(envelope, rest).ok_or(CodecError::Malformed)?;
@@ -364,7 +360,7 @@ impl Codec {
         };
         let packet = Packet { from, to, body };
         // Encoding the packet again shows that all unused fields are zero.
-        let is_canonical = self.envelope(&packet) == *envelope;
+        let is_canonical = Self::envelope(&packet) == *envelope;
         if from.host == 0 || !has_valid_receiver || !is_canonical {
             return Err(CodecError::Malformed);
         }
@@ -372,12 +368,11 @@ impl Codec {
     }
 
     /// The envelope of `packet`. Messages other than Raft's reuse its fields for their own values.
-    fn envelope(&self, packet: &Packet<'_>) -> Envelope {
+    fn envelope(packet: &Packet<'_>) -> Envelope {
         let to = packet.to.map_or([0; 2], |to| [to.host, to.incarnation]);
         let envelope = Envelope {
             magic: MAGIC,
             version: VERSION,
-            cluster: self.cluster,
             from: [packet.from.host, packet.from.incarnation],
             to,
             ..Envelope::new_zeroed()
@@ -420,14 +415,14 @@ impl Codec {
                 Envelope { kind: SAMPLE, index: at, commit: hash, ..envelope }
             }
             Body::Survey => Envelope { kind: SURVEY, ..envelope },
-            &Body::Status(Status { term, last, committed, hears, supports, observes }) => {
+            &Body::Status(Status { term, last, committed, leader, supports, observes }) => {
                 Envelope {
-                    kind: STAND,
+                    kind: STATUS,
                     term,
                     log_term: last.0,
                     index: last.1,
                     commit: committed,
-                    wanted: hears.map_or(0, NodeId::raft),
+                    wanted: leader.map_or(0, NodeId::raft),
                     reject_hint: supports.into(),
                     flags: if observes { OBSERVES } else { 0 },
                     ..envelope
@@ -525,11 +520,11 @@ fn read_body<'a>(envelope: &Envelope, rest: &'a [u8]) -> Option<Body<'a>> {
         }
         SAMPLE => Some(Body::Sample(Sample { at: envelope.index, hash: envelope.commit })),
         SURVEY => Some(Body::Survey),
-        STAND => Some(Body::Status(Status {
+        STATUS => Some(Body::Status(Status {
             term: envelope.term,
             last: (envelope.log_term, envelope.index),
             committed: envelope.commit,
-            hears: (envelope.wanted != 0).then(|| NodeId::from_raft(envelope.wanted)),
+            leader: (envelope.wanted != 0).then(|| NodeId::from_raft(envelope.wanted)),
             supports: u32::try_from(envelope.reject_hint).ok()?,
             observes: envelope.flags & OBSERVES != 0,
         })),

@@ -1,10 +1,10 @@
-//! The two messages that version 2 adds: an append that carries its frame, and a commit notice.
+//! The two messages of a usual commit: an append that carries its frame, and a commit notice.
 
 use raft::eraftpb::{Message, MessageType};
 use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader};
 use zerocopy::IntoBytes;
 
-use super::{Body, Codec, ENVELOPE_BYTES, Envelope, Packet, Seal, read_header};
+use super::{Body, Codec, ENVELOPE_BYTES, Envelope, Packet, read_header};
 use crate::{MESSAGE_BYTES_MAX, NodeId};
 
 pub(super) const CARRIED: u8 = 11;
@@ -55,10 +55,10 @@ impl Codec {
         &self,
         from: NodeId,
         carried: &Carried<'_>,
-        seal: Seal,
+        serial: u64,
         out: &mut Vec<u8>,
     ) {
-        Self::begin(self.carried_envelope(from, carried), seal, out);
+        Self::begin(Self::carried_envelope(from, carried), serial, out);
         out.extend_from_slice(carried.header.as_bytes());
         out.extend_from_slice(carried.payload);
         out.extend_from_slice(carried.receivers.as_flattened());
@@ -67,7 +67,6 @@ impl Codec {
 
     /// Decodes an append with its frame; `None` if this version would not write it.
     pub(super) fn read_carried<'a>(
-        &self,
         from: NodeId,
         envelope: &Envelope,
         rest: &'a [u8],
@@ -79,10 +78,10 @@ impl Codec {
         let &Envelope { log_term, commit, .. } = envelope;
         let carried = Carried { header, payload, log_term, commit, receivers };
         let follows = header.index != 0 && header.term != 0 && log_term <= header.term.into();
-        (follows && self.carried_envelope(from, &carried) == *envelope).then_some(carried)
+        (follows && Self::carried_envelope(from, &carried) == *envelope).then_some(carried)
     }
 
-    fn carried_envelope(&self, from: NodeId, carried: &Carried<'_>) -> Envelope {
+    fn carried_envelope(from: NodeId, carried: &Carried<'_>) -> Envelope {
         let &Carried { header, payload, log_term, commit, receivers } = carried;
         Envelope {
             kind: CARRIED,
@@ -91,19 +90,18 @@ impl Codec {
             index: header.index - 1,
             commit,
             wanted: receivers.len() as u64,
-            ..self.envelope(&Packet { from, to: None, body: Body::Frame { header, payload } })
+            ..Self::envelope(&Packet { from, to: None, body: Body::Frame { header, payload } })
         }
     }
 
     /// Encodes a heartbeat as a commit notice into `out`, replacing its contents.
-    pub(crate) fn encode_notice(&self, heartbeat: Message, seal: Seal, out: &mut Vec<u8>) {
-        Self::begin(self.notice_envelope(heartbeat), seal, out);
+    pub(crate) fn encode_notice(&self, heartbeat: Message, serial: u64, out: &mut Vec<u8>) {
+        Self::begin(Self::notice_envelope(heartbeat), serial, out);
         self.sign(out);
     }
 
     /// Decodes a commit notice as a heartbeat; `None` if this version would not write it.
     pub(super) fn read_notice(
-        &self,
         from: NodeId,
         to: NodeId,
         envelope: &Envelope,
@@ -111,14 +109,14 @@ impl Codec {
     ) -> Option<Message> {
         let notice = || heartbeat(from, to, envelope.term, envelope.commit);
         let is_sound = rest.is_empty() && to.host != 0 && envelope.term != 0;
-        (is_sound && self.notice_envelope(notice()) == *envelope).then(notice)
+        (is_sound && Self::notice_envelope(notice()) == *envelope).then(notice)
     }
 
-    fn notice_envelope(&self, heartbeat: Message) -> Envelope {
+    fn notice_envelope(heartbeat: Message) -> Envelope {
         let from = NodeId::from_raft(heartbeat.from);
         let to = NodeId::from_raft(heartbeat.to);
         let packet = Packet { from, to: Some(to), body: Body::Raft(heartbeat) };
-        Envelope { kind: NOTICE, ..self.envelope(&packet) }
+        Envelope { kind: NOTICE, ..Self::envelope(&packet) }
     }
 }
 

@@ -1,11 +1,10 @@
-//! The health report: a message that is no [`Body`](super::Body), because only nodes that ask for
-//! it know it.
+//! The health report: a message that is no [`Body`](super::Body), because only nodes read it.
 
 use rialto_event_store::{ExchangeId, Identity};
 use rialto_protocol::types::Nanos;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
-use super::{Body, Codec, Envelope, Packet, Seal};
+use super::{Body, Codec, Envelope, Packet};
 use crate::health::fitness::Report;
 use crate::membership::history::{History, Mismatch};
 use crate::{Fitness, NodeId, SettingHashes, Troubles};
@@ -26,6 +25,16 @@ struct Payload {
     refusal: u64,
 }
 
+/// The fields that follow the payload.
+#[derive(FromBytes, IntoBytes, Immutable)]
+#[repr(C)]
+struct Trailer {
+    reconciled: u64,
+    probes: [u64; 2],
+    /// 1 if the trouble "no link" is only the verdict of the probes.
+    is_isolated: u64,
+}
+
 impl Codec {
     /// Encodes a report and `padding` zero bytes into `out`, replacing its contents.
     pub(crate) fn encode_report(
@@ -34,7 +43,7 @@ impl Codec {
         to: NodeId,
         report: &Report,
         padding: usize,
-        seal: Seal,
+        serial: u64,
         out: &mut Vec<u8>,
     ) {
         let envelope = Envelope {
@@ -46,9 +55,9 @@ impl Codec {
             log_term: report.confirmed.0,
             reject_hint: report.path,
             payload_bytes: u32::try_from(size_of::<Payload>()).expect("small"),
-            ..self.envelope(&Packet { from, to: Some(to), body: Body::Survey })
+            ..Self::envelope(&Packet { from, to: Some(to), body: Body::Survey })
         };
-        Self::begin(envelope, seal, out);
+        Self::begin(envelope, serial, out);
         let History { identity, committed, mark, refusal } = report.history;
         let payload = Payload {
             settings: report.settings,
@@ -58,10 +67,13 @@ impl Codec {
             mark,
             refusal: refusal.map_or(0, |why| why as u64),
         };
+        let trailer = Trailer {
+            reconciled: report.reconciled,
+            probes: report.probes,
+            is_isolated: report.fitness.is_isolated.into(),
+        };
         out.extend_from_slice(payload.as_bytes());
-        out.extend_from_slice(report.reconciled.as_bytes());
-        out.extend_from_slice(report.probes.as_bytes());
-        out.extend_from_slice(u64::from(report.fitness.is_isolated).as_bytes());
+        out.extend_from_slice(trailer.as_bytes());
         out.resize(out.len() + padding, 0);
         self.sign(out);
     }
@@ -74,14 +86,12 @@ pub(super) fn read(envelope: &Envelope, payload: &[u8]) -> Option<Report> {
         Payload::read_from_prefix(payload).ok()?;
     let identity = Identity { exchange: ExchangeId(exchange), generation };
     let identity = (exchange != [0; 16]).then_some(identity);
-    let refusals = [Mismatch::OtherExchange, Mismatch::OtherHistory, Mismatch::EarlierRelease];
+    let refusals = [Mismatch::OtherExchange, Mismatch::OtherHistory];
     let refusal = refusals.into_iter().find(|why| *why as u64 == refusal);
-    let (reconciled, more) = u64::read_from_prefix(more).unwrap_or_default();
-    let (probes, more) = <[u64; 2]>::read_from_prefix(more).unwrap_or_default();
-    let (isolated, _) = u64::read_from_prefix(more).unwrap_or_default();
+    let (Trailer { reconciled, probes, is_isolated }, _) = Trailer::read_from_prefix(more).ok()?;
     let companions = envelope.index.try_into().ok()?;
     Some(Report {
-        fitness: Fitness { troubles, companions, is_isolated: isolated != 0 },
+        fitness: Fitness { troubles, companions, is_isolated: is_isolated != 0 },
         pause: Nanos(envelope.commit),
         settings,
         history: History { identity, committed, mark, refusal },
@@ -98,7 +108,8 @@ mod tests {
     use proptest::prelude::*;
     use rialto_protocol::types::ClusterKey;
 
-    use super::super::{CodecError, Contents, ENVELOPE_BYTES, Incoming};
+    use super::super::mac::MAC_BYTES;
+    use super::super::{CodecError, Contents, Incoming, Version};
     use super::*;
 
     proptest! {
@@ -108,7 +119,7 @@ mod tests {
             (id, generation, committed, mark) in any::<(u128, u64, u64, u64)>(),
             (clock, confirmed, path, reconciled) in any::<(u64, u64, u64, u64)>(),
             (probes, is_isolated) in any::<([u64; 2], bool)>(),
-            at in 0..ENVELOPE_BYTES + size_of::<Payload>(),
+            at in 0..size_of::<Envelope>() + size_of::<Payload>() + size_of::<Trailer>(),
         ) {
             let codec = Codec::new(7, &ClusterKey::new([7; ClusterKey::BYTES]));
             let fitness = Fitness { troubles: Troubles(troubles), companions, is_isolated };
@@ -121,15 +132,16 @@ mod tests {
                 fitness, pause, settings, history, clock, confirmed, path, reconciled, probes
             };
             let (from, to, mut bytes) = (NodeId::first(1), NodeId::first(2), Vec::new());
-            codec.encode_report(from, to, &report, 0, Seal::Version1, &mut bytes);
+            codec.encode_report(from, to, &report, 0, 77, &mut bytes);
             let contents = Contents::Report(report);
-            let sent = Ok(Incoming { from, to: Some(to), seal: Seal::Version1, contents });
+            let version = Version::Two { serial: 77 };
+            let sent = Ok(Incoming { from, to: Some(to), version, contents });
             prop_assert_eq!(&codec.receive(&bytes), &sent);
 
-            let mut longer = [&bytes[..], &[9; 8]].concat();
+            let mut longer = [&bytes[..bytes.len() - MAC_BYTES], &[9; 8]].concat();
             codec.sign(&mut longer);
             prop_assert_eq!(&codec.receive(&longer), &sent);
-            let mut cut = bytes[..at.max(ENVELOPE_BYTES)].to_vec();
+            let mut cut = bytes[..at.max(size_of::<Envelope>())].to_vec();
             codec.sign(&mut cut);
             prop_assert_eq!(codec.receive(&cut), Err(CodecError::Malformed));
             bytes[at] ^= 1;

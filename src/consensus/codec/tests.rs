@@ -7,6 +7,7 @@ use super::*;
 
 const FROM: NodeId = NodeId { host: 1, incarnation: 2 };
 const TO: NodeId = NodeId { host: 3, incarnation: 4 };
+const SERIAL: u64 = 77;
 
 fn codec() -> Codec {
     Codec::new(0x0123_4567_89AB_CDEF, &ClusterKey::new([9; ClusterKey::BYTES]))
@@ -14,7 +15,7 @@ fn codec() -> Codec {
 
 fn encoded(packet: &Packet<'_>) -> Vec<u8> {
     let mut bytes = vec![0xEE; 3];
-    codec().encode(packet, &mut bytes);
+    codec().encode(packet, SERIAL, &mut bytes);
     bytes
 }
 
@@ -73,12 +74,14 @@ proptest! {
     #[test]
     fn every_raft_message_is_decoded_unchanged(packet in any_raft()) {
         let bytes = encoded(&packet);
-        prop_assert_eq!(codec().decode(&bytes), Ok(packet));
+        prop_assert_eq!(&codec().decode(&bytes), &Ok(packet.clone()));
+        let of_version_1 = codec().in_version_1(&bytes);
+        prop_assert_eq!(codec().decode(&of_version_1), Ok(packet));
     }
 
     #[test]
-    fn any_changed_bit_breaks_the_mac(packet in any_raft(), at in any::<usize>()) {
-        let mut bytes = encoded(&packet);
+    fn any_changed_bit_breaks_the_mac_of_version_1(packet in any_raft(), at in any::<usize>()) {
+        let mut bytes = codec().in_version_1(&encoded(&packet));
         let bit = at % (bytes.len() * 8);
         bytes[bit / 8] ^= 1 << (bit % 8);
         prop_assert_eq!(codec().decode(&bytes), Err(CodecError::Mac));
@@ -91,12 +94,13 @@ proptest! {
         packet in any_raft(),
         kind in prop::sample::select(vec![
             0_u8, 1, 2, 5, 9, 10, 11, FRAME, FETCH, JOIN, SEEK, OFFER, GET, PART, SAMPLE, SURVEY,
-            STAND, 255,
+            STATUS, 255,
         ]),
         changes in prop::collection::vec((any::<usize>(), any::<u8>()), 0..4),
         cut in prop::option::of(any::<usize>()),
     ) {
         let mut bytes = encoded(&packet);
+        bytes.truncate(bytes.len() - mac::MAC_BYTES);
         if changes.len() % 2 == 0 {
             bytes[5] = kind;
         }
@@ -105,13 +109,17 @@ proptest! {
             bytes[at] = value;
         }
         if let Some(cut) = cut {
-            bytes.truncate(ENVELOPE_BYTES.max(cut % (bytes.len() + 1)));
+            bytes.truncate(size_of::<Envelope>().max(cut % (bytes.len() + 1)));
         }
-        // Version 2 has a test of its own.
-        prop_assume!(bytes[4] != 2);
         codec().sign(&mut bytes);
-        if let Ok(read) = codec().decode(&bytes) {
-            prop_assert_eq!(encoded(&read), bytes);
+        // The other contents have a test of their own.
+        if let Ok(Incoming { from, to, version, contents: Contents::Body(body) }) =
+            codec().receive(&bytes)
+        {
+            let Version::Two { serial } = version else { panic!("it has no MAC of version 1") };
+            let mut again = Vec::new();
+            codec().encode(&Packet { from, to, body }, serial, &mut again);
+            prop_assert_eq!(again, bytes);
         }
     }
 
@@ -165,7 +173,7 @@ fn other_messages_are_decoded_unchanged() {
                 ..Status::default()
             }),
         ),
-        (Some(FROM), Body::Status(Status { hears: Some(TO), ..Status::default() })),
+        (Some(FROM), Body::Status(Status { leader: Some(TO), ..Status::default() })),
         (Some(TO), Body::Sample(Sample { at: 65_536, hash: 7 })),
     ] {
         let packet = Packet { from: FROM, to, body };
@@ -180,10 +188,14 @@ fn other_messages_are_decoded_unchanged() {
 #[test]
 fn messages_of_another_cluster_or_key_are_refused() {
     let bytes = encoded(&heartbeat());
+    let of_version_1 = codec().in_version_1(&bytes);
     let key = ClusterKey::new([9; ClusterKey::BYTES]);
-    assert_eq!(Codec::new(1, &key).decode(&bytes), Err(CodecError::Foreign));
+    assert_eq!(Codec::new(1, &key).decode(&bytes), Err(CodecError::Mac));
+    assert_eq!(Codec::new(1, &key).decode(&of_version_1), Err(CodecError::Foreign));
     let other = ClusterKey::new([8; ClusterKey::BYTES]);
-    assert_eq!(Codec::new(0x0123_4567_89AB_CDEF, &other).decode(&bytes), Err(CodecError::Mac));
+    let other = Codec::new(0x0123_4567_89AB_CDEF, &other);
+    assert_eq!(other.decode(&bytes), Err(CodecError::Mac));
+    assert_eq!(other.decode(&of_version_1), Err(CodecError::Mac));
 }
 
 #[test]
@@ -203,13 +215,14 @@ fn entries_that_do_not_follow_each_other_are_malformed() {
 }
 
 #[test]
-fn the_encoding_of_a_heartbeat_and_a_request_is_fixed() {
+fn the_encoding_of_a_heartbeat_of_version_1_and_of_a_request_is_fixed() {
     let envelope = [
         "524c434d01030000efcdab896745230101000000020000000300000004000000",
         "0500000000000000000000000000000000000000000000002a00000000000000",
         "0000000000000000000000000000000000000000000000000000000000000000",
     ];
-    let bytes = encoded(&heartbeat());
+    let bytes = codec().in_version_1(&encoded(&heartbeat()));
+    assert_eq!(codec().decode(&bytes), Ok(heartbeat()));
     assert_eq!(hex(&bytes[..96]), envelope.concat());
     assert_eq!(hex(&bytes[96..]), HEARTBEAT_MAC);
     let fetch = Body::Fetch(Fetch { index: 9, wanted: 0x8000_0000_0000_0001 });
@@ -222,28 +235,26 @@ fn the_encoding_of_a_heartbeat_and_a_request_is_fixed() {
 /// Computed by another implementation of HMAC, Python's.
 const HEARTBEAT_MAC: &str = "eaa5f7f615d2180609df759265243cfcc5c1e0f529c199ad73808f36e6e5a814";
 
-const SEAL: Seal = Seal::Version2 { serial: 77 };
-
 fn carried(lines: usize, receivers: &[Receiver]) -> Vec<u8> {
     let (header, payload) = frame(6, 3, FrameKind::Normal, lines);
     let payload = Line::bytes(&payload);
     let (carried, mut bytes) =
         (Carried { header, payload, log_term: 2, commit: 5, receivers }, vec![]);
-    codec().encode_carried(FROM, &carried, SEAL, &mut bytes);
+    codec().encode_carried(FROM, &carried, SERIAL, &mut bytes);
     assert_eq!(codec().receive(&bytes).unwrap().contents, Contents::Carried(carried));
     bytes
 }
 
 fn notice() -> Vec<u8> {
     let mut bytes = Vec::new();
-    codec().encode_notice(super::heartbeat(FROM, TO, 5, 42), SEAL, &mut bytes);
+    codec().encode_notice(super::heartbeat(FROM, TO, 5, 42), SERIAL, &mut bytes);
     bytes
 }
 
 fn any_of_version_2() -> impl Strategy<Value = Vec<u8>> {
     let raft = any_raft().prop_map(|packet| {
         let mut bytes = Vec::new();
-        codec().encode_as(&packet, SEAL, &mut bytes);
+        codec().encode(&packet, SERIAL, &mut bytes);
         assert_eq!(codec().decode(&bytes), Ok(packet));
         bytes
     });
@@ -280,13 +291,14 @@ proptest! {
         }
         let (codec, mut again) = (codec(), Vec::new());
         codec.sign(&mut bytes);
-        let Ok(Incoming { from, to, seal, contents }) = codec.receive(&bytes) else {
+        let Ok(Incoming { from, to, version, contents }) = codec.receive(&bytes) else {
             return Ok(());
         };
+        let Version::Two { serial } = version else { panic!("it has no MAC of version 1") };
         match contents {
-            Contents::Body(body) => codec.encode_as(&Packet { from, to, body }, seal, &mut again),
-            Contents::Carried(carried) => codec.encode_carried(from, &carried, seal, &mut again),
-            Contents::Notice(notice) => codec.encode_notice(notice, seal, &mut again),
+            Contents::Body(body) => codec.encode(&Packet { from, to, body }, serial, &mut again),
+            Contents::Carried(carried) => codec.encode_carried(from, &carried, serial, &mut again),
+            Contents::Notice(notice) => codec.encode_notice(notice, serial, &mut again),
             Contents::Report(_) => unreachable!("no change writes its kind"),
         }
         prop_assert_eq!(again, bytes);

@@ -7,8 +7,8 @@ use rialto_protocol::types::{ClusterKey, Line, Nanos};
 use tempfile::TempDir;
 
 use crate::{
-    CommandLog, Control, ControlState, Images, Members, MessageVersions, Moment, Node, NodeId,
-    NodeParts, Offer, PayloadMode, STAGING_BYTES_MAX, Settings, StoreFailure, Timing, Transport,
+    Codec, CommandLog, Control, ControlState, Images, Members, Moment, Node, NodeId, NodeParts,
+    Offer, PayloadMode, Proposed, STAGING_BYTES_MAX, Settings, StoreFailure, Timing, Transport,
 };
 
 pub(super) const HOSTS: [u32; 3] = [1, 2, 3];
@@ -48,6 +48,16 @@ impl Transport for Outbox {
 
 pub(super) type Member = Node<CommandLog, Kept>;
 
+/// The version of the messages that a host sends. The network converts them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Sends {
+    Version2,
+    /// As release 0.1.7 after its start.
+    Version1UntilItReceives,
+    /// As release 0.1.1, which also cannot read version 2.
+    OnlyVersion1,
+}
+
 /// A cluster whose host 1 leads.
 pub(super) struct Cluster {
     /// `None` while a host is down.
@@ -61,12 +71,13 @@ pub(super) struct Cluster {
     pub(super) sent: Vec<Sent>,
     /// A host that the multicast does not reach.
     pub(super) deaf: Option<u32>,
+    pub(super) sends: [Sends; 3],
     _logs: TempDir,
 }
 
 impl Cluster {
-    /// Starts a cluster; the hosts in `earlier` imitate the earlier release.
-    pub(super) fn new(payload: PayloadMode, earlier: &[u32]) -> Self {
+    /// Starts a cluster.
+    pub(super) fn new(payload: PayloadMode) -> Self {
         let logs = tempfile::tempdir().unwrap();
         let disks = HOSTS.map(|host| {
             let (path, options) =
@@ -84,10 +95,11 @@ impl Cluster {
             now: Moment { monotonic: Nanos::SECOND, wall: Nanos::from_secs(1_772_461_800) },
             sent: Vec::new(),
             deaf: None,
+            sends: [Sends::Version2; 3],
             _logs: logs,
         };
         for (host, disk) in HOSTS.into_iter().zip(disks) {
-            cluster.start(host, disk, earlier.contains(&host));
+            cluster.start(host, disk);
         }
         cluster.act(1, |node, now, out| node.campaign(now, out).unwrap().unwrap());
         cluster.pass(Nanos::from_millis(50));
@@ -95,7 +107,7 @@ impl Cluster {
         cluster
     }
 
-    pub(super) fn start(&mut self, host: u32, (log, kept): (CommandLog, Kept), is_earlier: bool) {
+    pub(super) fn start(&mut self, host: u32, (log, kept): (CommandLog, Kept)) {
         let settings = Settings {
             cluster: 1,
             key: self.keys[place(host)].clone(),
@@ -111,14 +123,11 @@ impl Cluster {
             supports: 1,
             seed: 1,
         };
-        let message_versions =
-            if is_earlier { MessageVersions::OnlyFirst } else { MessageVersions::Both };
         let node = Node::open(NodeParts {
             settings,
             log,
             images: Box::new(NoImages),
             control: kept,
-            message_versions,
             probed_mtu: None,
             first_image_source: 0,
             now: self.now,
@@ -144,7 +153,11 @@ impl Cluster {
         let Some(node) = &mut self.nodes[place(host)] else { return };
         let mut out = Outbox::default();
         what(node, self.now, &mut out);
-        for (to, bytes) in out.0 {
+        let sends = self.sends[place(host)];
+        for (to, mut bytes) in out.0 {
+            if sends != Sends::Version2 {
+                bytes = codec().in_version_1(&bytes);
+            }
             for other in HOSTS.into_iter().filter(|other| *other != host) {
                 if to.map_or(self.deaf != Some(other), |to| to == other) {
                     self.post(other, &bytes);
@@ -155,6 +168,10 @@ impl Cluster {
     }
 
     pub(super) fn post(&mut self, host: u32, message: &[u8]) {
+        if self.sends[place(host)] == Sends::OnlyVersion1 {
+            return;
+        }
+        self.sends[place(host)] = Sends::Version2;
         self.inboxes[place(host)].push_back(message.to_vec());
     }
 
@@ -196,7 +213,8 @@ impl Cluster {
         (record.0[0], record.0[1]) = (1, 1);
         let (payload, count) = (vec![record; lines], u16::try_from(lines).unwrap());
         self.act(1, |node, now, out| {
-            node.propose_lines(now, count, &payload, out).unwrap().unwrap();
+            let proposed = node.propose_lines(now, count, &payload, out).unwrap();
+            assert!(matches!(proposed, Proposed::Appended { .. }), "{proposed:?}");
         });
     }
 
@@ -217,6 +235,11 @@ impl Cluster {
         assert_eq!(self.node(1).committed(), before + 1);
         sent
     }
+}
+
+/// The codec of the cluster, until its key is rotated.
+pub(super) fn codec() -> Codec {
+    Codec::new(1, &ClusterKey::new(KEY))
 }
 
 const fn place(host: u32) -> usize {

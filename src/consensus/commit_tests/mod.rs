@@ -1,12 +1,12 @@
-//! Tests the number of messages for a commit, clusters of mixed releases, and replayed messages.
+//! Tests the number of messages for a commit, hosts that send version 1, and replayed messages.
 
 mod cluster;
 
 use rialto_protocol::types::{ClusterKey, FRAME_PAYLOAD_BYTES_MAX, LINE_BYTES, Nanos};
 
-use self::cluster::{Cluster, HOSTS, KEY, Sent};
+use self::cluster::{Cluster, HOSTS, KEY, Sends, Sent, codec};
 use super::PayloadMode::{Multicast, Unicast};
-use super::{Dropped, FrameLog as _, MessageVersions};
+use super::{Body, Dropped, FrameLog as _, Mismatch, NodeId, Packet};
 
 const MOMENT: Nanos = Nanos::from_millis(50);
 
@@ -37,15 +37,13 @@ fn assert_nothing_dropped(cluster: &Cluster) {
 }
 
 #[test]
-fn a_frame_takes_four_messages_three_by_multicast_and_ten_in_the_earlier_release() {
-    let [mut unicast, mut multicast] = [Unicast, Multicast].map(|mode| Cluster::new(mode, &[]));
-    let mut earlier = Cluster::new(Unicast, &HOSTS);
+fn a_frame_takes_four_messages_and_three_by_multicast() {
+    let [mut unicast, mut multicast] = [Unicast, Multicast].map(Cluster::new);
     for lines in 1..=100 {
         let sent = unicast.commit(lines);
         assert_eq!(describe(&sent), FOUR);
         assert_eq!(sent[0].bytes, sent[1].bytes, "one encoding and one MAC for both");
         assert_eq!(describe(&multicast.commit(lines)), THREE);
-        assert_eq!(earlier.commit(lines).len(), 10);
     }
     assert_nothing_dropped(&unicast);
     assert_nothing_dropped(&multicast);
@@ -53,7 +51,7 @@ fn a_frame_takes_four_messages_three_by_multicast_and_ten_in_the_earlier_release
 
 #[test]
 fn the_quorum_causes_no_message_and_followers_learn_the_commit_by_a_frame_or_a_notice() {
-    let mut cluster = Cluster::new(Unicast, &[]);
+    let mut cluster = Cluster::new(Unicast);
     let [first, ..] = cluster.committed();
     cluster.propose(1);
     cluster.cycle(2);
@@ -74,7 +72,7 @@ fn the_quorum_causes_no_message_and_followers_learn_the_commit_by_a_frame_or_a_n
 
 #[test]
 fn a_burst_of_frames_gets_one_response() {
-    let mut cluster = Cluster::new(Unicast, &[]);
+    let mut cluster = Cluster::new(Unicast);
     let [first, ..] = cluster.committed();
     (0..20).for_each(|_| cluster.propose(3));
     assert_eq!(describe(&cluster.record(Cluster::settle)), FOUR[2..]);
@@ -83,7 +81,7 @@ fn a_burst_of_frames_gets_one_response() {
 
 #[test]
 fn the_largest_frame_travels_apart_from_its_append() {
-    let mut cluster = Cluster::new(Unicast, &[]);
+    let mut cluster = Cluster::new(Unicast);
     let lines = FRAME_PAYLOAD_BYTES_MAX / LINE_BYTES;
     assert_eq!(describe(&cluster.commit(lines - 1)), FOUR);
     let sent = cluster.commit(lines);
@@ -93,7 +91,7 @@ fn the_largest_frame_travels_apart_from_its_append() {
 
 #[test]
 fn a_follower_without_the_multicast_gets_its_own_frames_until_it_passes_a_test() {
-    let mut cluster = Cluster::new(Multicast, &[]);
+    let mut cluster = Cluster::new(Multicast);
     cluster.deaf = Some(3);
     cluster.commit(1);
     cluster.pass(MOMENT);
@@ -112,110 +110,72 @@ fn a_follower_without_the_multicast_gets_its_own_frames_until_it_passes_a_test()
 }
 
 #[test]
-fn an_earlier_release_gets_only_messages_that_it_reads() {
-    for mode in [Unicast, Multicast] {
-        for earlier in [&[1][..], &[2], &[1, 2], &[2, 3]] {
-            let mut cluster = Cluster::new(mode, earlier);
-            for _ in 0..10 {
-                cluster.commit(2);
-                cluster.pass(MOMENT);
-            }
-            assert_eq!(cluster.committed(), [cluster.node(1).log().chain().index; 3]);
-            assert_nothing_dropped(&cluster);
-        }
-    }
-}
-
-#[test]
-fn a_host_is_upgraded_taken_back_and_upgraded_again() {
-    for (mode, expected) in [(Unicast, &FOUR[..]), (Multicast, &THREE)] {
-        let mut cluster = Cluster::new(mode, &[3]);
-        for is_earlier in [false, true, false] {
-            let disk = cluster.stop(3);
-            cluster.commit(1);
-            cluster.start(3, disk, is_earlier);
-            cluster.pass(Nanos::from_millis(500));
-            assert_eq!(cluster.node(3).log().chain(), cluster.node(1).log().chain());
-            // It has missed a frame, so the leader first tests the multicast.
-            cluster.pass(Nanos::SECOND);
-            cluster.commit(1);
-            let sent = cluster.commit(1);
-            assert_eq!(describe(&sent) == expected, !is_earlier, "{:?}", describe(&sent));
-            let earlier_hosts = cluster.node(1).earlier_hosts(cluster.now.monotonic);
-            assert_eq!(earlier_hosts, usize::from(is_earlier));
-        }
-    }
-}
-
-#[test]
-fn a_host_that_is_taken_back_follows_within_seconds_whatever_the_election_timeout() {
-    let mut cluster = Cluster::new(Unicast, &[]);
-    cluster.timing.election_ticks *= 600;
-    for host in HOSTS {
-        let disk = cluster.stop(host);
-        cluster.start(host, disk, false);
-    }
-    cluster.act(1, |node, now, out| node.campaign(now, out).unwrap().unwrap());
-    cluster.pass(MOMENT);
-    assert_eq!(describe(&cluster.commit(1)), FOUR);
+fn a_host_that_begins_with_version_1_gets_a_hello_and_is_then_heard() {
+    let mut cluster = Cluster::new(Unicast);
     let disk = cluster.stop(3);
-    cluster.commit(1);
-    cluster.start(3, disk, true);
-    cluster.pass(Nanos::from_secs(3));
-    assert_eq!(cluster.node(3).log().chain(), cluster.node(1).log().chain());
-}
+    cluster.start(3, disk);
+    cluster.sends[2] = Sends::Version1UntilItReceives;
+    cluster.act(3, |node, now, out| node.campaign(now, out).unwrap().unwrap());
 
-#[test]
-fn a_follower_finds_out_that_another_follower_was_taken_back() {
-    let mut cluster = Cluster::new(Unicast, &[]);
-    let survey = |cluster: &mut Cluster| {
-        cluster.act(2, |node, _, out| node.survey(out));
-        cluster.pass(Nanos::from_millis(500));
-        cluster.node(2).earlier_hosts(cluster.now.monotonic)
-    };
-    assert_eq!(survey(&mut cluster), 0);
-    let disk = cluster.stop(3);
-    cluster.start(3, disk, true);
+    let sent = cluster.record(|cluster| cluster.cycle(2));
+    let [hello] = &sent[..] else { panic!("{:?}", describe(&sent)) };
+    assert_eq!((hello.kind(), hello.version(), hello.to), (33, 2, Some(3)));
+    assert_eq!(cluster.node(2).dropped(), Dropped { repeated: 0, outdated: 1 });
+
     cluster.pass(Nanos::SECOND);
-    assert_eq!(survey(&mut cluster), 1);
-    let unreadable = cluster.node(3).counters().unreadable;
-    survey(&mut cluster);
-    assert_eq!(cluster.node(3).counters().unreadable, unreadable);
+    cluster.stop(2);
+    cluster.commit(1);
+    assert_eq!(cluster.node(1).earlier_hosts(cluster.now.monotonic), 0);
 }
 
 #[test]
-fn slow_hosts_with_a_long_election_timeout_stay_with_version_2() {
-    let mut cluster = Cluster::new(Unicast, &[]);
-    cluster.timing.election_ticks *= 20;
-    for host in HOSTS {
-        let disk = cluster.stop(host);
-        cluster.start(host, disk, false);
+fn a_status_request_of_version_1_is_answered_in_version_2_and_is_no_sign_of_life() {
+    let mut cluster = Cluster::new(Unicast);
+    cluster.stop(3);
+    cluster.pass(MOMENT);
+    let from = NodeId::first(3);
+    let heard_at = cluster.node(1).last_heard[&from];
+    for to in [None, Some(NodeId::first(1))] {
+        let mut request = Vec::new();
+        codec().encode(&Packet { from, to, body: Body::Survey }, 0, &mut request);
+        cluster.post(1, &codec().in_version_1(&request));
+
+        let sent = cluster.record(|cluster| cluster.cycle(1));
+        let [status] = &sent[..] else { panic!("{:?}", describe(&sent)) };
+        assert_eq!((status.kind(), status.version(), status.to), (41, 2, Some(3)));
     }
-    // Each host runs for 100 ms in turn, with 100 ms between. It sends before it receives.
-    let starve = |cluster: &mut Cluster, turns: usize| {
-        for host in HOSTS.into_iter().cycle().take(turns) {
-            cluster.now.monotonic = cluster.now.monotonic.after(Nanos::from_millis(100));
-            cluster.act(host, |node, now, out| node.do_work(now, out).unwrap());
-            for _ in 0..20 {
-                cluster.now.monotonic = cluster.now.monotonic.after(cluster.timing.tick);
-                cluster.cycle(host);
-            }
-        }
-    };
-    cluster.act(1, |node, now, out| node.campaign(now, out).unwrap().unwrap());
-    starve(&mut cluster, 30);
-    assert!(cluster.node(1).is_serving());
-    let sent = cluster.record(|cluster| starve(cluster, 90));
-    let is_no_probe = |message: &&Sent| message.kind() != 40;
-    assert_eq!(sent.iter().filter(is_no_probe).map(Sent::version).min(), Some(2));
-    assert_eq!(describe(&cluster.record(|cluster| cluster.propose(1))), FOUR[..2]);
+    assert_eq!(cluster.node(1).last_heard[&from], heard_at);
+    assert_eq!(cluster.node(1).dropped(), Dropped::default());
+}
+
+#[test]
+fn a_host_that_never_answers_in_version_2_is_refused_once_until_it_is_upgraded() {
+    let mut cluster = Cluster::new(Unicast);
+    cluster.sends[2] = Sends::OnlyVersion1;
+    cluster.commit(1);
+    let sent = cluster.record(|cluster| cluster.pass(Nanos::from_secs(3)));
+    assert!(sent.iter().all(|message| message.from == 3 || message.version() == 2));
+    for host in [1, 2] {
+        cluster.act(host, |node, now, _| {
+            assert_eq!(node.take_mismatches(), [(3, Mismatch::EarlierRelease)]);
+            assert_eq!(node.earlier_hosts(now.monotonic), 1);
+        });
+    }
+    assert!(cluster.node(3).committed() < cluster.node(1).committed());
+
+    let disk = cluster.stop(3);
+    cluster.sends[2] = Sends::Version2;
+    cluster.start(3, disk);
+    cluster.pass(Nanos::from_millis(500));
+    assert_eq!(cluster.node(3).committed(), cluster.node(1).committed());
+    assert_eq!(cluster.node(1).earlier_hosts(cluster.now.monotonic), 0);
 }
 
 /// A container's CPU quota stops a node at the same moment of every 100 ms.
 #[test]
 fn a_host_that_stands_still_in_step_with_its_election_timeout_still_asks_to_join() {
     for phase in 0..20 {
-        let mut cluster = Cluster::new(Unicast, &[]);
+        let mut cluster = Cluster::new(Unicast);
         cluster.stop(1);
         cluster.pass(Nanos::from_millis(5 * phase));
         let sent = cluster.record(|cluster| {
@@ -232,10 +192,9 @@ fn a_host_that_stands_still_in_step_with_its_election_timeout_still_asks_to_join
 
 #[test]
 fn forged_repeated_and_old_messages_are_dropped_and_counted() {
-    let mut cluster = Cluster::new(Unicast, &[]);
+    let mut cluster = Cluster::new(Unicast);
     let is_for_two = |message: &&Sent| message.to == Some(2);
-    let vote = cluster.sent.iter().find(is_for_two).unwrap().clone();
-    assert_eq!(vote.version(), 1);
+    let vote = codec().in_version_1(&cluster.sent.iter().find(is_for_two).unwrap().bytes);
     let frame = cluster.commit(1).remove(0).bytes;
     let counts_after = |cluster: &mut Cluster, message: &[u8]| {
         cluster.post(2, message);
@@ -248,11 +207,11 @@ fn forged_repeated_and_old_messages_are_dropped_and_counted() {
     forged[8] ^= 0x80;
     assert_eq!(counts_after(&mut cluster, &forged), (1, 0, 0));
     assert_eq!(counts_after(&mut cluster, &frame), (1, 1, 0));
-    assert_eq!(counts_after(&mut cluster, &vote.bytes), (1, 1, 1));
+    assert_eq!(counts_after(&mut cluster, &vote), (1, 1, 1));
 
     // A restart moves the leader's serial numbers far ahead.
     let disk = cluster.stop(1);
-    cluster.start(1, disk, false);
+    cluster.start(1, disk);
     cluster.pass(Nanos::from_millis(300));
     cluster.act(1, |node, now, out| node.campaign(now, out).unwrap().unwrap());
     cluster.pass(MOMENT);
@@ -261,7 +220,7 @@ fn forged_repeated_and_old_messages_are_dropped_and_counted() {
 
 #[test]
 fn replayed_heartbeats_do_not_keep_a_dead_leader_alive() {
-    let mut cluster = Cluster::new(Unicast, &[]);
+    let mut cluster = Cluster::new(Unicast);
     let recorded = cluster.record(|cluster| cluster.pass(MOMENT));
     cluster.stop(1);
     for _ in 0..10 {
@@ -278,10 +237,10 @@ fn replayed_heartbeats_do_not_keep_a_dead_leader_alive() {
 
 #[test]
 fn a_host_that_restarts_with_its_clock_set_back_is_heard_again() {
-    let mut cluster = Cluster::new(Unicast, &[]);
+    let mut cluster = Cluster::new(Unicast);
     let disk = cluster.stop(3);
     cluster.now.wall = cluster.now.wall.since(Nanos::from_secs(3_600));
-    cluster.start(3, disk, false);
+    cluster.start(3, disk);
     cluster.pass(Nanos::from_millis(200));
     assert!(cluster.node(1).dropped().outdated > 0);
     cluster.stop(2);
@@ -290,7 +249,7 @@ fn a_host_that_restarts_with_its_clock_set_back_is_heard_again() {
 
 #[test]
 fn the_key_is_rotated_host_by_host_and_the_old_one_is_then_refused() {
-    let (mut cluster, next) = (Cluster::new(Unicast, &[]), [8; ClusterKey::BYTES]);
+    let (mut cluster, next) = (Cluster::new(Unicast), [8; ClusterKey::BYTES]);
     let old = cluster.commit(1).remove(0).bytes;
     for (in_use, others) in [(KEY, &[next][..]), (next, &[KEY]), (next, &[])] {
         for at in 0..3 {
@@ -306,24 +265,8 @@ fn the_key_is_rotated_host_by_host_and_the_old_one_is_then_refused() {
 }
 
 #[test]
-fn a_leader_that_refuses_version_1_hears_a_restarted_host_but_no_earlier_release() {
-    let mut cluster = Cluster::new(Unicast, &[]);
-    cluster.act(1, |node, _, _| node.channels.versions = MessageVersions::OnlySecond);
-    for (host, is_earlier) in [(2, false), (3, true)] {
-        let disk = cluster.stop(host);
-        cluster.start(host, disk, is_earlier);
-    }
-    let sent = cluster.record(|cluster| cluster.pass(Nanos::SECOND));
-    assert!(sent.iter().all(|message| message.from != 1 || message.version() == 2));
-    cluster.commit(1);
-    cluster.pass(Nanos::from_millis(50));
-    let [leader, restarted, earlier] = cluster.committed();
-    assert!(restarted == leader && earlier < leader && cluster.node(1).dropped().outdated > 0);
-}
-
-#[test]
 fn a_leader_hears_its_quorum_by_heartbeats_alone_and_only_while_a_majority_answers() {
-    let mut cluster = Cluster::new(Unicast, &[]);
+    let mut cluster = Cluster::new(Unicast);
     let heard_at = |cluster: &Cluster| cluster.node(1).quorum_heard_at(Nanos::MAX);
     for host in [3, 2] {
         let before = heard_at(&cluster);

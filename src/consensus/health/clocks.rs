@@ -141,18 +141,15 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// A node without log time takes it from a clock when it wins, so it must know the voter's.
     /// Its own may also have been set since the campaign began.
     pub(crate) fn may_count_vote(&self, now: Moment, voter: NodeId) -> bool {
-        let has_asked = self.health.own.is_some() && self.may_report_clock(voter.host);
-        // A late report leaves no reading, and that of an earlier release has no clock.
-        let is_known = self.report_of(now.monotonic, voter).is_some_and(|report| {
-            report.clock == Nanos::ZERO || self.clocks.readings.contains_key(&voter.host)
-        });
-        let waits = has_asked && !is_known;
+        let waits = self.health.own.is_some() && !self.knows_clock_of(now, voter);
         self.clocks.log.is_some() || !(waits || self.refuses_jump(now))
     }
 
-    fn may_report_clock(&self, host: u32) -> bool {
-        sabotage!(SkipLostHello, self.channels.is_upgraded(host));
-        !self.channels.cannot_upgrade(host)
+    fn knows_clock_of(&self, now: Moment, node: NodeId) -> bool {
+        sabotage!(CountVoteWithoutClock, true);
+        // A late report leaves no reading.
+        self.report_of(now.monotonic, node).is_some()
+            && self.clocks.readings.contains_key(&node.host)
     }
 
     /// Records that the clock of `host` shows `wall` now.

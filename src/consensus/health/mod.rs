@@ -2,9 +2,7 @@
 //! better off. Health only chooses the time and the target of Raft's leadership transfer, so a
 //! wrong or lost report cannot harm the log.
 //!
-//! A status request that names its receiver also asks for a report. Earlier releases send no such
-//! request and answer it with their status alone, so they never get a message that they do not
-//! know.
+//! A status request that names its receiver also asks for a report.
 
 pub(crate) mod clocks;
 pub(crate) mod fitness;
@@ -98,7 +96,7 @@ pub struct Overview {
     pub reachable_voters: u64,
     /// Voters other than the leader that answer, are fit and have caught up.
     pub fit_voters: u64,
-    /// Voters other than the leader that answer without a report: they run an earlier release.
+    /// Voters other than the leader that answer, but whose report has not arrived.
     pub unknown_voters: u64,
     /// The troubles that the leader has reported.
     pub leader_troubles: Troubles,
@@ -148,13 +146,13 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         settings[0] = u32::try_from(hosts >> 32).expect("32 bits") | 1;
         let Health { reconciled, probes, .. } = self.health;
         let report = Report { fitness, settings, reconciled, probes, ..Report::default() };
-        self.health.own = Some(report).filter(|_| !self.channels.is_earlier_release());
+        self.health.own = Some(report);
     }
 
     /// The health of the cluster, from the last answers of the members.
     #[must_use]
     pub fn overview(&self, now: Nanos) -> Overview {
-        let leader = self.stand(now).hears;
+        let leader = self.active_leader(now);
         let troubles = |node| self.report_of(now, node).map(|report| report.fitness.troubles);
         let mut overview = Overview {
             leader_troubles: leader.and_then(troubles).unwrap_or_default(),
@@ -201,7 +199,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     fn is_quorum_lost(&self, now: Nanos) -> bool {
         let answers = |node: &NodeId| self.has_answered(now, *node, ANSWER_AGE_MAX);
         let is_led =
-            self.statuses.values().any(|(node, stand)| answers(node) && stand.hears.is_some());
+            self.statuses.values().any(|(node, status)| answers(node) && status.leader.is_some());
         let nodes = self.last_heard.keys().copied().chain([self.settings.id]).filter(answers);
         let returned = nodes.filter(|node| {
             self.settings.voters.contains(&node.host) && !self.saved.members.voters.contains(node)
@@ -254,7 +252,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         if self.is_leader() {
             return Some(self.committed());
         }
-        let (_, status) = self.statuses.get(&self.stand(now).hears?.host)?;
+        let (_, status) = self.statuses.get(&self.active_leader(now)?.host)?;
         Some(status.committed.max(self.told_committed()))
     }
 
@@ -310,7 +308,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.health.next_survey = now.after(SURVEY_INTERVAL);
         self.compare_clocks(moment);
         // Without a leader, hosts that have returned in a new incarnation stay outside.
-        let is_stuck = self.log().chain().index > 0 && self.stand(now).hears.is_none();
+        let is_stuck = self.log().chain().index > 0 && self.active_leader(now).is_none();
         let outside = self.last_heard.keys().copied().filter(|_| is_stuck);
         for node in self.saved.members.all().chain(outside).collect::<BTreeSet<_>>() {
             self.request_report(node, transport);
@@ -347,15 +345,15 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let Some(to) = self.successor(now).filter(|to| self.can_take_over(now, *to)) else {
             return;
         };
-        let theirs = self.fitness_of(now, to);
-        // Nothing is known of an earlier release, but it cannot be worse than no link.
-        let is_better = theirs.map_or(own.troubles.has(Troubles::NO_LINK), |theirs| {
-            // On a slow disk companions fail in turns, so their number decides nothing.
-            let lags = theirs.troubles.has(Troubles::LAG);
-            if lags { theirs.rank().0 < own.rank().0 } else { theirs.rank() < own.rank() }
-        });
+        let Some(theirs) = self.fitness_of(now, to) else { return };
+        // On a slow disk companions fail in turns, so their number decides nothing.
+        let is_better = if theirs.troubles.has(Troubles::LAG) {
+            theirs.rank().0 < own.rank().0
+        } else {
+            theirs.rank() < own.rank()
+        };
         let serves = |fitness: Fitness| !fitness.troubles.has(Troubles::SERVES_NOBODY);
-        let is_urgent = !serves(own) && theirs.is_some_and(serves);
+        let is_urgent = !serves(own) && serves(theirs);
         let own_pause = if failed.is_some() { Nanos::ZERO } else { self.health.pause_end() };
         if is_better && (is_urgent || now >= own_pause.max(self.health.others_pause)) {
             self.health.attempt = Some((now, self.term()));
@@ -372,8 +370,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         wants_report: bool,
         transport: &mut impl Transport,
     ) {
-        let stand = self.stand(now.monotonic);
-        self.send(from, Body::Status(stand), transport);
+        let status = self.status(now.monotonic);
+        self.send(from, Body::Status(status), transport);
         if wants_report {
             self.report(now, from, self.histories.refusal(from, self.leader()), transport);
         }
@@ -411,8 +409,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         padding: usize,
         transport: &mut impl Transport,
     ) {
-        let seal = self.channels.seal_for(to.host);
-        self.codec.encode_report(self.settings.id, to, report, padding, seal, &mut self.buffer);
+        let serial = self.channels.serials.take();
+        self.codec.encode_report(self.settings.id, to, report, padding, serial, &mut self.buffer);
         transport.send(to.host, &self.buffer);
     }
 
@@ -433,7 +431,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
         // A report that has waited while this node stood still shows a past time.
         let is_prompt = now.monotonic.since(self.next_tick) < SURVEY_INTERVAL;
-        if report.clock != Nanos::ZERO && is_prompt {
+        if is_prompt {
             self.note_clock(now, from.host, report.clock);
         }
         let now = now.monotonic;
@@ -451,8 +449,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             return self.health.own.as_ref();
         }
         let (sender, at, report) = self.health.reports.get(&node.host)?;
-        // Measured up to its last message, so that a node that falls silent does not pass for one
-        // of an earlier release.
+        // Measured up to its last message, so that a node that falls silent keeps its report for as
+        // long as it counts as answering.
         let is_current = self.last_heard.get(&node)?.since(*at) < ANSWER_AGE_MAX;
         let answers = self.has_answered(now, node, ANSWER_AGE_MAX);
         (*sender == node && is_current && answers).then_some(report)

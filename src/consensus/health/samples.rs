@@ -65,7 +65,7 @@ impl StateCheck {
 
 impl<L: FrameLog, C: Control> Node<L, C> {
     /// Records the hash of this node's state. It is sent to the leader repeatedly.
-    pub fn has_come_to(&mut self, sample: Sample) {
+    pub fn set_state_hash(&mut self, sample: Sample) {
         self.state_check.own = Some(sample);
         self.state_check.note(self.settings.id, sample);
     }

@@ -1,11 +1,11 @@
 //! Blocks of a member's logs, from which another member repairs its own.
 //!
-//! They travel as the parts of two images with reserved names, so an earlier release only sees a
-//! request for an image that it lacks. The receiver checks the frames in them.
+//! They travel as the parts of two images with reserved names. The receiver checks the frames in
+//! them.
 
 use rialto_event_store::LogKind;
 
-use crate::codec::{Body, Codec, Packet, Seal};
+use crate::codec::Body;
 use crate::node::Node;
 use crate::storage::{Control, FrameLog};
 use crate::{NodeId, Transport};
@@ -32,28 +32,13 @@ impl LogBlock {
     }
 
     /// The answer with these `bytes`, or else the request.
-    const fn body(self, bytes: Option<&[u8]>) -> Body<'_> {
+    #[must_use]
+    pub const fn body(self, bytes: Option<&[u8]>) -> Body<'_> {
         let (image, part) = (self.image(), self.number);
         match bytes {
             Some(bytes) => Body::Part { image, part, bytes },
             None => Body::Get { image, part, wanted: 1 },
         }
-    }
-
-    /// The answer with these `bytes`, or else the request, of a host whose node cannot start.
-    /// `serial` must rise with each message.
-    #[must_use]
-    pub fn encode(
-        self,
-        bytes: Option<&[u8]>,
-        codec: &Codec,
-        (from, to): (NodeId, NodeId),
-        serial: u64,
-    ) -> Vec<u8> {
-        let packet = Packet { from, to: Some(to), body: self.body(bytes) };
-        let mut message = Vec::new();
-        codec.encode_as(&packet, Seal::Version2 { serial }, &mut message);
-        message
     }
 }
 

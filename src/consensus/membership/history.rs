@@ -3,8 +3,8 @@
 //! Raft takes two frames with the same index and term to be equal, which holds only within one
 //! history. Nodes of another exchange with the same key, and nodes that survived a restore, are
 //! never members in their incarnation, so they can only come in by asking to join. The leader
-//! compares their last committed frame with its own before it admits them. A leader of an earlier
-//! release does not, so a follower also checks that appended frames continue its log.
+//! compares their last committed frame with its own before it admits them. A follower also checks
+//! that appended frames continue its log.
 
 use std::collections::BTreeMap;
 
@@ -20,9 +20,6 @@ use crate::node::{Node, has_entry};
 use crate::storage::{Control, FrameLog};
 use crate::{NodeId, Transport};
 
-/// The first version of the rules with identities. Its programs report their history.
-const IDENTITY_VERSION: u32 = 3;
-
 /// Why two nodes cannot be in one cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[non_exhaustive]
@@ -33,8 +30,8 @@ pub enum Mismatch {
     /// Their committed frames differ, or cannot be compared across a loss of history.
     #[error("has another history: one of the two logs was restored or begun anew")]
     OtherHistory = 2,
-    /// The program of the other node does not know the active version of the rules.
-    #[error("runs a release that does not know the active version of the rules")]
+    /// The other node sends only version 1 of the messages, as releases up to 0.1.1 do.
+    #[error("does not answer in version 2 of the messages between hosts")]
     EarlierRelease = 3,
 }
 
@@ -88,6 +85,11 @@ impl Histories {
         self.identity.is_some_and(|identity| time.second() < identity.generation)
     }
 
+    /// Records that `host` is refused because of its release.
+    pub(crate) fn note_earlier_release(&mut self, host: u32) {
+        self.unreported.push((host, Mismatch::EarlierRelease));
+    }
+
     fn note(&mut self, node: NodeId, why: Mismatch) {
         if self.found.insert(node.host, (node, why)) != Some((node, why)) {
             self.unreported.push((node.host, why));
@@ -98,7 +100,7 @@ impl Histories {
 impl<L: FrameLog, C: Control> Node<L, C> {
     /// Sets this node's identity, as far as it is known. From then on it refuses other histories.
     pub fn set_identity(&mut self, identity: Option<Identity>) {
-        self.histories.are_checked = !self.channels.is_earlier_release();
+        self.histories.are_checked = true;
         self.histories.identity = identity;
     }
 
@@ -134,13 +136,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         } else if self.is_serving() {
             self.admissions.examined.insert(from.host, from);
             self.send(from, Body::Survey, transport);
-        }
-    }
-
-    /// Decides on a node that asked to join and runs an earlier release, which sends no history.
-    pub(crate) fn note_version(&mut self, from: NodeId, supports: u32) {
-        if supports < IDENTITY_VERSION && self.take_examined(from) {
-            self.decide(from, self.histories.identity.map(|_| Mismatch::EarlierRelease));
         }
     }
 

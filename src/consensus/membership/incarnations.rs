@@ -70,7 +70,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             Contents::Body(Body::Raft(message)) => {
                 message.get_msg_type() == MessageType::MsgHeartbeat
                     && message.term >= self.term()
-                    && self.stand(now.monotonic).hears.is_none()
+                    && self.active_leader(now.monotonic).is_none()
             }
             _ => false,
         };
@@ -99,7 +99,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         // the status of an empty node may be late answers, and show no cluster.
         match contents {
             Contents::Body(Body::Fetch(Fetch { wanted: 0, .. })) => return Ok(()),
-            Contents::Body(Body::Status(stand)) if stand.last.1 == 0 => return Ok(()),
+            Contents::Body(Body::Status(status)) if status.last.1 == 0 => return Ok(()),
             _ => {}
         }
         let own = self.settings.id;

@@ -114,7 +114,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                     && self.has_answered(now.monotonic, node, ANSWER_AGE_MAX)
             };
             let reported = self.statuses.get(&host).filter(|reported| answers(reported.0));
-            let stand = reported.map(|reported| reported.1).unwrap_or_default();
+            let status = reported.map(|reported| reported.1).unwrap_or_default();
             let is_host = |member: &NodeId| member.host == host;
             let heard = self.last_heard.keys().copied().find(|node| node.host == host);
             let report = heard.and_then(|node| self.report_of(now.monotonic, node));
@@ -123,10 +123,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 votes: members.voters.iter().any(is_host),
                 is_member: members.all().any(|member| is_host(&member)),
                 is_there: heard.is_some_and(answers),
-                leader: stand.hears.map(|leader| leader.host),
-                last_index: stand.last.1,
-                committed_index: stand.committed,
-                supports: stand.supports,
+                leader: status.leader.map(|leader| leader.host),
+                last_index: status.last.1,
+                committed_index: status.committed,
+                supports: status.supports,
                 troubles: report.map(|report| report.fitness.troubles),
                 differing_settings: heard.map_or(0, |node| self.differences(now.monotonic, node)),
                 stranger: heard.and_then(|node| self.histories.finding(node)),
@@ -257,7 +257,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 **host != own.host && self.is_reachable(now.monotonic, reported.0)
             })
             .map(|(host, reported)| (*host, *reported))
-            .chain([(own.host, (own, self.stand(now.monotonic)))])
+            .chain([(own.host, (own, self.status(now.monotonic)))])
             .collect();
         let hosts: BTreeSet<_> = self.others().into_iter().chain([own.host]).collect();
         if let Err(refused) = judge(own, &self.saved.members, &hosts, lost, &statuses) {
@@ -292,15 +292,13 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// The status of this node.
     #[must_use]
-    pub fn stand(&self, now: Nanos) -> Status {
+    pub fn status(&self, now: Nanos) -> Status {
         let chain = self.log().chain();
-        let timeouts = Nanos(2 * self.longest_election_timeout().0);
-        let is_heard = self.is_leader() || now.since(self.leader_heard_at) < timeouts;
         Status {
             term: self.term(),
             last: (chain.term.into(), chain.index),
             committed: self.committed,
-            hears: self.leader().filter(|_| is_heard),
+            leader: self.active_leader(now),
             supports: self.settings.supports,
             observes: self.settings.observes,
         }
@@ -312,8 +310,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             return;
         };
         if self.is_periodic_message_due() {
-            let stand = self.stand(now.monotonic);
-            self.send(leader, Body::Status(stand), transport);
+            let status = self.status(now.monotonic);
+            self.send(leader, Body::Status(status), transport);
         }
     }
 
@@ -361,7 +359,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             || self.last_heard.get(&node).is_some_and(|heard| now.since(*heard) < silent)
     }
 
-    const fn longest_election_timeout(&self) -> Nanos {
+    pub(crate) const fn longest_election_timeout(&self) -> Nanos {
         Nanos(2 * self.settings.timing.election_timeout().0)
     }
 }

@@ -16,7 +16,7 @@ pub struct Status {
     /// Index of the last frame that it knows to be committed.
     pub committed: u64,
     /// The leader, if one of its messages arrived within the last two election timeouts.
-    pub hears: Option<NodeId>,
+    pub leader: Option<NodeId>,
     /// The highest version of the rules that it supports.
     pub supports: u32,
     /// Whether the node is an observer, which is never promoted, whatever operators and
@@ -88,7 +88,7 @@ pub(crate) fn judge(
     lost: &BTreeSet<u32>,
     statuses: &BTreeMap<u32, (NodeId, Status)>,
 ) -> Result<Vec<NodeId>, NotGivenUp> {
-    let led = statuses.values().find_map(|(node, status)| Some((*node, status.hears?)));
+    let led = statuses.values().find_map(|(node, status)| Some((*node, status.leader?)));
     if let Some((node, leader)) = led {
         return Err(NotGivenUp::Led { node, leader });
     }
@@ -109,14 +109,14 @@ pub(crate) fn judge(
         return Err(NotGivenUp::Silent { hosts: silent });
     }
     // All hosts must choose the same one, because the command may run on all at once.
-    let rank = |(node, stand): &&(NodeId, Status)| {
-        sabotage!(EqualLogsAllRecover, (stand.last, *node == own, Reverse(node.host)));
-        (stand.last, !stand.observes, Reverse(node.host))
+    let rank = |(node, status): &&(NodeId, Status)| {
+        sabotage!(EqualLogsAllRecover, (status.last, *node == own, Reverse(node.host)));
+        (status.last, !status.observes, Reverse(node.host))
     };
-    if let Some((node, stand)) =
+    if let Some((node, status)) =
         statuses.values().max_by_key(rank).filter(|it| it.0.host != own.host)
     {
-        let (host, (term, index)) = (node.host, stand.last);
+        let (host, (term, index)) = (node.host, status.last);
         return Err(NotGivenUp::Longer { host, index, term });
     }
     Ok(statuses.values().map(|reported| reported.0).collect())
@@ -158,7 +158,7 @@ mod tests {
         let there = [(1, 1, (3, 50)), (2, 1, (3, 40)), (3, 2, (3, 0))];
         assert_eq!(judged(&there, &[]), Err(NotGivenUp::Quorum { there: 2, voters: 3 }));
         let leader = NodeId::first(2);
-        let status = Status { hears: Some(leader), ..Status::default() };
+        let status = Status { leader: Some(leader), ..Status::default() };
         let statuses = BTreeMap::from([(3, (NodeId::first(3), status))]);
         let (hosts, none) = (BTreeSet::from([1, 2, 3]), BTreeSet::new());
         let judged = judge(NodeId::first(1), &members(), &hosts, &none, &statuses);

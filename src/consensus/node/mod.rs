@@ -24,7 +24,7 @@ use self::raft_ext::RaftExt as _;
 use self::ready::{DeferredMessage, UnpersistedStep};
 use self::receiving::Release;
 use crate::codec::Codec;
-use crate::codec::channel::{Channels, Dropped, MessageVersions};
+use crate::codec::channel::{Channels, Dropped};
 use crate::health::Health;
 use crate::health::clocks::Clocks;
 use crate::health::path_mtu::Paths;
@@ -56,8 +56,6 @@ pub struct NodeParts<L, C> {
     pub images: Box<dyn Images>,
     /// The control file.
     pub control: C,
-    /// The versions of messages that the node reads.
-    pub message_versions: MessageVersions,
     /// Size of the packets with which the node tests the paths to its peers; `None` = no tests.
     pub probed_mtu: Option<usize>,
     /// Which of the other hosts is asked first for an image; the number wraps around. After an
@@ -68,6 +66,23 @@ pub struct NodeParts<L, C> {
 }
 
 /// A node: Raft over a frame log.
+///
+/// # Order of calls
+///
+/// After [`open`](Self::open), give the node its [health](Self::set_health) and its
+/// [identity](Self::set_identity), and renew both regularly. Each duty cycle then has these steps:
+///
+/// 1. [`take`](Self::take) for each received message. The caller may stop early if
+///    [`has_new_quorum_for_all_frames`](Self::has_new_quorum_for_all_frames).
+/// 2. [`do_work`](Self::do_work), also if there was no message. It sends the responses, runs the
+///    timers, and commits. The role and [`committed`](Self::committed) are current only after it.
+/// 3. Operators' requests, such as [`campaign`](Self::campaign) or [`resign`](Self::resign). They
+///    may change the role again.
+/// 4. [`propose`](Self::propose), while [`may_propose`](Self::may_propose) is true.
+/// 5. [`Transport::flush`], because the node only hands its messages to the transport.
+///
+/// The next cycle must run when a message arrives, when a sync ends, or at [`due`](Self::due).
+/// After a [`NodeFailure`] the node must not be used, except for [`into_parts`](Self::into_parts).
 pub struct Node<L: FrameLog, C> {
     pub(crate) settings: Settings,
     pub(crate) counters: NodeCounters,
@@ -164,16 +179,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// # Errors
     /// If raft refuses the settings, or an observer is a voter.
     pub fn open(parts: NodeParts<L, C>) -> Result<Self, NodeFailure> {
-        let NodeParts {
-            settings,
-            log,
-            images,
-            control,
-            message_versions,
-            probed_mtu,
-            first_image_source,
-            now,
-        } = parts;
+        let NodeParts { settings, log, images, control, probed_mtu, first_image_source, now } =
+            parts;
         let timing = settings.timing;
         let saved = control.state().clone();
         let committed = applied(&log, &saved);
@@ -189,7 +196,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             unpersisted: VecDeque::new(),
             deferred: VecDeque::new(),
             codec: Codec::new(settings.cluster, &settings.key),
-            channels: Channels::new(message_versions, now.wall, timing.election_timeout()),
+            channels: Channels::new(now.wall),
             buffer: Vec::new(),
             has_new_messages: false,
             proposal: None,
@@ -236,28 +243,42 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         if self.has_work(now.monotonic) {
             self.has_new_messages = false;
             self.do_due_work(now, transport)?;
+        } else {
+            self.debug_assert_settled();
         }
         self.schedule_wake_up(now.monotonic);
         Ok(())
     }
 
-    /// Whether this node leads, and the messages taken since [`Node::do_work`] have completed the
-    /// quorum for its last frame.
+    /// Whether this node leads, a quorum has every frame of its log, and the next [`Node::do_work`]
+    /// has some of them to commit.
     #[inline]
     #[must_use]
-    pub fn has_just_decided_all(&self) -> bool {
+    pub fn has_new_quorum_for_all_frames(&self) -> bool {
         let last = self.log().chain().index;
         self.is_leader() && self.committed < last && self.raft.commit_index() == last
     }
 
     /// Whether anything has happened that [`Node::do_due_work`] must react to. In most duty cycles
-    /// nothing has, also in the one that proposes an order.
+    /// nothing has, also in the one that proposes an order. A new timer belongs in [`Node::due`],
+    /// and any other new cause of work here.
     #[inline]
     fn has_work(&self, now: Nanos) -> bool {
         let awaits_disk =
             !self.unpersisted.is_empty() || self.log().synced() < self.log().chain().index;
         // Raft has work without a message after a request of an operator.
         self.has_new_messages || awaits_disk || now >= self.due() || self.raft.has_ready()
+    }
+
+    /// Checks that [`Node::has_work`] has missed nothing, by the state that due work would change.
+    #[inline]
+    fn debug_assert_settled(&self) {
+        debug_assert!(self.release.is_none(), "held entries wait to be passed to Raft");
+        debug_assert!(self.deferred.is_empty(), "responses wait for steps that are persisted");
+        debug_assert!(
+            self.notice_due.is_some() || self.next_unannounced().is_none(),
+            "a commit waits for a notice that is not scheduled"
+        );
     }
 
     fn do_due_work(
@@ -320,7 +341,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.send_state_hash(transport);
         self.send_status(now, transport);
         self.monitor_health(now, transport);
-        self.probe_silent_hosts(now.monotonic, transport);
         self.hand_over_if_diverged()?;
         // These tasks may have proposed a change of the members, or begun a leadership transfer.
         self.drive_raft(now, transport)
@@ -393,6 +413,15 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     pub fn leader(&self) -> Option<NodeId> {
         let leader = self.raft.status().ss.leader_id;
         (leader != 0).then(|| NodeId::from_raft(leader))
+    }
+
+    /// The leader, if it is this node or one of its messages arrived within the last two election
+    /// timeouts.
+    #[must_use]
+    pub fn active_leader(&self, now: Nanos) -> Option<NodeId> {
+        let silence_max = Nanos(2 * self.longest_election_timeout().0);
+        let is_active = self.is_leader() || now.since(self.leader_heard_at) < silence_max;
+        self.leader().filter(|_| is_active)
     }
 
     /// The current term of this node.
@@ -487,7 +516,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.channels.dropped
     }
 
-    /// Number of hosts that lately sent messages of version 1.
+    /// Number of hosts that are refused because they send only version 1 of the messages.
     #[must_use]
     pub fn earlier_hosts(&self, now: Nanos) -> usize {
         self.channels.earlier_hosts(now)

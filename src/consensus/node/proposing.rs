@@ -8,15 +8,19 @@ use crate::{Control, FrameLog, Moment, Node, NodeFailure, Transport};
 /// wait, so that the log of a leader without followers does not grow without end.
 pub const UNCOMMITTED_FRAMES_MAX: u64 = 1024;
 
-/// Why a proposal was refused. No part of it is in any log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NotProposed {
-    /// The node does not lead, is handing over, or has not yet committed all frames of earlier
-    /// leaders.
-    #[error("this node takes no commands: it does not lead, or is not ready yet")]
+/// The outcome of a proposal. No part of one that was refused is in any log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[must_use]
+pub enum Proposed {
+    /// The frame is in this node's log. It is final only once it is committed in the current term.
+    Appended {
+        /// Index of the frame.
+        index: u64,
+    },
+    /// Refused: the node does not lead, is handing over, or has not yet committed all frames of
+    /// earlier leaders.
     NotServing,
-    /// The maximum number of frames is already waiting for its commit, or for the disk.
-    #[error("too many frames are already waiting for their commit or for the disk")]
+    /// Refused: the maximum number of frames is already waiting for its commit, or for the disk.
     Full,
 }
 
@@ -31,11 +35,10 @@ pub(super) struct Proposal {
 }
 
 impl<L: FrameLog, C: Control> Node<L, C> {
-    /// Proposes a frame of `count` commands. The frame is then in the log at the returned index and
-    /// term. It is final only once that index is committed *in that term*.
+    /// Proposes a frame of `count` commands.
     ///
     /// # Errors
-    /// [`NotProposed`], or the failure after which the node must stop.
+    /// [`NodeFailure`]: the node must stop.
     ///
     /// # Panics
     /// If raft does not append the entry at the end of the log in the current term.
@@ -45,46 +48,46 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         count: u16,
         payload: Vec<Line>,
         transport: &mut impl Transport,
-    ) -> Result<Result<(u64, u64), NotProposed>, NodeFailure> {
+    ) -> Result<Proposed, NodeFailure> {
         // Messages that were taken may have ended the term, and their effects are sent first.
         if self.release.is_some() || self.raft.has_ready() {
             self.drive_raft(now, transport)?;
         }
         if !self.is_serving() {
-            return Ok(Err(NotProposed::NotServing));
+            return Ok(Proposed::NotServing);
         }
         if !self.may_propose() {
-            return Ok(Err(NotProposed::Full));
+            return Ok(Proposed::Full);
         }
 
         let term = self.term();
         let index = self.log().chain().index + 1;
         assert!(index > self.committed, "only frames in the log are committed");
-        debug_assert_eq!(u64::from(self.log().chain().term), term, "the log ends in this term");
-        debug_assert_eq!(self.saved.term, term, "a leader has saved its term");
-        debug_assert!(self.release.is_none(), "Raft has seen all messages that were taken");
+        assert_eq!(u64::from(self.log().chain().term), term, "the log ends in this term");
+        assert_eq!(self.saved.term, term, "a leader has saved its term");
+        assert!(self.release.is_none(), "Raft has seen all messages that were taken");
 
         // The entry needs no data: its frame is built when Raft asks for the entry to be stored.
         if self.raft.propose(Vec::new(), Vec::new()).is_err() {
-            return Ok(Err(NotProposed::NotServing));
+            return Ok(Proposed::NotServing);
         }
         self.proposal = Some(Proposal { index, count, payload });
         self.drive_raft(now, transport)?;
         assert!(self.proposal.is_none(), "every proposed payload has its frame");
-        Ok(Ok((index, term)))
+        Ok(Proposed::Appended { index })
     }
 
     /// As [`Node::propose`], with a copy of the payload in a buffer that is used again.
     ///
     /// # Errors
-    /// [`NotProposed`], or the failure after which the node must stop.
+    /// [`NodeFailure`]: the node must stop.
     pub fn propose_lines(
         &mut self,
         now: Moment,
         count: u16,
         payload: &[Line],
         transport: &mut impl Transport,
-    ) -> Result<Result<(u64, u64), NotProposed>, NodeFailure> {
+    ) -> Result<Proposed, NodeFailure> {
         let mut buffer = self.staging.buffer();
         payload.clone_into(&mut buffer);
         self.propose(now, count, buffer, transport)

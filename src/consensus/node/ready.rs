@@ -58,7 +58,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.held.enter_term(self.term());
         self.schedule_commit_notice(now.monotonic);
 
-        debug_assert!(self.committed <= self.log().chain().index, "commits are in the log");
+        assert!(self.committed <= self.log().chain().index, "commits are in the log");
         Ok(())
     }
 
@@ -105,7 +105,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         for message in leader_messages {
             self.send_raft(message, transport);
         }
-        if committed_entries.iter().any(|entry| self.is_announced_at_once(entry)) {
+        // A change of the membership may remove this leader, which can then announce nothing. So
+        // its commit does not wait for the next frame.
+        if committed_entries.iter().any(|entry| entry.entry_type == EntryType::EntryConfChangeV2) {
             self.flows.announce_commit();
         }
         self.send_appends(now.monotonic, transport);
@@ -113,12 +115,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         // Commit. This comes last, because a change of the membership can remove this leader.
         self.apply_committed(&committed_entries)?;
         self.commit_ahead_of_disk()
-    }
-
-    /// Whether the followers must learn of this entry's commit without waiting for the next frame.
-    /// A change of the membership may remove this leader, which can announce nothing later.
-    fn is_announced_at_once(&self, entry: &Entry) -> bool {
-        entry.entry_type == EntryType::EntryConfChangeV2 || self.channels.is_earlier_release()
     }
 
     /// The commit index is not saved; a start derives it from the log.
@@ -144,15 +140,19 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         if entry.index <= self.log().chain().index {
             self.cut_log_after(entry.index - 1)?;
         }
-        debug_assert_eq!(entry.index, self.log().chain().index + 1, "the log has no gaps");
+        assert_eq!(entry.index, self.log().chain().index + 1, "the log has no gaps");
 
         if self.leads_term(entry.term) {
             self.append_own_frame(now, entry)?;
         } else {
             self.append_received_frame(now, entry)?;
         }
-        debug_assert_eq!(self.log().chain().index, entry.index);
-        debug_assert_eq!(u64::from(self.log().chain().term), entry.term);
+        assert_eq!(self.log().chain().index, entry.index, "the frame has its entry's index");
+        assert_eq!(
+            u64::from(self.log().chain().term),
+            entry.term,
+            "the frame has its entry's term"
+        );
         Ok(())
     }
 
@@ -238,7 +238,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         };
         let mut last_step = 0;
         while let Some(step) = self.unpersisted.pop_front_if(|step| step.last_index <= durable) {
-            debug_assert!(step.number > last_step, "steps are persisted in order");
+            assert!(step.number > last_step, "steps are persisted in order");
             self.raft.on_persist_ready(step.number);
             last_step = step.number;
         }
@@ -272,7 +272,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// of disks, whether or not its own is among them. A change of the membership still waits,
     /// because the control file must not be ahead of the log.
     fn commit_ahead_of_disk(&mut self) -> Result<(), NodeFailure> {
-        if !self.is_leader() || self.channels.is_earlier_release() {
+        if !self.is_leader() {
             return Ok(());
         }
         let decided = self.committed + 1..=self.raft.commit_index();
@@ -287,7 +287,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// Lets the readers of the log, such as the engine, see the frames up to this index.
     fn commit(&mut self, index: u64) -> Result<(), NodeFailure> {
-        debug_assert!(index <= self.raft.commit_index(), "only Raft decides commits");
+        assert!(index <= self.raft.commit_index(), "only Raft decides commits");
         // A leader may have committed the frame ahead of its disk.
         if index <= self.committed {
             return Ok(());

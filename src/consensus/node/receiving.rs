@@ -9,8 +9,8 @@ use rialto_protocol::types::FrameHeader;
 
 use super::has_entry;
 use super::sending::NOTICE;
-use crate::codec::channel::{Freshness, Hello};
-use crate::codec::{Body, Contents, Fetch, Incoming, Seal, copy_to_lines, header_of};
+use crate::codec::channel::Admission;
+use crate::codec::{Body, Contents, Fetch, Incoming, copy_to_lines, header_of};
 use crate::{Control, FrameLog, Moment, Node, NodeFailure, NodeId, Transport};
 
 /// The reason to pass held entries to Raft.
@@ -53,7 +53,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             super::raft_ext::RaftExt::forget_vote(&mut self.raft);
         }
         self.has_new_messages = true;
-        let Some(incoming) = self.decode(message) else {
+        self.codec.refresh_keys(&self.settings.key);
+        let Ok(incoming) = self.codec.receive(message) else {
             self.counters.unreadable += 1;
             return Ok(());
         };
@@ -70,14 +71,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.dispatch(now, incoming, transport)
     }
 
-    /// Authenticates and decodes a message.
-    fn decode<'a>(&mut self, message: &'a [u8]) -> Option<Incoming<'a>> {
-        self.codec.refresh_keys(&self.settings.key);
-        let incoming = self.codec.receive(message).ok()?;
-        let is_readable = incoming.seal == Seal::Version1 || !self.channels.is_earlier_release();
-        is_readable.then_some(incoming)
-    }
-
     /// Whether an authentic message is for this node, of no incarnation that a committed change has
     /// replaced, and no replay.
     fn admit(
@@ -86,7 +79,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         incoming: &Incoming<'_>,
         transport: &mut impl Transport,
     ) -> Result<bool, NodeFailure> {
-        let Incoming { from, to, seal, ref contents } = *incoming;
+        let Incoming { from, to, version, ref contents } = *incoming;
         if from.host == self.settings.id.host {
             return Ok(false);
         }
@@ -96,15 +89,14 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             return Ok(false);
         }
 
-        let Freshness { is_fresh, hello } =
-            self.channels.admit(now.monotonic, from.host, seal, contents);
-        if let Some(Hello { seal, fetch }) = hello {
-            self.send_sealed(from.host, Some(from), Body::Fetch(fetch), seal, transport);
+        let admission = self.channels.admit(now.monotonic, from.host, version, contents);
+        match admission {
+            Admission::Fresh if incoming.is_of_running_node() => self.note_alive(now, from),
+            Admission::Hello(hello) => self.send(from, Body::Fetch(hello), transport),
+            Admission::Refuse => self.histories.note_earlier_release(from.host),
+            Admission::Fresh | Admission::AnswerOnly | Admission::Drop => {}
         }
-        if is_fresh && incoming.is_of_running_node() {
-            self.note_alive(now, from);
-        }
-        Ok(is_fresh)
+        Ok(matches!(admission, Admission::Fresh | Admission::AnswerOnly))
     }
 
     /// Passes an admitted message to its handler.
@@ -182,8 +174,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         entries: &[FrameHeader],
         transport: &mut impl Transport,
     ) -> Result<(), NodeFailure> {
-        debug_assert_eq!(append.msg_type, MessageType::MsgAppend);
-        debug_assert!(append.entries.is_empty(), "Raft gets entries only with their payloads");
+        assert_eq!(append.msg_type, MessageType::MsgAppend, "`dispatch` passes only appends");
+        assert!(append.entries.is_empty(), "Raft gets entries only with their payloads");
 
         // This append would replace the held entries, so those that are ready go to Raft first.
         if self.release.is_some() && !self.held.is_continued_by(&append) {
@@ -270,7 +262,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             Contents::Body(Body::Survey) => self.answer_survey(now, from, to.is_some(), transport),
             Contents::Body(Body::Status(status)) => {
                 self.statuses.insert(from.host, (from, status));
-                self.note_version(from, status.supports);
             }
             Contents::Body(Body::Sample(sample)) => self.state_check.note(from, sample),
             Contents::Body(body) => self.handle_image_message(now, from, &body, transport)?,

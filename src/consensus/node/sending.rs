@@ -1,4 +1,4 @@
-//! Sends messages, each in the version that its receiver reads.
+//! Encodes messages, and sends them.
 //!
 //! A new frame costs one message to each follower and one response. The message has the frame and
 //! its append, and is encoded once for all. It also announces the commit of the frames before; only
@@ -7,8 +7,7 @@
 use raft::eraftpb::{Message, MessageType};
 use rialto_protocol::types::{FrameHeader, Line, Nanos};
 
-use crate::codec::channel::Version;
-use crate::codec::{Body, Carried, Packet, Receiver, Seal, entry_of, heartbeat};
+use crate::codec::{Body, Carried, Packet, Receiver, entry_of, heartbeat};
 use crate::udp::PEERS_MAX;
 use crate::{Control, FrameLog, Node, NodeId, PayloadMode, Transport};
 
@@ -22,7 +21,7 @@ pub(super) const NOTICE: &[u8] = b"notice";
 
 /// A commit that a follower has not been told of.
 #[derive(Clone, Copy, Debug)]
-struct Unannounced {
+pub(super) struct Unannounced {
     follower: NodeId,
     /// The highest committed index that the follower has acknowledged.
     commit: u64,
@@ -38,22 +37,18 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         transport: &mut impl Transport,
     ) {
         let header = self.log().header(index).expect("just stored");
-        debug_assert!(self.is_leader());
-        debug_assert_eq!(u64::from(header.term), self.term(), "a new frame is of this term");
+        assert!(self.is_leader(), "only a leader makes frames");
+        assert_eq!(u64::from(header.term), self.term(), "a new frame is of this term");
 
-        // A multicast must be in a version that all hosts read, and version 1 carries no append.
-        let is_multicast = self.settings.payload == PayloadMode::Multicast;
-        let is_version_2 = !is_multicast || self.channels.may_publish_version_2(now);
-        let room = if is_version_2 { Carried::room(&header).min(PEERS_MAX) } else { 0 };
+        let room = Carried::room(&header).min(PEERS_MAX);
         let mut receivers = [Receiver::default(); PEERS_MAX];
         let count = self.choose_receivers(now, &header, &mut receivers[..room]);
         self.flows.published = index;
 
         if count > 0 {
             self.send_frame_with_append(&header, &mut receivers[..count], transport);
-        } else if is_multicast && header.payload_bytes > 0 {
-            let version = if is_version_2 { Version::Two } else { Version::One };
-            self.publish_frame(&header, version, transport);
+        } else if self.settings.payload == PayloadMode::Multicast && header.payload_bytes > 0 {
+            self.publish_frame(&header, transport);
         }
     }
 
@@ -68,7 +63,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let mut count = 0;
         for flow in &mut self.flows.all {
             if count < receivers.len()
-                && self.channels.is_upgraded(flow.to.host)
                 && flow.is_ready_for(header, self.settings.payload, self.committed)
             {
                 flow.note_new_frame(now, header, self.settings.payload);
@@ -101,8 +95,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let payload = Line::bytes(log.payload(header.index).expect("just stored"));
         let commit = self.raft.status().hs.commit;
         let carried = Carried { header: *header, payload, log_term, commit, receivers };
-        let seal = self.channels.seal(Version::Two);
-        self.codec.encode_carried(self.settings.id, &carried, seal, &mut self.buffer);
+        let serial = self.channels.serials.take();
+        self.codec.encode_carried(self.settings.id, &carried, serial, &mut self.buffer);
 
         let is_multicast = self.settings.payload == PayloadMode::Multicast;
         if is_multicast {
@@ -117,16 +111,11 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// Multicasts a new frame without an append.
-    fn publish_frame(
-        &mut self,
-        header: &FrameHeader,
-        version: Version,
-        transport: &mut impl Transport,
-    ) {
+    fn publish_frame(&mut self, header: &FrameHeader, transport: &mut impl Transport) {
         let payload = self.raft.store().log.payload(header.index).expect("just stored");
         let body = Body::Frame { header: *header, payload: Line::bytes(payload) };
         let packet = Packet { from: self.settings.id, to: None, body };
-        self.codec.encode_as(&packet, self.channels.seal(version), &mut self.buffer);
+        self.codec.encode(&packet, self.channels.serials.take(), &mut self.buffer);
         transport.publish(&self.buffer);
     }
 
@@ -179,7 +168,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// A follower that has acknowledged committed frames, and was not told of their commit.
-    fn next_unannounced(&self) -> Option<Unannounced> {
+    pub(super) fn next_unannounced(&self) -> Option<Unannounced> {
         let status = self.raft.status();
         for (id, progress) in status.progress?.iter() {
             let follower = NodeId::from_raft(*id);
@@ -200,30 +189,17 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
     }
 
-    /// Sends the commit notices that are due. An earlier release gets a heartbeat instead.
+    /// Sends the commit notices that are due.
     pub(super) fn send_commit_notices(&mut self, now: Nanos, transport: &mut impl Transport) {
         if self.notice_due.is_none_or(|due| now < due) {
             return;
         }
         self.notice_due = None;
-        // Both ways of sending record the announcement, so the loop ends.
         while let Some(Unannounced { follower, commit }) = self.next_unannounced() {
             let notice = heartbeat(self.settings.id, follower, self.term(), commit);
-            if self.channels.is_upgraded(follower.host) {
-                self.channels.note_announced_commit(follower.host, commit);
-                let seal = self.channels.seal(Version::Two);
-                self.codec.encode_notice(notice, seal, &mut self.buffer);
-                transport.send(follower.host, &self.buffer);
-            } else {
-                self.send_raft(notice, transport);
-            }
-        }
-    }
-
-    /// Asks hosts that do not answer version 2 for their status in version 1.
-    pub(crate) fn probe_silent_hosts(&mut self, now: Nanos, transport: &mut impl Transport) {
-        while let Some(host) = self.channels.next_probe(now) {
-            self.send_sealed(host, None, Body::Survey, Seal::Version1, transport);
+            self.channels.note_announced_commit(follower.host, commit);
+            self.codec.encode_notice(notice, self.channels.serials.take(), &mut self.buffer);
+            transport.send(follower.host, &self.buffer);
         }
     }
 
@@ -239,7 +215,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let Some(payload) = raft.store().log.payload(header.index) else { return };
         let body = Body::Frame { header: *header, payload: Line::bytes(payload) };
         let packet = Packet { from: settings.id, to: Some(to), body };
-        codec.encode_as(&packet, channels.seal_for(to.host), buffer);
+        codec.encode(&packet, channels.serials.take(), buffer);
         transport.send(to.host, buffer);
     }
 
@@ -250,26 +226,20 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         body: Body<'_>,
         transport: &mut impl Transport,
     ) {
-        let seal = self.channels.seal_for(host);
-        self.send_sealed(host, None, body, seal, transport);
+        self.send_packet(host, &Packet { from: self.settings.id, to: None, body }, transport);
     }
 
     /// Sends a message to one incarnation of a host.
     pub(crate) fn send(&mut self, to: NodeId, body: Body<'_>, transport: &mut impl Transport) {
-        let seal = self.channels.seal_for(to.host);
-        self.send_sealed(to.host, Some(to), body, seal, transport);
+        self.send_packet(
+            to.host,
+            &Packet { from: self.settings.id, to: Some(to), body },
+            transport,
+        );
     }
 
-    /// Encodes a message in the version of `seal`, and sends it.
-    pub(super) fn send_sealed(
-        &mut self,
-        host: u32,
-        to: Option<NodeId>,
-        body: Body<'_>,
-        seal: Seal,
-        transport: &mut impl Transport,
-    ) {
-        self.codec.encode_as(&Packet { from: self.settings.id, to, body }, seal, &mut self.buffer);
+    fn send_packet(&mut self, host: u32, packet: &Packet<'_>, transport: &mut impl Transport) {
+        self.codec.encode(packet, self.channels.serials.take(), &mut self.buffer);
         transport.send(host, &self.buffer);
     }
 }

@@ -164,7 +164,7 @@ impl Flow {
 
     /// Records that the follower is sent a new frame that carries its own append.
     pub(crate) fn note_new_frame(&mut self, now: Nanos, header: &FrameHeader, mode: PayloadMode) {
-        debug_assert_eq!(self.sent, Some(header.index - 1), "appends leave no gap");
+        assert_eq!(self.sent, Some(header.index - 1), "appends leave no gap");
         self.sent = Some(header.index);
         if mode == PayloadMode::Unicast {
             self.window.add(now, header.index, bytes_of(header));
@@ -324,7 +324,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             entries.push(entry_of(&header));
             bytes += FRAME_HEADER_BYTES as u64;
         }
-        debug_assert!(entries.len() <= MESSAGE_ENTRIES_MAX);
+        assert!(entries.len() <= MESSAGE_ENTRIES_MAX);
         if last > previous {
             flow.window.add(now, last, bytes);
         }

@@ -59,8 +59,8 @@ impl HoldBack {
         is_in_log: impl Fn(u64, u64) -> bool,
     ) -> Option<Message> {
         // The codec has refused all other appends.
-        debug_assert!(entries.first().is_none_or(|first| first.index == message.index + 1));
-        debug_assert!(entries.len() <= MESSAGE_ENTRIES_MAX);
+        assert!(entries.first().is_none_or(|first| first.index == message.index + 1));
+        assert!(entries.len() <= MESSAGE_ENTRIES_MAX);
 
         if self.run.as_ref().is_some_and(|run| !run.has_leader_of(&message)) {
             self.run = None;

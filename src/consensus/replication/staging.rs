@@ -53,8 +53,8 @@ impl Staging {
 
     /// Stores a frame with verified checksums. `log_end` is the current end of the log.
     pub(crate) fn insert(&mut self, header: FrameHeader, payload: Vec<Line>, log_end: Position) {
-        debug_assert_eq!(size_of_val(payload.as_slice()), header.payload_bytes as usize);
-        debug_assert!(self.bytes <= self.bytes_max);
+        assert_eq!(size_of_val(payload.as_slice()), header.payload_bytes as usize);
+        assert!(self.bytes <= self.bytes_max);
 
         let size = bytes_of(&header);
         if self.find(&header).is_ok() || size > self.bytes_max {

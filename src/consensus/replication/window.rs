@@ -90,7 +90,7 @@ impl Window {
                 round.delivered += append.bytes;
             }
         }
-        debug_assert_eq!(self.appends.is_empty(), self.in_flight == 0);
+        assert_eq!(self.appends.is_empty(), self.in_flight == 0);
         if let Some(round) = self.round.take_if(|round| round.index <= matched) {
             self.end_round(now, &round);
         }

@@ -4,8 +4,8 @@
 use rialto_config as config;
 use rialto_config::{Config, Failover, secrets};
 use rialto_consensus::{
-    CommandLog, FrameLog as _, Members, MessageVersions, Moment, NodeId, NodeParts,
-    STAGING_BYTES_MAX, Settings, Timing,
+    CommandLog, FrameLog as _, Members, Moment, NodeId, NodeParts, STAGING_BYTES_MAX, Settings,
+    Timing,
 };
 use rialto_control_plane::requests::Queue;
 use rialto_engine::{RecoveredEngine, VERSION_MAX};
@@ -179,18 +179,12 @@ pub(crate) fn boot(
     );
     let role = Role::default();
     let kept = KeptControl::new(control.clone(), role.clone());
-    let refuses_version_1 = config.replication().refuses_old_messages;
     let had_invalid_image = has_received && image.is_none();
     let mut node = ConsensusNode::open(NodeParts {
         settings,
         log: commands,
         images: Box::new(images),
         control: kept,
-        message_versions: if refuses_version_1 {
-            MessageVersions::OnlySecond
-        } else {
-            MessageVersions::Both
-        },
         probed_mtu: Some(cluster.mtu),
         first_image_source: if had_invalid_image { now.0.to_le_bytes()[2] } else { 0 },
         now: moment,

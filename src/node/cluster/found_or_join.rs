@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use rialto_config::secrets::{load_cluster_key, load_or_create_cluster_key, random};
 use rialto_config::{Cluster, Config};
-use rialto_consensus::{Body, Codec, CodecError, Members, NodeId, Packet};
+use rialto_consensus::{Body, Codec, CodecError, Members, NodeId, Packet, Serials};
 use rialto_event_store::{Control, ControlFile};
 use rialto_protocol::types::{ClusterKey, Position, SessionId};
 use rialto_runtime::agent::real_time;
@@ -52,8 +52,8 @@ struct Rounds {
 }
 
 impl Heard {
-    /// Whether a node with a log and another key runs. One of an earlier release sends only when it
-    /// calls an election.
+    /// Whether a node with a log and another key runs. It may stand still for an election timeout,
+    /// which takes at most `elections` rounds.
     fn has_survivor(&self, elections: u32) -> bool {
         self.unreadable.is_some_and(|round| self.rounds - round <= ROUNDS_MAX + elections)
     }
@@ -109,10 +109,11 @@ pub fn founds(config: &Config, new_incarnation: bool) -> Result<bool, NodeError>
     // Twice the longest election timeout.
     let elections = Duration::from_nanos(4 * cluster.tick.0 * cluster.election_ticks as u64);
     let elections = u32::try_from(elections.as_millis() / ROUND.as_millis()).expect("minutes");
+    let mut serials = Serials::new(real_time());
     let mut heard = Heard::default();
     loop {
         let codec = Codec::new(cluster.number, &key);
-        if let Some(member) = ask(cluster, id, &codec, &mut *link, &mut heard)? {
+        if let Some(member) = ask(cluster, id, &codec, &mut serials, &mut *link, &mut heard)? {
             info!(member, "the cluster exists: joining it, without the market file");
             return Ok(false);
         }
@@ -158,9 +159,10 @@ pub fn answering_host(config: &Config, key: &ClusterKey) -> Result<Option<u32>, 
     let id = NodeId { host: config.node().id, incarnation };
     let mut link = link::open(config, cluster, None)?;
     let codec = Codec::new(cluster.number, key);
+    let mut serials = Serials::new(real_time());
     let mut heard = Heard::default();
     while heard.rounds < ROUNDS_MAX {
-        if let Some(host) = ask(cluster, id, &codec, &mut *link, &mut heard)? {
+        if let Some(host) = ask(cluster, id, &codec, &mut serials, &mut *link, &mut heard)? {
             return Ok(Some(host));
         }
     }
@@ -208,21 +210,22 @@ fn ask(
     cluster: &Cluster,
     id: NodeId,
     codec: &Codec,
+    serials: &mut Serials,
     link: &mut dyn link::Link,
     heard: &mut Heard,
 ) -> Result<Option<u32>, NodeError> {
     heard.rounds += 1;
     let round = heard.rounds;
-    let mut question = Vec::new();
-    codec.encode(&Packet { from: id, to: None, body: Body::Survey }, &mut question);
+    let question = Packet { from: id, to: None, body: Body::Survey };
     let mut message = Vec::new();
     let begun = Instant::now();
     let mut ask_at = Duration::ZERO;
     while begun.elapsed() < ROUND {
         if begun.elapsed() >= ask_at {
             ask_at += ASK_INTERVAL;
+            codec.encode(&question, serials.take(), &mut message);
             for peer in cluster.peers.iter().filter(|peer| peer.host != id.host) {
-                link.send(peer.host, &question);
+                link.send(peer.host, &message);
             }
         }
         thread::sleep(POLL_INTERVAL);
@@ -233,8 +236,9 @@ fn ask(
                 heard.unreadable = Some(round);
             }
             let Ok(Packet { from, to, body }) = decoded else { continue };
+            serials.follow_hello(&body);
             match body {
-                Body::Status(stand) if stand.last.1 == 0 && stand.hears.is_none() => {
+                Body::Status(status) if status.last.1 == 0 && status.leader.is_none() => {
                     let only_this = Rounds { first: round, last: round };
                     heard.empty.entry(from.host).or_insert(only_this).last = round;
                 }

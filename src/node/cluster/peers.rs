@@ -29,7 +29,7 @@ counter_set! {
         reachable_voters,
         /// Voters other than the leader that are fit to take over.
         fit_voters,
-        /// Voters other than the leader that answer, but do not report their health.
+        /// Voters other than the leader that answer, but whose health report has not arrived.
         unknown_voters,
         /// The bits of the leader's troubles.
         leader_troubles,
@@ -213,12 +213,15 @@ impl Peers {
     }
 }
 
-/// Logs the hosts that have turned out to be of another cluster.
+/// Logs the hosts that have turned out to be of another cluster, or of a release that is too old.
 fn log_mismatches(node: &mut Node<impl FrameLog, impl Control>) {
     for (host, why) in node.take_mismatches() {
         let remedy = match why {
-            Mismatch::EarlierRelease => "upgrade that host",
-            _ => {
+            Mismatch::EarlierRelease => {
+                "upgrade that host to release 0.1.7 first, and then to this one; if it runs either, \
+                 it does not receive this host's messages"
+            }
+            Mismatch::OtherExchange | Mismatch::OtherHistory => {
                 "both logs are kept; stop the hosts whose log you give up, empty them, and let \
                      them join again"
             }

@@ -8,6 +8,7 @@
 
 mod first_commands;
 mod housekeeping;
+mod leadership;
 mod logged;
 mod pacing;
 mod simulated;
@@ -17,9 +18,11 @@ use std::fmt;
 use std::sync::Arc;
 
 use rialto_config::Outage;
-use rialto_consensus::{CommandLog, Control, FrameLog, Moment, Node, Sample, is_periodic};
+use rialto_consensus::{
+    CommandLog, Control, FrameLog, Moment, Node, Proposed, Sample, is_periodic,
+};
 use rialto_control_plane::requests::Queue;
-use rialto_protocol::types::command::{CommandHeader, StateHash, TermStart};
+use rialto_protocol::types::command::{CommandHeader, StateHash};
 use rialto_protocol::types::{FRAME_COMMANDS_MAX, Line, Nanos, Record as _};
 use rialto_runtime::agent::{
     Agent, AgentError, Alarm, Progress, SystemClock, Tracer, WorkResult, real_time, steady_time,
@@ -29,10 +32,10 @@ use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::ring::Consumer;
 use rialto_sequencer::{DurabilitySwitch, FRAMES_PER_CYCLE_MAX, Intake, is_tick_due};
 use tracing::{info, warn};
-use zerocopy::FromZeros as _;
 
 use self::first_commands::FirstCommands;
 pub(crate) use self::housekeeping::ReplicaCounters;
+use self::leadership::Leadership;
 pub(super) use self::logged::Logged;
 use self::pacing::Pacing;
 use super::address_check::AddressCheck;
@@ -40,7 +43,6 @@ use super::heap::HeapReserve;
 use super::peers::Peers;
 use super::requests::{Context, Pending, SURVEY_INTERVAL};
 use super::{KeptControl, Link, ReplicaLog, Role};
-use crate::startup::boot::TERM_GRACE_MS;
 
 /// Longest time in which a leader without new commands proposes nothing. Each of its frames makes
 /// the others confirm that it leads; each confirmation lets it keep the service address for three
@@ -115,16 +117,12 @@ pub struct Replica<L: FrameLog, C> {
     heap: HeapReserve,
     system_clock: SystemClock,
 
-    /// The term that this node leads; 0 = it follows.
-    term: u32,
-    /// Tells the stages `term`.
+    leadership: Leadership,
+    /// Tells the stages the term of `leadership`.
     role: Role,
     stall_max: Nanos,
     /// When the lease in `role` is next renewed.
     renew_at: Nanos,
-    /// Whether the voters are too few for a quorum. The node then leads only to write its
-    /// `first_commands`, after which the other hosts get their votes.
-    lacks_voters: bool,
     first_commands: FirstCommands,
     /// When a founder last asked the other hosts for their versions.
     surveyed_at: Nanos,
@@ -167,11 +165,10 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             message: Vec::new(),
             heap: HeapReserve::new(member.prefaults_heap),
             system_clock: SystemClock::default(),
-            term: 0,
+            leadership: Leadership::Follows,
             role: member.role,
             stall_max: member.stall_max,
             renew_at: Nanos::ZERO,
-            lacks_voters: false,
             first_commands,
             surveyed_at: Nanos::ZERO,
             address_check: member.address_check,
@@ -211,7 +208,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         self.handle_requests(now)?;
         self.survey_versions(now.monotonic);
         // After all that can change the leader, so that only a leader proposes.
-        self.update_role(now)?;
+        self.update_leadership(now)?;
         self.share_state_hashes();
         if self.leads() {
             work += self.propose(now)?;
@@ -223,13 +220,8 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         }
 
         // Work wakes the engine, and a commit can come without a message: by this node's own sync.
-        debug_assert!(self.node.committed() >= committed_before, "a commit is final");
+        assert!(self.node.committed() >= committed_before, "a commit is final");
         Ok(work + usize::from(self.node.committed() > committed_before))
-    }
-
-    /// Whether the node has begun a term as the leader. An elected node may still wait for that.
-    const fn leads(&self) -> bool {
-        self.term != 0
     }
 
     /// Tells the stages of a leader that its replica does not hang.
@@ -242,11 +234,10 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
 
     /// Gives consensus a burst of messages from the other nodes.
     fn receive_messages(&mut self, now: Moment) -> WorkResult {
-        let link_work = self.link.begin_cycle(now.monotonic)?;
-        let mut work = 0;
+        let mut work = self.link.begin_cycle(now.monotonic)?;
         for _ in 0..MESSAGES_PER_CYCLE_MAX {
             if !self.link.receive(&mut self.message) {
-                return Ok(link_work + work);
+                return Ok(work);
             }
             self.counters.messages += 1;
             // Heartbeats are no work. After work a thread polls quickly for a while, so an idle
@@ -255,11 +246,12 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             self.node.take(now, &self.message, &mut self.link)?;
             // The answers need no further message. The other followers' acknowledgments are read
             // in the next cycle, when the answers have left.
-            if self.node.has_just_decided_all() {
-                return Ok(link_work + work.max(1));
+            if self.node.has_new_quorum_for_all_frames() {
+                break;
             }
         }
-        Ok(link_work + MESSAGES_PER_CYCLE_MAX)
+        // Messages may be left unread. That counts as work, so that the thread does not sleep.
+        Ok(work + 1)
     }
 
     /// Drops the first commands once they are committed. Until they are proposed no other host
@@ -270,7 +262,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             self.first_commands.end_if_committed(self.node.log(), committed);
         }
         let holds = self.first_commands.awaits_term(self.node.log(), self.leads())
-            || (self.lacks_voters && is_proposing);
+            || (self.leadership.is_founding() && is_proposing);
         self.node.hold_promotions(holds);
     }
 
@@ -314,7 +306,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         if self.node.is_leader() && !self.leads() {
             return None;
         }
-        self.node.stand(now).hears.map(|leader| leader.host)
+        self.node.active_leader(now).map(|leader| leader.host)
     }
 
     /// Until its log has a command, a founder asks all hosts which version of the rules they know.
@@ -327,107 +319,12 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         }
     }
 
-    /// Makes the replica and the stages lead or follow, as consensus has decided.
-    fn update_role(&mut self, now: Moment) -> Result<(), AgentError> {
-        // A stage that has stalled gives up the term.
-        if self.leads() && self.role.is_given_up(self.term) && self.node.is_leader() {
-            self.node.resign(now, &mut self.link)?;
-        }
-        let term = u32::try_from(self.node.term()).expect("terms count elections");
-        if self.leads() && (self.term != term || !self.node.is_leader()) {
-            self.step_down(term);
-        }
-
-        let members = self.node.members();
-        self.role.set_sole_voter(!members.is_joint() && members.voters == [self.node.id()]);
-        let missing_voters = self.node.voters_needed().saturating_sub(members.voters.len());
-        // A term that has had enough voters never lacks them again.
-        self.lacks_voters = missing_voters > 0 && (self.lacks_voters || !self.leads());
-        if !self.leads() && self.may_lead(missing_voters, now.monotonic) {
-            self.begin_term(term, now.wall);
-        }
-
-        if !self.role.has_joined() && self.is_in_quorum(now.monotonic) {
-            self.role.join();
-        }
-        if !self.leads() {
-            // Commands that a follower receives are discarded. No participant was promised
-            // anything, except by a leader that lost its term.
-            self.intake.discard();
-        }
-        Ok(())
-    }
-
-    /// Ends the term that this node has led. Consensus is in `term` now.
-    fn step_down(&mut self, term: u32) {
-        assert!(term >= self.term, "terms only rise");
-        let why = if self.term == term {
-            "no quorum answered within the election timeout, or it has resigned"
-        } else {
-            "another host has begun an election"
-        };
-        warn!(was = self.term, term, leader = ?self.node.leader(), why, "no longer leads");
-        self.term = 0;
-        self.role.set(0);
-    }
-
-    /// Whether the node is elected and may begin its term. Hosts that wait only for their
-    /// promotion make up for `missing_voters`.
-    fn may_lead(&mut self, missing_voters: usize, now: Nanos) -> bool {
-        self.node.is_serving()
-            && self.node.held_promotions() >= missing_voters
-            && !self.node.has_wrong_clock()
-            // Last, because it may begin to probe the address.
-            && self.address_check.may_take(now)
-    }
-
-    /// Begins to lead `term`, at the time `wall` of the system's clock.
-    fn begin_term(&mut self, term: u32, wall: Nanos) {
-        assert!(self.node.is_leader() && term != 0, "only an elected node begins a term");
-        assert_eq!(self.role.term(), 0, "the stages follow between two terms");
-        info!(term, id = %self.node.id(), "leads");
-        self.term = term;
-        self.renew_at = Nanos::ZERO;
-        self.pacing = Pacing::default();
-        // The stages must know before the log can have the start of the term.
-        self.role.set(term);
-        // Nothing that was received before the term may follow its start.
-        self.intake.discard();
-        let start = self.term_start(wall);
-        let first_commands =
-            self.first_commands.begin_term(term, self.node.log(), self.node.version_of_all());
-        self.intake.put_first([start.lines(), first_commands].concat());
-    }
-
-    /// The first command of this node's term.
-    fn term_start(&self, wall: Nanos) -> TermStart {
-        // Elections write frames without commands, also while no broker is served.
-        let log = self.node.log();
-        let mut newest_first = (1..=log.chain().index).rev().map_while(|index| log.header(index));
-        let last_served = newest_first.find(|frame| frame.count > 0);
-        let outage = last_served.map_or(Nanos::ZERO, |frame| wall.since(frame.time));
-        let start = TermStart {
-            header: CommandHeader::internal::<TermStart>(wall),
-            term: self.term,
-            node: self.node.id().host,
-            term_grace_ms: TERM_GRACE_MS,
-            ..TermStart::new_zeroed()
-        };
-        start.with_reopening_ms(self.outage.reopening_ms(outage))
-    }
-
-    /// Whether the node leads enough voters, or hears another node lead.
-    fn is_in_quorum(&self, now: Nanos) -> bool {
-        (self.leads() && !self.lacks_voters)
-            || (!self.node.is_leader() && self.node.stand(now).hears.is_some())
-    }
-
     /// Sends the engine's state hashes to the other nodes. A leader also records a hash in the log
     /// once most nodes have agreed on it.
     fn share_state_hashes(&mut self) {
         while let Some(record) = self.state_hashes.peek() {
             if let Some(state) = StateHash::view(record) {
-                self.node.has_come_to(Sample { at: state.at_sequence, hash: state.hash });
+                self.node.set_state_hash(Sample { at: state.at_sequence, hash: state.hash });
             }
             self.state_hashes.pop();
         }
@@ -443,8 +340,8 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     /// Proposes the waiting commands in at most [`FRAMES_PER_CYCLE_MAX`] frames, or else a tick if
     /// one is due. Returns the number of commands.
     fn propose(&mut self, now: Moment) -> WorkResult {
-        debug_assert!(self.node.is_leader(), "only a leader proposes");
-        debug_assert_eq!(self.node.term(), u64::from(self.term), "and only in its own term");
+        assert!(self.node.is_leader(), "only a leader proposes");
+        assert_eq!(self.node.term(), u64::from(self.leadership.term()), "and only in its own term");
         let time = self.node.log_time(now);
         self.intake.set_time(now.monotonic, time);
         let mut proposed = 0;
@@ -453,7 +350,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
                 return Ok(proposed);
             }
             // Orders wait for enough voters: none is acknowledged that a quorum does not have.
-            if self.lacks_voters && !self.intake.has_first() {
+            if self.leadership.is_founding() && !self.intake.has_first() {
                 break;
             }
             let count = self.intake.gather();
@@ -502,11 +399,13 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
 
     /// Proposes the intake's batch of `count` commands as the next frame.
     fn propose_batch(&mut self, count: usize, now: Moment) -> Result<(), AgentError> {
-        debug_assert!((1..=FRAME_COMMANDS_MAX).contains(&count), "a batch fits one frame");
+        assert!((1..=FRAME_COMMANDS_MAX).contains(&count), "a batch fits one frame");
         let count = u16::try_from(count).expect("at most FRAME_COMMANDS_MAX");
         let proposed = self.node.propose_lines(now, count, self.intake.batch(), &mut self.link)?;
         // `may_propose` was true before the batch was gathered, and nothing has changed since.
-        let (index, _) = proposed.expect("may_propose was checked");
+        let Proposed::Appended { index } = proposed else {
+            unreachable!("consensus has refused a batch: {proposed:?}")
+        };
         self.progress.sequenced.set(index);
         self.tracer.sequenced(index);
         self.counters.proposed += 1;
@@ -540,7 +439,7 @@ impl<L: FrameLog, C> fmt::Debug for Replica<L, C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Replica")
             .field("node", &self.node)
-            .field("leads", &self.term)
+            .field("leadership", &self.leadership)
             .finish_non_exhaustive()
     }
 }

@@ -49,9 +49,9 @@ counter_set! {
         stale_incarnation,
         /// Authentic messages that had been received before.
         repeated,
-        /// Authentic messages too old to tell whether they had been received before.
+        /// Authentic messages of version 1, or too old to tell whether they were received before.
         outdated,
-        /// Hosts that send messages of version 1, as earlier releases do.
+        /// Hosts that are refused because they send only messages of version 1.
         earlier_hosts,
         /// Requests for lost frames.
         fetches,
@@ -111,7 +111,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     fn check_address(&mut self, now: Nanos) {
         let node = &self.node;
         let last_committed =
-            node.stand(now).hears.and_then(|_| node.log().header(node.committed()));
+            node.active_leader(now).and_then(|_| node.log().header(node.committed()));
         // An election commits a frame without commands; only a leader that serves commits others.
         match last_committed.filter(|frame| u64::from(frame.term) == node.term()) {
             Some(frame) if frame.count > 0 => self.address_check.note_served(now),
@@ -145,7 +145,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             host: node.id().host.into(),
             incarnation: node.id().incarnation.into(),
             term: node.term(),
-            leads: self.term.into(),
+            leads: self.leadership.term().into(),
             leader: self.leader(now).unwrap_or(0).into(),
             votes: members.voters.contains(&node.id()).into(),
             voters: members.voters.len() as u64,

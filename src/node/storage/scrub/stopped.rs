@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use rialto_config::secrets::load_cluster_key;
 use rialto_config::{Cluster, Config};
-use rialto_consensus::{Body, Codec, Fetch, LogBlock, NodeId, Packet};
+use rialto_consensus::{Body, Codec, LogBlock, NodeId, Packet, Serials};
 use rialto_event_store::damage::{Report, take_reports};
 use rialto_event_store::scrub::{ScrubRecord, SegmentScrub};
 use rialto_event_store::{LogKind, Snapshots, StoreError, beginning_of, sound_end};
@@ -115,27 +115,31 @@ fn carry(
 ) -> Result<(), NodeError> {
     let mut nodes = BTreeMap::new();
     let mut message = Vec::new();
-    let mut serial = real_time().0;
+    let mut serials = Serials::new(real_time());
+    let mut outgoing = Vec::new();
     let mut survey_due = Instant::now();
     while !is_done() {
         if Instant::now() >= survey_due {
             survey_due += SURVEY_INTERVAL;
-            codec.encode(&Packet { from: id, to: None, body: Body::Survey }, &mut message);
+            let survey = Packet { from: id, to: None, body: Body::Survey };
+            codec.encode(&survey, serials.take(), &mut outgoing);
             let unknown = hosts.iter().filter(|host| !nodes.contains_key(*host));
             for host in unknown {
-                link.send(*host, &message);
+                link.send(*host, &outgoing);
             }
         }
         if let Some((host, block)) = relay.wanted()
             && let Some(&to) = nodes.get(&host)
         {
-            serial += 1;
-            link.send(host, &block.encode(None, codec, (id, to), serial));
+            let request = Packet { from: id, to: Some(to), body: block.body(None) };
+            codec.encode(&request, serials.take(), &mut outgoing);
+            link.send(host, &outgoing);
         }
         link.do_work().map_err(NodeError::Stage)?;
         while link.receive(&mut message) {
             let Ok(Packet { from, body, .. }) = codec.decode(&message) else { continue };
             nodes.insert(from.host, from);
+            serials.follow_hello(&body);
             match body {
                 Body::Part { image, part, bytes } => {
                     LogBlock::of(image, part).inspect(|block| relay.answer(*block, bytes));
@@ -143,11 +147,10 @@ fn carry(
                 Body::Get { image, part, .. } => {
                     let Some(block) = LogBlock::of(image, part) else { continue };
                     let bytes = serve(from, block).unwrap_or_default();
-                    serial += 1;
-                    link.send(from.host, &block.encode(Some(&bytes), codec, (id, from), serial));
+                    let part = Packet { from: id, to: Some(from), body: block.body(Some(&bytes)) };
+                    codec.encode(&part, serials.take(), &mut outgoing);
+                    link.send(from.host, &outgoing);
                 }
-                // A hello names the highest serial number that this host has used.
-                Body::Fetch(Fetch { index, wanted: 0 }) => serial = serial.max(index),
                 _ => {}
             }
         }

@@ -11,7 +11,7 @@ use rialto_protocol::wire::inquiry::{Answer, Question};
 
 use crate::CliError;
 
-/// Timeout of a question. Older versions of the exchange do not answer.
+/// Timeout of a question.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A logged-in session.

@@ -163,9 +163,9 @@ impl World {
     /// Sets one clock a year ahead, and restarts all nodes. Only other voters that report their
     /// clocks can tell, so there must always be some.
     fn restart_with_wrong_clock(&mut self, host: u32) {
-        let Plan { mixes_releases, resizes, blackout, voters, .. } = self.plan;
+        let Plan { resizes, blackout, voters, .. } = self.plan;
         let is_second = self.hosts.iter().any(|other| other.ahead == YEAR);
-        if !(mixes_releases || resizes || blackout || is_second || voters < 3) {
+        if !(resizes || blackout || is_second || voters < 3) {
             self.host_mut(host).ahead = YEAR;
             self.numbers().for_each(|host| self.crash(host));
         }

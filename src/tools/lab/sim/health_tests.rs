@@ -30,7 +30,7 @@ fn node(world: &mut World, host: u32) -> &mut SimNode {
     world.host_mut(host).node_mut().unwrap()
 }
 
-fn restart(world: &mut World, host: u32, fitness: Option<Fitness>) {
+fn restart(world: &mut World, host: u32, fitness: Fitness) {
     world.stop(host);
     world.host_mut(host).fitness = fitness;
     world.start(host);
@@ -86,7 +86,7 @@ fn the_cluster_waits_a_minute_between_hand_overs_even_if_the_first_leader_restar
     let second = after(&mut world, 3);
     assert_ne!(second, first);
     world.host_mut(second).suffer(Troubles::LAG);
-    restart(&mut world, first, Some(Fitness::default()));
+    restart(&mut world, first, Fitness::default());
     assert_eq!(after(&mut world, 58), second);
     assert_ne!(after(&mut world, 3), second);
     assert_eq!(world.checks.terms(), 3);
@@ -110,23 +110,8 @@ fn a_failing_companion_moves_the_lead_only_to_a_voter_on_which_it_works() {
     let (mut world, leader, [_, with]) = cluster();
     world.host_mut(leader).suffer(Troubles::COMPANION);
     assert_eq!(after(&mut world, 12), leader);
-    restart(&mut world, with, Some(Fitness { companions: 1, ..Fitness::default() }));
+    restart(&mut world, with, Fitness { companions: 1, ..Fitness::default() });
     assert_eq!(after(&mut world, 1), with);
-}
-
-#[test]
-fn a_voter_that_reports_nothing_takes_over_only_from_a_leader_without_a_link() {
-    let (mut world, leader, others) = cluster();
-    for host in others {
-        restart(&mut world, host, None);
-        after(&mut world, 2);
-    }
-    world.host_mut(leader).suffer(Troubles::DISK_FULL);
-    assert_eq!(after(&mut world, 4), leader);
-    let now = world.now;
-    assert_eq!(node(&mut world, leader).overview(now).unknown_voters, 2);
-    world.host_mut(leader).suffer(Troubles::NO_LINK);
-    assert_ne!(after(&mut world, 3), leader);
 }
 
 #[test]
@@ -153,7 +138,7 @@ fn an_operator_names_a_successor_that_votes_answers_and_is_not_worse_off() {
 fn an_operator_overrules_the_probes_for_15_seconds_and_no_other_trouble() {
     let (mut world, leader, [lone, _]) = cluster();
     let transfer = |world: &mut World, troubles, is_isolated| {
-        world.host_mut(lone).fitness = Some(Fitness { is_isolated, ..Fitness::default() });
+        world.host_mut(lone).fitness = Fitness { is_isolated, ..Fitness::default() };
         world.host_mut(lone).suffer(troubles);
         after(world, 1);
         let now = world.now;
@@ -197,7 +182,7 @@ fn the_longest_log_on_a_host_with_a_wrong_clock_reaches_the_only_other_voter() {
     after(&mut world, 1);
     world.stop(dead);
     world.host_mut(leader).ahead = YEAR;
-    restart(&mut world, leader, Some(Fitness::default()));
+    restart(&mut world, leader, Fitness::default());
     world.start(behind);
     let acknowledged = world.checks.acknowledged();
     assert_eq!(after(&mut world, 1), leader);
@@ -211,7 +196,7 @@ fn nodes_change_to_small_packets_only_if_a_path_drops_large_ones() {
     let (mut world, ..) = cluster();
     world.probed_mtu = Some(1_500);
     for host in world.numbers() {
-        restart(&mut world, host, Some(Fitness::default()));
+        restart(&mut world, host, Fitness::default());
     }
     let leader = after(&mut world, 2);
     for (mtu, expected) in [(None, false), (Some(1_400), true)] {
@@ -237,7 +222,7 @@ fn only_a_power_cut_of_most_voters_is_reported_as_a_lost_quorum() {
         after(&mut world, 2);
         for host in 1..=cut {
             world.host_mut(host).loss = Loss::Cache;
-            restart(&mut world, host, Some(Fitness::default()));
+            restart(&mut world, host, Fitness::default());
         }
         world.run_until(Nanos::from_secs(4));
         for host in &world.hosts {

@@ -80,8 +80,8 @@ pub(super) struct Host {
     pub(super) has_halted: bool,
     /// Whether the host does not belong to the cluster: not yet, or no longer.
     pub(super) is_away: bool,
-    /// The fitness that the node reports; `None` for a release that knows no reports.
-    pub(super) fitness: Option<Fitness>,
+    /// The fitness that the node reports.
+    pub(super) fitness: Fitness,
 }
 
 impl Host {
@@ -109,7 +109,7 @@ impl Host {
             fetches: 0,
             has_halted: false,
             is_away,
-            fitness: Some(Fitness::default()),
+            fitness: Fitness::default(),
         }
     }
 
@@ -130,13 +130,13 @@ impl Host {
     /// Tells the node, if it runs, how fit its host is.
     pub(super) fn tell_fitness(&mut self) {
         if let Some(process) = &mut self.process {
-            process.replica.set_fitness(self.fitness.unwrap_or_default());
+            process.replica.set_fitness(self.fitness);
         }
     }
 
     /// Changes the troubles of the host.
     pub(super) fn suffer(&mut self, troubles: Troubles) {
-        self.fitness = self.fitness.map(|fitness| Fitness { troubles, ..fitness });
+        self.fitness.troubles = troubles;
         self.tell_fitness();
     }
 }

@@ -70,8 +70,8 @@ pub struct Plan {
     pub blackout: bool,
     /// Whether an operator replaces a host by another one.
     pub replaces: bool,
-    /// Whether each start of a node may be one of a release that knows only version 1 of the
-    /// messages, so that hosts are upgraded and taken back.
+    /// Whether each start of a node may be one of a release that knows fewer versions of the
+    /// rules, so that hosts are upgraded and taken back.
     pub(crate) mixes_releases: bool,
     /// Whether an operator keeps changing the number of voters, between one and five.
     pub(crate) resizes: bool,

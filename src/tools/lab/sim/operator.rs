@@ -133,7 +133,7 @@ impl World {
     /// Asks all nodes at once to give up the quorum, as a parallel shell does. One may accept.
     fn give_up_quorum(&mut self) {
         let in_haste = self.plan.sabotage == Some(Sabotage::Haste);
-        let end = |host| self.host(host).node().map(|node| node.stand(self.now).last);
+        let end = |host| self.host(host).node().map(|node| node.status(self.now).last);
         let is_lost = |host: &u32| self.host(*host).is_away || (in_haste && end(*host).is_none());
         let lost: BTreeSet<_> = self.numbers().filter(is_lost).collect();
         if self.numbers().any(|host| end(host).is_none() && !lost.contains(&host)) {

@@ -229,8 +229,8 @@ fn log_time_leaves_a_slow_clock_for_two_right_ones_and_ignores_a_step_of_all() {
 }
 
 #[test]
-fn a_voter_whose_hello_was_lost_does_not_pass_for_one_without_a_clock() {
-    check(Flaw::SkipLostHello, (3, Durability::Memory), |world| {
+fn a_vote_does_not_count_while_the_report_with_the_voters_clock_is_lost() {
+    check(Flaw::CountVoteWithoutClock, (3, Durability::Memory), |world| {
         pass(world, 2);
         world.host_mut(1).ahead = YEAR;
         for _ in 0..20 {

@@ -2,8 +2,8 @@
 
 use raft::eraftpb::{Entry, Message, MessageType};
 use rialto_consensus::{
-    Body, Change, Codec, FrameLog as _, JumpLimit, Members, MessageVersions, Moment, Node,
-    NodeFailure, NodeId, NodeParts, Packet, STAGING_BYTES_MAX, Settings, Timing,
+    Body, Change, Codec, FrameLog as _, JumpLimit, Members, Moment, Node, NodeFailure, NodeId,
+    NodeParts, Packet, Proposed, STAGING_BYTES_MAX, Serials, Settings, Timing,
 };
 use rialto_protocol::types::{Cause, ClusterKey, FrameKind, Line};
 use zerocopy::IntoBytes as _;
@@ -51,7 +51,6 @@ fn member_of(host: u32, members: Members, durability: Durability) -> SimNode {
         log,
         images: Box::<SimImages>::default(),
         control,
-        message_versions: MessageVersions::Both,
         probed_mtu: None,
         first_image_source: 0,
         now: NOW,
@@ -66,7 +65,7 @@ fn heartbeat(from: NodeId, to: NodeId, commit: u64) -> Vec<u8> {
     message.commit = commit;
     let mut bytes = Vec::new();
     let packet = Packet { from, to: Some(to), body: Body::Raft(message) };
-    Codec::new(1, &KEY).encode(&packet, &mut bytes);
+    Codec::new(1, &KEY).encode(&packet, 1, &mut bytes);
     bytes
 }
 
@@ -115,7 +114,8 @@ fn a_single_voter_leads_again_only_once_its_log_is_durable() {
     let term = node.term();
 
     // The node resigns while a part of its log is not durable.
-    node.propose(now, 1, vec![Line::ZERO], &mut out).unwrap().unwrap();
+    let proposed = node.propose(now, 1, vec![Line::ZERO], &mut out).unwrap();
+    assert!(matches!(proposed, Proposed::Appended { .. }));
     node.resign(now, &mut out).unwrap();
     let now = passes(&mut node, &mut out, elections, false);
     node.campaign(now, &mut out).unwrap().unwrap();
@@ -160,7 +160,7 @@ fn a_vote_is_saved_before_it_is_sent() {
     let (from, to, mut bytes) = (NodeId::first(1), NodeId::first(2), Vec::new());
     (request.from, request.to, request.term) = (from.raft(), to.raft(), 1);
     let codec = Codec::new(1, &KEY);
-    codec.encode(&Packet { from, to: Some(to), body: Body::Raft(request) }, &mut bytes);
+    codec.encode(&Packet { from, to: Some(to), body: Body::Raft(request) }, 1, &mut bytes);
     for (writes, expected) in [(1, (0, false)), (2, (from.raft(), false)), (0, (from.raft(), true))]
     {
         let (mut node, mut out) = (second_of_three(), SimLink::default());
@@ -256,6 +256,7 @@ fn changes_that_are_applied_again_may_pass_through_a_membership_without_voters()
     let [one, two] = [1, 2].map(NodeId::first);
     let (mut node, mut out) = (node_of(3, &[2], Durability::Memory), SimLink::default());
     let (codec, mut chain, mut bytes) = (Codec::new(1, &KEY), *node.log().chain(), Vec::new());
+    let mut serials = Serials::new(NOW.wall);
     for (index, change) in
         (1..).zip([Change::Learner(two), Change::Voter(two), Change::Remove(one)])
     {
@@ -270,7 +271,11 @@ fn changes_that_are_applied_again_may_pass_through_a_membership_without_voters()
             .mut_entries()
             .push(Entry { data: header.as_bytes().to_vec().into(), ..Entry::default() });
         for body in [Body::Frame { header, payload: Line::bytes(&lines) }, Body::Raft(append)] {
-            codec.encode(&Packet { from: two, to: Some(node.id()), body }, &mut bytes);
+            codec.encode(
+                &Packet { from: two, to: Some(node.id()), body },
+                serials.take(),
+                &mut bytes,
+            );
             node.receive(NOW, &bytes, &mut out).unwrap();
         }
     }

@@ -4,9 +4,7 @@
 use std::sync::Arc;
 
 use rialto_config::Outage;
-use rialto_consensus::{
-    ControlState, FrameLog as _, Members, MessageVersions, Node, NodeParts, Settings, Timing,
-};
+use rialto_consensus::{ControlState, FrameLog as _, Members, Node, NodeParts, Settings, Timing};
 use rialto_control_plane::requests::Queue;
 use rialto_engine::VERSION_MAX;
 use rialto_event_store::{Control, Durability};
@@ -28,8 +26,8 @@ use super::network::SimLink;
 use super::world::{IMAGE_FRAMES, World};
 
 const RING_LINES: usize = 1_024;
-/// The last version of the rules whose releases send no reports.
-const EARLIER_VERSION: u32 = 2;
+/// The newest version of the rules that the last release knows.
+const EARLIER_VERSION: u32 = 7;
 
 impl World {
     /// Starts a node from its disk.
@@ -122,18 +120,15 @@ impl World {
     }
 
     fn process(&mut self, host: u32, log: SimLog, file: ControlFile) -> Process {
-        // An earlier release does not notice an old image of its disk.
-        let is_taken_back =
-            self.plan.mixes_releases && !self.has_old_image && self.rng.permille(500);
+        let is_taken_back = self.plan.mixes_releases && self.rng.permille(500);
         let (plan, target) = (&self.plan, self.host(host));
-        let is_earlier_release = is_taken_back || target.fitness.is_none();
         let unbounded = plan.sabotage == Some(Sabotage::UnboundedStaging);
         let settings = Settings {
             cluster: 7,
             key: ClusterKey::new([7; ClusterKey::BYTES]),
             id: target.id,
             voters: self.operator.voters.clone(),
-            supports: if is_earlier_release { EARLIER_VERSION } else { VERSION_MAX },
+            supports: if is_taken_back { EARLIER_VERSION } else { VERSION_MAX },
             learners: (1..=plan.learners).map(|l| plan.voters + l).collect(),
             payload: plan.payload,
             durability: file.durability,
@@ -147,14 +142,11 @@ impl World {
             (plan.durability == Durability::Memory).then(|| DurabilitySwitch::new(file.durability));
         let gives = plan.sabotage != Some(Sabotage::NoImages);
         let images = if gives { target.images.clone() } else { SimImages::default() };
-        let message_versions =
-            if is_earlier_release { MessageVersions::OnlyFirst } else { MessageVersions::Both };
         let node = Node::open(NodeParts {
             settings,
             log,
             images: Box::new(images),
             control: file,
-            message_versions,
             probed_mtu: self.probed_mtu,
             first_image_source: 0,
             now: self.moment(host),
